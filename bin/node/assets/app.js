@@ -1,12 +1,13 @@
 // The page at work: it joins what is known (`store`), the nodes (`api`, `socket`) and whoever looks
 // (`view`). Views call it and are told when something is different; they hold no state of the chat.
 
-import { Api, ApiError, isPassing, pause } from './api.js';
+import { Api, ApiError, pause } from './api.js';
 import { Drafts } from './drafts.js';
 import { Fault } from './fault.js';
 import { Files } from './files.js';
 import { Histories, address } from './histories.js';
 import { Kept } from './kept.js';
+import { Listing } from './listing.js';
 import { Marks } from './marks.js';
 import { Nodes } from './nodes.js';
 import { Pulse } from './pulse.js';
@@ -23,9 +24,6 @@ import { reason, t } from './words.js';
 
 const RESEND_MS = 400;
 const RESEND_MAX_MS = 5_000;
-/** Between two questions for the list: no fault of the page may keep a node busy. */
-const REFRESH_MS = 500;
-const REFRESH_AGAIN_MS = 1_000;
 
 export class App {
   /** @param {{own: string, nodes: string[]}} where */
@@ -36,6 +34,7 @@ export class App {
     this.api = new Api(this.nodes, this.clock, this.ids);
     this.api.onEnded = (refusal) => this.ended(refusal);
     this.store = new Store();
+    this.listing = new Listing(this);
     this.histories = new Histories(this);
     this.people = new People();
     this.team = new Team(this);
@@ -67,8 +66,6 @@ export class App {
     this.is_connected = false;
     this.was_connected = false;
     this.between = new Fault(() => this.api.attempt(this.nodes.own, 'GET', '/v1/events', undefined, null, { open: true }));
-    /** The list of conversations has been loaded. */
-    this.is_listed = false;
     /** Channels by label, as asked for. @type {Map<string, any>} */
     this.channels = new Map();
     /** Why a conversation is not to be seen. @type {Map<string, string>} */
@@ -88,9 +85,6 @@ export class App {
       (label, upto) => this.api.post(`${address(label)}/read`, { upto }),
       (label) => this.marked(label),
     );
-    this.refreshed_at = -Infinity;
-    /** The first load of the list. @type {Promise<void> | null} */
-    this.listing = null;
     /** When whoever looks came back last: to this window, or from a sleep. */
     this.back_ms = 0;
     /** @type {(() => void)[]} */
@@ -185,10 +179,10 @@ export class App {
     this.files.clear();
     this.drafts.open(me.name);
     this.refuseTicket();
-    this.is_listed = false;
+    this.listing.drop();
     this.live.start();
     if (this.store.cursor !== null) {
-      this.listed();
+      this.listing.loaded();
       if (this.route.label) this.histories.open(this.route.label);
       // It is asked for before anything is drawn.
       await pause(0);
@@ -261,11 +255,8 @@ export class App {
   /** What is under way for a store that is no more. */
   drop() {
     this.marks.drop();
-    clearTimeout(this.refreshing);
-    this.refreshing = undefined;
+    this.listing.drop();
     this.histories.drop();
-    this.is_listed = false;
-    this.listing = null;
   }
 
   // ---- connection ----------------------------------------------------------------------------
@@ -276,7 +267,7 @@ export class App {
     if (this.is_connected) {
       this.between.clear();
       this.pulse.connected();
-      this.listed();
+      this.listing.loaded();
       this.histories.connected();
       if (this.route.label) this.histories.open(this.route.label);
       this.pump();
@@ -380,7 +371,7 @@ export class App {
   settle() {
     if (this.store.is_dirty) {
       this.store.is_dirty = false;
-      this.refreshIn(30);
+      this.listing.refreshIn(30);
     }
     const { label } = this.route;
     if (label && this.is_connected && this.store.conversations.get(label)?.is_stale) this.histories.reload(label);
@@ -443,44 +434,6 @@ export class App {
   }
 
   // ---- conversations -------------------------------------------------------------------------
-
-  refreshIn(wait_ms) {
-    const rest_ms = this.refreshed_at + REFRESH_MS - performance.now();
-    this.refreshing ??= setTimeout(() => this.refresh(), Math.max(wait_ms, rest_ms));
-  }
-
-  /** The list has been loaded: it is asked for once, whoever waits for it. */
-  async listed() {
-    if (this.is_listed) return;
-    this.listing ??= this.refresh().finally(() => (this.listing = null));
-    await this.listing;
-  }
-
-  async refresh() {
-    const { store } = this;
-    clearTimeout(this.refreshing);
-    this.refreshing = undefined;
-    this.refreshed_at = performance.now();
-    try {
-      const items = [];
-      let after = '';
-      do {
-        const page = await this.api.get(`/v1/conversations?limit=200${after}`);
-        items.push(...page.items);
-        if (after === '' && page.next && !this.is_listed && store === this.store) store.setConversations(items);
-        after = page.next ? `&after=${page.next}` : null;
-      } while (after !== null);
-      if (store !== this.store) return;
-      store.setConversations(items);
-      this.is_listed = true;
-      for (const item of items) this.closed.delete(item.conversation);
-      this.settle();
-    } catch (error) {
-      if (this.screen !== 'main' || store !== this.store) return;
-      if (!(error instanceof ApiError) || isPassing(error) || error.status >= 500) this.refreshIn(REFRESH_AGAIN_MS);
-    }
-    this.tell();
-  }
 
   follow() {
     this.ticket = ticketOf(location.hash) ?? this.ticket;
@@ -570,15 +523,14 @@ export class App {
     const label = `#${channel.name}`;
     this.channels.set(label, channel);
     this.closed.delete(label);
-    const one = this.store.conversation(label);
-    one.is_member = true;
+    const one = this.store.setMember(label, true);
     if (one.activity === '0') one.activity = this.store.cursor ?? '0';
-    this.refresh();
+    this.listing.refresh();
   }
 
   async quit(label) {
     await this.api.post(`/v1/channels/${label.slice(1)}/leave`);
-    Object.assign(this.store.conversation(label), { is_member: false, is_loaded: false });
+    this.store.setMember(label, false).is_loaded = false;
     this.channels.delete(label);
     this.go(null);
     this.tell();

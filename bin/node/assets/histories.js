@@ -42,7 +42,7 @@ export class Histories {
       const end = is_there() || isFar(one) ? null : this.ask(label, '');
       // Where reading stopped stands in the list, whose beginning comes first.
       let is_over = false;
-      const listing = app.listed().then(() => (is_over = true));
+      const listing = app.listing.loaded().then(() => (is_over = true));
       while (!is_over && !one.is_member) await Promise.race([listing, pause(LISTED_MS)]);
       if (!is_there()) await this.load(label, isFar(one) ? unread(one) : '', 'fresh', isFar(one) ? null : end);
       await known;

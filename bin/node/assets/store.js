@@ -6,6 +6,7 @@
 // - A message is shown once: what comes twice, or as one's own and as an answer, is one.
 // - What is to be sent keeps its request id through every try, and its place behind what was written
 //   before it to the same conversation.
+// - A list of conversations undoes no joining or leaving that was learnt after it was asked for.
 
 import { answered, pinned, reacted, without } from './extras.js';
 import { calls } from './writing.js';
@@ -85,6 +86,14 @@ export class Store {
     this.is_dirty = false;
     /** The nodes say for whom a message is. */
     this.is_told = false;
+    this.ticks = 0;
+    /** By label, the tick as of which `is_member` is known. @type {Map<string, number>} */
+    this.learnt = new Map();
+  }
+
+  /** A number above all before it: it orders questions for the list and what is learnt meanwhile. */
+  tick() {
+    return (this.ticks += 1);
   }
 
   /** For another log, which stands here now: all that is kept is what is still to be sent. */
@@ -125,6 +134,12 @@ export class Store {
     return found;
   }
 
+  /** @param {string} label @param {boolean} is_member */
+  setMember(label, is_member, tick = this.tick()) {
+    this.learnt.set(label, tick);
+    return Object.assign(this.conversation(label), { is_member });
+  }
+
   /** A channel has another name. @param {string} old @param {string} label */
   rename(old, label) {
     const one = this.conversations.get(old);
@@ -132,6 +147,7 @@ export class Store {
     this.conversations.delete(old);
     this.conversations.set(label, one);
     one.label = label;
+    for (const name of [old, label]) this.learnt.set(name, this.tick());
     for (const message of one.messages) message.conversation = label;
     for (const item of this.outbox) if (item.to === old) item.to = label;
   }
@@ -145,19 +161,19 @@ export class Store {
   /**
    * The whole list, as a node gave it.
    * @param {any[]} items
+   * @param {number} [asked] the tick at which it was asked for
    */
-  setConversations(items) {
+  setConversations(items, asked = this.tick()) {
     this.is_dirty = false;
-    const listed = new Set(items.map((item) => item.conversation));
+    const listed = new Set(items.map((item) => this.conversation(item.conversation)));
     for (const one of this.conversations.values()) {
-      if (!listed.has(one.label)) one.is_member = false;
+      if ((this.learnt.get(one.label) ?? 0) <= asked) this.setMember(one.label, listed.has(one), asked);
     }
     let above = null;
     for (let place = items.length - 1; place >= 0; place -= 1) {
       const item = items[place];
       const one = this.conversation(item.conversation);
       const last_seq = item.last?.seq ?? 0;
-      one.is_member = true;
       one.id = item.id;
       one.people = item.people ?? [];
       one.place = place;
@@ -312,10 +328,8 @@ export class Store {
   /** @param {Message} message */
   message(message) {
     const one = this.conversation(message.conversation);
-    if (!one.is_member) {
-      one.is_member = true;
-      this.is_dirty = true;
-    }
+    if (!one.is_member) this.is_dirty = true;
+    this.setMember(one.label, true);
     this.adopt(message);
     // One's own may come before another's that it follows: how many are unread, a node will say.
     if (message.seq > one.last_seq + 1) this.is_dirty = true;
@@ -410,8 +424,7 @@ export class Store {
 
   member({ conversation, user, change }) {
     if (user !== this.me?.name) return;
-    const one = this.conversation(conversation);
-    one.is_member = change === 'joined';
+    const one = this.setMember(conversation, change === 'joined');
     if (change === 'joined') {
       this.is_dirty = true;
       if (this.cursor && compareIds(this.cursor, one.activity) > 0) one.activity = this.cursor;

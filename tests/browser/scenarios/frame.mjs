@@ -19,6 +19,7 @@ export async function play(stage) {
   await fill(stage, ann, ben);
   await ordered(ann, ben);
   await called(ann, ben);
+  await overtaken(stage, ann, ben);
 }
 
 /** Who is new is told where to begin, and in which team. */
@@ -92,4 +93,26 @@ async function called(ann, ben) {
   assert.notEqual(await badge("#topic-07"), plain, "being called has a colour");
   await ann.open("#topic-07");
   assert.deepEqual(await ann.at("mention").allInnerTexts(), ["@ann"]);
+}
+
+/** A conversation that begins while the list is on its way stays when that older list arrives. */
+async function overtaken(stage, ann, ben) {
+  const own = await stage.account("ann").login();
+  /** Lists that a node has given and the page has not got yet: each call hands one over. */
+  const held = [];
+  await ann.page.route(/\/v1\/conversations/, async (route) => {
+    const response = await route.fetch();
+    const json = await response.json();
+    // A row that no event brings shows when the page has taken this list in.
+    json.items.push({ conversation: "#only-listed", unread: 0, mentions: 0, read_upto: 0, last: null });
+    held.push(() => route.fulfill({ response, json }));
+  });
+  await own.must("POST", "/v1/channels", { name: "asks-for-the-list" });
+  const deliver = await eventually("the list is asked for", () => held[0]);
+  await ben.send("@ann", "faster than the list");
+  await ann.row("@ben").waitFor();
+  await deliver();
+  await ann.row("#only-listed").waitFor();
+  assert.ok(await ann.row("@ben").isVisible(), "the older list takes nothing away");
+  await ann.page.unrouteAll({ behavior: "ignoreErrors" });
 }

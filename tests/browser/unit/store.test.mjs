@@ -387,3 +387,36 @@ test("pins are those that were told last, and an account's reactions go with it"
   store.receive({ type: "account", cursor: "112", user: "cleo", deleted: true, erased: false });
   assert.deepEqual(store.conversation(LABEL).messages[0].reactions, { "\u{1f44d}": ["ann"] });
 });
+
+const listed = (...names) => names.map((conversation) => ({ conversation, unread: 0, mentions: 0, read_upto: 0, last: null }));
+const labels = (store) => store.list().map(({ label }) => label).sort();
+
+test("a list undoes nothing that happened while it was on its way", () => {
+  const store = begun();
+  store.setConversations(listed(LABEL, "#left", "#old"));
+  const asked = store.tick();
+  store.receive(told({ ...said(1, "bob"), conversation: "@bob" }));
+  store.receive({ type: "member", cursor: "102", conversation: "#joined", user: "ann", change: "joined" });
+  store.receive({ type: "member", cursor: "103", conversation: "#left", user: "ann", change: "left" });
+  store.rename("#old", "#new");
+  store.setConversations(listed(LABEL, "#left", "#old"), asked);
+  assert.deepEqual(labels(store), [LABEL, "#joined", "#new", "@bob"]);
+  store.setConversations(listed(LABEL, "#left"));
+  assert.deepEqual(labels(store), [LABEL, "#left"], "a list that was asked for later counts");
+});
+
+test("a conversation that a message lifts to a page already read stays listed", () => {
+  const store = begun();
+  const asked = store.tick();
+  store.receive(told(said(1, "bob")));
+  store.setConversations(listed("#other"), asked);
+  assert.deepEqual(labels(store), [LABEL, "#other"]);
+});
+
+test("of two lists that cross, the one asked for later counts", () => {
+  const store = begun();
+  const [earlier, later] = [store.tick(), store.tick()];
+  store.setConversations(listed("#new"), later);
+  store.setConversations(listed(LABEL), earlier);
+  assert.deepEqual(labels(store), ["#new"]);
+});

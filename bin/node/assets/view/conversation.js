@@ -140,7 +140,7 @@ export class ConversationView {
     const one = app.store.conversation(label);
     this.head(label, one);
     this.feet(label, one);
-    if (one.is_loaded && app.is_listed) this.mark(label, one);
+    if (one.is_loaded && app.listing.is_loaded) this.mark(label, one);
     const anchor = this.place.anchor();
     this.draw(label, one);
     this.place.settle(anchor);
@@ -252,7 +252,7 @@ export class ConversationView {
     const { app } = this;
     const channel = app.channels.get(label);
     const closed = app.closed.get(label) ?? app.gone.get(label) ?? (channel?.archived ? t('talk.archived') : undefined);
-    const may_join = label.startsWith('#') && app.is_listed && !one.is_member && channel && !channel.member && !channel.archived;
+    const may_join = label.startsWith('#') && app.listing.is_loaded && !one.is_member && channel && !channel.member && !channel.archived;
     show(this.composer.element, !closed && !may_join);
     show(this.foot, Boolean(closed || may_join));
     const state = may_join ? 'join' : (closed ?? '');

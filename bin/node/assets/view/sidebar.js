@@ -86,10 +86,10 @@ export class Sidebar {
     const is_kept = ({ label, unread }) => unread > 0 || label === app.route.label || !app.channels.get(label)?.archived;
     const items = app.store.list().filter(is_kept);
     this.follow(app.route.label);
-    show(this.empty, items.length === 0 && app.is_listed);
+    show(this.empty, items.length === 0 && app.listing.is_loaded);
     this.beginnings.update();
     show(this.offer, items.length > 0 && app.notices.is_open);
-    show(this.loading, items.length === 0 && !app.is_listed);
+    show(this.loading, items.length === 0 && !app.listing.is_loaded);
     this.foot();
     const make = (one) => this.make(one);
     for (const [name, { element, list, more }] of Object.entries(this.sections)) {

@@ -66,6 +66,7 @@ pub(super) const ASSETS: &[(&str, &str, &[u8])] = assets! {
     "fresh.js": SCRIPT,
     "histories.js": SCRIPT,
     "kept.js": SCRIPT,
+    "listing.js": SCRIPT,
     "lang/de.js": SCRIPT,
     "lang/en.js": SCRIPT,
     "main.js": SCRIPT,

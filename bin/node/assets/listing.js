@@ -1,0 +1,65 @@
+// Loads the list of conversations: at the start, and again when the store has found it outdated.
+
+import { ApiError, isPassing } from './api.js';
+
+/** Between two questions for the list: no fault of the page may keep a node busy. */
+const REFRESH_MS = 500;
+const AGAIN_MS = 1_000;
+
+export class Listing {
+  /** @param {import('./app.js').App} app */
+  constructor(app) {
+    this.app = app;
+    this.refreshed_at = -Infinity;
+    this.drop();
+  }
+
+  /** Forgets what was loaded or is under way. */
+  drop() {
+    clearTimeout(this.timer);
+    this.timer = undefined;
+    this.is_loaded = false;
+    /** The first load. @type {Promise<void> | null} */
+    this.first = null;
+  }
+
+  /** Waits for the first load, which is asked for once however many wait. */
+  async loaded() {
+    if (this.is_loaded) return;
+    this.first ??= this.refresh().finally(() => (this.first = null));
+    await this.first;
+  }
+
+  refreshIn(wait_ms) {
+    const rest_ms = this.refreshed_at + REFRESH_MS - performance.now();
+    this.timer ??= setTimeout(() => this.refresh(), Math.max(wait_ms, rest_ms));
+  }
+
+  async refresh() {
+    const { app } = this;
+    const { store } = app;
+    clearTimeout(this.timer);
+    this.timer = undefined;
+    this.refreshed_at = performance.now();
+    const asked = store.tick();
+    try {
+      const items = [];
+      let after = '';
+      do {
+        const page = await app.api.get(`/v1/conversations?limit=200${after}`);
+        if (store !== app.store) return;
+        items.push(...page.items);
+        if (after === '' && page.next && !this.is_loaded) store.setConversations(items, asked);
+        after = page.next ? `&after=${page.next}` : null;
+      } while (after !== null);
+      store.setConversations(items, asked);
+      this.is_loaded = true;
+      for (const item of items) app.closed.delete(item.conversation);
+      app.settle();
+    } catch (error) {
+      if (app.screen !== 'main' || store !== app.store) return;
+      if (!(error instanceof ApiError) || isPassing(error) || error.status >= 500) this.refreshIn(AGAIN_MS);
+    }
+    app.tell();
+  }
+}
