@@ -30,7 +30,7 @@ use wal::{Entry, EntryKind, Reader};
 pub use self::kept::{Live, Missed};
 pub(crate) use self::{
     ears::Ear,
-    texts::{Texts, TextsError, texts_at},
+    texts::{Texts, TextsError, Wanted, texts_at},
 };
 use self::{ears::Ears, kept::Kept};
 use crate::{

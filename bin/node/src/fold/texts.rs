@@ -26,6 +26,17 @@ pub(crate) struct Texts {
     snapshot: Snapshot,
 }
 
+/// Which of the entries that somebody can read are asked for.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Wanted {
+    /// Texts, files and pictures.
+    All,
+    /// Texts, and the pictures of people and emoji. The state is given without its files.
+    WithoutFiles,
+    /// Texts alone. Their number in a stretch of the log never rises, while an old upload can become a picture.
+    Texts,
+}
+
 /// Why not all texts can be read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TextsError {
@@ -66,16 +77,17 @@ pub(crate) fn texts_at(
 }
 
 impl Fold {
-    /// The state as it is now, and every text and file after `cursor` that somebody can read by it, or by what
-    /// `part` leaves of it. This looks at every message, so it must not run on a thread that serves clients.
+    /// The state as it is now, and the wanted entries after `cursor` that somebody can read by it. This looks at
+    /// every message, so it must not run on a thread that serves clients.
     pub(crate) fn texts_after(
         &self,
         store: &Store,
         cursor: u64,
-        part: impl Fn(State) -> State,
+        wanted: Wanted,
     ) -> Result<(State, Texts), TextsError> {
         for _ in 0..ATTEMPTS_MAX {
-            let state = part(self.state().clone());
+            let state = self.state().clone();
+            let state = if wanted == Wanted::WithoutFiles { state.without_files() } else { state };
             let index = state.applied();
             let term = store.reader.term_of(index);
             let snapshot = store.archive.snapshot_after(&store.reader, cursor, index)?;
@@ -83,7 +95,10 @@ impl Fold {
             let is_whole = snapshot.live_at() <= index;
             let Some(term) = term.filter(|_| is_whole) else { continue };
             let at = EntryId { term: Term(term), index: Index(index) };
-            let live = state.live().collect();
+            let live = match wanted {
+                Wanted::All | Wanted::WithoutFiles => state.live().collect(),
+                Wanted::Texts => state.texts().collect(),
+            };
             return Ok((state, Texts { at, after: cursor, live, snapshot }));
         }
         Err(TextsError::Overtaken)
@@ -204,7 +219,7 @@ mod tests {
     fn all_texts_after_a_cursor_come_from_history_and_log() {
         let (fold, store, _log, _dir) = chat(&[3, 5]);
         for cursor in 0..=10 {
-            let (state, mut texts) = fold.texts_after(&store, cursor, |state| state).unwrap();
+            let (state, mut texts) = fold.texts_after(&store, cursor, Wanted::All).unwrap();
             assert_eq!((state.applied(), texts.at().index), (9, Index(9)));
             let expected: Vec<u64> = [3, 5, 8, 9].into_iter().filter(|at| *at > cursor).collect();
             assert_eq!(texts.left(), expected.len() as u64);
@@ -223,7 +238,7 @@ mod tests {
     #[test]
     fn a_text_that_is_nowhere_is_told() {
         let (fold, store, _log, _dir) = chat(&[3]);
-        let (_, mut texts) = fold.texts_after(&store, 0, |state| state).unwrap();
+        let (_, mut texts) = fold.texts_after(&store, 0, Wanted::All).unwrap();
         let error = loop {
             match texts.next(1) {
                 Ok(next) => assert!(!next.is_empty(), "it ends as if all were there"),

@@ -1,4 +1,4 @@
-//! The thread that makes the index, below everything else.
+//! The low-priority thread that builds the search index.
 //!
 //! ```text
 //!   entries 1 ...................................................... applied
@@ -26,7 +26,7 @@ use super::{
     part::{Gathering, PART_BYTES, Stretch},
 };
 use crate::{
-    fold::{Fold, Texts, TextsError, command_of},
+    fold::{Fold, Texts, TextsError, Wanted, command_of},
     history::{StateError, Store},
 };
 
@@ -220,7 +220,7 @@ impl Builder {
 
     fn texts_after(&self, index: u64) -> Result<Texts, TextsError> {
         let Sources { fold, store, .. } = &self.sources;
-        fold.texts_after(store, index, chat::State::without_files).map(|(_, texts)| texts)
+        fold.texts_after(store, index, Wanted::Texts).map(|(_, texts)| texts)
     }
 
     /// Let go of every part that has a text which nobody can read any more.
@@ -322,8 +322,12 @@ impl Builder {
         let (stretch, bytes) = gathering.finish(end, self.seed);
         self.number += 1;
         let path = self.folder.join(format!("{}.{KIND}", self.number));
-        fs::write(&path, &bytes)?;
-        let Some(part) = Held::open(path, self.seed)? else { return Ok(false) };
+        let written = fs::write(&path, &bytes).and_then(|()| Held::open(path.clone(), self.seed));
+        if !matches!(written, Ok(Some(_))) {
+            // Nothing judges a file that is no part: it would keep its words when they are deleted.
+            remove(&path)?;
+        }
+        let Some(part) = written? else { return Ok(false) };
         tracing::debug!(?stretch, bytes = bytes.len(), "a part of the search index");
         self.put(part)?;
         Ok(true)
@@ -351,188 +355,4 @@ fn remove(path: &Path) -> Result<(), Fault> {
 }
 
 #[cfg(test)]
-mod tests {
-    use chat::{Action, Body, Command, MessageId, Register, RequestId, SessionId, State, Target};
-    use election::{EntryId, Index, Term};
-    use replication::CheckpointHead;
-    use tempfile::TempDir;
-    use wal::{Entry, EntryKind, Op};
-
-    use super::*;
-    use crate::{
-        clock::Clock,
-        fold::fold_into,
-        history::Start,
-        metrics::Metrics,
-        search::{Filters, Query, Words},
-        small_log,
-    };
-
-    const SECRET: &str = "xylophone";
-
-    /// A chat with a text for each of these, and then the deletion of some, on a log of its own.
-    fn sources(dir: &TempDir, texts: &[String], deleted: &[u64]) -> (Sources, wal::Log) {
-        let log_dir = tempfile::tempdir_in(dir.path()).unwrap().keep();
-        let mut log = small_log::create(&log_dir, small_log::options());
-        let store = small_log::store(&log_dir, &log);
-        let mut state = State::new(chat::Genesis::default());
-        let account = chat::AccountId(2);
-        let act = |action| Body::Act { account, session: SessionId(2), action };
-        let register = Register {
-            name: "ann".to_owned(),
-            password_hash: "$argon2id$".to_owned(),
-            invite: None,
-            token_hash: [1; 32],
-        };
-        let sends = texts.iter().map(|text| {
-            let (to, text) = (Target::user("ann"), text.clone());
-            act(Action::Send { to, text, reply_to: None, after_request: None })
-        });
-        let deletes = deleted.iter().map(|id| act(Action::Delete { message: MessageId(*id) }));
-        let bodies = std::iter::once(Body::Register(register)).chain(sends).chain(deletes);
-        // From the level on at which one can write to oneself.
-        state.pass_level(1, chat::limits::TALK_LEVEL);
-        let first = Entry::new(1, 1, EntryKind::NoOp, bytes::Bytes::new());
-        let now_us = 1_767_225_600_000_000_u64;
-        let entries = (2..).zip(bodies).map(|(index, body)| {
-            let command = Command::new(RequestId::new(now_us / 1_000, index.into()), body);
-            let payload = [&(now_us + index).to_le_bytes()[..], &command.encode()].concat();
-            Entry::new(index, 1, EntryKind::Command, payload.into())
-        });
-        let entries: Vec<Entry> = entries.collect();
-        fold_into(&mut state, &entries).unwrap();
-        let all = std::iter::once(first).chain(entries).collect();
-        log.stage(1, Op::Append(all));
-        log.write().unwrap();
-        log.sync().unwrap();
-        let at = EntryId { term: Term(1), index: Index(state.applied()) };
-        let start = Start { at, state, head: CheckpointHead::default() };
-        let fold = Fold::new(&start, Arc::new(Clock::start()), Metrics::new().fold);
-        let data_dir = dir.path().to_owned();
-        (
-            Sources { data_dir, log: 5, fold: Arc::new(fold), store, has_room: Box::new(|| true) },
-            log,
-        )
-    }
-
-    fn texts() -> Vec<String> {
-        let text = |at: usize| match at {
-            700 => format!("the {SECRET} is here"),
-            _ => format!("line {at} {}", "of many words ".repeat(10)),
-        };
-        (0..2_000).map(text).collect()
-    }
-
-    /// An index that is as good as it gets.
-    fn built(sources: Sources) -> Builder {
-        let (_stop, stopped) = sync_channel(0);
-        let mut builder = Builder::new(sources, TextIndex::default(), stopped);
-        // Whoever would stop it is gone, which is no reason to stop here.
-        builder.stopped = {
-            let (stop, stopped) = sync_channel(0);
-            mem::forget(stop);
-            stopped
-        };
-        builder.open().unwrap();
-        while builder.work().unwrap() {}
-        builder
-    }
-
-    fn words(query: &str) -> Words {
-        Query::parse(query, Filters::default()).unwrap().words
-    }
-
-    /// The texts that are worth a look.
-    fn worth(builder: &Builder, query: &str) -> Vec<u64> {
-        let mut hints = builder.index.hints(&words(query));
-        (3..2_003).filter(|index| hints.may_hold(&(*index..=*index))).collect()
-    }
-
-    fn files(dir: &TempDir) -> Vec<PathBuf> {
-        let found = fs::read_dir(dir.path().join(FOLDER)).unwrap();
-        found.map(|entry| entry.unwrap().path()).collect()
-    }
-
-    fn has_secret(dir: &TempDir) -> bool {
-        let has = |bytes: Vec<u8>| bytes.windows(SECRET.len()).any(|it| it == SECRET.as_bytes());
-        files(dir).iter().any(|path| has(fs::read(path).unwrap()))
-    }
-
-    #[test]
-    fn a_range_is_worth_a_look_where_one_of_its_texts_is() {
-        let dir = tempfile::tempdir().unwrap();
-        let (sources, _log) = sources(&dir, &texts(), &[]);
-        let builder = built(sources);
-        let mut hints = builder.index.hints(&words(SECRET));
-        let worth: Vec<u64> = (0..2_003).filter(|at| hints.may_hold(&(*at..=*at))).collect();
-        for first in (0..2_003).step_by(97) {
-            for last in (0..2_003).step_by(61) {
-                let has_one = worth.iter().any(|at| (first..=last).contains(at));
-                assert_eq!(hints.may_hold(&(first..=last)), has_one, "{first} to {last}");
-            }
-        }
-        assert!(hints.may_hold(&(9..=100_000)), "no part tells of the last ones");
-    }
-
-    #[test]
-    fn few_texts_are_worth_a_look() {
-        let dir = tempfile::tempdir().unwrap();
-        let (sources, _log) = sources(&dir, &texts(), &[]);
-        let builder = built(sources);
-        let found = worth(&builder, SECRET);
-        assert!(found.contains(&703) && found.len() < 300, "{} texts", found.len());
-        assert_eq!(worth(&builder, "words").len(), 2_000);
-        assert_eq!(worth(&builder, "nowhere").len(), 0);
-    }
-
-    #[test]
-    fn no_part_keeps_a_word_that_was_deleted() {
-        let dir = tempfile::tempdir().unwrap();
-        let (before, _log) = sources(&dir, &texts(), &[]);
-        built(before);
-        assert!(has_secret(&dir));
-        let (after, _log) = sources(&dir, &texts(), &[703]);
-        let builder = built(after);
-        assert!(!has_secret(&dir));
-        assert_eq!(worth(&builder, SECRET).len(), 0);
-        assert_eq!(worth(&builder, "words").len(), 2_000, "the rest is there again");
-    }
-
-    #[test]
-    fn a_checkpoint_after_a_deletion_waits_for_no_rest() {
-        let dir = tempfile::tempdir().unwrap();
-        let (before, _log) = sources(&dir, &texts(), &[]);
-        let mut builder = built(before);
-        builder.rested = Instant::now() + Duration::from_secs(3_600);
-        let (after, _log) = sources(&dir, &texts(), &[703]);
-        builder.sources = after;
-        assert!(!builder.work().unwrap() && has_secret(&dir), "nothing calls for a look");
-        let archive = &builder.sources.store.archive;
-        archive.begin_checkpoint(2_004, 1).unwrap().finish().unwrap();
-        builder.work().unwrap();
-        assert!(!has_secret(&dir));
-    }
-
-    #[test]
-    fn parts_are_taken_up_again_and_wrong_ones_made_anew() {
-        let dir = tempfile::tempdir().unwrap();
-        let start = || sources(&dir, &texts(), &[]);
-        let (first, _log) = start();
-        built(first);
-        let before = files(&dir);
-        let (again, _log) = start();
-        built(again);
-        assert_eq!(files(&dir), before, "nothing is made twice");
-        let mut bytes = fs::read(&before[0]).unwrap();
-        bytes[100] ^= 1;
-        fs::write(&before[0], bytes).unwrap();
-        let (damaged, _log) = start();
-        let builder = built(damaged);
-        assert!(!builder.index.parts().is_empty());
-        assert_eq!(worth(&builder, "nowhere").len(), 0);
-        // Another chat under the same numbers.
-        let others = texts().iter().map(|text| text.replace("many", "other")).collect::<Vec<_>>();
-        let (other, _log) = sources(&dir, &others, &[]);
-        assert_eq!(worth(&built(other), "other").len(), 2_000);
-    }
-}
+mod tests;

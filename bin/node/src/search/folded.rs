@@ -62,7 +62,11 @@ pub(super) fn class(c: char) -> Class {
         '\u{e01}'..='\u{eff}'
         | '\u{1000}'..='\u{11ff}'
         | '\u{1780}'..='\u{17ff}'
-        | '\u{2600}'..='\u{27bf}'
+        | '\u{2190}'..='\u{21ff}'
+        | '\u{2300}'..='\u{23ff}'
+        | '\u{25a0}'..='\u{27bf}'
+        | '\u{2934}'..='\u{2935}'
+        | '\u{2b00}'..='\u{2bff}'
         | '\u{3005}'..='\u{3007}'
         | '\u{3041}'..='\u{3096}'
         | '\u{3099}'..='\u{309f}'
@@ -97,7 +101,7 @@ impl Folded {
     }
 }
 
-/// The same for the simplest texts, in a tenth of the time.
+/// Folds an ASCII text, ten times as fast as [`fold`].
 fn fold_ascii(text: &str) -> String {
     let mut out = vec![b' '; text.len() + 2];
     // The next byte takes the place of a space that follows another one.
@@ -250,6 +254,7 @@ mod tests {
             ("ΟΔΟΣ οδός", " οδοσ οδοσ "),
             ("שָׁלוֹם", " שלום "),
             ("done 🎉👍🏽!", " done 🎉👍🏽 "),
+            ("⭐ at ⏰, ▶\u{fe0f}go", " ⭐ at ⏰ ▶ go "),
             ("Łódź", " lodz "),
             ("हिन्दी", " हिन्दी "),
         ] {

@@ -1,4 +1,4 @@
-//! The index of this node: its parts, and where by them a look at a text is worth it.
+//! This node's search index: its parts, and which stretches of the log may match.
 //!
 //! What always holds: what no part tells of is worth a look; so is everything in a part that cannot be read, which
 //! is then made again.

@@ -27,7 +27,8 @@ use super::{
 
 /// So a file begins.
 const MARK: [u8; 8] = *b"HFsearch";
-const VERSION: u32 = 1;
+/// Rises when the layout changes, or how texts are folded: older parts are made again.
+const VERSION: u32 = 2;
 const HEAD_BYTES: usize = 16;
 /// Bytes of text that a block has, or one text.
 const BLOCK_BYTES: usize = 2 << 10;

@@ -8,7 +8,7 @@ use super::{Call, Caller, ReadError, Refusal, Service};
 use crate::{
     backup::{Head, Writer},
     errors::chain,
-    fold::{Texts, TextsError},
+    fold::{Texts, TextsError, Wanted},
 };
 
 /// About how many bytes are handed on together.
@@ -58,8 +58,8 @@ impl Call {
 impl Service {
     /// The chat as it is now. This looks at every message, so it must not run on a thread that serves clients.
     fn backup(&self, place: OwnedSemaphorePermit, with_files: bool) -> Result<Backup, ReadError> {
-        let part = |state: chat::State| if with_files { state } else { state.without_files() };
-        let begun = self.inner.fold.texts_after(&self.inner.store, 0, part);
+        let wanted = if with_files { Wanted::All } else { Wanted::WithoutFiles };
+        let begun = self.inner.fold.texts_after(&self.inner.store, 0, wanted);
         let (state, texts) = begun.map_err(|error| ReadError::Log(chain(&error)))?;
         let head = Head {
             index: texts.at().index.0,
