@@ -24,10 +24,17 @@ pub(crate) struct Files {
     all: Map<FileId, Arc<File>>,
     /// Those that are in no message, by who sends them.
     uploads: Map<(AccountId, FileId), ()>,
-    /// The bytes of each account that has a file.
-    used: Map<AccountId, u64>,
+    /// The files of each account that has one.
+    used: Map<AccountId, Used>,
     bytes: u64,
     pub(crate) limits: FileLimits,
+}
+
+/// What the files of one account come to.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Used {
+    pub(crate) files: usize,
+    pub(crate) bytes: u64,
 }
 
 /// How large files may be, and for how long they are kept.
@@ -126,8 +133,8 @@ impl Files {
         self.bytes
     }
 
-    /// Bytes of the files that an account sent.
-    pub(crate) fn used_by(&self, account: AccountId) -> u64 {
+    /// What the files that an account sent come to.
+    pub(crate) fn used_by(&self, account: AccountId) -> Used {
         self.used.get(&account).copied().unwrap_or_default()
     }
 
@@ -160,7 +167,7 @@ impl Files {
         if is_upload {
             self.uploads.insert((by, id), ());
         }
-        self.count(by, 0, weight);
+        self.count(by, None, Some(weight));
         true
     }
 
@@ -173,21 +180,25 @@ impl Files {
         if !is_upload {
             self.uploads.remove(&(by, id));
         }
-        self.count(by, before, weight);
+        self.count(by, Some(before), Some(weight));
     }
 
     /// Remove a file. Says whether there was one.
     pub(crate) fn remove(&mut self, id: FileId) -> bool {
         let Some(file) = self.all.remove(&id) else { return false };
         self.uploads.remove(&(file.by, id));
-        self.count(file.by, file.weight(), 0);
+        self.count(file.by, Some(file.weight()), None);
         true
     }
 
-    fn count(&mut self, by: AccountId, before: u64, after: u64) {
-        self.bytes = self.bytes - before + after;
-        let used = self.used_by(by) - before + after;
-        if used == 0 {
+    /// Count a file whose weight changes; it has none before it is added, and after it is removed.
+    fn count(&mut self, by: AccountId, before: Option<u64>, after: Option<u64>) {
+        let changed = |bytes: u64| bytes - before.unwrap_or(0) + after.unwrap_or(0);
+        self.bytes = changed(self.bytes);
+        let Used { files, bytes } = self.used_by(by);
+        let files = files + usize::from(after.is_some()) - usize::from(before.is_some());
+        let used = Used { files, bytes: changed(bytes) };
+        if files == 0 {
             self.used.remove(&by);
         } else if before != after {
             self.used.insert(by, used);

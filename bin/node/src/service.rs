@@ -88,6 +88,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(20);
 const BACKUPS_MAX: usize = 1;
 /// Files that come at once: each holds some pieces in memory.
 const UPLOADS_MAX: usize = 64;
+/// Files of one account that come at once: more than a message brings, and too few to keep others out.
+pub(crate) const UPLOADS_OF_ONE_MAX: usize = 16;
 
 /// The node, as its gateways see it.
 #[derive(Clone, Debug)]
@@ -128,6 +130,7 @@ struct Shared {
     rates: budget::Rates,
     backups: budget::Places,
     uploads: budget::Places,
+    uploaders: budget::Shares<chat::AccountId>,
     pace: pace::Pace,
     searches: search::Searches,
     index: TextIndex,
@@ -149,6 +152,7 @@ impl Service {
             rates: budget::Rates::new(limits.requests_per_s),
             backups: budget::Places::new(BACKUPS_MAX),
             uploads: budget::Places::new(UPLOADS_MAX),
+            uploaders: budget::Shares::new(UPLOADS_OF_ONE_MAX),
             pace: pace::Pace::default(),
             searches: search::Searches::new(),
             index: TextIndex::default(),

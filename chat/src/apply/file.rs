@@ -57,7 +57,7 @@ impl State {
     }
 
     /// Does a file of so many bytes fit an account?
-    pub(crate) fn check_file_room(&self, account: AccountId, bytes: u64) -> Result<(), Rejection> {
+    fn check_file_room(&self, account: AccountId, bytes: u64) -> Result<(), Rejection> {
         let limits = &self.files.limits;
         if bytes > limits.file_bytes {
             return Err(Rejection::FileTooLarge);
@@ -68,7 +68,7 @@ impl State {
         if self.files.len() >= FILES_MAX || self.files.bytes() + bytes > limits.all_bytes {
             return Err(Rejection::FilesFull);
         }
-        if self.files.used_by(account) + bytes > limits.all_bytes / FILE_SHARES {
+        if self.files.used_by(account).bytes + bytes > limits.all_bytes / FILE_SHARES {
             return Err(Rejection::FilesOfOneFull);
         }
         Ok(())

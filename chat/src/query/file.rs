@@ -7,7 +7,7 @@ use crate::{
     command::{FileTick, Picture},
     files::{File, FileLimits},
     id::{AccountId, FileId, MessageId},
-    limits::{self, TICK_FILES_MAX},
+    limits::{self, FILES_OF_ONE_MAX, TICK_FILES_MAX},
     query::history::Posted,
     rejection::Rejection,
     rights::Right,
@@ -130,10 +130,14 @@ impl State {
         FileUsage { limits: self.files.limits, files: self.files.len(), bytes: self.files.bytes() }
     }
 
-    /// The bytes of all files that an account sent.
-    #[must_use]
-    pub fn files_used_by(&self, account: AccountId) -> u64 {
-        self.files.used_by(account)
+    /// May an account begin one more file, however small? The fold bounds only the bytes of an account, and the
+    /// outcome of a command never changes: so nodes ask this before they propose.
+    ///
+    /// # Errors
+    /// [`Rejection::FilesOfOneFull`].
+    pub fn may_begin_file(&self, account: AccountId) -> Result<(), Rejection> {
+        let has_room = self.files.used_by(account).files < FILES_OF_ONE_MAX;
+        if has_room { Ok(()) } else { Err(Rejection::FilesOfOneFull) }
     }
 
     /// The largest files, largest first.
@@ -167,14 +171,6 @@ impl State {
             })
         };
         Ok(all.into_iter().filter_map(view).collect())
-    }
-
-    /// Would this account's file of so many bytes be refused, as things stand?
-    ///
-    /// # Errors
-    /// As beginning it.
-    pub fn may_begin_file(&self, account: AccountId, bytes: u64) -> Result<(), Rejection> {
-        self.check_file_room(account, bytes)
     }
 
     /// The files that have been there for long enough by the clock `now_us`, if there are any.

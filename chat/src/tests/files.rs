@@ -10,7 +10,8 @@ use crate::{
     Target,
     files::FileLimits,
     limits::{
-        DAY_US, FILE_NAME_BYTES_MAX, FILES_PER_MESSAGE_MAX, PIECE_BYTES_MAX, SECOND_US, UPLOADS_MAX,
+        DAY_US, FILE_NAME_BYTES_MAX, FILES_OF_ONE_MAX, FILES_PER_MESSAGE_MAX, PIECE_BYTES_MAX,
+        SECOND_US, UPLOADS_MAX,
     },
     tests::{
         checkpoint::{read, written},
@@ -71,7 +72,8 @@ pub(super) fn check_files(state: &State) {
     }
     assert_eq!(state.files.bytes(), bytes);
     let people = || state.accounts.iter().map(|(id, _)| id);
-    assert_eq!(people().map(|by| state.files.used_by(by)).sum::<u64>(), bytes);
+    assert_eq!(people().map(|by| state.files.used_by(by).bytes).sum::<u64>(), bytes);
+    assert_eq!(people().map(|by| state.files.used_by(by).files).sum::<usize>(), state.files.len());
     assert_eq!(people().flat_map(|by| state.files.uploads_of(by)).count(), uploads);
 }
 
@@ -337,6 +339,21 @@ fn uploads_and_old_files_are_removed_in_time() {
     assert_eq!((shown.files.len(), shown.files_gone), (0, 1));
     assert!(world.state.message(world.id("bob"), message).unwrap().body.is_some());
     assert_eq!(read(&written(&world.state), 99).as_ref(), Ok(&world.state));
+}
+
+#[test]
+fn empty_files_of_one_account_leave_room_for_the_others() {
+    let mut world = people();
+    let (alice, first) = (world.id("alice"), begin(&mut world, "alice", 0));
+    let empty = world.state.files.get(first).unwrap().clone();
+    for number in 1..FILES_OF_ONE_MAX as u64 {
+        assert_eq!(world.state.may_begin_file(alice), Ok(()));
+        world.state.files.add(FileId(first.0 + number), empty.clone());
+    }
+    assert_eq!(world.state.may_begin_file(alice), Err(Rejection::FilesOfOneFull));
+    assert_eq!(world.state.may_begin_file(world.id("bob")), Ok(()));
+    world.state.files.remove(first);
+    assert_eq!(world.state.may_begin_file(alice), Ok(()));
 }
 
 #[test]

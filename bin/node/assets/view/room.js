@@ -60,7 +60,7 @@ export class Room {
     }
   }
 
-  draw({ file_bytes, all_bytes, retention, files, bytes, warning, largest }) {
+  draw({ file_bytes, all_bytes, retention, files, bytes, percent, warning, largest }) {
     const fill = (select, known, now) => {
       const choices = [...new Set([...known, now])].sort((one, other) => one - other);
       select.replaceChildren(...choices.map((many) => h('option', { value: many, selected: many === now }, size(many))));
@@ -70,7 +70,7 @@ export class Room {
     this.keeping.replaceChildren(...times(retention));
     for (const select of [this.each, this.all, this.keeping]) set(select, 'disabled', !['owner', 'admin'].includes(this.app.team.role ?? ''));
     say(this.used, t('room.used', { n: files, used: size(bytes), all: size(all_bytes) }));
-    say(this.warning, warning ? t('room.warning', { n: Math.floor((100 * bytes) / all_bytes) }) : '');
+    say(this.warning, warning ? t('room.warning', { n: percent ?? Math.floor((100 * bytes) / all_bytes) }) : '');
     show(this.warning, Boolean(warning));
     this.largest.replaceChildren(...(warning ? largest : []).map((file) => this.large(file)));
   }

@@ -6,13 +6,13 @@
 use std::time::Duration;
 
 use chat::{
-    Accepted, Answer, Body, Bytes, Command, FileId, Piece, Place, Rejection,
+    Accepted, AccountId, Answer, Body, Bytes, Command, FileId, Piece, Place, Rejection,
     limits::PIECE_BYTES_MAX,
 };
 use futures_util::future::join_all;
 use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 
-use super::{Call, Caller, Refusal, pace::PIECES_MAX, refusal::Kind};
+use super::{Call, Caller, Refusal, budget::Share, pace::PIECES_MAX, refusal::Kind};
 
 /// A file that is coming.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ pub struct Upload {
     held: Vec<u8>,
     /// How long a step may take.
     patience: Duration,
-    _place: OwnedSemaphorePermit,
+    _places: (OwnedSemaphorePermit, Share<AccountId>),
 }
 
 impl Call {
@@ -44,10 +44,11 @@ impl Call {
         offset: Option<u64>,
     ) -> Result<Upload, Refusal> {
         let patience = self.deadline.saturating_duration_since(Instant::now());
+        let (shared, busy) = (&self.service.shared, |why| Refusal::unavailable("busy", why));
+        let share = shared.uploaders.take(caller.account);
+        let share = share.ok_or_else(|| busy("too many files of yours come at once"))?;
         let place =
-            self.service.shared.uploads.take().ok_or_else(|| {
-                Refusal::unavailable("busy", "this node takes too many files now")
-            })?;
+            shared.uploads.take().ok_or_else(|| busy("this node takes too many files now"))?;
         self.barrier().await?;
         let source = self.look(|state| state.file(caller.account, file))?;
         let (bytes, received) = (source.view.bytes, source.received);
@@ -63,7 +64,17 @@ impl Call {
             Some(_) | None => Vec::new(),
         };
         let call = self.clone();
-        Ok(Upload { call, caller, file, bytes, received, from, held, patience, _place: place })
+        Ok(Upload {
+            call,
+            caller,
+            file,
+            bytes,
+            received,
+            from,
+            held,
+            patience,
+            _places: (place, share),
+        })
     }
 }
 

@@ -1,14 +1,18 @@
 //! Files: sent whole and in parts, shown with their message, read with ranges, and never run.
 
+use std::time::Duration;
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use chat::limits::PIECE_BYTES_MAX;
+use chat::{FileId, limits::PIECE_BYTES_MAX};
 use reqwest::{Method, RequestBuilder, StatusCode, header};
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::{
     fresh_key,
     kit::{Answer, Node, OWNER_TOKEN, PASSWORD, hear},
 };
+use crate::{genesis::token_hash, service::UPLOADS_OF_ONE_MAX};
 
 /// Bytes that show where they stand.
 fn bytes(count: usize) -> Vec<u8> {
@@ -277,9 +281,28 @@ async fn admins_see_what_files_take_and_say_how_much_they_may() {
     let told = change(&owner, body).await.json;
     assert_eq!(told["retention"], 86_400);
     assert!(told["warning"].as_str().unwrap().contains("81 %"), "{told}");
+    assert_eq!(told["percent"], 81);
     assert_eq!(upload(&node, &ann, "c", bytes(2_001)).await.code(), "file_too_large");
     assert_eq!(upload(&node, &ann, "c", bytes(1)).await.code(), "your_files_full");
     assert_eq!(change(&owner, json!({"all_bytes": u64::MAX})).await.code(), "file_limits_invalid");
     let metrics = node.service.metrics_text();
     assert!(metrics.contains("holdfast_files_size_bytes 3001"), "{metrics}");
+}
+
+#[tokio::test]
+async fn slow_uploads_of_one_account_keep_nobody_else_out() {
+    let node = Node::start();
+    let (ann, bob) = general(&node).await;
+    let file = upload(&node, &ann, "a.png", bytes(5)).await;
+    let file = FileId(file.json["id"].as_str().unwrap().parse().unwrap());
+    let call = node.service.call(Instant::now() + Duration::from_secs(30));
+    let caller = call.caller(token_hash(&ann)).await.unwrap();
+    let mut coming = Vec::new();
+    for _ in 0..UPLOADS_OF_ONE_MAX {
+        coming.push(call.upload(caller, file, None).await.unwrap());
+    }
+    assert_eq!(upload(&node, &ann, "b.png", bytes(5)).await.code(), "busy");
+    assert_eq!(upload(&node, &bob, "b.png", bytes(5)).await.status, StatusCode::CREATED);
+    coming.pop();
+    assert_eq!(upload(&node, &ann, "b.png", bytes(5)).await.status, StatusCode::CREATED);
 }

@@ -100,6 +100,8 @@ pub(in crate::http) struct Files {
     files: usize,
     /// How much they take.
     bytes: u64,
+    /// How full the room for files is, of a hundred: by their bytes, or by their number if that is nearer its bound.
+    percent: u64,
     /// What is soon to be done; absent when that is nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     warning: Option<String>,
@@ -144,7 +146,8 @@ impl From<ChangeFiles> for SetFileLimits {
 impl Files {
     pub(in crate::http) fn of(usage: &FileUsage, largest: Vec<LargeFile>) -> Self {
         let FileUsage { limits: FileLimits { file_bytes, all_bytes, keep }, files, bytes } = *usage;
-        let percent = (bytes * 100).checked_div(all_bytes).unwrap_or(100);
+        let by_number = (files * 100 / chat::limits::FILES_MAX) as u64;
+        let percent = (bytes * 100).checked_div(all_bytes).unwrap_or(100).max(by_number);
         let warning = || {
             format!(
                 "files take {percent} % of their room: delete messages with large ones, keep them for a \
@@ -160,6 +163,7 @@ impl Files {
             },
             files,
             bytes,
+            percent,
             warning: (percent >= WARN_PERCENT).then(warning),
             largest: largest.into_iter().map(Large::from).collect(),
         }
