@@ -1,7 +1,7 @@
 //! `send --file` and `file get`.
 
 use std::{
-    fs::{File, OpenOptions},
+    fs::{self, File, OpenOptions},
     io::{self, Write},
     path::{Path, PathBuf},
 };
@@ -12,7 +12,8 @@ use uuid::Uuid;
 
 use super::{admin::kept_for, app::App};
 use crate::{
-    Attachment, Client, ClientError, args::FilesArgs, output::visible_line, types::FileRoom,
+    Attachment, Client, ClientError, FileBytes, args::FilesArgs, output::visible_line,
+    types::FileRoom,
 };
 
 /// How many nodes are asked in all, when one after the other fails in the middle.
@@ -66,18 +67,32 @@ fn open(path: &Path) -> Result<File, ClientError> {
     ))
 }
 
-/// Reads a file to `path`, or to its own name here. Nothing that is there is replaced unless it is named.
+/// Reads a file to `path`, or to its own name here. Nothing that is there is replaced, and no half file is left.
 pub(super) async fn get(app: &App, id: u64, path: Option<&Path>) -> Result<(), ClientError> {
     let client = app.client()?;
-    let mut coming = client.file(id, 0).await?;
+    let coming = client.file(id, 0).await?;
     let path = path.map_or_else(|| own_name(id, coming.name.as_deref()), Path::to_path_buf);
     let shown = path.display().to_string();
+    if path == Path::new("-") {
+        return copy(app, (id, coming), (&shown, io::stdout())).await.map(drop);
+    }
+    let copied = copy(app, (id, coming), (&shown, create(&path)?)).await;
+    // The error of the download says more than one of the removal would.
+    let done = copied.inspect_err(|_| drop(fs::remove_file(&path)))?;
+    let object = json!({"id": id.to_string(), "file": &shown, "bytes": done});
+    app.output.done(&object, &format!("{}: {}", visible_line(&shown), HumanBytes(done)))
+}
+
+/// Writes all of a file, and goes on through another node when one fails. Gives its length.
+async fn copy(
+    app: &App,
+    (id, mut coming): (u64, FileBytes),
+    (shown, mut out): (&str, impl Write),
+) -> Result<u64, ClientError> {
+    let client = app.client()?;
     let failed = |source| ClientError::Io { action: format!("writing {shown}"), source };
-    let is_stdout = path == Path::new("-");
-    let mut out: Box<dyn Write> =
-        if is_stdout { Box::new(io::stdout()) } else { Box::new(create(&path)?) };
     let all = coming.bytes;
-    let progress = progress(app, &shown, all.unwrap_or(0));
+    let progress = progress(app, shown, all.unwrap_or(0));
     let (mut done, mut reasons) = (0, Vec::new());
     loop {
         match coming.next().await {
@@ -99,11 +114,7 @@ pub(super) async fn get(app: &App, id: u64, path: Option<&Path>) -> Result<(), C
     }
     out.flush().map_err(failed)?;
     progress.finish_and_clear();
-    if is_stdout {
-        return Ok(());
-    }
-    let object = json!({"id": id.to_string(), "file": &shown, "bytes": done});
-    app.output.done(&object, &format!("{}: {}", visible_line(&shown), HumanBytes(done)))
+    Ok(done)
 }
 
 /// Shows how much room files take, after a change if one is asked for.
