@@ -1,7 +1,12 @@
 //! Files on their way and at rest, while nodes die, lose their disks and rot; in backups, and gone when they are
 //! deleted.
 
-use std::{fs, path::PathBuf, time::Duration};
+use std::{
+    fs,
+    path::PathBuf,
+    process::{Output, Stdio},
+    time::{Duration, Instant},
+};
 
 use chat::limits::PIECE_BYTES_MAX;
 use chatctl::Client;
@@ -54,6 +59,7 @@ async fn a_file_comes_whole_while_the_leader_dies_and_with_one_of_three_dead() {
     while_talking(&mut cluster, &owner, "files", async |cluster, speakers| {
         let leader = cluster.leader(&owner).await;
         let mut ids = cluster.ids();
+        // The leader is the last.
         ids.rotate_left(usize::try_from(leader).unwrap());
         let sender = courier(cluster, &ids, &owner);
         let sent = bytes.clone();
@@ -76,11 +82,54 @@ async fn a_file_comes_whole_while_the_leader_dies_and_with_one_of_three_dead() {
         cluster.kill(leader);
         all_go_on(speakers).await;
         id = sending.await.unwrap();
+        let (alive, late) = (courier(cluster, &ids[..2], &owner), noise("late", MANY_BYTES));
+        assert!(alive.get(&alive.send(&late).await).await == late, "one that begins now is whole");
         cluster.spawn(leader);
         cluster.ready(leader).await;
     })
     .await;
     check_same_file(&cluster, &owner, &id, &bytes).await;
+}
+
+/// The node that `chatctl` talks to dies in the middle of the first of two files.
+#[tokio::test(flavor = "multi_thread")]
+async fn chatctl_sends_files_through_a_kill_and_gets_them_back() {
+    let (mut cluster, owner) = talking_cluster(3).await;
+    let home = tempfile::tempdir().unwrap();
+    let sent = [("large.bin", noise("large", LARGE_BYTES / 2)), ("small.txt", noise("small", 9))];
+    for (name, bytes) in &sent {
+        fs::write(home.path().join(name), bytes).unwrap();
+    }
+    let chatctl = |cluster: &Cluster, line: &str| {
+        let mut command = chatctl_of(home.path(), cluster, &[1, 2, 3]);
+        command.current_dir(home.path()).args(line.split(' ')).stdout(Stdio::piped());
+        command
+    };
+    let said = |output: Output| {
+        assert_eq!(output.status.code(), Some(0), "{output:?}");
+        serde_json::from_slice::<Value>(&output.stdout).unwrap()
+    };
+    said(chatctl(&cluster, "-o json login owner").output().unwrap());
+    let commit = async || owner.cluster().await.unwrap().nodes[0].commit.unwrap_or(0);
+    let before = commit().await;
+    let send = "-o json send #general both --file large.bin --file small.txt";
+    let mut sending = chatctl(&cluster, send).spawn().unwrap();
+    eventually("some pieces have come", async || commit().await > before + 8).await;
+    assert!(sending.try_wait().unwrap().is_none(), "it is on its way");
+    cluster.kill(1);
+    let message = said(sending.wait_with_output().unwrap());
+    assert_eq!(message["files"].as_array().unwrap().len(), sent.len());
+    for (at, (name, bytes)) in sent.iter().enumerate() {
+        assert_eq!(message["files"][at]["name"], *name);
+        let get = format!("-o json file get {}", message["files"][at]["id"].as_str().unwrap());
+        let refused = chatctl(&cluster, &get).output().unwrap();
+        assert_eq!(refused.status.code(), Some(2), "nothing is replaced: {refused:?}");
+        fs::remove_file(home.path().join(name)).unwrap();
+        said(chatctl(&cluster, &get).output().unwrap());
+        assert!(fs::read(home.path().join(name)).unwrap() == *bytes, "{name} is whole");
+    }
+    let room = said(chatctl(&cluster, "-o json admin files --each 50MiB").output().unwrap());
+    assert_eq!((&room["files"], &room["file_bytes"]), (&2.into(), &(50 << 20).into()));
 }
 
 /// Files behind the log are compacted, go with a checkpoint to a node without a disk, and outlive a restart of all.
@@ -155,14 +204,18 @@ async fn no_byte_of_a_deleted_file_is_left_after_the_deadline() {
     courier.post("#general", "b", &[&ids[2]]).await;
     owner.set_settings(None, Some(ERASE_WITHIN.as_secs())).await.unwrap();
     let gone = deleted["id"].as_str().unwrap().parse().unwrap();
+    let deleted_at = Instant::now();
     owner.delete(gone).await.unwrap();
     let path = format!("/v1/files/{}", ids[1]);
     courier.ask((Method::DELETE, &path), StatusCode::NO_CONTENT, |request| request).await;
     eventually("the deleted files leave all disks", async || {
+        let is_late = deleted_at.elapsed() > ERASE_WITHIN;
         let is_there = |mark: &str| {
             cluster.ids().into_iter().any(|node| find(&cluster, node, mark.as_bytes()).is_some())
         };
-        !is_there(marks[0]) && !is_there(marks[1])
+        let are_gone = !is_there(marks[0]) && !is_there(marks[1]);
+        assert!(are_gone || !is_late, "they are there after the deadline");
+        are_gone
     })
     .await;
     check_same_file(&cluster, &owner, &ids[2], &noise(marks[2], 2 * PIECE_BYTES_MAX)).await;

@@ -10,6 +10,7 @@ use serde_json::json;
 use tests::{
     cluster::{Cluster, eventually},
     conversation::whole_history,
+    courier::{Courier, noise},
     mark::Mark,
     small_disk::SmallDisk,
 };
@@ -167,6 +168,35 @@ async fn a_follower_without_room_sends_its_readers_elsewhere() {
     .await;
     let reader = cluster.client_with(&[1, 2, 3], owner.token());
     assert!(!whole_history(&reader, &general()).await.is_empty(), "another node answers");
+}
+
+/// One disk of three is too small for a file, which is refused; then it fills up while another file is on its way.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_without_room_is_no_reason_to_lose_half_a_file() {
+    let Some(disk) = SmallDisk::mount(DISK_BYTES) else { return };
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    keep_data_on(&disk, &cluster.node_dir(3), 3);
+    cluster.spawn_all().await;
+    let owner = cluster.owner().await;
+    let token = owner.token().unwrap();
+    let courier = Courier::new(&cluster, &[1, 2], &token);
+    let url = format!("{}/v1/files", cluster.url(1));
+    let begin = async |bytes: usize| {
+        let request = cluster.http().post(&url).bearer_auth(&token);
+        request.header("Upload-Length", bytes).send().await.unwrap()
+    };
+    eventually("a large file is refused", async || is_disk_full(begin(25 << 20).await).await).await;
+
+    let bytes = noise("halves", 4 << 20);
+    let id = courier.begin(bytes.len()).await;
+    courier.bring(&id, &bytes[..bytes.len() / 2]).await;
+    disk.fill_up_to(RESERVE_BYTES / 4);
+    seen(&owner, "whose disk is full", |status| rooms(status)[2] != "enough").await;
+    courier.bring(&id, &bytes).await;
+    assert!(courier.get(&id).await == bytes, "the others have it whole");
+    disk.empty();
+    let returned = Courier::new(&cluster, &[3], &token);
+    assert!(returned.get(&id).await == bytes, "and so has the node, when it has room again");
 }
 
 /// The leader's disk alone is full: another one leads, and writes go on.

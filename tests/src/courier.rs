@@ -80,11 +80,28 @@ impl Courier {
     /// # Panics
     /// When nothing of it comes for too long.
     pub async fn send(&self, bytes: &[u8]) -> String {
+        let id = self.begin(bytes.len()).await;
+        self.bring(&id, bytes).await;
+        id
+    }
+
+    /// Begins a file of so many bytes; gives its id.
+    ///
+    /// # Panics
+    /// When that takes too long.
+    pub async fn begin(&self, bytes: usize) -> String {
         let begin = (Method::POST, "/v1/files");
-        let length = |request: RequestBuilder| request.header("Upload-Length", bytes.len());
+        let length = |request: RequestBuilder| request.header("Upload-Length", bytes);
         let begun: Value =
             self.ask(begin, StatusCode::CREATED, length).await.json().await.expect("JSON");
-        let id = begun["id"].as_str().expect("an id").to_owned();
+        begun["id"].as_str().expect("an id").to_owned()
+    }
+
+    /// Brings what is missing of a file's first bytes.
+    ///
+    /// # Panics
+    /// When nothing of them comes for too long.
+    pub async fn bring(&self, id: &str, bytes: &[u8]) {
         let path = format!("/v1/files/{id}");
         let (mut before, mut deadline) = (0, Instant::now() + PATIENCE);
         for at in 0.. {
@@ -92,7 +109,7 @@ impl Courier {
             let offset = head.headers()["upload-offset"].to_str().expect("text");
             let offset: usize = offset.parse().expect("a number");
             if offset == bytes.len() {
-                return id;
+                return;
             }
             if offset > before {
                 (before, deadline) = (offset, Instant::now() + PATIENCE);
@@ -104,7 +121,6 @@ impl Courier {
                 sleep(PAUSE).await;
             }
         }
-        unreachable!("it goes on until it is done")
     }
 
     /// Sends a message with files; gives it.

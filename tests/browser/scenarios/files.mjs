@@ -16,7 +16,10 @@ export async function play(stage) {
   const { ann, ben, cleo } = await stage.trio("plans");
   await pictures(ann, ben);
   await others(ann, ben);
+  await dropped(ann, ben);
+  await isCancelled(stage, ann);
   await goesOn(stage, ann, cleo);
+  await warns(stage, ann);
   await isDeleted(stage, ann, ben, cleo);
 }
 
@@ -61,6 +64,70 @@ async function others(ann, ben) {
   assert.notEqual(await ben.page.title(), "taken");
 }
 
+/** Two files are dropped on the conversation, and go with one message. */
+async function dropped(ann, ben) {
+  await ann.at("composer").evaluate(drop, ["first.txt", "second.txt"]);
+  await tray(ann, "done").nth(1).waitFor();
+  await ann.say("Both lists");
+  await ben.sees("Both lists");
+  const names = await ben.message("Both lists").getByTestId("file").allTextContents();
+  assert.deepEqual(names.map((name) => name.match(/\w+\.txt/)[0]), ["first.txt", "second.txt"]);
+}
+
+/** Chooses a large file. Its first piece comes, the second is held back until `goOn` is called. */
+async function begun(ann, buffer) {
+  const { promise: released, resolve: goOn } = signal();
+  const { promise: held, resolve: isHeld } = signal();
+  await ann.page.route("**/v1/files/*", async (route) => {
+    if (Number(route.request().headers()["upload-offset"]) > 0) {
+      isHeld();
+      await released;
+    }
+    // A request that was cancelled meanwhile goes nowhere.
+    await route.continue().catch(() => {});
+  });
+  await ann.at("attach-input").setInputFiles([{ name: "plans.bin", mimeType: "application/octet-stream", buffer }]);
+  await held;
+  const bar = tray(ann, "going").locator("progress");
+  await eventually("its progress is shown", () => bar.evaluate((one) => one.value > 0 && one.value < one.max));
+  return async () => {
+    goOn();
+    await ann.page.unrouteAll({ behavior: "wait" });
+  };
+}
+
+function signal() {
+  let resolve;
+  return { promise: new Promise((done) => (resolve = done)), resolve };
+}
+
+/** A file that is cancelled on its way takes no room. */
+async function isCancelled(stage, ann) {
+  const owner = await stage.account("ann").login();
+  const count = async () => (await owner.must("GET", "/v1/admin/files")).files;
+  const before = await count();
+  const goOn = await begun(ann, Buffer.alloc(1 << 20));
+  assert.equal(await count(), before + 1);
+  await ann.at("upload-drop").click();
+  await goOn();
+  await ann.at("upload").waitFor({ state: "detached" });
+  await eventually("the nodes have given it up", async () => (await count()) === before);
+}
+
+/** An owner sees what files take, and is warned of the largest when they take 80 % of their room. */
+async function warns(stage, ann) {
+  const owner = await stage.account("ann").login();
+  const { bytes } = await owner.must("GET", "/v1/admin/files");
+  await owner.must("PATCH", "/v1/admin/files", { all_bytes: Math.floor(bytes / 0.85) });
+  await ann.at("open-team").click();
+  await ann.at("team-rules").click();
+  await ann.at("file-warning").getByText("85 %").waitFor();
+  assert.match(await ann.page.locator(".largest li").first().textContent(), /plans\.bin/);
+  await ann.at("all-bytes").selectOption(String(1 << 30));
+  await ann.at("file-warning").waitFor({ state: "hidden" });
+  await ann.page.keyboard.press("Escape");
+}
+
 /** What has come to a node that dies is with the others, and the rest follows. */
 async function goesOn(stage, ann, cleo) {
   const buffer = Buffer.alloc(LARGE_BYTES, (_, at) => at);
@@ -68,12 +135,11 @@ async function goesOn(stage, ann, cleo) {
   stage.nodesMayDie();
   // A piece whose answer was lost comes once more, and is there.
   stage.mayBeRefused(409);
-  await ann.at("attach-input").setInputFiles([{ name: "plans.bin", mimeType: "application/octet-stream", buffer }]);
+  const goOn = await begun(ann, buffer);
   await ann.say("All of it");
-  const bar = tray(ann, "going").locator("progress");
-  await eventually("a part is there", async () => (await bar.count()) === 0 || (await bar.evaluate((one) => one.value)) > 0);
   const node = await ann.servedBy();
   await stage.director.kill(node);
+  await goOn();
   await ann.isServedByAnother(node);
   await ann.seesSent("All of it");
   const { items } = await cleo.must("GET", "/v1/channels/plans/messages");
@@ -95,6 +161,13 @@ async function isDeleted(stage, ann, ben, cleo) {
 }
 
 const hash = (bytes) => createHash("sha256").update(bytes).digest("hex");
+
+/** Runs in the page: files are dragged onto the conversation. */
+function drop(field, names) {
+  const dataTransfer = new DataTransfer();
+  for (const name of names) dataTransfer.items.add(new File([name], name, { type: "text/plain" }));
+  for (const type of ["dragover", "drop"]) field.dispatchEvent(new DragEvent(type, { dataTransfer, bubbles: true, cancelable: true }));
+}
 
 /** Runs in the page: a screenshot comes with the clipboard. */
 async function paste(field, { width, height }) {
