@@ -3,7 +3,10 @@
 //! `-- MIB NODES` says how much comes in all at the end, 1,024 when nothing is said, and on how many nodes: all share
 //! the disk, which needs room for twice as much on each.
 
-use std::time::{Duration, Instant};
+use std::{
+    pin::pin,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context, Result, ensure};
 use benches::{
@@ -18,13 +21,15 @@ use tests::{
 };
 use tokio::{
     sync::watch,
-    time::{interval, sleep},
+    time::{interval, sleep, timeout},
 };
 
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
 const ROUNDS: usize = 5;
 /// Between two messages.
 const SEND_EVERY: Duration = Duration::from_millis(10);
+/// Between two looks at the nodes' memory.
+const LOOK_EVERY: Duration = Duration::from_millis(20);
 const MIB: usize = 1 << 20;
 
 #[tokio::main]
@@ -46,6 +51,7 @@ async fn main() -> Result<()> {
     let change = (Method::PATCH, "/v1/admin/files");
     courier.ask(change, StatusCode::OK, |request| request.json(&limits)).await;
 
+    let before = most_memory(&cluster)?;
     let (stop, stopped) = watch::channel(false);
     let talking = tokio::spawn(talk(owner.clone(), stopped));
     let mut spans = Vec::new();
@@ -71,13 +77,18 @@ async fn main() -> Result<()> {
         through_a_failover(&mut cluster, &owner, &courier, bytes).await?;
     }
 
-    let before = most_memory(&cluster)?;
     let mut most = before;
     for at in (0..all).step_by(step) {
-        let id = courier.send(&noise(&format!("at {at}"), step.min(all - at))).await;
+        let file = noise(&format!("at {at}"), step.min(all - at));
+        let mut sending = pin!(courier.send(&file));
+        let id = loop {
+            most = most.max(most_memory(&cluster)?);
+            if let Ok(id) = timeout(LOOK_EVERY, &mut sending).await {
+                break id;
+            }
+        };
         // Only so many files may wait for their messages.
         courier.post("#general", "", &[&id]).await;
-        most = most.max(most_memory(&cluster)?);
     }
     let more = format!("after {} MiB of files; {before:.0} before", all / MIB);
     say_against("memory above, MiB", most - before, Bound::AtMost(64.0), &more);
@@ -93,7 +104,7 @@ async fn main() -> Result<()> {
     Ok(())
 }
 
-/// A file comes while the leader is killed.
+/// A file comes while the leader is killed, and another one while it is dead.
 async fn through_a_failover(
     cluster: &mut Cluster,
     owner: &Client,
@@ -113,6 +124,11 @@ async fn through_a_failover(
     let took = begun.elapsed().as_secs_f64();
     ensure!(courier.get(&id).await == file, "the file is whole");
     say(&format!("{} MiB up while the leader is killed: {took:.1} s, whole", bytes / MIB));
+    let (begun, file) = (Instant::now(), noise("one dead", bytes));
+    let id = courier.send(&file).await;
+    let took = begun.elapsed().as_secs_f64();
+    ensure!(courier.get(&id).await == file, "the file is whole");
+    say(&format!("{} MiB up while it stays dead: {took:.1} s, whole", bytes / MIB));
     cluster.spawn(leader);
     cluster.ready(leader).await;
     Ok(())

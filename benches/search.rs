@@ -1,5 +1,6 @@
 //! Search in a million messages, of which one reader can see all that stand in channels: words that are rare and
-//! common, phrases, while the index is made and with it; and what the index takes.
+//! common, phrases, without an index, while it is made and with it; and what the index takes. All three must find
+//! the same messages.
 //!
 //! The log is written by itself, in the words of a made-up language: the nth is said as often as in a human one, one
 //! nth of the time that the first one is. `-- FILE` has the lines of a file instead, each once: how much of a text the
@@ -14,7 +15,7 @@ use std::{
 
 use anyhow::{Result, ensure};
 use benches::{
-    Bound, answered_list, files_bytes, is_full_run, memory_bytes, millis, percentile, say,
+    Bound, answered_list, files_bytes, is_full_run, median, memory_bytes, millis, percentile, say,
     say_against, town_log,
 };
 use chat::{Action, Body, Command};
@@ -30,6 +31,8 @@ const PAGE: u64 = 20;
 /// Searches of each kind.
 const ROUNDS: usize = 100;
 const ROUNDS_WITHOUT: usize = 5;
+/// Times that appends are measured without an index and while it is made, in turn.
+const ROUNDS_APPENDS: usize = 7;
 
 /// Words from so many classes, each of which has twice as many words as the one before and is said as often.
 const CLASSES: u64 = 16;
@@ -46,6 +49,12 @@ enum Language {
 }
 
 impl Language {
+    /// Without spaces between words each letter makes a term, and the index is larger.
+    fn has_spaces(&self) -> bool {
+        let Self::Lines(lines) = self else { return true };
+        2 * lines.iter().filter(|line| line.is_ascii()).count() > lines.len()
+    }
+
     fn text(&self, index: u64) -> String {
         match self {
             Self::Made => numbers(index).map(word).collect::<Vec<_>>().join(" "),
@@ -110,59 +119,94 @@ async fn main() -> Result<()> {
             command
         },
     )?;
-    cluster.spawn(1);
-    cluster.ready(1).await;
     say(&format!("{messages} messages with {} MiB of text", text_bytes >> 20));
-    let pid = cluster.pid(1).to_string();
+    let (folder, kinds) = (data.join("search"), kinds(&language, last));
 
-    let rounds = |full| if is_full_run() { full } else { 1 };
-    for (name, query) in kinds(&language, last) {
-        let name = format!("{name}, no index");
-        look(&owner, &name, &query, (rounds(ROUNDS_WITHOUT), 2_000.0)).await?;
-    }
-    let mut most: f64 = 0.0;
-    let folder = data.join("search");
-    let bytes = when_made(&folder, || {
-        most = most.max(memory_bytes(&pid, "RssAnon")?);
-        Ok(())
-    });
-    let share = bytes.await? as f64 / text_bytes as f64;
-    // Lines are brought for scripts without spaces between words, where each letter makes a term.
-    let share_max = if matches!(language, Language::Made) { 0.2 } else { 0.4 };
+    start(&mut cluster, &folder, Index::Missing).await?;
+    let scanned = look_slowly(&owner, &kinds, "no index").await?;
+    // All else that a first start does is done by now.
+    restart(&mut cluster, &folder, Index::Missing).await?;
+    let without = most_memory(&cluster, &folder).await?;
+    restart(&mut cluster, &folder, Index::Anew).await?;
+    let more = (most_memory(&cluster, &folder).await? - without) / f64::from(1 << 20);
+    say_against("memory while it builds, MiB", more, Bound::AtMost(50.0), "more than without");
+    let share = files_bytes(&folder, &[""])? as f64 / text_bytes as f64;
+    let share_max = if language.has_spaces() { 0.2 } else { 0.4 };
     say_against("index, share of the text", share, Bound::AtMost(share_max), "");
-    let more = (most - memory_bytes(&pid, "RssAnon")?) / f64::from(1 << 20);
-    say_against("memory while it builds, MiB", more, Bound::AtMost(50.0), "more than after it");
-    for (name, query) in kinds(&language, last) {
-        let bound = if name == "phrase of common words" { 2_000.0 } else { 50.0 };
-        look(&owner, name, &query, (rounds(ROUNDS), bound)).await?;
+    for ((name, query), scanned) in kinds.iter().zip(&scanned) {
+        let bound = if *name == "phrase of common words" { 2_000.0 } else { 50.0 };
+        let found = look(&owner, name, query, (rounds(ROUNDS), bound)).await?;
+        ensure!(found.starts_with(scanned), "{name}: the index finds other messages than a scan");
     }
+    restart(&mut cluster, &folder, Index::Anew).await?;
+    let building = look_slowly(&owner, &kinds, "building").await?;
+    ensure!(building == scanned, "half an index finds other messages than a scan");
 
-    // All else that a first start does is done: the index alone is made again.
     owner.create_channel("appends", false, None).await?;
-    ensure!(cluster.terminate(1).await == Some(0), "the node stops in order");
-    fs::remove_dir_all(&folder)?;
-    cluster.spawn(1);
-    cluster.ready(1).await;
-    let building = appends_per_s(&owner).await?;
-    when_made(&folder, || Ok(())).await?;
-    let built = appends_per_s(&owner).await?;
-    let more = format!("{building:.0} and {built:.0} per second");
-    say_against("appends while it builds", building / built, Bound::AtLeast(0.95), &more);
+    let mut ratios = Vec::new();
+    for _ in 0..rounds(ROUNDS_APPENDS) {
+        restart(&mut cluster, &folder, Index::Missing).await?;
+        let without = appends_per_s(&owner).await?;
+        restart(&mut cluster, &folder, Index::Anew).await?;
+        ratios.push(appends_per_s(&owner).await? / without);
+    }
+    let made = files_bytes(&folder, &[""])? as f64 / (share * text_bytes as f64);
+    let more = format!("of without; {:.0} % of the index was made at the end", made * 100.0);
+    say_against("appends while it builds", median(&ratios), Bound::AtLeast(0.95), &more);
     Ok(())
 }
 
-/// Wait until nothing is added to the index any more; returns its bytes.
-async fn when_made(folder: &Path, mut meanwhile: impl FnMut() -> Result<()>) -> Result<u64> {
-    let (mut bytes, mut quiet) = (0, Instant::now());
-    while quiet.elapsed() < Duration::from_secs(if is_full_run() { 6 } else { 1 }) {
-        meanwhile()?;
-        let now = files_bytes(folder, &[""])?;
+/// A smoke run has one round.
+fn rounds(full: usize) -> usize {
+    if is_full_run() { full } else { 1 }
+}
+
+/// The index with which a node starts.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Index {
+    /// It has none and can make none: a file stands in the folder's place.
+    Missing,
+    /// It has none, and makes it.
+    Anew,
+}
+
+async fn restart(cluster: &mut Cluster, folder: &Path, index: Index) -> Result<()> {
+    ensure!(cluster.terminate(1).await == Some(0), "the node stops in order");
+    start(cluster, folder, index).await
+}
+
+async fn start(cluster: &mut Cluster, folder: &Path, index: Index) -> Result<()> {
+    if folder.is_dir() { fs::remove_dir_all(folder) } else { fs::remove_file(folder) }?;
+    if index == Index::Missing {
+        fs::write(folder, "")?;
+    }
+    cluster.spawn(1);
+    cluster.ready(1).await;
+    Ok(())
+}
+
+/// Search a few times for each kind, without the help of a whole index.
+async fn look_slowly(reader: &Client, kinds: &[(&str, Asked)], when: &str) -> Result<Vec<Found>> {
+    let mut found = Vec::new();
+    for (name, query) in kinds {
+        let name = format!("{name}, {when}");
+        found.push(look(reader, &name, query, (rounds(ROUNDS_WITHOUT), 2_000.0)).await?);
+    }
+    Ok(found)
+}
+
+/// The most bytes of memory that the node holds until nothing is added to the index any more.
+async fn most_memory(cluster: &Cluster, folder: &Path) -> Result<f64> {
+    let (mut bytes, mut quiet, mut most) = (0, Instant::now(), 0.0_f64);
+    while quiet.elapsed() < Duration::from_millis(if is_full_run() { 6_000 } else { 200 }) {
+        most = most.max(memory_bytes(&cluster.pid(1).to_string(), "RssAnon")?);
+        let now = if folder.is_dir() { files_bytes(folder, &[""])? } else { 0 };
         if now != bytes {
             (bytes, quiet) = (now, Instant::now());
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    Ok(bytes)
+    Ok(most)
 }
 
 /// Messages that one client sends in a second, many in flight; in the middle of a few tries.
@@ -180,26 +224,29 @@ async fn appends_per_s(sender: &Client) -> Result<f64> {
         ensure!(sent.acknowledged == count as u64, "{sent:?}");
         rates.push(count as f64 / begun.elapsed().as_secs_f64());
     }
-    rates.sort_by(f64::total_cmp);
-    Ok(rates[rates.len() / 2])
+    Ok(median(&rates))
 }
 
 /// What is looked for in a round: each time something else.
 type Asked = Box<dyn Fn(usize) -> String>;
 
+/// The ids of the first results of each round.
+type Found = Vec<Vec<u64>>;
+
 /// The kinds of searches, each with its name.
 fn kinds(language: &Language, last: u64) -> Vec<(&'static str, Asked)> {
     let at = move |round: usize| last / 2 + 7_919 * round as u64 % (last / 2);
     if let Language::Lines(_) = language {
+        let has_spaces = language.has_spaces();
+        let is_typed =
+            move |letter: &char| letter.is_alphabetic() && letter.is_ascii() == has_spaces;
         let piece = |length: usize| {
             let language = language.clone();
             let piece = move |round| {
                 // One that somebody may type: from the middle of a text, without a gap.
-                let texts = (at(round)..).map(|index| language.text(index).chars().collect());
+                let texts = (at(round)..last).map(|index| language.text(index).chars().collect());
                 let mut pieces = texts.filter_map(|letters: Vec<char>| {
-                    let pieces = letters.windows(length).filter(|piece| {
-                        piece.iter().all(|letter| letter.is_alphabetic() && !letter.is_ascii())
-                    });
+                    let pieces = letters.windows(length).filter(|piece| piece.iter().all(is_typed));
                     let pieces: Vec<_> = pieces.collect();
                     pieces.get(pieces.len() / 2).map(|piece| piece.iter().collect())
                 });
@@ -221,7 +268,7 @@ fn kinds(language: &Language, last: u64) -> Vec<(&'static str, Asked)> {
         format!("\"{}\"", [common(round), common(round + 3), common(round + 11)].join(" "))
     };
     vec![
-        ("rare word", Box::new(move |round| format!("\"{}\"", some(round)[1]))),
+        ("rare word", Box::new(move |round| some(round)[1].clone())),
         ("common word", Box::new(common)),
         (
             "phrase with a rare word",
@@ -237,30 +284,30 @@ async fn look(
     name: &str,
     query: &dyn Fn(usize) -> String,
     (rounds, bound): (usize, f64),
-) -> Result<()> {
-    let (mut waits, mut results) = (Vec::new(), 0);
+) -> Result<Found> {
+    let (mut waits, mut results) = (Vec::new(), Found::new());
     for round in 0..rounds {
         let text = query(round);
         let mut search = SearchQuery { text, limit: Some(PAGE), ..SearchQuery::default() };
-        let (begun, mut found) = (Instant::now(), 0);
+        let (begun, mut found) = (Instant::now(), Vec::new());
         loop {
             let page = reader.search(&search).await?;
-            found += page.items.len() as u64;
+            found.extend(page.items.iter().map(|item| item.message.id));
             search.next = page.next;
-            if found >= PAGE || search.next.is_none() {
+            if found.len() as u64 >= PAGE || search.next.is_none() {
                 break;
             }
         }
         waits.push(millis(begun.elapsed()));
-        results += found;
+        results.push(found);
     }
-    let results = results / rounds as u64;
-    let more = format!("ms; p50 {:.1}, {results} results each", percentile(&waits, 500));
+    let each = results.iter().map(Vec::len).sum::<usize>() / rounds;
+    let more = format!("ms; p50 {:.1}, {each} results each", percentile(&waits, 500));
     say_against(&format!("{name}, p99"), percentile(&waits, 990), Bound::AtMost(bound), &more);
-    Ok(())
+    Ok(results)
 }
 
-/// The same command with another text, if it has one; and the bytes of that.
+/// A command with another text, if it has one; and the bytes of that.
 fn saying(command: Command, said: &str) -> (Command, u64) {
     let Body::Act { account, session, action } = command.body().clone() else {
         return (command, 0);
