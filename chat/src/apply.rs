@@ -19,7 +19,7 @@ mod team;
 use talk::Calls;
 
 use crate::{
-    command::{Action, Body, Command},
+    command::{Action, Body, Command, Posting, TalkAct},
     hash,
     id::{AccountId, SessionId},
     limits::TALK_LEVEL,
@@ -28,6 +28,9 @@ use crate::{
     request::{Admission, RequestId},
     state::State,
 };
+
+/// The number by which [`Action::Send`] is encoded, for ever.
+const SEND_VARIANT: u32 = 5;
 
 /// What an entry is applied under.
 #[derive(Clone, Copy, Debug)]
@@ -191,7 +194,11 @@ impl Action {
             }
             Self::OpenToken { .. } => of(&Self::OpenToken { token_hash: [0; 32] }),
             Self::Team(act) => of(&Self::Team(act.without_token())),
-            Self::Talk(act) => of(&act.as_retried()),
+            // Another build may find other names in the same text, and one of a lower level sent it as `Send`.
+            Self::Talk(TalkAct::Post(Posting { to, text, reply_to, after_request, .. })) => {
+                let as_send = (hash::Tag::Act, SEND_VARIANT, to, text, reply_to, after_request);
+                hash::continued(hash::START, &as_send)
+            }
             Self::File(act) => of(&Self::File(act.as_retried())),
             Self::Logout { .. }
             | Self::CreateChannel { .. }
@@ -204,6 +211,7 @@ impl Action {
             | Self::Edit { .. }
             | Self::Delete { .. }
             | Self::SetEraseWithin { .. }
+            | Self::Talk(_)
             | Self::Face(_) => of(self),
         }
     }

@@ -240,10 +240,19 @@ pub fn text(text: &str) -> Result<(), Rejection> {
     if text.len() > TEXT_BYTES_MAX {
         return Err(Rejection::TextTooLong);
     }
-    if text.chars().any(|c| c.is_control() && c != '\n' && c != '\t') {
+    // Every control character begins with one of these bytes.
+    let may_be_control = |byte| matches!(byte, 0..=0x08 | 0x0b..=0x1f | 0x7f | 0xc2);
+    if has_byte(text, may_be_control)
+        && text.chars().any(|c| c.is_control() && c != '\n' && c != '\t')
+    {
         return Err(Rejection::TextControl);
     }
     Ok(())
+}
+
+/// Is one of the text's bytes wanted? The search never ends early, so the processor looks at many bytes at once.
+pub(crate) fn has_byte(text: &str, is_wanted: impl Fn(u8) -> bool) -> bool {
+    text.bytes().fold(0, |found, byte| found | u8::from(is_wanted(byte))) != 0
 }
 
 /// Judge the text of a message that brings files: it may be empty.

@@ -28,8 +28,8 @@ pub(crate) struct Posts {
     open: Chunk,
     /// How many messages there are.
     count: u64,
-    /// Index and log time of the last message.
-    last: (u64, u64),
+    /// The last message, which is asked for most.
+    last: Option<Post>,
 }
 
 /// What one author sent to a conversation.
@@ -60,11 +60,19 @@ impl Posts {
     }
 
     /// The index of the last message; 0 when there is none.
-    pub(crate) const fn last_index(&self) -> u64 {
-        self.last.0
+    pub(crate) fn last_index(&self) -> u64 {
+        self.end().0
+    }
+
+    /// Index and log time of the last message; 0 when there is none.
+    fn end(&self) -> (u64, u64) {
+        self.last.map_or((0, 0), |post| (post.index, post.time_us))
     }
 
     pub(crate) fn get(&self, seq: u64) -> Option<Post> {
+        if seq == self.count {
+            return self.last;
+        }
         self.after(seq.checked_sub(1)?).next()
     }
 
@@ -85,10 +93,10 @@ impl Posts {
     /// Add what `author` sent. Gives its `seq`.
     pub(crate) fn push(&mut self, entry: Entry, author: u32, answers: Option<u64>) -> u64 {
         let Entry { index, time_us, .. } = entry;
-        assert!(self.last.0 < index, "ids rise");
-        assert!(self.last.1 < time_us, "times rise");
+        assert!(self.end().0 < index, "ids rise");
+        assert!(self.end().1 < time_us, "times rise");
         let is_first = self.count.is_multiple_of(CHUNK_MESSAGES);
-        let before = if is_first { (0, 0) } else { self.last };
+        let before = if is_first { (0, 0) } else { self.end() };
         self.count += 1;
         let post = Post { seq: self.count, index, time_us, author, text: Some(index), answers };
         if is_first {
@@ -96,7 +104,7 @@ impl Posts {
         }
         pack(&mut self.open.bytes, before, &post);
         self.open.newest = self.open.newest.max(index);
-        self.last = (index, time_us);
+        self.last = Some(post);
         if self.count.is_multiple_of(CHUNK_MESSAGES) {
             // The open chunk keeps its own buffer for the messages that follow.
             self.full.insert(first_of(self.count), self.open.clone());
@@ -118,11 +126,11 @@ impl Posts {
         let mut chunk = Chunk::default();
         for at in 0..messages {
             let post = unpacked.read()?;
-            if post.index <= self.last.0 || post.time_us <= self.last.1 {
+            if post.index <= self.end().0 || post.time_us <= self.end().1 {
                 return None;
             }
             look(&post)?;
-            self.last = (post.index, post.time_us);
+            self.last = Some(post);
             chunk.gone += u64::from(post.text.is_none());
             chunk.newest = chunk.newest.max(post.text.unwrap_or(0));
             if at == 0 {
@@ -166,6 +174,9 @@ impl Posts {
 
     /// Write a message anew. Gives its chunk.
     fn replace(&mut self, post: Post) -> &mut Chunk {
+        if post.seq == self.count {
+            self.last = Some(post);
+        }
         let first = first_of(post.seq);
         let chunk = self.full.get_mut(&first).unwrap_or(&mut self.open);
         let mut unpacked = chunk.posts(first);
@@ -227,7 +238,7 @@ impl Posts {
 
     /// The first message whose id is above `index`.
     pub(crate) fn first_after(&self, index: u64) -> Option<Post> {
-        if self.last.0 <= index {
+        if self.last_index() <= index {
             return None;
         }
         let first = if self.open.bytes.is_empty() || self.open.first > index {

@@ -9,6 +9,8 @@ use alloc::{
     vec::Vec,
 };
 
+use crate::limits::has_byte;
+
 /// Some programs put this before a text to say how the text is encoded.
 pub const BYTE_ORDER_MARK: char = '\u{feff}';
 
@@ -19,7 +21,9 @@ const ESCAPE: char = '\u{1b}';
 /// byte by byte.
 #[must_use]
 pub fn text(given: &str) -> Cow<'_, str> {
-    if !given.contains(|c| ends_line(c) || c == ESCAPE) {
+    // Each of them begins with one of these bytes.
+    let may_be_odd = |byte| matches!(byte, 0x0b..=0x0d | 0x1b | 0xc2);
+    if !has_byte(given, may_be_odd) || !given.contains(|c| ends_line(c) || c == ESCAPE) {
         return Cow::Borrowed(given);
     }
     let one_end = without_colours(given).replace("\r\n", "\n");

@@ -11,7 +11,7 @@
 //! [`CLOCKS_LEVEL`](crate::limits::CLOCKS_LEVEL) on the clocks judge, and they may be set back. Then an id that
 //! was forgotten for its age may be young again, so whatever is dropped raises the floor.
 
-use core::fmt::{self, Write as _};
+use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -100,15 +100,12 @@ impl RequestId {
 
 impl fmt::Display for RequestId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (at, byte) in self.0.iter().enumerate() {
-            if matches!(at, 4 | 6 | 8 | 10) {
-                f.write_char('-')?;
-            }
-            for half in [byte >> 4, byte & 0xf] {
-                f.write_char(char::from(DIGITS[usize::from(half)]))?;
-            }
+        let mut text = *b"00000000-0000-0000-0000-000000000000";
+        let halves = self.0.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+        for (digit, half) in text.iter_mut().filter(|digit| **digit != b'-').zip(halves) {
+            *digit = DIGITS[usize::from(half)];
         }
-        Ok(())
+        f.write_str(str::from_utf8(&text).unwrap_or_default())
     }
 }
 

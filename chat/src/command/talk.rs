@@ -7,7 +7,7 @@ use alloc::{string::String, vec::Vec};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command::{Action, Target},
+    command::Target,
     id::{AccountId, MessageId},
     request::RequestId,
 };
@@ -62,22 +62,4 @@ pub struct Posting {
     pub mentions: Vec<AccountId>,
     /// Everybody in the conversation is mentioned.
     pub everyone: bool,
-}
-
-impl TalkAct {
-    /// What a retry has in common with the first attempt. Another build may find other names in the same text, and
-    /// one of a lower level sent it without any.
-    pub(crate) fn as_retried(&self) -> Action {
-        match self {
-            Self::Post(Posting { to, text, reply_to, after_request, .. }) => Action::Send {
-                to: to.clone(),
-                text: text.clone(),
-                reply_to: *reply_to,
-                after_request: *after_request,
-            },
-            Self::React { .. } | Self::Unread { .. } | Self::Pin { .. } | Self::Save { .. } => {
-                Action::Talk(self.clone())
-            }
-        }
-    }
 }

@@ -104,17 +104,13 @@ impl Folded {
 /// Folds an ASCII text, ten times as fast as [`fold`].
 fn fold_ascii(text: &str) -> String {
     let mut out = vec![b' '; text.len() + 2];
-    // The next byte takes the place of a space that follows another one.
-    let (mut end, mut last) = (1, b' ');
-    for byte in text.bytes() {
-        let letter = if byte.is_ascii_alphanumeric() { byte.to_ascii_lowercase() } else { b' ' };
-        end -= usize::from(letter == b' ' && last == b' ');
-        if let Some(place) = out.get_mut(end) {
-            *place = letter;
-        }
-        (end, last) = (end + 1, letter);
+    // No step of this loop depends on the one before, so the processor takes many bytes at once.
+    for (place, byte) in out[1..].iter_mut().zip(text.bytes()) {
+        let small = byte | 0x20;
+        let is_letter = small.wrapping_sub(b'a') < 26 || byte.wrapping_sub(b'0') < 10;
+        *place = if is_letter { small } else { b' ' };
     }
-    out.truncate(end + usize::from(last != b' '));
+    out.dedup_by(|next, last| (*next == b' ') & (*last == b' '));
     String::from_utf8(out).unwrap_or_default()
 }
 
@@ -264,7 +260,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn simple_texts_are_folded_as_all_others(text in "[ -~\n\t]{0,20}") {
+        fn simple_texts_are_folded_as_all_others(text in "[\\x00-\\x7f]{0,40}") {
             prop_assert_eq!(fold_ascii(&text), fold(&text, false, |_| {}).0);
         }
     }
