@@ -1,7 +1,7 @@
 //! The entries of the log as they were at one moment, to be read at leisure: what is purged meanwhile is
 //! still there, for its files are open.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, vec};
 
 use crate::{
     Entry, Error, Reader,
@@ -20,7 +20,7 @@ pub(crate) struct Held {
 #[derive(Debug)]
 enum Part {
     OnDisk(Piece),
-    InMemory(Entry),
+    InMemory(vec::IntoIter<Entry>),
 }
 
 impl Reader {
@@ -41,7 +41,7 @@ impl Reader {
                 plan.map_err(|range| Error::Faulty { index: next, range })?;
             next += on_disk.iter().map(Piece::count).sum::<u64>() + in_memory.len() as u64;
             parts.extend(on_disk.into_iter().map(Part::OnDisk));
-            parts.extend(in_memory.into_iter().map(Part::InMemory));
+            parts.push_back(Part::InMemory(in_memory.into_iter()));
         }
         Ok(Held { after, parts })
     }
@@ -59,9 +59,11 @@ impl Held {
         while budget > 0 || entries.is_empty() {
             match self.parts.pop_front() {
                 None => break,
-                Some(Part::InMemory(entry)) => {
+                Some(Part::InMemory(mut rest)) => {
+                    let Some(entry) = rest.next() else { continue };
                     budget = budget.saturating_sub(entry_bytes(&entry));
                     entries.push(entry);
+                    self.parts.push_front(Part::InMemory(rest));
                 }
                 Some(Part::OnDisk(piece)) => {
                     let before = entries.len();
