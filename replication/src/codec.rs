@@ -96,7 +96,7 @@ impl Packet {
     }
 }
 
-/// Who speaks, and in which protocol versions. This packet keeps its encoding in every format to come.
+/// The sender's identity and protocol versions. This packet keeps its encoding in every format to come.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Hello {
     /// The oldest protocol version that the sender speaks.

@@ -384,7 +384,7 @@ impl Replica {
                     self.core.persist_hard_state(now, hard_state, effects);
                 }
                 election::Effect::Send { to, message } => {
-                    // Who stands for election asks while its own vote is written: what it says of its log is
+                    // A candidate asks for votes while its own is written: what it says of its log is
                     // durable, and without its own vote it does not lead.
                     let is_question = matches!(message, election::Message::Vote { .. });
                     let after = if is_question { before } else { self.core.tickets.issued };

@@ -1,6 +1,6 @@
 //! The fold: applies committed entries in order, answers those who wait, and tells the subscribers.
 //!
-//! A few entries are applied by the very task that says that they are committed, as long as nobody else applies:
+//! The entries of a usual turn are applied by the very task that says that they are committed, as long as nobody else applies:
 //! it would cost more to wake another thread, and a lone client would wait for that. Everything else is left to
 //! the fold's own thread.
 //!
@@ -23,7 +23,7 @@ use std::{
 
 use chat::{AccountId, Concern};
 use election::{EntryId, Index, Term};
-use replication::{CheckpointHead, ENTRY_OVERHEAD_BYTES, Refusal, split_stamp};
+use replication::{CheckpointHead, ENTRY_OVERHEAD_BYTES, Refusal, STAMP_BYTES, split_stamp};
 use tokio::sync::{oneshot, watch};
 use wal::{Entry, EntryKind, Reader};
 
@@ -46,7 +46,7 @@ const RECENT_OUTCOMES_MAX: usize = 16_384;
 /// Bytes of entries read from the log for one turn of the fold.
 const READ_BYTES_MAX: usize = 1 << 20;
 /// Up to this many entries are applied at once: waking another thread would cost more.
-const AT_ONCE_ENTRIES_MAX: u64 = 64;
+const AT_ONCE_ENTRIES_MAX: u64 = 256;
 /// Entries applied under one write lock, so that readers never wait long.
 const APPLY_ENTRIES_MAX: usize = 256;
 /// An entry counts at least this many bytes toward the next checkpoint: a restart folds everything after the
@@ -147,11 +147,10 @@ struct Past {
 
 /// One applied entry, on its way to those who wait for it.
 struct Applied {
-    bytes: usize,
     outcome: Option<chat::Outcome>,
     hash: u64,
     concern: Concern,
-    live: Option<Arc<Live>>,
+    event: Option<chat::Event>,
 }
 
 impl Fold {
@@ -276,11 +275,12 @@ impl Fold {
         ear: &Ear,
         cursor: &mut u64,
         count_max: usize,
-    ) -> Result<Option<Vec<Arc<Live>>>, Missed> {
+    ) -> Result<Option<Vec<Live>>, Missed> {
         let Some(first) = ear.first() else { return Ok(None) };
         let progress = self.progress();
         let after = first.saturating_sub(1).max(*cursor);
-        let (events, upto) = progress.events.after(after, ear.account(), count_max)?;
+        let (events, upto) =
+            progress.events.among(after + 1..=ear.last(), ear.account(), count_max)?;
         let upto = upto.unwrap_or_else(|| progress.applied.max(after));
         *cursor = upto;
         let is_more = upto < progress.applied;
@@ -361,13 +361,13 @@ impl Fold {
     }
 
     fn apply(&self, entries: &[Entry], source: &mut Source) -> Result<(), StateError> {
-        let commands = entries.iter().map(decode).collect::<Result<Vec<_>, _>>()?;
         let mut done = Vec::with_capacity(entries.len());
         let mut urgency = self.urgency();
         {
             let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
             let begun = Instant::now();
-            for (entry, command) in entries.iter().zip(commands) {
+            for entry in entries {
+                let command = decode(entry)?;
                 urgency.log_bytes += weight(entry, command.as_ref()) as u64;
                 done.push(apply_one(&mut state, entry, command));
                 match entry.kind {
@@ -387,16 +387,16 @@ impl Fold {
             self.clock.folded(&state);
             self.metrics.folded(entries.len(), begun.elapsed());
         }
-        self.publish(done, urgency);
+        self.publish(entries, done, urgency);
         Ok(())
     }
 
-    fn publish(&self, done: Vec<Applied>, urgency: Urgency) {
+    fn publish(&self, entries: &[Entry], done: Vec<Applied>, urgency: Urgency) {
         let mut answers = Vec::with_capacity(done.len());
         let mut calls = Vec::new();
         let mut progress = self.progress();
         progress.urgency = urgency;
-        for Applied { bytes, outcome, hash, concern, live } in done {
+        for (entry, Applied { outcome, hash, concern, event }) in entries.iter().zip(done) {
             let index = progress.applied + 1;
             progress.applied = index;
             if let Some(answer) = progress.answers.remove(&index)
@@ -415,13 +415,14 @@ impl Fold {
                     progress.marks.pop_front();
                 }
             }
-            match concern {
-                Concern::Nobody => {}
-                Concern::Only(two) => progress.ears.call(index, Some(two), &mut calls),
-                Concern::Everyone => progress.ears.call(index, None, &mut calls),
-            }
-            if let Some(live) = live {
-                progress.events.keep(bytes, live);
+            let only_for = match concern {
+                Concern::Nobody => continue,
+                Concern::Only(two) => Some(two),
+                Concern::Everyone => None,
+            };
+            progress.ears.call(index, only_for, &mut calls);
+            if let Some(event) = event {
+                progress.events.keep(event, only_for, &entry.payload[STAMP_BYTES..]);
             }
         }
         let applied = progress.applied;
@@ -494,7 +495,7 @@ fn apply_one(
     entry: &Entry,
     command: Option<(u64, chat::Command)>,
 ) -> Applied {
-    let (index, bytes) = (entry.index, entry.payload.len());
+    let index = entry.index;
     let Some((stamp_us, command)) = command else {
         if entry.kind == EntryKind::Checkpoint {
             state.pass_checkpoint(index);
@@ -504,18 +505,11 @@ fn apply_one(
             state.skip(index);
         }
         let hash = state.hash();
-        return Applied { bytes, outcome: None, hash, concern: Concern::Nobody, live: None };
+        return Applied { outcome: None, hash, concern: Concern::Nobody, event: None };
     };
-    let applied = state.apply(index, stamp_us, &command);
-    let concern = state.concern(&command, applied.event.as_ref());
-    let live = applied.event.map(|event| {
-        let only_for = match concern {
-            Concern::Only(two) => Some(two),
-            Concern::Nobody | Concern::Everyone => None,
-        };
-        Arc::new(Live { only_for, ..Live::new(index, event, command) })
-    });
-    Applied { bytes, outcome: Some(applied.outcome), hash: state.hash(), concern, live }
+    let chat::Applied { outcome, event } = state.apply(index, stamp_us, &command);
+    let concern = state.concern(&command, event.as_ref());
+    Applied { outcome: Some(outcome), hash: state.hash(), concern, event }
 }
 
 #[cfg(test)]

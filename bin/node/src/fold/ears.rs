@@ -21,37 +21,38 @@ const NONE: u64 = u64::MAX;
 /// A listener's place among all of them.
 #[derive(Debug)]
 pub(crate) struct Ear {
-    key: Key,
+    account: AccountId,
     call: Arc<Call>,
 }
 
-/// The account that listens, and the listener's number.
-type Key = (AccountId, u64);
-
 /// All listeners.
 #[derive(Debug, Default)]
-pub(crate) struct Ears {
-    opened: u64,
-    ears: BTreeMap<Key, Arc<Call>>,
-}
+pub(crate) struct Ears(BTreeMap<AccountId, Vec<Arc<Call>>>);
 
 /// How a listener is called. The listener reads this again and again, without a lock.
 #[derive(Debug)]
 pub(crate) struct Call {
     /// The first entry that may concern the listener since it last asked; [`NONE`] when there was none.
     first: AtomicU64,
+    /// No later entry concerns the listener.
+    last: AtomicU64,
     listener: AtomicWaker,
 }
 
 impl Ear {
     pub(crate) const fn account(&self) -> AccountId {
-        self.key.0
+        self.account
     }
 
     /// The first entry that may concern the listener since it last asked.
     pub(crate) fn first(&self) -> Option<u64> {
         let first = self.call.first.load(Ordering::Acquire);
         (first != NONE).then_some(first)
+    }
+
+    /// No later entry concerns the listener. No entry is applied while this is asked.
+    pub(crate) fn last(&self) -> u64 {
+        self.call.last.load(Ordering::Relaxed)
     }
 
     /// The listener has asked, and its remaining events begin at `first`. No entry is applied meanwhile.
@@ -69,16 +70,18 @@ impl Ear {
 impl Ears {
     /// Add a listener to everything above `cursor`.
     pub(crate) fn open(&mut self, account: AccountId, cursor: u64) -> Ear {
-        self.opened += 1;
-        let key = (account, self.opened);
-        let first = AtomicU64::new(cursor.saturating_add(1));
-        let call = Arc::new(Call { first, listener: AtomicWaker::new() });
-        self.ears.insert(key, Arc::clone(&call));
-        Ear { key, call }
+        let (first, last) = (AtomicU64::new(cursor.saturating_add(1)), AtomicU64::new(u64::MAX));
+        let call = Arc::new(Call { first, last, listener: AtomicWaker::new() });
+        self.0.entry(account).or_default().push(Arc::clone(&call));
+        Ear { account, call }
     }
 
     pub(crate) fn close(&mut self, ear: &Ear) {
-        self.ears.remove(&ear.key);
+        let Some(calls) = self.0.get_mut(&ear.account) else { return };
+        calls.retain(|call| !Arc::ptr_eq(call, &ear.call));
+        if calls.is_empty() {
+            self.0.remove(&ear.account);
+        }
     }
 
     /// The entry at `index` was applied, and concerns `only` these, or may concern everyone. The listeners that
@@ -89,22 +92,17 @@ impl Ears {
         only: Option<[AccountId; 2]>,
         calls: &mut Vec<Arc<Call>>,
     ) {
-        let Some([one, other]) = only else {
-            return self.ears.values().for_each(|call| call.note(index, calls));
-        };
-        for (_, call) in self.ears.range(all_of(one)) {
-            call.note(index, calls);
-        }
-        if other != one {
-            for (_, call) in self.ears.range(all_of(other)) {
-                call.note(index, calls);
-            }
+        let note = |call: &Arc<Call>| call.note(index, calls);
+        match only {
+            Some(two) => two.iter().filter_map(|one| self.0.get(one)).flatten().for_each(note),
+            None => self.0.values().flatten().for_each(note),
         }
     }
 }
 
 impl Call {
     fn note(self: &Arc<Self>, index: u64, calls: &mut Vec<Arc<Self>>) {
+        self.last.store(index, Ordering::Relaxed);
         if self.first.load(Ordering::Acquire) == NONE {
             self.first.store(index, Ordering::Release);
             calls.push(Arc::clone(self));
@@ -115,10 +113,6 @@ impl Call {
     pub(crate) fn wake(&self) {
         self.listener.wake();
     }
-}
-
-fn all_of(account: AccountId) -> std::ops::RangeInclusive<Key> {
-    (account, 0)..=(account, u64::MAX)
 }
 
 #[cfg(test)]
@@ -143,6 +137,7 @@ mod tests {
         assert_eq!(calls.len(), 3);
         let firsts = [&ann, &bob, &again, &carl].map(Ear::first);
         assert_eq!(firsts, [Some(7), Some(7), Some(7), None]);
+        assert_eq!([&ann, &bob].map(Ear::last), [7, 8]);
         bob.heard(None);
         again.heard(None);
         ears.close(&again);

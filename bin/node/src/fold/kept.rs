@@ -3,9 +3,10 @@
 //! What always holds: every event above the newest one dropped is here, in the order of the log, and
 //! no more of them than the bounds allow.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{collections::VecDeque, ops::RangeInclusive};
 
-use chat::AccountId;
+use bytes::{Bytes, BytesMut};
+use chat::{AccountId, Command, Event};
 
 /// The newest events kept for subscribers, at most: a subscriber that has not taken an event when it is dropped is
 /// cut off.
@@ -14,18 +15,21 @@ pub(crate) const EVENTS_KEPT_MAX: usize = 8_192;
 const EVENTS_KEPT_BYTES_MAX: usize = 32 << 20;
 /// What a kept event counts for besides its command.
 const EVENT_BYTES_MIN: usize = 512;
+/// Commands are kept one behind the other in blocks of this size: an allocation for each would be long out of the
+/// processor's cache when it is freed.
+const BLOCK_BYTES: usize = 64 << 10;
 
 /// What a subscriber is told about one applied entry.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Live {
     /// The entry's index: the cursor.
     pub(crate) index: u64,
     /// What happened.
-    pub(crate) event: chat::Event,
+    pub(crate) event: Event,
     /// The two who alone will ever hear of it; none when there may be others.
-    pub(crate) only_for: Option<[AccountId; 2]>,
-    /// The command that made it happen.
-    pub(crate) command: chat::Command,
+    only_for: Option<[AccountId; 2]>,
+    /// The command that made it happen, encoded: most readers get a form that was made for all.
+    command: Bytes,
 }
 
 /// Events that are no longer kept.
@@ -46,26 +50,18 @@ pub(crate) struct Kept {
     dropped: u64,
     /// The index of the newest event dropped that was no message.
     other_dropped: u64,
-    events: VecDeque<Held>,
+    events: VecDeque<Live>,
     bytes: usize,
-}
-
-/// A kept event, with the fields that decide whether an account may hear of it.
-#[derive(Debug)]
-struct Held {
-    index: u64,
-    only_for: Option<[AccountId; 2]>,
-    bytes: usize,
-    live: Arc<Live>,
+    /// What is free of the newest block.
+    block: BytesMut,
 }
 
 impl Live {
-    pub(crate) const fn new(index: u64, event: chat::Event, command: chat::Command) -> Self {
-        Self { index, event, only_for: None, command }
+    /// The command that made it happen.
+    pub(crate) fn command(&self) -> Command {
+        Command::decode(&self.command).expect("the fold has read it")
     }
-}
 
-impl Held {
     fn may_be_heard_by(&self, account: AccountId) -> bool {
         self.only_for.is_none_or(|only| only.contains(&account))
     }
@@ -78,9 +74,9 @@ impl Default for Kept {
 }
 
 impl Kept {
-    const fn new(count_max: usize, bytes_max: usize) -> Self {
-        let events = VecDeque::new();
-        Self { count_max, bytes_max, dropped: 0, other_dropped: 0, events, bytes: 0 }
+    fn new(count_max: usize, bytes_max: usize) -> Self {
+        let (events, block) = (VecDeque::new(), BytesMut::new());
+        Self { count_max, bytes_max, dropped: 0, other_dropped: 0, events, bytes: 0, block }
     }
 
     /// No events yet; those up to `index` are missing.
@@ -88,38 +84,53 @@ impl Kept {
         Self { dropped: index, other_dropped: index, ..Self::default() }
     }
 
-    /// Keeps the newest event, whose command has so many bytes, and drops the oldest beyond the
-    /// bounds.
-    pub(crate) fn keep(&mut self, command_bytes: usize, live: Arc<Live>) {
-        let bytes = kept_bytes(command_bytes);
-        let (index, only_for) = (live.index, live.only_for);
-        self.events.push_back(Held { index, only_for, bytes, live });
-        self.bytes += bytes;
+    /// Keeps the newest event with a copy of its encoded command, and drops the oldest beyond the bounds.
+    pub(crate) fn keep(&mut self, event: Event, only_for: Option<[AccountId; 2]>, command: &[u8]) {
+        if self.block.capacity() < command.len() {
+            self.block = BytesMut::with_capacity(BLOCK_BYTES.max(command.len()));
+        }
+        self.block.extend_from_slice(command);
+        self.bytes += kept_bytes(command.len());
+        let command = self.block.split().freeze();
+        self.events.push_back(Live { index: event.index(), event, only_for, command });
         while self.events.len() > self.count_max || self.bytes > self.bytes_max {
             let Some(dropped) = self.events.pop_front() else { break };
-            self.bytes -= dropped.bytes;
+            self.bytes -= kept_bytes(dropped.command.len());
             self.dropped = dropped.index;
-            if !matches!(dropped.live.event, chat::Event::Message { .. }) {
+            if !matches!(dropped.event, Event::Message { .. }) {
                 self.other_dropped = dropped.index;
             }
         }
     }
 
-    /// The first events above `cursor` that `account` may hear of, at most `count_max`, and the index
-    /// before the next such one; none when there is no other.
-    pub(crate) fn after(
+    /// The first events at these indexes that `account` may hear of, at most `count_max`, and the index before the
+    /// next such one; none when there is no other.
+    pub(crate) fn among(
         &self,
-        cursor: u64,
+        indexes: RangeInclusive<u64>,
         account: AccountId,
         count_max: usize,
-    ) -> Result<(Vec<Arc<Live>>, Option<u64>), Missed> {
+    ) -> Result<(Vec<Live>, Option<u64>), Missed> {
+        let cursor = indexes.start().saturating_sub(1);
         if cursor < self.dropped {
             return Err(Missed { upto: self.dropped, others: cursor < self.other_dropped });
         }
-        let first = self.events.partition_point(|event| event.index <= cursor);
-        let mut heard = self.events.range(first..).filter(|event| event.may_be_heard_by(account));
-        let events = heard.by_ref().take(count_max).map(|event| Arc::clone(&event.live)).collect();
+        let asked = self.events.range(self.place_after(cursor)..);
+        let asked = asked.take_while(|event| event.index <= *indexes.end());
+        let mut heard = asked.filter(|event| event.may_be_heard_by(account));
+        let events = heard.by_ref().take(count_max).cloned().collect();
         Ok((events, heard.next().map(|event| event.index - 1)))
+    }
+
+    /// Where the first event above `cursor` stands. Nearly every entry has an event, so it is mostly found by
+    /// counting back from the newest.
+    fn place_after(&self, cursor: u64) -> usize {
+        let back = self.events.back().map_or(0, |newest| newest.index.saturating_sub(cursor));
+        let guess = self.events.len().saturating_sub(usize::try_from(back).unwrap_or(usize::MAX));
+        if self.events.get(guess).is_none_or(|event| event.index > cursor) {
+            return guess;
+        }
+        self.events.partition_point(|event| event.index <= cursor)
     }
 }
 
@@ -129,7 +140,7 @@ const fn kept_bytes(command_bytes: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use chat::{AccountId, Action, Body, Command, ConversationId, Event, RequestId, SessionId};
+    use chat::{Action, Body, ConversationId, RequestId, SessionId};
 
     use super::*;
 
@@ -139,16 +150,11 @@ mod tests {
         Event::Message { index, conversation: CONVERSATION, seq: index }
     }
 
-    fn live(event: Event) -> Arc<Live> {
-        let action = Action::Join { channel: "general".to_owned() };
-        let body = Body::Act { account: AccountId(1), session: SessionId(1), action };
-        Arc::new(Live::new(event.index(), event, Command::new(RequestId::new(1, 1), body)))
-    }
-
+    const COMMAND: &[u8] = &[7; 100];
     const ANN: AccountId = AccountId(1);
 
     fn indexes(kept: &Kept, cursor: u64, count_max: usize) -> Vec<u64> {
-        let (events, _) = kept.after(cursor, ANN, count_max).unwrap();
+        let (events, _) = kept.among(cursor + 1..=u64::MAX, ANN, count_max).unwrap();
         events.iter().map(|live| live.index).collect()
     }
 
@@ -157,12 +163,12 @@ mod tests {
         let mut kept = Kept::new(3, usize::MAX);
         // Entries without an event stand between them.
         for index in [2, 4, 6] {
-            kept.keep(100, live(message(index)));
+            kept.keep(message(index), None, COMMAND);
         }
         assert_eq!(indexes(&kept, 0, 9), [2, 4, 6]);
-        kept.keep(100, live(message(8)));
+        kept.keep(message(8), None, COMMAND);
         let missed = Missed { upto: 2, others: false };
-        assert_eq!(kept.after(1, ANN, 9).unwrap_err(), missed);
+        assert_eq!(kept.among(2..=u64::MAX, ANN, 9).unwrap_err(), missed);
         assert_eq!(indexes(&kept, 2, 9), [4, 6, 8]);
         assert_eq!(indexes(&kept, 5, 1), [6]);
         assert_eq!(indexes(&kept, 8, 9), [0; 0]);
@@ -173,15 +179,15 @@ mod tests {
         for (bytes_max, left) in [(3 * kept_bytes(100), 3), (3 * kept_bytes(100) - 1, 2)] {
             let mut kept = Kept::new(usize::MAX, bytes_max);
             for index in 1..=3 {
-                kept.keep(100, live(message(index)));
+                kept.keep(message(index), None, COMMAND);
             }
             assert_eq!(kept.events.len(), left);
             assert_eq!(kept.bytes, left * kept_bytes(100));
         }
         let mut kept = Kept::new(usize::MAX, 10);
-        kept.keep(100, live(message(1)));
+        kept.keep(message(1), None, COMMAND);
         assert_eq!((kept.events.len(), kept.bytes), (0, 0), "one that is larger is not kept");
-        assert_eq!(kept.after(0, ANN, 9).unwrap_err().upto, 1);
+        assert_eq!(kept.among(1..=u64::MAX, ANN, 9).unwrap_err().upto, 1);
     }
 
     #[test]
@@ -189,9 +195,9 @@ mod tests {
         let mut kept = Kept::new(1, usize::MAX);
         let channel = Event::Channel { index: 2, conversation: CONVERSATION };
         for event in [message(1), channel, message(3), message(4)] {
-            kept.keep(100, live(event));
+            kept.keep(event, None, COMMAND);
         }
-        let missed = |cursor| kept.after(cursor, ANN, 9).unwrap_err();
+        let missed = |cursor| kept.among(cursor + 1..=u64::MAX, ANN, 9).unwrap_err();
         assert_eq!(missed(1), Missed { upto: 3, others: true });
         assert_eq!(missed(2), Missed { upto: 3, others: false });
     }
@@ -200,14 +206,28 @@ mod tests {
     fn whom_an_event_does_not_concern_it_is_not_given_to() {
         let mut kept = Kept::default();
         for (index, two) in [(1, [1, 2]), (2, [2, 3]), (3, [2, 1]), (4, [3, 3])] {
-            let live = Arc::into_inner(live(message(index))).unwrap();
-            let only_for = Some(two.map(AccountId));
-            kept.keep(100, Arc::new(Live { only_for, ..live }));
+            kept.keep(message(index), Some(two.map(AccountId)), COMMAND);
         }
-        kept.keep(100, live(message(5)));
+        kept.keep(message(5), None, COMMAND);
         assert_eq!(indexes(&kept, 0, 9), [1, 3, 5]);
-        let (events, before_next) = kept.after(0, ANN, 1).unwrap();
+        let (events, before_next) = kept.among(1..=u64::MAX, ANN, 1).unwrap();
         assert_eq!((events.len(), before_next), (1, Some(2)));
-        assert_eq!(kept.after(3, AccountId(4), 1).unwrap().1, None, "there is no other");
+        assert_eq!(kept.among(4..=u64::MAX, AccountId(4), 1).unwrap().1, None, "there is no other");
+        assert_eq!(kept.among(2..=4, ANN, 9).unwrap().0.len(), 1, "none behind the last is given");
+    }
+
+    #[test]
+    fn commands_come_back_whole_from_every_place_of_a_block() {
+        let command = |index: u64| {
+            let action = Action::Join { channel: index.to_string().repeat(40) };
+            let body = Body::Act { account: ANN, session: SessionId(1), action };
+            Command::new(RequestId::new(1, index.into()), body)
+        };
+        let mut kept = Kept::default();
+        for index in 1..=2_000 {
+            kept.keep(message(index), None, &command(index).encode());
+        }
+        let (events, _) = kept.among(1..=u64::MAX, ANN, usize::MAX).unwrap();
+        assert!(events.iter().map(Live::command).eq((1..=2_000).map(command)));
     }
 }

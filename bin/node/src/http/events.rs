@@ -12,33 +12,36 @@
 //! - Nothing is held back without bound: a socket that is read too slowly is closed, and its client told the
 //!   cursor to go on from.
 
+mod chores;
 pub(super) mod frame;
 mod own;
 mod picture;
 mod proxy;
 mod rendered;
 mod socket;
-
-use std::{sync::Arc, time::Duration};
+mod woken;
 
 use axum::{
     extract::{
         State,
-        ws::{Message, WebSocket, WebSocketUpgrade, rejection::WebSocketUpgradeRejection},
+        ws::{
+            Message, Utf8Bytes, WebSocket, WebSocketUpgrade, rejection::WebSocketUpgradeRejection,
+        },
     },
     http::HeaderMap,
     response::Response,
 };
 use chat::{RequestId, plain};
-use frame::{ClientFrame, Hello, Named, Send, ServerFrame, written};
-use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use chores::{Chore, chores};
+use frame::{ClientFrame, Hello, Named, Send, ServerFrame};
+use futures_util::{FutureExt as _, Stream, StreamExt as _, stream::FuturesUnordered};
 use own::{Answer, Echoes};
 pub(super) use picture::Gallery;
 use picture::Watched;
 pub(super) use proxy::Proxy;
 pub(super) use rendered::Rendered;
 use socket::{End, Socket};
-use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, timeout};
+use tokio::time::{Instant, timeout};
 #[cfg(test)]
 use utoipa::OpenApi;
 
@@ -115,10 +118,11 @@ async fn serve(api: Api, socket: WebSocket, greeting: Option<Greeting>) {
     let metrics = &api.service.metrics().clients;
     let _open = metrics.subscribed();
     let mut socket = Socket::new(socket, api.sockets.write_timeout);
-    let (end, cursor) = match begin(&api, &mut socket, greeting).await {
+    // What happens once or rarely is boxed: the task of a socket lasts long, and is as large as its largest step.
+    let (end, cursor) = match Box::pin(begin(&api, &mut socket, greeting)).await {
         Err(end) => (end, None),
-        Ok(mut connection) => {
-            let end = connection.run(&mut socket).await;
+        Ok((mut connection, pictures)) => {
+            let end = connection.work(&mut socket, pictures).await.err().unwrap_or(End::Leaving);
             (end, Some(connection.following.cursor()))
         }
     };
@@ -126,14 +130,14 @@ async fn serve(api: Api, socket: WebSocket, greeting: Option<Greeting>) {
     if matches!(end, End::Slow) {
         metrics.slow.inc();
     }
-    socket.close(&end, cursor).await;
+    Box::pin(socket.close(&end, cursor)).await;
 }
 
 async fn begin<'a>(
     api: &'a Api,
     socket: &mut Socket,
     greeting: Option<Greeting>,
-) -> Result<Connection<'a>, End> {
+) -> Result<(Connection<'a>, Watched), End> {
     let greeting = match greeting {
         Some(greeting) => greeting,
         None => greet(api, socket).await?,
@@ -143,20 +147,15 @@ async fn begin<'a>(
     let following = call.follow(caller, after).await.map_err(Refusal::from)?;
     socket.feed(&ServerFrame::Ready { cursor: following.cursor().to_string() }).await?;
     socket.flush().await?;
-    let (pictures, sends) = (api.pictures.watch(cluster), FuturesUnordered::new());
     let echoes = Echoes::default();
-    Ok(Connection { api, call, caller, following, pictures, sends, echoes })
+    Ok((Connection { api, call, caller, following, echoes }, api.pictures.watch(cluster)))
 }
 
 async fn greet(api: &Api, socket: &mut Socket) -> Result<Greeting, End> {
     let hello = timeout(api.patience.hello, async {
         loop {
-            match socket.hear().await {
-                Some(Ok(Message::Text(text))) => return Ok(parse::<Hello>(text.as_bytes())?),
-                Some(Ok(Message::Ping(_) | Message::Pong(_))) => {}
-                Some(Ok(Message::Binary(_))) => return Err(not_text().into()),
-                Some(Ok(Message::Close(_))) | None => return Err(End::Gone),
-                Some(Err(_)) => return Err(unreadable(api)),
+            if let Some(text) = text_of(api, socket.hear().await)? {
+                return Ok::<_, End>(parse::<Hello>(text.as_bytes())?);
             }
         }
     });
@@ -173,63 +172,60 @@ struct Connection<'a> {
     call: Call,
     caller: Caller,
     following: Following,
-    pictures: Watched,
-    sends: FuturesUnordered<BoxFuture<'static, Result<Answer, End>>>,
     echoes: Echoes,
 }
 
 impl Connection<'_> {
-    /// Works until there is a reason to end.
-    async fn run(&mut self, socket: &mut Socket) -> End {
-        match self.work(socket).await {
-            Ok(()) => End::Leaving,
-            Err(end) => end,
-        }
-    }
-
-    /// Ends in order when the node is about to stop and every send begun is answered.
-    async fn work(&mut self, socket: &mut Socket) -> Result<(), End> {
-        socket.show(self.pictures.sign()).await?;
-        self.catch_up(socket).await?;
-        let mut ticks = ticks(self.api.sockets.ping_interval);
+    /// Works until there is a reason to end; or in order, when the node is about to stop and every send begun is
+    /// answered.
+    async fn work(&mut self, socket: &mut Socket, pictures: Watched) -> Result<(), End> {
+        let sign = pictures.sign();
+        socket.show(sign.clone()).await?;
+        Box::pin(self.catch_up(socket)).await?;
+        let mut chores =
+            chores(pictures, self.api.sockets.ping_interval, self.api.shutdown.clone());
+        let mut sends = FuturesUnordered::new();
         let mut heard = Instant::now();
-        let mut stop = self.api.shutdown.clone();
-        let mut is_leaving = *stop.borrow_and_update();
-        while !(is_leaving && self.sends.is_empty()) {
-            let has_room = self.sends.len() < size(self.api.limits.sends_in_flight);
+        let mut is_leaving = *self.api.shutdown.borrow();
+        while !(is_leaving && sends.is_empty()) {
+            let has_room = sends.len() < size(self.api.limits.sends_in_flight);
             if !has_room {
                 // While the socket has no room for sends nobody listens to the client: its silence does not count.
                 heard = Instant::now();
             }
             tokio::select! {
-                Some(answer) = self.sends.next(), if !self.sends.is_empty() => {
+                Some(answer) = sends.next(), if !sends.is_empty() => {
                     socket.feed_text(self.echoes.keep(answer?)).await?;
-                    self.answer(socket).await?;
+                    self.answer(&mut sends, socket).await?;
                     if let Some(events) = self.following.ready(limits::FRAMES_PER_WRITE_MAX).map_err(too_slow)? {
                         self.tell(events, socket).await?;
                     }
                 }
                 events = self.following.next(limits::FRAMES_PER_WRITE_MAX) => {
                     // What was sent here is answered first: its event is told by the same text.
-                    self.answer(socket).await?;
+                    self.answer(&mut sends, socket).await?;
                     self.tell(events.map_err(too_slow)?, socket).await?;
                 }
-                picture = self.pictures.next() => socket.feed_text(picture).await?,
                 message = socket.hear(), if has_room && !is_leaving => {
                     heard = Instant::now();
-                    if let Some(frame) = self.take(message)? {
-                        socket.feed(&frame).await?;
+                    let Some(text) = text_of(self.api, message)? else { continue };
+                    match self.begin_send(text.as_bytes()) {
+                        Ok(send) => sends.push(send),
+                        Err(refusal) => socket.feed_text(failed(text.as_bytes(), refusal)?).await?,
                     }
                 }
-                _ = ticks.tick() => {
-                    if heard.elapsed() > self.api.sockets.silence_max {
+                Some(chore) = chores.next() => match chore {
+                    Chore::Picture(picture) => socket.feed_text(picture).await?,
+                    Chore::Ping if heard.elapsed() > self.api.sockets.silence_max => {
                         return Err(End::Gone);
                     }
-                    self.following.check_session().map_err(Refusal::from)?;
-                    socket.ping().await?;
-                    socket.show(self.pictures.sign()).await?;
-                }
-                _ = stop.changed(), if !is_leaving => is_leaving = true,
+                    Chore::Ping => {
+                        self.following.check_session().map_err(Refusal::from)?;
+                        socket.ping().await?;
+                        socket.show(sign.clone()).await?;
+                    }
+                    Chore::Leave => is_leaving = true,
+                },
             }
             socket.flush().await?;
         }
@@ -237,8 +233,12 @@ impl Connection<'_> {
     }
 
     /// Puts further answers that are ready into the same write.
-    async fn answer(&mut self, socket: &mut Socket) -> Result<(), End> {
-        while let Some(Some(answer)) = self.sends.next().now_or_never() {
+    async fn answer(
+        &mut self,
+        sends: &mut (impl Stream<Item = Result<Answer, End>> + Unpin),
+        socket: &mut Socket,
+    ) -> Result<(), End> {
+        while let Some(Some(answer)) = sends.next().now_or_never() {
             socket.feed_text(self.echoes.keep(answer?)).await?;
         }
         Ok(())
@@ -259,8 +259,7 @@ impl Connection<'_> {
                     break;
                 }
                 for message in messages {
-                    let index = message.id.0;
-                    let message = written(message)?;
+                    let (index, message) = (message.id.0, message.into());
                     socket
                         .feed(&ServerFrame::Message { cursor: index.to_string(), message })
                         .await?;
@@ -273,7 +272,7 @@ impl Connection<'_> {
     }
 
     /// Writes events. Only then does the cursor stand behind them.
-    async fn tell(&mut self, events: Vec<Arc<Live>>, socket: &mut Socket) -> Result<(), End> {
+    async fn tell(&mut self, events: Vec<Live>, socket: &mut Socket) -> Result<(), End> {
         let (rendered, echoes) = (&self.api.rendered, &self.echoes);
         let known = |index| echoes.of(index).or_else(|| rendered.of(index));
         let told = self.following.told(&events, known).await;
@@ -282,7 +281,7 @@ impl Connection<'_> {
                 Told::Nothing => None,
                 Told::Known(text) => Some(text),
                 Told::Happened { what, is_for_all } => {
-                    let text = ServerFrame::of(index, what)?.json()?.into();
+                    let text = ServerFrame::of(index, what).json()?.into();
                     if is_for_all {
                         rendered.keep(index, &text);
                     }
@@ -300,32 +299,11 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Takes what the client sent: begins a send, or tells why not.
-    fn take(
-        &mut self,
-        message: Option<Result<Message, axum::Error>>,
-    ) -> Result<Option<ServerFrame>, End> {
-        let text = match message {
-            Some(Ok(Message::Text(text))) => text,
-            Some(Ok(Message::Ping(_) | Message::Pong(_))) => return Ok(None),
-            Some(Ok(Message::Binary(_))) => return Err(not_text().into()),
-            Some(Ok(Message::Close(_))) | None => return Err(End::Gone),
-            Some(Err(_)) => return Err(unreadable(self.api)),
-        };
-        match self.begin_send(text.as_bytes()) {
-            Ok(send) => {
-                self.sends.push(send);
-                Ok(None)
-            }
-            Err(refusal) => match parse::<Named>(text.as_bytes()) {
-                Ok(named) => Ok(Some(ServerFrame::failed(named.request_id, &refusal))),
-                Err(_) => Err(refusal.into()),
-            },
-        }
-    }
-
     /// Begins a send, which is in line when this returns, so the order of frames is the order in the log.
-    fn begin_send(&self, text: &[u8]) -> Result<BoxFuture<'static, Result<Answer, End>>, Refusal> {
+    fn begin_send(
+        &self,
+        text: &[u8],
+    ) -> Result<impl Future<Output = Result<Answer, End>> + use<>, Refusal> {
         let ClientFrame::Send(asked) = parse(text)?;
         let place = self.api.service.room(text.len().max(limits::REQUEST_BYTES_MIN))?;
         self.api.service.count(self.caller)?;
@@ -333,29 +311,33 @@ impl Connection<'_> {
         let request = RequestId::parse(&request_id)?;
         let call = self.call.until(Instant::now() + self.api.request_timeout);
         let sending = call.send(self.caller, request, &Draft::from(message));
-        Ok(async move {
-            let sent = sending.await;
+        Ok(sending.map(move |sent| {
             drop(place);
             Answer::of(request, sent.map_err(Refusal::from))
-        }
-        .boxed())
+        }))
     }
+}
+
+/// The text that a client sent; none for a ping or its answer.
+fn text_of(
+    api: &Api,
+    message: Option<Result<Message, axum::Error>>,
+) -> Result<Option<Utf8Bytes>, End> {
+    match message {
+        Some(Ok(Message::Text(text))) => Ok(Some(text)),
+        Some(Ok(Message::Ping(_) | Message::Pong(_))) => Ok(None),
+        Some(Ok(Message::Binary(_))) => Err(Refusal::malformed("frames are JSON text").into()),
+        Some(Ok(Message::Close(_))) | None => Err(End::Gone),
+        Some(Err(_)) => Err(End::Unreadable { bytes_max: api.limits.frame_bytes }),
+    }
+}
+
+/// The answer to a send that was not begun. Without a request id there is none, and the socket ends.
+fn failed(send: &[u8], refusal: Refusal) -> Result<Utf8Bytes, End> {
+    let Ok(Named { request_id }) = parse(send) else { return Err(refusal.into()) };
+    Ok(ServerFrame::failed(request_id, &refusal).json()?.into())
 }
 
 fn too_slow(_missed: Missed) -> End {
     End::Slow
-}
-
-fn ticks(every: Duration) -> Interval {
-    let mut ticks = interval_at(Instant::now() + every, every);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    ticks
-}
-
-fn unreadable(api: &Api) -> End {
-    End::Unreadable { bytes_max: api.limits.frame_bytes }
-}
-
-fn not_text() -> Refusal {
-    Refusal::malformed("frames are JSON text")
 }

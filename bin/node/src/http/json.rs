@@ -3,6 +3,7 @@
 
 use std::{borrow::Cow, fmt, marker::PhantomData};
 
+use memchr::memchr2;
 use serde::{
     Deserialize, Deserializer,
     de::{MapAccess, Visitor, value::MapAccessDeserializer},
@@ -45,7 +46,7 @@ pub(super) fn with_whole_numbers(json: &[u8]) -> Cow<'_, [u8]> {
             b'-' | b'0'..=b'9' => number_length(rest),
             _ => 1,
         });
-        if let Some(number) = whole(token) {
+        if let Some(number) = Some(token).filter(|_| *first != b'"').and_then(whole) {
             let before = kept.len() - rest.len();
             written.extend_from_slice(&kept[..before]);
             written.extend_from_slice(number.as_bytes());
@@ -62,13 +63,16 @@ pub(super) fn with_whole_numbers(json: &[u8]) -> Cow<'_, [u8]> {
 
 /// Bytes of the quoted text that `json` begins with.
 fn text_length(json: &[u8]) -> usize {
-    let mut is_escaped = false;
-    let is_end = |byte: &u8| {
-        let is_end = *byte == b'"' && !is_escaped;
-        is_escaped = *byte == b'\\' && !is_escaped;
-        is_end
-    };
-    json.iter().skip(1).position(is_end).map_or(json.len(), |end| end + 2)
+    let mut at = 1;
+    while let Some(found) = json.get(at..).and_then(|rest| memchr2(b'"', b'\\', rest)) {
+        at += found + 1;
+        if json[at - 1] == b'"' {
+            return at;
+        }
+        // The byte behind a backslash ends nothing.
+        at += 1;
+    }
+    json.len()
 }
 
 fn number_length(json: &[u8]) -> usize {

@@ -32,8 +32,8 @@ pub const BACKUP_PIECES_MAX: usize = 4;
 /// A client that takes nothing of a backup for so long is given up.
 pub const BACKUP_PATIENCE: Duration = Duration::from_secs(30);
 
-/// Bytes that every WebSocket holds for reading: clients say little at a time.
-pub const READ_BUFFER_BYTES: usize = 4 * 1024;
+/// Bytes that every WebSocket holds for reading. Clients say little at a time, and all of it is zeroed for each read.
+pub const READ_BUFFER_BYTES: usize = 1024;
 /// Bytes of frames that are gathered for one write to a WebSocket.
 pub const WRITE_BUFFER_BYTES: usize = 64 * 1024;
 /// Events that are gathered for one write to a WebSocket.

@@ -10,6 +10,7 @@ use std::{
 };
 
 use chat::{Accepted, Action, Body, Command, RequestId, State, TokenHash, limits};
+use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
 use super::{Caller, Refusal, Service, past::EarlierState};
@@ -105,13 +106,13 @@ impl Call {
         let begun = Instant::now();
         let submitted = self.service.submit(command, self.deadline);
         let (shared, shown) = (Arc::clone(&self.service.shared), Arc::clone(&self.shown));
-        async move {
-            let submitted = submitted.await?;
+        submitted.map(move |submitted| {
+            let submitted = submitted?;
             shown.store(submitted.index, Ordering::Relaxed);
             // The command stands in the log behind everything that was acknowledged before.
             shared.age.confirmed(begun);
             Ok(submitted.outcome?)
-        }
+        })
     }
 
     /// Has the cluster do something in the caller's session.

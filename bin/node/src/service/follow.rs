@@ -6,7 +6,7 @@
 //! - nothing is shown to a session that has ended;
 //! - the cursor moves only when the gateway says that something is written.
 
-use std::{future::poll_fn, sync::Arc, task::Poll};
+use std::{future::poll_fn, task::Poll};
 
 use chat::{
     AccountId, AccountView, Action, Body, Change, ChannelView, ConversationId, Event, FaceAct,
@@ -95,7 +95,7 @@ pub enum Happened {
         id: MessageId,
         /// Its place there.
         seq: u64,
-        /// Who.
+        /// The name of the account that reacted.
         user: String,
         /// With what.
         emoji: String,
@@ -108,7 +108,7 @@ pub enum Happened {
         name: String,
         /// Its picture, or none when it is gone.
         file: Option<FileId>,
-        /// Who added it, or took it away.
+        /// The name of the account that added it, or took it away.
         by: String,
     },
 }
@@ -196,7 +196,7 @@ impl Following {
     ///
     /// # Errors
     /// They are no longer kept: this one was too slow.
-    pub async fn next(&mut self, count_max: usize) -> Result<Vec<Arc<Live>>, Missed> {
+    pub async fn next(&mut self, count_max: usize) -> Result<Vec<Live>, Missed> {
         poll_fn(|context| {
             self.ear.wakes(context.waker());
             self.ready(count_max).transpose().map_or(Poll::Pending, Poll::Ready)
@@ -208,13 +208,13 @@ impl Following {
     ///
     /// # Errors
     /// They are no longer kept: this one was too slow.
-    pub fn ready(&mut self, count_max: usize) -> Result<Option<Vec<Arc<Live>>>, Missed> {
+    pub fn ready(&mut self, count_max: usize) -> Result<Option<Vec<Live>>, Missed> {
         let events = self.hear(count_max)?;
         self.is_telling |= events.is_some();
         Ok(events)
     }
 
-    fn hear(&mut self, count_max: usize) -> Result<Option<Vec<Arc<Live>>>, Missed> {
+    fn hear(&mut self, count_max: usize) -> Result<Option<Vec<Live>>, Missed> {
         self.call.service.inner.fold.hear(&self.ear, &mut self.given, count_max)
     }
 
@@ -225,7 +225,7 @@ impl Following {
     /// The session has ended, or this node cannot read its log.
     pub async fn told<T: Send>(
         &self,
-        events: &[Arc<Live>],
+        events: &[Live],
         known: impl Fn(u64) -> Option<T> + Send,
     ) -> Result<Vec<(u64, Told<T>)>, Refusal> {
         let reader = self.caller.account;
@@ -235,7 +235,7 @@ impl Following {
         for (live, found) in events.iter().zip(found) {
             let told = match found {
                 Found::Told(told) => told,
-                Found::Now(place) => self.now(live, place).await?,
+                Found::Now(place) => Box::pin(self.now(live, place)).await?,
             };
             all.push((live.index, told));
         }
@@ -318,7 +318,7 @@ fn told<T>(
     }
     let message = || {
         let place = place?;
-        state.view(reader, &place, place.body.map(|_this| &live.command))
+        state.view(reader, &place, place.body.map(|_this| live.command()).as_ref())
     };
     let what = happened(state, reader, live, message);
     Found::Told(what.map_or(Told::Nothing, |what| Told::Happened { what, is_for_all }))
@@ -398,7 +398,8 @@ fn happened(
 
 /// What somebody keeps for themselves.
 fn own(live: &Live) -> Option<Happened> {
-    let (_, action) = live.command.body().act()?;
+    let command = live.command();
+    let (_, action) = command.body().act()?;
     if let Action::Team(TeamAct::SetPreference { key, value }) = action {
         return Some(Happened::Preference { key: key.clone(), value: value.clone() });
     }
@@ -407,7 +408,8 @@ fn own(live: &Live) -> Option<Happened> {
 }
 
 fn emoji(state: &State, live: &Live) -> Option<Happened> {
-    let Body::Act { account, action: Action::Face(act), .. } = live.command.body() else {
+    let command = live.command();
+    let Body::Act { account, action: Action::Face(act), .. } = command.body() else {
         return None;
     };
     let (name, file) = match act {
@@ -424,8 +426,9 @@ fn reaction(
     live: &Live,
     (conversation, seq, account): (ConversationId, u64, AccountId),
 ) -> Option<Happened> {
+    let command = live.command();
     let Body::Act { action: Action::Talk(TalkAct::React { emoji, given, .. }), .. } =
-        live.command.body()
+        command.body()
     else {
         return None;
     };

@@ -118,9 +118,10 @@ impl Call {
         let command = |action| command_of(caller, request, action);
         let offered = draft.actions().map(|(action, as_given)| {
             let made = command(self.calling(action, &draft.files));
-            (self.submit(&made), made, as_given.map(command))
+            (self.submit(&made), made, as_given.map(command).map(Box::new))
         });
         let call = self.clone();
+        // What is rare is boxed, so that the future of every send is small.
         async move {
             let (submitted, command, as_given) = offered?;
             let accepted = match (submitted.await, as_given) {
@@ -128,7 +129,7 @@ impl Call {
                 (Err(refusal), Some(given))
                     if refusal.code == Rejection::RequestIdConflict.code() =>
                 {
-                    call.submit(&given).await
+                    Box::pin(call.submit(&given)).await
                 }
                 (result, _) => result,
             };
@@ -177,7 +178,7 @@ impl Call {
             .ok_or(Rejection::NoSuchMessage)?;
         let message = match message {
             Some(message) => message,
-            None => self.shown(author, place).await?,
+            None => Box::pin(self.shown(author, place)).await?,
         };
         Ok(Sent { message, is_repeated: accepted.repeated })
     }

@@ -8,7 +8,7 @@ use chat::Command;
 use replication::Refusal;
 use tokio::{
     sync::{mpsc::error::TrySendError, oneshot, watch},
-    time::{Instant, sleep, timeout_at},
+    time::{Instant, timeout, timeout_at},
 };
 
 use super::{RETRY_PAUSE, Service};
@@ -114,10 +114,8 @@ impl Service {
             if Instant::now() + RETRY_PAUSE + ATTEMPT_MIN >= deadline {
                 return Err(or_unknown(error));
             }
-            tokio::select! {
-                _ = offered.core.changed() => {}
-                () = sleep(RETRY_PAUSE) => {}
-            }
+            // Leadership may change before the pause ends. The box keeps the usual future small.
+            drop(Box::pin(timeout(RETRY_PAUSE, offered.core.changed())).await);
             offered = self.offer(body).map_err(|down| or_unknown(SubmitError::Down(down)))?;
         }
     }

@@ -1,8 +1,7 @@
 //! The frames of a WebSocket, as JSON.
 
-use chat::{Change, MessageView};
+use chat::Change;
 use serde::{Deserialize, Serialize};
-use serde_json::value::{RawValue, to_raw_value};
 #[cfg(test)]
 use utoipa::ToSchema;
 
@@ -16,6 +15,9 @@ use crate::{
     },
     service::{ClusterView, Happened},
 };
+
+/// Most frames fit into so many bytes.
+const USUAL_BYTES: usize = 640;
 
 /// The first frame of a client.
 #[derive(Deserialize)]
@@ -88,11 +90,7 @@ pub(super) enum ServerFrame {
     /// The subscription stands and begins after the cursor.
     Ready { cursor: String },
     /// A message was sent to a conversation of the reader.
-    Message {
-        cursor: String,
-        #[cfg_attr(test, schema(value_type = Message))]
-        message: Box<RawValue>,
-    },
+    Message { cursor: String, message: Message },
     /// A message has another text.
     Edited { cursor: String, message: Message },
     /// A message is deleted, for everyone or for the reader alone.
@@ -158,7 +156,7 @@ pub(super) enum ServerFrame {
         #[serde(skip_serializing_if = "Option::is_none")]
         #[cfg_attr(test, schema(value_type = Option<DecimalId>))]
         file: Option<String>,
-        /// Who added it, or took it away.
+        /// The account that added it, or took it away.
         by: String,
     },
     /// Events other than messages may have been missed: what a client holds it should load anew. The
@@ -170,11 +168,9 @@ pub(super) enum ServerFrame {
     /// For who asked how the cluster does.
     Alive { next_ms: u64 },
     /// A send is in the log.
-    Sent {
-        request_id: String,
-        #[cfg_attr(test, schema(value_type = Message))]
-        message: Box<RawValue>,
-    },
+    // `own.rs` writes this frame, and a test there holds it to this form.
+    #[cfg(test)]
+    Sent { request_id: String, message: Message },
     /// A send is not done, or it is not known; `retry` says whether to send it again under its key.
     Failed { request_id: String, error: ErrorObject, retry: bool },
     /// The socket is about to be closed.
@@ -183,10 +179,10 @@ pub(super) enum ServerFrame {
 
 impl ServerFrame {
     /// What happened at this index.
-    pub(super) fn of(index: u64, what: Happened) -> Result<Self, End> {
+    pub(super) fn of(index: u64, what: Happened) -> Self {
         let cursor = index.to_string();
-        Ok(match what {
-            Happened::Message(message) => Self::Message { cursor, message: written(message)? },
+        match what {
+            Happened::Message(message) => Self::Message { cursor, message: message.into() },
             Happened::Edited(message) => Self::Edited { cursor, message: message.into() },
             Happened::Deleted(message) => Self::Deleted { cursor, message: message.into() },
             Happened::AccountDeleted { user, erased } => {
@@ -220,12 +216,12 @@ impl ServerFrame {
                 Self::Emoji { cursor, name, file: file.map(|file| file.to_string()), by }
             }
             Happened::Person(person) => Self::Person { cursor, person: person.into() },
-        })
+        }
     }
 
     /// The frame as text.
     pub(super) fn json(&self) -> Result<String, End> {
-        serde_json::to_string(self).map_err(|error| not_json(&error))
+        json(self)
     }
 
     pub(super) fn failed(request_id: String, refusal: &Refusal) -> Self {
@@ -233,12 +229,12 @@ impl ServerFrame {
     }
 }
 
-/// A message as JSON, which can stand in several frames.
-pub(super) fn written(message: MessageView) -> Result<Box<RawValue>, End> {
-    to_raw_value(&Message::from(message)).map_err(|error| not_json(&error))
-}
-
-fn not_json(error: &serde_json::Error) -> End {
-    tracing::error!(%error, "a frame could not be written as JSON");
-    End::Gone
+/// A frame or a part of one as text.
+pub(super) fn json(value: &impl Serialize) -> Result<String, End> {
+    let mut json = Vec::with_capacity(USUAL_BYTES);
+    let written = serde_json::to_writer(&mut json, value).ok();
+    written.and_then(|()| String::from_utf8(json).ok()).ok_or_else(|| {
+        tracing::error!("a frame could not be written as JSON");
+        End::Gone
+    })
 }

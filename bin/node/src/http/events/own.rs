@@ -1,19 +1,30 @@
 //! What the author of a message is told of it: that it was sent and, like everybody, that it was said. Both frames
 //! hold the same message, which is written as JSON once.
 
-use std::collections::VecDeque;
+use std::{
+    collections::VecDeque,
+    fmt::{Display, Write as _},
+};
 
 use axum::extract::ws::Utf8Bytes;
 use chat::RequestId;
 
 use super::{
-    frame::{ServerFrame, written},
+    frame::{ServerFrame, json},
     socket::End,
 };
-use crate::{http::error::Refusal, service::Sent};
+use crate::{
+    http::{error::Refusal, wire::Message},
+    service::Sent,
+};
 
 /// Frames that wait for their event, at most. Without its frame an event is written anew.
 const ECHOES_MAX: usize = 64;
+/// How the two frames begin.
+const SENT: &str = r#"{"type":"sent","request_id":"#;
+const SAID: &str = r#"{"type":"message","cursor":"#;
+/// Bytes of either frame beside its message.
+const AROUND_BYTES_MAX: usize = 80;
 
 /// What became of a send.
 #[derive(Debug)]
@@ -37,18 +48,18 @@ impl Answer {
             }
         };
         let index = message.id.0;
-        let message = written(message)?;
+        let message = json(&Message::from(message))?;
         // The event of a repeated one is long past.
-        let echo = if is_repeated {
-            None
-        } else {
-            let cursor = index.to_string();
-            let said = ServerFrame::Message { cursor, message: message.clone() };
-            Some((index, said.json()?.into()))
-        };
-        let frame = ServerFrame::Sent { request_id: request.to_string(), message };
-        Ok(Self { frame: frame.json()?.into(), echo })
+        let echo = (!is_repeated).then(|| (index, frame(SAID, index, &message)));
+        Ok(Self { frame: frame(SENT, request, &message), echo })
     }
+}
+
+/// A frame of a head, the value of the head's last key, and a message that is JSON already.
+fn frame(head: &str, value: impl Display, message: &str) -> Utf8Bytes {
+    let mut frame = String::with_capacity(AROUND_BYTES_MAX + message.len());
+    write!(frame, r#"{head}"{value}","message":{message}}}"#).expect("a string takes all");
+    frame.into()
 }
 
 impl Echoes {
@@ -78,6 +89,27 @@ mod tests {
 
     fn answer(index: u64) -> Answer {
         Answer { frame: "sent".into(), echo: Some((index, "said".into())) }
+    }
+
+    #[test]
+    fn both_frames_are_written_as_they_are_described() {
+        let (request, text) = (RequestId::new(1, 2), "\"a\"\n".to_owned());
+        let view = chat::MessageView {
+            id: chat::MessageId(7),
+            conversation: "#general".to_owned(),
+            seq: 3,
+            author: "ann".to_owned(),
+            author_name: None,
+            time_us: 1,
+            content: Some(chat::Content { text, edited: false, reply_to: None }),
+            details: Box::default(),
+        };
+        let message = Message::from(view.clone());
+        let answer = Answer::of(request, Ok(Sent { message: view, is_repeated: false })).unwrap();
+        let sent = ServerFrame::Sent { request_id: request.to_string(), message: message.clone() };
+        let said = ServerFrame::Message { cursor: "7".to_owned(), message };
+        assert_eq!(answer.frame, sent.json().unwrap());
+        assert_eq!(answer.echo, Some((7, said.json().unwrap().into())));
     }
 
     #[test]

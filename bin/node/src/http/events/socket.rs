@@ -1,6 +1,6 @@
 //! A WebSocket whose every write has a deadline, and whose last frame says why it ends and where to go on.
 
-use std::{future::Future, pin::pin, time::Duration};
+use std::{future::Future, mem, pin::pin, time::Duration};
 
 use axum::{
     extract::ws::{CloseFrame, Message, Utf8Bytes, WebSocket, close_code},
@@ -9,7 +9,7 @@ use axum::{
 use futures_util::{FutureExt as _, SinkExt as _, StreamExt as _};
 use tokio::time::timeout;
 
-use super::frame::ServerFrame;
+use super::{frame::ServerFrame, woken::Woken};
 use crate::http::error::Refusal;
 
 /// The close code for a session that has ended or was never shown, like 401 in HTTP.
@@ -30,25 +30,27 @@ pub(super) enum End {
     /// The node is about to stop.
     Leaving,
     /// The node refuses to go on.
-    Refused(Refusal),
+    Refused(Box<Refusal>),
 }
 
 impl From<Refusal> for End {
     fn from(refusal: Refusal) -> Self {
-        Self::Refused(refusal)
+        Self::Refused(Box::new(refusal))
     }
 }
 
 /// The node's end of a WebSocket.
 #[derive(Debug)]
 pub(super) struct Socket {
-    frames: WebSocket,
+    frames: Woken<WebSocket>,
     write_timeout: Duration,
+    /// Frames wait for a flush.
+    is_fed: bool,
 }
 
 impl Socket {
     pub(super) fn new(frames: WebSocket, write_timeout: Duration) -> Self {
-        Self { frames, write_timeout }
+        Self { frames: Woken::new(frames), write_timeout, is_fed: false }
     }
 
     /// What the client sends next; nothing more when it is gone. Nothing is lost when this is dropped.
@@ -68,7 +70,10 @@ impl Socket {
 
     /// Writes whatever waits.
     pub(super) async fn flush(&mut self) -> Result<(), End> {
-        in_time(self.write_timeout, self.frames.flush()).await
+        if !mem::take(&mut self.is_fed) {
+            return Ok(());
+        }
+        in_time(self.write_timeout, self.frames.get_mut().flush()).await
     }
 
     /// Asks the client for a sign of life.
@@ -85,7 +90,8 @@ impl Socket {
     }
 
     async fn put(&mut self, message: Message) -> Result<(), End> {
-        in_time(self.write_timeout, self.frames.feed(message)).await
+        self.is_fed = true;
+        in_time(self.write_timeout, self.frames.get_mut().feed(message)).await
     }
 
     /// Says why the socket ends, and the cursor to go on from.
@@ -126,11 +132,13 @@ fn last_word(end: &End) -> Option<(u16, Refusal)> {
             let refusal = Refusal::unavailable("draining", "this node is about to stop");
             Some((close_code::AWAY, refusal))
         }
-        End::Refused(refusal) if refusal.may_retry => Some((close_code::AGAIN, refusal.clone())),
-        End::Refused(refusal) if refusal.status == StatusCode::UNAUTHORIZED => {
-            Some((UNAUTHORIZED, refusal.clone()))
+        End::Refused(refusal) if refusal.may_retry => {
+            Some((close_code::AGAIN, Refusal::clone(refusal)))
         }
-        End::Refused(refusal) => Some((close_code::POLICY, refusal.clone())),
+        End::Refused(refusal) if refusal.status == StatusCode::UNAUTHORIZED => {
+            Some((UNAUTHORIZED, Refusal::clone(refusal)))
+        }
+        End::Refused(refusal) => Some((close_code::POLICY, Refusal::clone(refusal))),
     }
 }
 
@@ -142,7 +150,7 @@ async fn in_time(
     // A write that is done at once needs no clock.
     let written = match write.as_mut().now_or_never() {
         Some(written) => Ok(written),
-        None => timeout(limit, write).await,
+        None => Box::pin(timeout(limit, write)).await,
     };
     match written {
         Ok(Ok(())) => Ok(()),

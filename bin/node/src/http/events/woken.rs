@@ -1,0 +1,95 @@
+//! A stream that is polled only after it has woken its task. A socket's task waits for several things and is woken
+//! for each message: to ask all of them each time would cost as much as the message itself.
+
+use std::{
+    pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    task::{Context, Poll, Wake, Waker},
+};
+
+use futures_util::{Stream, StreamExt as _, task::AtomicWaker};
+
+/// A stream, and whether it may have something new.
+#[derive(Debug)]
+pub(super) struct Woken<S> {
+    stream: S,
+    signal: Arc<Signal>,
+    /// The signal, as the stream gets it.
+    waker: Waker,
+}
+
+#[derive(Debug)]
+struct Signal {
+    is_set: AtomicBool,
+    task: AtomicWaker,
+}
+
+impl<S> Woken<S> {
+    pub(super) fn new(stream: S) -> Self {
+        let signal = Arc::new(Signal { is_set: AtomicBool::new(true), task: AtomicWaker::new() });
+        Self { stream, waker: Arc::clone(&signal).into(), signal }
+    }
+
+    /// The stream, for anything but reading it.
+    pub(super) const fn get_mut(&mut self) -> &mut S {
+        &mut self.stream
+    }
+}
+
+impl<S: Stream + Unpin> Stream for Woken<S> {
+    type Item = S::Item;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<S::Item>> {
+        let Self { stream, signal, waker } = Pin::into_inner(self);
+        // The task is noted first: a signal that comes after the look below then wakes it.
+        signal.task.register(context.waker());
+        if !signal.is_set.swap(false, Ordering::AcqRel) {
+            return Poll::Pending;
+        }
+        let next = stream.poll_next_unpin(&mut Context::from_waker(waker));
+        if next.is_ready() {
+            // A stream that gave an item has promised no wake for the next one.
+            signal.is_set.store(true, Ordering::Release);
+        }
+        next
+    }
+}
+
+impl Wake for Signal {
+    fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        self.is_set.store(true, Ordering::Release);
+        self.task.wake();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use futures_util::{FutureExt as _, stream::poll_fn};
+    use tokio::sync::mpsc;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_quiet_stream_is_left_alone_and_no_item_is_missed() {
+        let ((sender, mut items), polls) = (mpsc::channel(4), Cell::new(0));
+        let mut stream = Woken::new(poll_fn(|context| {
+            polls.set(polls.get() + 1);
+            items.poll_recv(context)
+        }));
+        for _ in 0..3 {
+            assert_eq!(stream.next().now_or_never(), None);
+        }
+        assert_eq!(polls.get(), 1);
+        tokio::spawn(async move { (sender.send(1).await, sender.send(2).await) });
+        assert_eq!(stream.collect::<Vec<_>>().await, [1, 2]);
+    }
+}
