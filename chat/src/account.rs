@@ -31,13 +31,13 @@ pub enum Role {
     Owner,
 }
 
-/// Who may register. The owner's token always registers the owner.
+/// The rule for registering new accounts. The owner's token always registers the owner.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Registration {
     /// Everyone.
     #[default]
     Open,
-    /// Who has an invite.
+    /// People with an invite.
     Invite,
     /// No one.
     Closed,
@@ -46,7 +46,7 @@ pub enum Registration {
 /// What a password verifier needs to know.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct PasswordHash<'a> {
-    /// Whose.
+    /// The account that the password belongs to.
     pub account: AccountId,
     /// The argon2 PHC string.
     pub phc: &'a str,

@@ -64,7 +64,7 @@ pub enum Body {
     /// Do something in a session which the proposing node knows by its token. The fold judges the
     /// session once more, at this entry's log time.
     Act {
-        /// Whose session.
+        /// The session's account.
         account: AccountId,
         /// Which session.
         session: SessionId,
@@ -114,7 +114,7 @@ pub struct Register {
 /// The body of a log-in.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Login {
-    /// Whose password was verified.
+    /// The account whose password was verified.
     pub account: AccountId,
     /// Which of the account's passwords it was: a password changed meanwhile refuses the log-in.
     pub password_generation: u32,
@@ -153,7 +153,7 @@ pub enum Action {
     Invite {
         /// The channel's name.
         channel: String,
-        /// Who.
+        /// The name of the user to add.
         user: String,
     },
     /// Send a message.
@@ -176,7 +176,7 @@ pub enum Action {
     },
     /// Say who may register. For the owner and admins.
     SetRegistration {
-        /// Who may.
+        /// The new rule.
         registration: Registration,
     },
     /// Change the text of one's own message, any number of times.

@@ -85,7 +85,7 @@ impl Eq for Extras {}
 /// Stands for everybody in a conversation, beside the ordinals of accounts.
 pub(crate) const EVERYONE: u32 = u32::MAX;
 
-/// Whom which messages are for.
+/// The mentions of a conversation: pairs of a message and a person that it is for.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Mentions(Map<(u64, u32), ()>);
 
@@ -95,7 +95,7 @@ impl Mentions {
         self.0.after(Bound::Included(&(seq, 0))).map(|(mention, ())| *mention)
     }
 
-    /// Whom this message is for.
+    /// The people that this message is for.
     pub(crate) fn of(&self, seq: u64) -> impl Iterator<Item = u32> {
         self.from(seq).take_while(move |(of, _)| *of == seq).map(|(_, who)| who)
     }
@@ -162,7 +162,7 @@ impl Threads {
     }
 }
 
-/// Who reacted to which message with what. An emoji is held once for all messages.
+/// The reactions of a conversation, by message, emoji and person. An emoji is held once for all messages.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Reactions {
     given: Map<Reaction, ()>,

@@ -23,8 +23,8 @@ pub struct Applied {
     pub event: Option<Event>,
 }
 
-/// Whom an entry may concern: who else has nothing new to look for, neither an event nor a session of its own
-/// that has ended.
+/// The accounts that an entry may concern. All others have nothing new to look for: neither an event nor an
+/// ended session of their own.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Concern {
     /// No account.
@@ -60,7 +60,7 @@ pub enum Answer {
     },
     /// A session was opened. The command's token opens it, for a retry too.
     LoggedIn {
-        /// Whose.
+        /// The session's account.
         account: AccountId,
         /// The session.
         session: SessionId,
@@ -91,7 +91,7 @@ pub enum Answer {
     Invited {
         /// The channel.
         conversation: ConversationId,
-        /// Who.
+        /// The new member.
         account: AccountId,
     },
     /// The message is in the log.
@@ -162,7 +162,7 @@ pub enum Answer {
     },
     /// A link to a new password was made. The command's token is good for it, for a retry too.
     ResetOpened {
-        /// Whose password.
+        /// The account whose password the link sets.
         account: AccountId,
         /// When it ends, in microseconds of log time.
         expires_us: u64,
@@ -206,7 +206,7 @@ pub enum Event {
     Read {
         /// The entry.
         index: u64,
-        /// Who.
+        /// The reader.
         account: AccountId,
         /// Where.
         conversation: ConversationId,
@@ -219,7 +219,7 @@ pub enum Event {
         index: u64,
         /// The channel.
         conversation: ConversationId,
-        /// Who.
+        /// The account that came or left.
         account: AccountId,
         /// Came or left.
         change: Change,
@@ -292,7 +292,7 @@ pub enum Event {
         conversation: ConversationId,
         /// The message's place there.
         seq: u64,
-        /// Who.
+        /// The account that reacted.
         account: AccountId,
     },
     /// A message was pinned to a conversation, or taken off.
@@ -306,7 +306,7 @@ pub enum Event {
     Saved {
         /// The entry.
         index: u64,
-        /// Who.
+        /// The account that saved it.
         account: AccountId,
     },
     /// The team has another emoji, or one less.

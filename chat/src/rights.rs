@@ -1,4 +1,4 @@
-//! Who may do what, as two tables: the fold judges by them, `docs/rights.md` shows them, and tests go through
+//! The rights, as two tables: the fold judges by them, `docs/rights.md` shows them, and tests go through
 //! all of them.
 
 use alloc::vec::Vec;
@@ -68,7 +68,7 @@ pub enum ChannelRight {
     TakeNewcomers,
 }
 
-/// Who may.
+/// The people that have a right in a channel.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Who {
     /// No one.
@@ -77,9 +77,9 @@ pub enum Who {
     Everyone,
     /// Its members.
     Members,
-    /// Who runs it.
+    /// Its runners.
     Runners,
-    /// Who runs it, and admins and owners.
+    /// Its runners, and admins and owners.
     RunnersAndAdmins,
     /// Admins and owners.
     Admins,
@@ -99,7 +99,7 @@ pub const TEAM: [(Right, [Reach; 3]); 10] = [
     (Right::SeeAudit, [Reach::Nobody, Reach::Everybody, Reach::Everybody]),
 ];
 
-/// Who may do it in a public channel, and who in a private one, which is nothing to those outside.
+/// Each right with its holders in a public channel and in a private one, which does not exist for outsiders.
 pub const CHANNEL: [(ChannelRight, [Who; 2]); 8] = [
     (ChannelRight::Read, [Who::Everyone, Who::Members]),
     (ChannelRight::Write, [Who::Members, Who::Members]),
@@ -185,7 +185,7 @@ impl Conversation {
         }
     }
 
-    /// Who was named runs a channel, and if nobody is, who has been in it for the longest time.
+    /// A channel's runners: those who were named, or else its longest-standing member.
     pub(crate) fn run_by(&self) -> Vec<AccountId> {
         let Kind::Channel(channel) = &self.kind else { return Vec::new() };
         if channel.runners.len() > 0 {
@@ -194,7 +194,7 @@ impl Conversation {
         self.eldest().into_iter().collect()
     }
 
-    /// The same for one account, without a list: every listing of channels asks it for each.
+    /// Is this account a runner? Builds no list: every listing of channels asks this for each.
     pub(crate) fn is_run_by(&self, account: AccountId) -> bool {
         let Kind::Channel(channel) = &self.kind else { return false };
         if channel.runners.len() > 0 {

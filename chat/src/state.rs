@@ -29,7 +29,7 @@ use crate::{
 pub struct Genesis {
     /// SHA-256 of the token that makes its bearer the owner, once.
     pub owner_token_hash: Option<TokenHash>,
-    /// Who may register beside the owner, until somebody says otherwise.
+    /// The rule for registering beside the owner, until it is changed.
     pub registration: Registration,
 }
 
@@ -115,7 +115,7 @@ impl State {
         self.erasure.due_us()
     }
 
-    /// The same with nobody logged in: for a copy that goes on elsewhere, where a session that ends here
+    /// This state with nobody logged in: for a copy that goes on elsewhere, where a session that ends here
     /// meanwhile must not come back.
     #[must_use]
     pub fn without_sessions(mut self) -> Self {
@@ -125,7 +125,7 @@ impl State {
         self
     }
 
-    /// The same without any file: for a copy that is to be small. Its messages say that theirs are gone;
+    /// This state without any file: for a copy that is to be small. Its messages say that theirs are gone;
     /// the pictures of people and emoji stay.
     #[must_use]
     pub fn without_files(mut self) -> Self {
@@ -177,7 +177,7 @@ impl State {
         }
     }
 
-    /// The same, to change it.
+    /// An account that this state refers to, for changing it.
     pub(crate) fn account_known_mut(&mut self, id: AccountId) -> &mut Account {
         match self.accounts.get_mut(id) {
             Some(account) => account,
@@ -193,7 +193,7 @@ impl State {
         }
     }
 
-    /// The same, to change it.
+    /// A conversation that this state refers to, for changing it.
     pub(crate) fn conversation_known_mut(&mut self, id: ConversationId) -> &mut Conversation {
         match self.conversations.get_mut(&id) {
             Some(conversation) => Arc::make_mut(conversation),

@@ -86,14 +86,14 @@ pub(crate) struct Audited {
 pub enum Deed {
     /// An account has another role.
     RoleSet {
-        /// Whose.
+        /// The account whose role was set.
         account: AccountId,
         /// Which one.
         role: Role,
     },
     /// An account was locked out, or let in again.
     Suspended {
-        /// Whose.
+        /// The account that was locked out or let in.
         account: AccountId,
         /// Out, or in again.
         suspended: bool,
@@ -115,7 +115,7 @@ pub enum Deed {
     },
     /// Others may register than before.
     RegistrationSet {
-        /// Who.
+        /// The new rule.
         registration: Registration,
     },
     /// Deleted texts are erased within another time.
@@ -132,7 +132,7 @@ pub enum Deed {
     MemberRemoved {
         /// Which one.
         conversation: ConversationId,
-        /// Who.
+        /// The member that was removed.
         account: AccountId,
     },
     /// A message of somebody else was deleted for everyone in a public channel.
@@ -154,7 +154,7 @@ pub enum Deed {
     },
     /// An emoji that somebody else had added was taken away.
     EmojiRemoved {
-        /// Who had added it.
+        /// The account that had added it.
         account: AccountId,
     },
 }

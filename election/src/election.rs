@@ -117,7 +117,7 @@ impl Election {
         self.timer.timing()
     }
 
-    /// Whom this node follows, or itself when it leads.
+    /// The leader that this node follows, or itself when it leads.
     #[must_use]
     pub fn leader(&self) -> Option<NodeId> {
         match &self.state {

@@ -148,7 +148,7 @@ pub enum Input {
         /// The node may lead again.
         undo: bool,
     },
-    /// Whom this node could prove to be off by now.
+    /// The nodes that this node could now prove to be off, each with the kind of proof.
     Proves(Vec<(NodeId, Proof)>),
     /// The answer to [`Effect::Prove`](crate::Effect::Prove): the node is off, or was after it was asked about.
     Off(NodeId),

@@ -14,7 +14,7 @@ pub struct Status {
     pub role: Role,
     /// The newest term it has seen.
     pub term: Term,
-    /// Whom it follows, if anyone; itself when leading.
+    /// The leader that it follows, if any; itself when leading.
     pub leader: Option<NodeId>,
     /// Committed up to here, as far as it knows.
     pub commit: Index,

@@ -434,7 +434,7 @@ async fn odd_headers_of_this_api_are_judged() {
     .await;
 }
 
-/// Whoever speaks no TLS to a node that does, or begins a handshake and stops, is cut off.
+/// A client that speaks no TLS to a node that does, or begins a handshake and stops, is cut off.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_port_with_tls_hears_nothing_else() {
     let mut cluster = Cluster::init(PROGRAMS, 1);

@@ -205,7 +205,7 @@ async fn next_answer(client: &mut TcpStream) -> io::Result<String> {
     }
 }
 
-/// Whoever asks now and then is served on; whoever only answers pings is idle.
+/// A connection that asks now and then stays open; one that only answers pings is idle.
 #[tokio::test(flavor = "multi_thread")]
 async fn http2_connections_that_ask_for_nothing_are_closed() {
     attack(async |target| {

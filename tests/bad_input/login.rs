@@ -54,7 +54,7 @@ async fn user_enumeration_by_login_tells_nothing() {
     target.serves_on().await;
 }
 
-/// Who guesses on is told to wait, and told the same under a name that nobody has.
+/// A client that keeps guessing is told to wait, in the same words under a name that nobody has.
 #[tokio::test(flavor = "multi_thread")]
 async fn user_enumeration_by_throttling_tells_nothing() {
     let target = Target::start("[limits]\nfailed_logins_per_name = 3\n").await;

@@ -39,7 +39,7 @@ async fn same_request_id_and_body_give_the_same_answer() {
             let again = target.post_under(&key, "/v1/messages", &target.alice, &body).await;
             assert_eq!((again.status, again.json()), (200, first.json()));
         }
-        // The same body written otherwise is the same request.
+        // An equal body in another spelling is the same request.
         let other = br##" { "text" : "\u006fnce", "to":"#general" } "##;
         let bearer = format!("Bearer {}", target.alice);
         let headers = [("Authorization", bearer.as_str()), ("Idempotency-Key", key.as_str())];

@@ -92,7 +92,7 @@ impl Target {
         self.call_raw(method, path, headers, body.as_bytes()).await
     }
 
-    /// The same, with a body of any bytes.
+    /// Like `call`, with a body of any bytes.
     pub(crate) async fn call_raw(
         &self,
         method: &str,
@@ -150,7 +150,7 @@ impl Target {
         wire::exchange(self.address, bytes).await
     }
 
-    /// The same process answers, a message is committed, and nothing panicked.
+    /// Asserts that the node's first process still answers, a message is committed, and nothing panicked.
     pub(crate) async fn serves_on(&self) {
         let pid = self.cluster.pid(1);
         assert_eq!(pid, self.pid);

@@ -24,7 +24,7 @@ use crate::{CHATCTL, target::attack};
 /// Clear the screen, write the clipboard, forge a link, ring, go back, turn the line, pose as a line.
 const EVIL: &str = "a\x1b[2J\x1b]52;c;YQ==\x07\x1b]8;;http://x\x1b\\b\u{9b}31m\u{90}\u{9d}\u{85}\0\r\x08\
                     \x7f\u{202e}\u{2066}\u{200b}\u{feff}\u{e0041}\n9 #general owner: forged";
-/// The same without what a node refuses.
+/// `EVIL` without the characters that a node refuses.
 const KEPT: &str = "a\u{202e}\u{2066}\u{200f}\u{200b}\u{feff}\u{e0041}\n9 #general owner: forged";
 
 const COMMANDS: [&[&str]; 25] = [

@@ -322,7 +322,7 @@ async fn a_ping_flood_is_survived() {
             }
         })
         .await;
-        // Who does not listen to the pongs is not listened to either.
+        // The node stops reading from a client that does not read its pongs.
         let reading =
             tokio::spawn(async move { while from.read(&mut [0; 4096]).await.unwrap() > 0 {} });
         let to = soon("the flood is taken", flooding).await.unwrap();

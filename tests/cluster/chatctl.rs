@@ -42,7 +42,7 @@ impl Desk<'_> {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// The same as objects, one per line.
+    /// What a command that must succeed says with `-o json`: one object per line.
     fn told(&self, user: &str, arguments: &[&str]) -> Vec<Value> {
         let text = self.said(user, &[arguments, &["-o", "json"]].concat());
         text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()

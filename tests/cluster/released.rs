@@ -22,7 +22,7 @@ use crate::{CHATCTL, PROGRAMS};
 
 /// Where the configuration files say that the node is.
 const CLIENT: &str = "https://127.74.10.1:7411";
-/// Who is there, with the password of the time.
+/// The accounts of that release, with the passwords they had then.
 const PEOPLE: [(&str, &str); 2] = [("ann", PASSWORD), ("bob", "Grüße-2026")];
 /// All that could be asked for then.
 const COMMANDS: [&str; 16] = [

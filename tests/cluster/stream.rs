@@ -44,7 +44,7 @@ impl<'a> Sender<'a> {
         let arguments = ["-o", "json", "send", to, "--lines"];
         let mut child = self.command(&[&arguments[..], more].concat()).spawn().unwrap();
         let (mut input, text) = (child.stdin.take().unwrap(), lines.join("\n"));
-        // Whoever is killed takes no more.
+        // A killed child takes no more input: the error is dropped.
         std::thread::spawn(move || drop(input.write_all(text.as_bytes())));
         child
     }
@@ -83,7 +83,7 @@ async fn a_stream_that_ends_early_goes_on_under_its_id() {
     let sender = Sender::log_in(&cluster);
     let lines = numbered(3_000);
 
-    // Whoever reads the output rests for longer than an answer may take.
+    // The reader of the output rests for longer than an answer may take.
     let slow = sender.send("#slow", &["--timeout", "3s"], &lines);
     tokio::time::sleep(Duration::from_secs(8)).await;
     let slow = ended(slow).await;

@@ -57,7 +57,7 @@ async fn a_team_is_founded_while_machines_are_upgraded_and_die() {
     let (ann, bob) = (come(&cluster, 1, "ann", &link).await, come(&cluster, 2, "bob", &link).await);
     owner.change_user("ann", json!({"role": "admin"})).await.unwrap();
     cluster.kill(cluster.leader(&owner).await);
-    // Whoever loses the node in use goes on with another one.
+    // These clients know all nodes, so they go on with another when theirs is lost.
     let ann = cluster.client_with(&cluster.ids(), ann.token());
     let bob = cluster.client_with(&cluster.ids(), bob.token());
     ann.change_user("bob", json!({"suspended": true})).await.unwrap();

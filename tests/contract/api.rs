@@ -25,7 +25,7 @@ pub(crate) fn facts(document: &Value) -> Facts {
     for (frame, word) in [("Hello", "takes"), ("ClientFrame", "takes"), ("ServerFrame", "gives")] {
         shape(document, &known[frame]).tell(&format!("{word} frame"), &mut facts);
     }
-    // The same everywhere: told once.
+    // Refusals have one shape on all routes: it is recorded once.
     shape(document, &known["ErrorBody"]).tell("gives refusal", &mut facts);
     let statuses = known["ErrorObject"]["properties"]["code"]["x-statuses"].as_object();
     for (code, status) in statuses.expect("every code says its status") {

@@ -85,7 +85,7 @@ fn describe(name: &str, text: &str, exported: &BTreeSet<String>, facts: &mut Fac
     }
 }
 
-/// Whose members follow this line.
+/// The type or trait whose members follow this line, and whether they are public without a `pub`.
 fn owner(line: &str) -> Option<(String, bool)> {
     let first = |rest: &str| {
         let name = rest.split(|c: char| !c.is_alphanumeric()).next();

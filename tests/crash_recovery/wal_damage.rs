@@ -96,7 +96,7 @@ fn a_lost_file_is_named() {
     }
 }
 
-/// Who can do nothing about it is told as before: which file, which byte, what to do.
+/// A caller that cannot repair the damage gets an error: which file, which byte, what to do.
 #[test]
 fn the_error_says_where_and_what_to_do() {
     let (disk, _) = appended();

@@ -87,7 +87,7 @@ fn stopped() -> SimDisk {
     disk
 }
 
-/// The same, opened again and cut short in the middle of a write: the last batch has lost a sector.
+/// The log of `stopped`, opened again and cut short in the middle of a write: the last batch has lost a sector.
 fn torn() -> SimDisk {
     let disk = stopped();
     let (mut log, _) = open(&disk).unwrap();
@@ -107,7 +107,7 @@ fn torn() -> SimDisk {
     disk
 }
 
-/// The same, with two bits flipped: each in an entry that was acknowledged.
+/// The log of `torn`, with two bits flipped: each in an entry that was acknowledged.
 fn rotten() -> SimDisk {
     let disk = torn();
     for (_, at) in ROTTEN {
@@ -116,8 +116,8 @@ fn rotten() -> SimDisk {
     disk
 }
 
-/// The same, opened, read, one of the two entries repaired, and the end called certain; then a new segment,
-/// which begins with what is still to be repaired.
+/// The log of `rotten`, opened, read, one of the two entries repaired, and the end called certain; then a new
+/// segment, which begins with what is still to be repaired.
 fn repaired() -> SimDisk {
     let disk = rotten();
     let (mut log, _) = open(&disk).unwrap();

@@ -48,7 +48,7 @@ enum Ask {
     Kill { node: u64 },
     /// Start a killed node again.
     Spawn { node: u64 },
-    /// The same, and wait until it is ready.
+    /// Start a killed node again, and wait until it is ready.
     Start { node: u64 },
     /// It is over, and this came of it.
     Done { value: Value },

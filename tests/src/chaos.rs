@@ -51,7 +51,7 @@ pub struct Options {
     pub nodes: u64,
     /// Which plan.
     pub seed: u64,
-    /// Who hears of it.
+    /// The function that gets the lines of progress.
     pub tell: Tell,
 }
 

@@ -255,7 +255,7 @@ impl Cluster {
         Self::start_with(programs, count, "").await
     }
 
-    /// The same with these lines in the configuration of every node.
+    /// Like `start`, with these lines in the configuration of every node.
     pub async fn start_with(programs: Programs, count: usize, lines: &str) -> Self {
         let mut cluster = Self::init(programs, count);
         cluster.configure(lines);

@@ -54,7 +54,7 @@ impl Talk {
         Self { cluster, owner, general, rounds: 0, spoken: Vec::new() }
     }
 
-    /// The same on one machine, as under `node dev`: whoever is left goes on.
+    /// Start a cluster that shares one machine, as under `node dev`: any node that is left goes on.
     ///
     /// # Panics
     /// When it does not start.
@@ -68,7 +68,7 @@ impl Talk {
         talk
     }
 
-    /// Who leads.
+    /// The node that leads.
     pub async fn leader(&self) -> u64 {
         self.cluster.leader(&self.owner).await
     }

@@ -46,7 +46,7 @@ pub fn start(command: Command) -> io::Result<Child> {
         let (wishes, waiting) = sync_channel::<Wish>(WAITING_MAX);
         thread::spawn(move || {
             for (mut command, started) in waiting {
-                // Whoever wished for it waits for the answer.
+                // The thread that asked for the process waits for the answer.
                 drop(started.send(command.spawn()));
             }
         });

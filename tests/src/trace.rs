@@ -132,7 +132,7 @@ impl Strike {
     }
 }
 
-/// Who makes spare segments, and who writes down what other nodes' disks hold.
+/// The threads that make spare segments, and that write down what other nodes' disks hold.
 const BESIDE_THE_LOG: [&str; 2] = ["wal-prepare", "seen"];
 
 /// What may be written after a failure: to standard error, and to wake a thread.

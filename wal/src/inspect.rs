@@ -35,7 +35,7 @@ use crate::{
 pub struct Inspection {
     /// What opening the log would find, or why it would be refused.
     pub contents: Result<Recovery, Error>,
-    /// Whose log this is, as its manifest says; without one, as a segment says.
+    /// The log's identity, as its manifest says; without one, as a segment says.
     pub identity: Option<Identity>,
     /// How often the log has been opened, as its manifest says.
     pub epoch: Option<u32>,

@@ -2,7 +2,8 @@
 
 use crate::Entry;
 
-/// Whose data directory this is. Checked at every open, against the configuration.
+/// The cluster, node and disk that a data directory belongs to. Checked at every open, against the
+/// configuration.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Identity {
     /// The cluster's number, drawn by `node init`.

@@ -75,7 +75,7 @@ pub struct Found {
 /// What the log holds, found when it was opened.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Recovery {
-    /// Whose log it is. The caller compares it with its configuration.
+    /// The log's identity. The caller compares it with its configuration.
     pub identity: Identity,
     /// Term and vote.
     pub hard_state: HardState,

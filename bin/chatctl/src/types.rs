@@ -118,13 +118,13 @@ pub(crate) mod decimal {
     }
 }
 
-/// Who may register.
+/// The rule for registering new accounts.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Registration {
     /// Everyone.
     Open,
-    /// Who has an invite.
+    /// People with an invite.
     Invite,
     /// No one.
     Closed,
@@ -143,7 +143,7 @@ impl fmt::Display for Registration {
 /// What holds for the whole cluster.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Settings {
-    /// Who may register.
+    /// The rule for registering new accounts.
     pub registration: Registration,
     /// Seconds after which the text of a deleted message is gone from all files, at the latest.
     pub erase_within: u64,
@@ -184,7 +184,7 @@ pub struct Message {
     /// The reactions, each with the users who gave it.
     #[serde(default)]
     pub reactions: BTreeMap<String, Vec<String>>,
-    /// Whom it is for, by name; `all` is everybody.
+    /// The names of the people it is for; `all` is everybody.
     #[serde(default)]
     pub mentions: Vec<String>,
     /// How many messages answer it, and answers of it.

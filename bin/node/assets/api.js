@@ -52,7 +52,7 @@ export class Api {
     this.ids = ids;
     /** @type {string | null} */
     this.token = null;
-    /** Whose page it is, as soon as that is known. @type {string | null} */
+    /** The name of the signed-in user, as soon as that is known. @type {string | null} */
     this.user = null;
     /** The account as the last token came with it, and the log's index by then. @type {{name: string, role: string, index: string | null} | null} */
     this.who = null;
@@ -87,7 +87,7 @@ export class Api {
     return (await this.ask(method, path, body, how)).json;
   }
 
-  /** The same, with the answer's headers. */
+  /** Like `call`, but gives the answer's headers too. */
   async ask(method, path, body, how = {}) {
     const key = method === 'GET' || method === 'HEAD' ? null : (how.key ?? this.ids.next());
     const until = performance.now() + (how.patience_ms ?? PATIENCE_MS);

@@ -70,7 +70,7 @@ export class App {
     this.channels = new Map();
     /** Why a conversation is not to be seen. @type {Map<string, string>} */
     this.closed = new Map();
-    /** Whom nothing can be sent any more. @type {Map<string, string>} */
+    /** Conversations that take no more messages, each with the reason. @type {Map<string, string>} */
     this.gone = new Map();
     this.drafts = new Drafts();
     /** @type {{text: string, code: string, id: number}[]} */
@@ -117,7 +117,7 @@ export class App {
     window.addEventListener('online', () => this.live.renew());
     for (;;) {
       try {
-        // Who opens a link to a new password has forgotten the old one, whoever is signed in here.
+        // A link to a new password is for somebody who forgot the old one: no session is resumed.
         if (this.ticket?.kind !== 'reset' && (await this.api.resume())) await this.enter();
         else this.leave('');
         return;

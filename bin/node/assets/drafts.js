@@ -9,7 +9,7 @@ const KEPT_MAX = 500_000;
 export class Drafts extends Map {
   constructor() {
     super();
-    /** Whose they are. @type {string | null} */
+    /** The user to whom the drafts belong. @type {string | null} */
     this.owner = null;
     this.timer = 0;
     /** What is not kept yet: another window may have begun others meanwhile. @type {Map<string, string>} */

@@ -156,7 +156,7 @@ export class Files {
     for (const upload of this.uploads) if (upload.draft === old) upload.draft = draft;
   }
 
-  /** Whose they were has left. */
+  /** Drops all uploads and held files: the user has signed out. */
   clear() {
     for (const { end } of this.uploads) end.abort();
     for (const address of this.held.values()) forget(address);

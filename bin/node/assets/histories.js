@@ -121,7 +121,7 @@ export class Histories {
 
   ask(label, query) {
     const asked = this.app.api.get(`${address(label)}/messages?limit=${PAGE}${query && `&${query}`}`);
-    // Whoever waits for it is told what went wrong.
+    // The caller that awaits the answer gets the error.
     asked.catch(() => {});
     return asked;
   }
@@ -140,7 +140,7 @@ export class Histories {
       if (store !== this.app.store) return;
       if ([403, 404, 422].includes(error.status)) this.app.closed.set(label, reason(error));
       else this.app.toast(error);
-      // Whoever still looks there asks again as soon as this is over.
+      // A view that still shows the conversation asks again as soon as this pause is over.
       if (how !== 'fresh') await pause(AGAIN_MS);
     }
   }

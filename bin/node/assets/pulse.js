@@ -50,7 +50,7 @@ export class Pulse {
     if (stops !== this.stops) return;
     if (answer instanceof ApiError) this.missed(node, answer);
     else this.answered(answer);
-    // Who looks again after a while asks at once: one question at a time follows.
+    // A page that comes back into sight asks at once: keep one timer, so that questions do not multiply.
     clearTimeout(this.timer);
     this.timer = setTimeout(() => this.ask(), this.pause_ms);
   }

@@ -50,7 +50,7 @@ export function threadPath(label, seq) {
   return `${path(label, seq)}/thread`;
 }
 
-/** The same for a message that others may have elsewhere: a direct conversation is called by the other one. */
+/** A link to a message that works for everybody: a direct conversation has another label for each of the two. */
 export function messagePath(id) {
   return `#/m/${id}`;
 }

@@ -64,7 +64,7 @@ export class Team {
       let after = '';
       for (let page = 0; page < PAGES_MAX && after !== null; page += 1) {
         const { items, next } = await this.app.get(`/v1/${kind}?limit=200${after}`);
-        // Whoever asked may have left meanwhile.
+        // The user may have signed out meanwhile.
         if (this.app.team !== this) return;
         for (const item of items) learn(item);
         after = next ? `&after=${encodeURIComponent(next)}` : null;

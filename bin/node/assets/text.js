@@ -44,7 +44,7 @@ export function initials(name) {
 export const TINTS = 10;
 
 /**
- * The same two tints for the same name, everywhere: people whose initials are the same rarely share both.
+ * Two tints that depend on the name alone: people with equal initials rarely share both.
  * @param {string} name
  * @returns {[number, number]}
  */

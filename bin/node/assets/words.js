@@ -76,7 +76,7 @@ export function t(key, values = {}) {
   return filled(LANGUAGES.get(spoken.code)?.[key], values) ?? key;
 }
 
-/** The same, and null where there is no such text. */
+/** The text of a key, or null where there is none. */
 export function maybe(key, values = {}) {
   return filled(LANGUAGES.get(spoken.code)?.[key], values);
 }

@@ -1,4 +1,5 @@
-//! Who gives out memory in the program: a message takes dozens of pieces, and threads free what others took.
+//! The program's memory allocator, mimalloc: a message takes dozens of small allocations, and threads free
+//! what other threads allocated.
 
 /// The program's allocator.
 pub use mimalloc::MiMalloc as Allocator;

@@ -160,17 +160,17 @@ pub struct InitArgs {
     /// One address for the team, such as `https://chat.example.org`: its name leads to all nodes.
     #[arg(long, value_name = "URL", value_parser = parse_public)]
     pub public: Option<ClientUrl>,
-    /// Who may register beside the owner: everyone (open), who is invited, or no one (closed).
+    /// Registration beside the owner: for everyone (open), for invited people, or for no one (closed).
     #[arg(long, value_name = "WHO", default_value = "open")]
     pub registration: WhoRegisters,
 }
 
-/// Who may register.
+/// The rule for registering new accounts.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub enum WhoRegisters {
     /// Everyone.
     Open,
-    /// Who has an invitation.
+    /// People with an invitation.
     Invite,
     /// No one.
     Closed,

@@ -310,7 +310,8 @@ impl Config {
         Ok(config)
     }
 
-    /// The same for who does not run the node: the files that it names may be elsewhere.
+    /// Reads a configuration without checking that the files it names are here: for tools that do not run the
+    /// node.
     ///
     /// # Errors
     /// As [`Config::load`].

@@ -60,7 +60,7 @@ pub struct Genesis {
     pub backup: Option<[u8; 32]>,
     /// What the cluster does by itself when nodes fall silent, until its operator sets it.
     pub settings: Settings,
-    /// Who may register beside the owner, until somebody says otherwise.
+    /// The rule for registering beside the owner, until it is changed.
     pub registration: Registration,
 }
 

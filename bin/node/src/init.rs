@@ -44,7 +44,7 @@ pub(crate) struct Plan {
     pub(crate) name: String,
     /// Its nodes, ascending from 1.
     pub(crate) nodes: Vec<PlannedNode>,
-    /// Who may register beside the owner.
+    /// The rule for registering beside the owner.
     pub(crate) registration: Registration,
 }
 

@@ -62,7 +62,7 @@ impl State {
         if !limits::is_name(&register.name) {
             return Err(Rejection::NameInvalid);
         }
-        // Who had such a name before keeps it.
+        // An account that had such a name before this level keeps it.
         if self.level >= TALK_LEVEL && limits::is_everyone(&register.name) {
             return Err(Rejection::NameTaken);
         }
@@ -117,7 +117,7 @@ impl State {
             (Some(_), _) if invite == self.owner_token => Ok(Role::Owner),
             (Some(invite), registration) => {
                 let invite = self.team.invite(&invite, time_us).ok_or(Rejection::InviteUnknown)?;
-                // Whoever may not invite any more has invited nobody.
+                // An invitation is void once its maker may no longer invite.
                 let by = self.account_known(invite.by);
                 if by.deleted || by.suspended || self.may(invite.by, Right::Invite).is_err() {
                     return Err(Rejection::InviteUnknown);

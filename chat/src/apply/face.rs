@@ -57,7 +57,7 @@ impl State {
         Ok((Answer::SettingChanged, Some(Event::Emoji { index: entry.index })))
     }
 
-    /// Whoever added an emoji may take it away, and whoever may do that to the emoji of others.
+    /// An emoji is removed by the account that added it, or by one with the right to remove those of others.
     fn remove_emoji(&mut self, entry: Entry, account: AccountId, name: &str) -> Done {
         let by = self.faces.emoji(name).ok_or(Rejection::NoSuchEmoji)?.by;
         if by != account {

@@ -14,7 +14,7 @@ use crate::{
     state::State,
 };
 
-/// Whom a message calls.
+/// The people that a message is for.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Calls<'a> {
     /// It answers another, and so those who wrote in its thread.

@@ -1,4 +1,4 @@
-//! Who may come, who may do what, and how people call themselves.
+//! Applies the acts on a team: invitations, roles, suspensions, password resets and profiles.
 
 use alloc::{string::String, vec::Vec};
 
@@ -103,7 +103,7 @@ impl State {
         Ok(self.done_to(entry, by, account, Deed::RoleSet { account, role }))
     }
 
-    /// Whoever is locked out is logged out everywhere, and no link lets them in.
+    /// A suspended account is logged out everywhere, and no link lets it in.
     fn suspend(&mut self, entry: Entry, by: AccountId, user: &str, suspended: bool) -> Done {
         self.may(by, Right::Suspend)?;
         let account = self.living(user)?;
@@ -246,8 +246,8 @@ impl State {
         Ok((Answer::SettingChanged, Some(Event::Preference { index: entry.index, account })))
     }
 
-    /// Whoever was invited, and the channels that they are in from the start: what the maker of the invitation
-    /// may still do counts, and what fits.
+    /// The channels that a new account starts in: those for all newcomers, and those of its invitation that the
+    /// maker can still see, as far as they have room. Counts one use of the invitation.
     pub(super) fn channels_of_newcomer(
         &mut self,
         entry: Entry,

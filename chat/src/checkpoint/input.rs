@@ -1,4 +1,4 @@
-//! Makes parts of pieces of any size.
+//! Decodes the parts of a checkpoint from bytes that arrive in pieces of any size.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 

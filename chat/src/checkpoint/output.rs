@@ -1,4 +1,4 @@
-//! Puts parts together into pieces of a fair size.
+//! Encodes the parts of a checkpoint, and hands the bytes to a sink in pieces of about 256 KiB.
 
 use alloc::vec::Vec;
 use core::mem;

@@ -136,7 +136,7 @@ fn talk_mut(state: &mut State, id: ConversationId) -> Option<&mut Conversation> 
     state.conversations.get_mut(&id).map(Arc::make_mut)
 }
 
-/// The same things, so many together as fit an item.
+/// Groups small things, as many as fit into one item.
 pub(super) fn shared<T>(mut things: impl Iterator<Item = T>) -> impl Iterator<Item = Vec<T>> {
     iter::from_fn(move || {
         let part: Vec<T> = things.by_ref().take(SHARED_MAX).collect();

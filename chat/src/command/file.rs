@@ -76,7 +76,7 @@ pub enum KeepFiles {
 /// remembered as a request: it can be repeated by its place.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Piece {
-    /// Who sends the file.
+    /// The account that sends the file.
     pub account: AccountId,
     /// In which session.
     pub session: SessionId,

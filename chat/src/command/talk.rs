@@ -58,7 +58,7 @@ pub struct Posting {
     pub reply_to: Option<MessageId>,
     /// Refuse as `out_of_order` unless this earlier request of the account is settled.
     pub after_request: Option<RequestId>,
-    /// Who is mentioned: of more than [`MENTIONS_MAX`](crate::limits::MENTIONS_MAX) the first ones.
+    /// The accounts mentioned: of more than [`MENTIONS_MAX`](crate::limits::MENTIONS_MAX) the first ones.
     pub mentions: Vec<AccountId>,
     /// Everybody in the conversation is mentioned.
     pub everyone: bool,

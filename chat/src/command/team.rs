@@ -16,21 +16,21 @@ use crate::{
 pub enum TeamAct {
     /// Give an account another role.
     SetRole {
-        /// Whose.
+        /// The account's name.
         user: String,
         /// The new one.
         role: Role,
     },
     /// Lock an account out, or let it in again. What it wrote stays.
     Suspend {
-        /// Whom.
+        /// The account's name.
         user: String,
         /// Out, or in again.
         suspended: bool,
     },
     /// Make a link by which an account sets a new password, once.
     OpenReset {
-        /// Whose.
+        /// The account's name.
         user: String,
         /// SHA-256 of the link's token. A retry brings a fresh one, which takes the place of the first.
         token_hash: TokenHash,
@@ -59,14 +59,14 @@ pub enum TeamAct {
     RemoveMember {
         /// The channel's name.
         channel: String,
-        /// Who.
+        /// The member's name.
         user: String,
     },
     /// Share running a channel with a member of it, or take that back.
     SetRunner {
         /// The channel's name.
         channel: String,
-        /// Who.
+        /// The member's name.
         user: String,
         /// From now on, or no longer.
         runs: bool,
@@ -126,7 +126,7 @@ pub struct SetChannel {
     pub topic: Option<String>,
     /// Nobody writes to an archived channel; whoever could read it still can.
     pub archived: Option<bool>,
-    /// Whoever registers is in it from the start.
+    /// New accounts are members from the start.
     pub for_newcomers: Option<bool>,
     /// How long its messages are kept.
     pub keep: Option<Keep>,
@@ -158,7 +158,7 @@ pub struct Tick {
 /// Set a new password by a one-time link, and open a session. Not done in a session.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Reset {
-    /// Whose password it is.
+    /// The account whose password is set.
     pub account: AccountId,
     /// SHA-256 of the link's token.
     pub link: TokenHash,

@@ -165,7 +165,7 @@ impl State {
             Event::Deleted { conversation, only_for, .. } => {
                 only_for.is_none_or(|only| only == account) && self.is_member(account, conversation)
             }
-            // Who has an account, and which emoji there are, is known to everyone who has one.
+            // Every account may know which accounts and which emoji there are.
             Event::AccountDeleted { .. } | Event::Person { .. } | Event::Emoji { .. } => {
                 self.accounts.get(account).is_some_and(|account| !account.deleted)
             }
@@ -210,8 +210,8 @@ impl State {
         }
     }
 
-    /// Whom a command that led to `event` may concern, whatever happens later. A command without an event changed
-    /// at most something of the account that asked, such as where it is logged in.
+    /// The accounts that a command which led to `event` may concern, whatever happens later. A command without an
+    /// event changed at most something of the account that asked, such as where it is logged in.
     #[must_use]
     pub fn concern(&self, command: &Command, event: Option<&Event>) -> Concern {
         match (event, command.body()) {

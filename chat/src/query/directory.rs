@@ -81,7 +81,7 @@ pub struct ChannelView {
     pub archived: bool,
     /// The other people of a group, by whose names it is shown; else none.
     pub people: Vec<String>,
-    /// Whoever registers is in it from the start.
+    /// New accounts are members from the start.
     pub for_newcomers: bool,
     /// How long its messages are kept, in microseconds; for ever without.
     pub retention_us: Option<u64>,

@@ -11,7 +11,7 @@ pub struct EmojiView {
     pub name: String,
     /// Its picture.
     pub file: FileId,
-    /// Who added it.
+    /// The name of the user who added it.
     pub by: String,
 }
 

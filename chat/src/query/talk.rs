@@ -22,7 +22,8 @@ use crate::{
 pub struct Details {
     /// The reactions, each with the names of those who gave it.
     pub reactions: Vec<(String, Vec<String>)>,
-    /// Whom it is for, by name: those whom it mentions, who wrote in the thread that it answers, and `all`.
+    /// The names of the people it is for: those it mentions, those who wrote in the thread that it answers, and
+    /// `all`.
     pub mentions: Vec<String>,
     /// How many messages answer it, and answers of it.
     pub replies: u64,

@@ -18,7 +18,7 @@ use crate::{
 pub struct InviteView {
     /// Its name.
     pub id: InviteId,
-    /// Who made it.
+    /// The name of the user who made it.
     pub by: String,
     /// When it ends.
     pub expires_us: u64,
@@ -37,7 +37,7 @@ pub struct AuditView {
     pub index: u64,
     /// Its log time.
     pub time_us: u64,
-    /// Who did it.
+    /// The name of the user who did it.
     pub by: String,
     /// What.
     pub deed: Deed,
@@ -79,7 +79,7 @@ impl State {
         self.label(AccountId::default(), id)?.strip_prefix('#').map(String::from)
     }
 
-    /// Whose password a one-time link is for, if it can still be used, or was used by a request that is
+    /// The account that a one-time link is for, if the link can still be used, or was used by a request that is
     /// remembered. `now_us` is the asking node's clock.
     #[must_use]
     pub fn reset_link(&self, link: &TokenHash, now_us: u64) -> Option<AccountId> {

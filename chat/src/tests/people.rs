@@ -95,7 +95,7 @@ fn several_people_have_one_talk_by_themselves() {
             .all(|who| { made.event.is_some_and(|event| world.state.sees(world.id(who), &event)) })
     );
     let made = made.outcome.unwrap();
-    // Whoever of them asks for it.
+    // Any of its people gets this very group when asking for it.
     let again = world.act("anna", group(&["mia", "max"]));
     assert_eq!((again.outcome.unwrap().answer, again.event), (made.answer, None));
     let inbox = world.state.inbox(world.id("max"), None, 9).unwrap();

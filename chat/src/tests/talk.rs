@@ -203,7 +203,7 @@ fn who_is_mentioned_sees_it_counted_until_it_is_read() {
     assert_eq!(counts(&world, "carol"), (3, 0), "it is hidden");
     world.act("alice", Action::Delete { message: second }).outcome.unwrap();
     assert_eq!(counts(&world, "bob"), (1, 0));
-    // Who is not there yet is named, and has read it when they come.
+    // A mention of a non-member is kept, and counts as read when that person joins.
     world.register("dave").outcome.unwrap();
     let dave = world.id("dave");
     let third =

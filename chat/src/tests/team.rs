@@ -171,7 +171,7 @@ fn try_in_channel(
 
 #[test]
 fn everyone_may_do_in_a_channel_what_the_table_says() {
-    // Who, and whether they are members, run it, and are admins.
+    // Each person's name, and whether they are a member, a runner and an admin.
     let people = [
         ("mia", true, true, false),
         ("max", true, false, false),
@@ -297,7 +297,7 @@ fn an_invitation_ends_by_time_by_hand_and_with_registration() {
     assert_eq!(register_by(&mut world, "nina", 3), Err(Rejection::InviteUnknown));
 }
 
-/// Whoever asks again has lost the first answer, and its token with it.
+/// A client that asks again has lost the first answer, and its token with it.
 #[test]
 fn a_repeated_invitation_or_reset_answers_to_the_new_token() {
     let mut world = team();
@@ -396,7 +396,7 @@ fn a_channel_is_run_by_who_made_it_until_that_is_shared() {
         world.act("anna", set_runner("ops", "anna", false)).outcome,
         Err(Rejection::LastRunner)
     );
-    // Whoever leaves runs nothing: the longest member does.
+    // When the last runner leaves, the longest-standing member runs the channel.
     world.act("anna", Action::Leave { channel: "ops".into() }).outcome.unwrap();
     assert_eq!(runs(&world), [true, false, false]);
 }

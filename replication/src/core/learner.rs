@@ -53,7 +53,7 @@ impl Core {
             let (commit, span) = (self.commit, self.timing.election_timeout);
             let Some(lead) = &mut self.lead else { return };
             let Some(progress) = lead.peers.get_mut(&node) else { continue };
-            // Who lacks something says so like one that is to lead no more.
+            // A learner that lacks entries reports itself as draining, like one that is to lead no more.
             let may_lead = progress.fitness.is_none_or(|fitness| !fitness.draining);
             if connected && may_lead {
                 progress.catching_up.look(now.monotonic, (progress.matched, commit), span);

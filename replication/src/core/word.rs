@@ -1,13 +1,14 @@
-//! One of a fenced pair makes nothing durable: its disk is stalled or full. Every commit needs both, and since
-//! it lives, no lock and no command proves it off.
+//! Lets one voter of a fenced pair go on alone when the other's disk is stalled or full. Every commit needs both,
+//! and since the stalled voter's process lives, no lock and no command can prove it off.
 //!
-//! So the healthy one asks it to give up its right to go on alone, and its word that it did so is the proof. What
-//! always holds; without any one of these rules there are two leaders (`cargo model --naive`):
-//! - a voter that gave its word has no right under that configuration before it starts again, whatever is
-//!   committed and whatever a leader says;
-//! - the word counts only in the configuration that it was given in, and only from that very process: a link
-//!   brings nothing of the one before;
-//! - from the word until the step is durable nothing is said to it or taken from it.
+//! So the healthy voter asks the stalled one to give up its right to go on alone. The answer, its "word", serves
+//! as the proof. What always holds; without any one of these rules there are two leaders (`cargo model --naive`):
+//! - a voter that gave its word has no right under that configuration until it restarts, whatever is committed
+//!   and whatever a leader says;
+//! - the word counts only in the configuration that it was given in, and only from the process that gave it: a
+//!   new link delivers nothing from an earlier process;
+//! - from the word until the step to one voter is durable, the healthy voter neither sends to the stalled one nor
+//!   accepts anything from it.
 
 use election::{Index, Micros, NodeId, Ticket, VoterId};
 

@@ -317,7 +317,7 @@ fn an_answer_waits_for_the_term_and_the_log() {
     assert_eq!(leader.hear(3, recall(9)), [send(3, recalled(term, true, at(term, 1)), 2)]);
 }
 
-/// Research §3.6: who cannot read its own end says how far it can, and what more it had for certain.
+/// Traps 13 and 14: a voter that cannot read its own end says how far it can, and what more it had for certain.
 #[test]
 fn a_damaged_voter_answers_by_what_it_can_read() {
     for (faulty, readable, held) in [

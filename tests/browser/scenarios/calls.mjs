@@ -1,4 +1,4 @@
-// Whoever does not look is called for what is meant for them, and whoever has no mouse gets everywhere by keys.
+// Notifications for people who are not looking, and use of the page by keyboard alone.
 
 import assert from "node:assert/strict";
 
@@ -50,7 +50,7 @@ async function byKeys(ann, ben) {
   await ann.at("told").getByText("ben: can you hear me?").waitFor({ state: "attached" });
 }
 
-/** Whoever does not look is called for what is meant for them: once, and not if it was read elsewhere. */
+/** A person who is not looking is notified of what is meant for them: once, and not if it was read elsewhere. */
 async function isCalled(stage, ben) {
   const cleo = await stage.person(2);
   const context = cleo.page.context();

@@ -97,7 +97,7 @@ function elements(ann) {
   });
 }
 
-/** The same text as a topic, where it stands in the title of the conversation or a list. */
+/** Hostile text as a topic, where it stands in the title of the conversation or a list. */
 async function topics(ann, mallory) {
   const baseline = await elements(ann);
   for (const entry of CORPUS.shown.filter((entry) => !entry.times && !entry.text.includes("\n"))) {

@@ -120,7 +120,7 @@ const isInSight = (message) =>
     return top >= pane.top && bottom <= pane.bottom;
   });
 
-/** Who wrote several messages still stands above them when the first one is gone; near the text is no bin. */
+/** The author's name stays above several messages when the first one is gone; no bin is near the text. */
 async function deletes(ann) {
   for (const text of ["one", "two", "three"]) await ann.say(text);
   await ann.seesSent("three");

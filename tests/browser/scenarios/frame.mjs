@@ -22,7 +22,7 @@ export async function play(stage) {
   await overtaken(stage, ann, ben);
 }
 
-/** Who is new is told where to begin, and in which team. */
+/** A new user is told where to begin, and in which team. */
 async function begins(ann) {
   assert.match(await ann.at("team").innerText(), /\S/, "the team has a name");
   assert.ok(!(await ann.at("banner").isVisible()), "nothing is wrong, and nothing says so");

@@ -105,7 +105,7 @@ async function twoScreens(stage, ann, ben) {
   await handOver(stage, other);
 }
 
-/** Who signs in after another finds nothing of theirs. */
+/** A user who signs in after another finds nothing of the first one's. */
 async function handOver(stage, seat) {
   await seat.at("composer").fill("never sent");
   await seat.signOut();

@@ -18,7 +18,7 @@ const TALK = [
   ["ines", "Node 2 is back and has caught up. For the notes: https://wiki.example.org/disks"],
   ["mira", "Same again with node 3 after lunch. @jonas, will you pull the plug?"],
 ];
-/** Who reacts to which of them. */
+/** Reactions: the person, the number of the message, the emoji. */
 const REACTIONS = [["ines", 0, "\u{1f389}"], ["jonas", 0, "\u{1f389}"], ["mira", 3, "\u{1f440}"], ["mira", 6, "\u{1f44d}"], ["jonas", 6, "\u{1f44d}"], ["ines", 7, "\u2705"]];
 
 export async function play(stage) {

@@ -62,7 +62,7 @@ async function comes(stage, hash, name, node) {
   return someone;
 }
 
-/** Whoever is in already is told so. */
+/** A user who opens an invitation while signed in is told so. */
 async function isInAlready(ann, hash) {
   await ann.page.evaluate((link) => (location.hash = link), hash);
   await ann.at("toast").getByText("You are signed in as ann").waitFor();
@@ -131,7 +131,7 @@ async function isAdmin(ann, ben) {
   await ben.at("open-team").waitFor();
 }
 
-/** Whoever is suspended is out at once, and in again when that is over. */
+/** A suspended user is out at once, and can sign in again when that is over. */
 async function suspends(stage, ben, cleo) {
   stage.mayBeRefused(401, 403);
   await ben.at("open-team").click();

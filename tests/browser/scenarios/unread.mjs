@@ -176,7 +176,7 @@ async function beginsAt(ann, first) {
   if (!(await isRight())) await fail();
 }
 
-/** Whoever reads to the end has read everything, and the nodes know it. */
+/** Reading to the end marks everything as read, on the nodes too. */
 async function readsOn(ann, ben) {
   await ann.at("messages").hover();
   await eventually("all is read", async () => {

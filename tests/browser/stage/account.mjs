@@ -34,7 +34,7 @@ export class Account {
     return fetch(this.urls[0] + path, { method, headers, body: text, signal });
   }
 
-  /** The same, where anything but success is a failure of the scenario. */
+  /** Like `call`, but anything but success fails the scenario. */
   async must(method, path, body) {
     const { status, json } = await this.call(method, path, body);
     if (status >= 300) throw new Error(`${method} ${path}: ${status} ${JSON.stringify(json)}`);

@@ -1,4 +1,4 @@
-// Whose page it is, and what ends that: a refusal, never an outage.
+// The page's session, and what ends it: a refusal, never an outage.
 
 import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";

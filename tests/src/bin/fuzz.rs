@@ -38,7 +38,7 @@ const PLACES_MIN: u64 = 50;
 #[derive(Default)]
 struct Wanted {
     seconds: Option<u64>,
-    /// The same seed tries the same inputs in the same order; 0 is another one each time.
+    /// One seed always tries the same inputs in the same order; 0 is another seed each time.
     seed: u32,
     list: bool,
     seeds: bool,

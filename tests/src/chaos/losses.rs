@@ -30,7 +30,7 @@ const SERVED_WITHIN: Duration = Duration::from_millis(1_500);
 /// So much later than a leader a follower has the other one switched off: a parted pair must not do that to
 /// both.
 const COMMAND_TAKES: Duration = Duration::from_secs(2);
-/// Who is not served by then has no quorum.
+/// A client that is not served by then has no quorum.
 const READY_WITHIN: Duration = Duration::from_secs(3);
 /// What is not served by then is not waited for.
 const WAIT_MAX: Duration = Duration::from_secs(10);

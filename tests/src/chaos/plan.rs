@@ -53,7 +53,7 @@ pub(super) struct Walk {
     pub(super) way: Way,
     /// What happens before each loss, and to the last one; it is over by the next.
     pub(super) between: Vec<Option<Fault>>,
-    /// Who is left is killed as well, and returns after the others.
+    /// The last node is killed as well, and returns after the others.
     pub(super) is_last_lost: bool,
 }
 

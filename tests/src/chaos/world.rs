@@ -49,7 +49,7 @@ pub(super) struct World {
     pub(super) tally: Tally,
     pub(super) machine: Machine,
     pub(super) manner: Manner,
-    /// Who has an empty disk, and which one he had.
+    /// The nodes with an empty disk, each with the disk that it had.
     wiped: BTreeMap<u64, Option<String>>,
     /// What makes disks slow.
     slow: BTreeMap<u64, (Trace, Child)>,
@@ -221,7 +221,7 @@ impl World {
         Err(format!("not whole again within {WHOLE_WITHIN:?}: {last}"))
     }
 
-    /// Whoever was started lives. Who was switched off by another one returns.
+    /// Checks that no started node has ended by itself; one that another node switched off is started again.
     pub(super) async fn all_live(&mut self) -> Held {
         for node in self.cluster.ids() {
             if !self.cluster.is_started(node) || self.cluster.lives(node) {

@@ -35,7 +35,7 @@ impl Cluster {
         }
     }
 
-    /// The same of one node.
+    /// Like `set_clocks`, for one node.
     ///
     /// # Panics
     /// When that cannot be written.

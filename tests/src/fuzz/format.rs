@@ -89,7 +89,7 @@ fn frames(bytes: &mut [u8], seed: u32, offset: u64, range: Range<usize>) {
     }
 }
 
-/// The same for a history file, whose number this is, and whose frames end there; and its index.
+/// Sets the checksums of a history file with this number, whose frames end at `frames_end`, and of its index.
 pub(super) fn history(bytes: &mut [u8], identity: &Identity, number: u64, frames_end: usize) {
     let mut hasher = Hasher::new();
     hasher.update(&identity.cluster.to_le_bytes());

@@ -6,7 +6,7 @@ use wal::{Entry, EntryKind, HardState, Identity, Op, Options, Vote};
 
 use crate::sim::rng::Rng;
 
-/// Whose log it is.
+/// The identity of the log under test.
 pub const IDENTITY: Identity = Identity { cluster: 0xc9, node: 9, store: 0x9999 };
 
 /// The largest payload in bytes: it fits the smallest segment.

@@ -137,7 +137,7 @@ pub(crate) fn open_unlisted(io: &dyn Io, id: u64) -> Result<Option<Segment>, Err
     Ok(Some(Segment::new(&identity, &listed, data_end, (file, path))))
 }
 
-/// Whose log the segment of this number belongs to, by its own header; none when that is not good.
+/// The identity that the header of this segment names; none when the header is not good.
 pub(crate) fn told_by_header(io: &dyn Io, id: u64) -> Result<Option<(Identity, Listed)>, Error> {
     let name = name_of(id);
     let path = io.path(&name);
@@ -390,7 +390,7 @@ fn encode_header(identity: &Identity, listed: &Listed) -> Vec<u8> {
     bytes
 }
 
-/// Whose segment a header says it is, unchecked.
+/// The identity and the segment that a header names, unchecked.
 fn peek_header(bytes: &[u8]) -> Option<(Identity, Listed)> {
     let mut cursor = Cursor::new(bytes);
     cursor.bytes(16)?;

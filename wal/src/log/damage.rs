@@ -1,8 +1,8 @@
-//! Damage that an opening found and that the log itself does not tell of yet.
+//! Damage that was found when the log was opened, and is not yet recorded in the log itself.
 //!
-//! What always holds (F20): until a segment start lists it durably, manifest and vote file know
-//! no less than they did, nothing is written to a segment that is damaged or in doubt, and a next
-//! opening finds the same; from then on the log tells of it, and the files are set right.
+//! What always holds (F20): until a segment start lists the damage durably, the manifest and the vote file keep
+//! all that they knew, nothing is written to a segment that is damaged or in doubt, and the next opening finds
+//! the same damage. Once it is listed, the log is the record of it, and the two files are brought up to date.
 
 use super::Log;
 use crate::{

@@ -110,7 +110,7 @@ impl RoleName {
 
 #[derive(Args, Debug)]
 pub(crate) struct SettingsArgs {
-    /// Who may register: everyone (open), who has an invite, or no one (closed)
+    /// Registration: for everyone (open), for people with an invite, or for no one (closed)
     #[arg(long, value_name = "WHO")]
     pub(crate) registration: Option<Registration>,
     /// How soon the text of a deleted message is gone from all files of all nodes, at the latest: 5s to 365d

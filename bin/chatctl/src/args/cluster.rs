@@ -141,7 +141,7 @@ pub(crate) enum ClusterCommand {
     /// Give leadership to a node, or to the best there is
     #[command(after_help = "Example:\n  chatctl cluster transfer\n  chatctl cluster transfer 4")]
     Transfer {
-        /// Who is to lead
+        /// The node that is to lead
         node: Option<u64>,
     },
     /// Have a node lead no more until that is undone or it is started again; it votes and serves on

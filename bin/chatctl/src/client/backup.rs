@@ -20,7 +20,7 @@ impl Client {
         self.backup_of(&[]).await
     }
 
-    /// The same without files: their messages say then that they are gone.
+    /// Have a node make a backup without files: their messages then say that they are gone.
     ///
     /// # Errors
     /// See [`ClientError`].

@@ -65,7 +65,7 @@ pub struct TeamEmoji {
     /// The file with its picture.
     #[serde(deserialize_with = "decimal::deserialize", serialize_with = "decimal::serialize")]
     pub file: u64,
-    /// Who added it.
+    /// The user who added it.
     #[serde(default)]
     pub by: String,
     /// What else the node tells.
@@ -99,7 +99,7 @@ pub struct Audited {
     /// When.
     #[serde(default)]
     pub time: String,
-    /// Who.
+    /// The user who did it.
     #[serde(default)]
     pub by: String,
     /// What, in one word.

@@ -87,7 +87,7 @@ export class AccountView {
     this.is_shown = false;
   }
 
-  /** Whose account it was has left. */
+  /** Clears the view: the user has signed out. */
   forget() {
     this.is_shown = false;
     this.clear();

@@ -38,7 +38,7 @@ export function acts(app, composer, lead) {
 async function remove(app, message, is_mine) {
   const { team, channels } = app;
   const ask = (key) => ({ title: t(key), text: t(`${key}.text`), act: t(`${key}.act`) });
-  // Who runs a channel takes away for everyone what should not stand there: a password, say.
+  // A channel's runner may delete for everyone what should not stand there: a password, say.
   const for_all = !is_mine && team.mayRun(channels.get(message.conversation));
   const answer = for_all ? await choose(ask('delete.other'), t('delete.me.act')) : (await confirm(ask(is_mine ? 'delete.all' : 'delete.me'))) && 'other';
   if (answer === 'act') await team.removeForAll(message.id);

@@ -1,4 +1,4 @@
-// Who did what, newest first, as owners and admins see it.
+// The audit log, newest first, as owners and admins see it.
 
 import { h, reconcile, show } from '../dom.js';
 import { visible } from '../text.js';

@@ -44,7 +44,7 @@ export class ChannelsView {
     this.is_shown = false;
   }
 
-  /** Whoever looked here has left. */
+  /** Clears the view: the user has signed out. */
   forget() {
     clearTimeout(this.timer);
     this.is_shown = false;

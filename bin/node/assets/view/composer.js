@@ -101,7 +101,7 @@ export class Composer {
     if (this.label !== null && !this.editing) this.app.drafts.set(this.draft, this.input.value);
   }
 
-  /** Whoever wrote here has left. */
+  /** Clears the composer: the user has signed out. */
   forget() {
     this.label = null;
     this.editing = null;

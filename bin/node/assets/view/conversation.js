@@ -108,7 +108,7 @@ export class ConversationView {
     this.label = null;
   }
 
-  /** Whoever read here has left. */
+  /** Clears the view: the user has signed out. */
   forget() {
     this.thread.update(null);
     this.composer.forget();
@@ -240,7 +240,7 @@ export class ConversationView {
     menu(this.rest, t('more'), [...(this.star.hidden ? [] : [...this.notifying(one), favourite]), ...(this.pins.hidden ? [] : [pins]), ...(this.leave.hidden ? [] : [leave])]);
   }
 
-  /** Who it is that one writes to, and what they are up to. */
+  /** The line about the other person of a direct conversation: name and status. */
   about(label) {
     const { people, clock } = this.app;
     const name = people.called(label) === label.slice(1) ? t('talk.direct') : label;

@@ -38,7 +38,7 @@ export async function confirm(question) {
 }
 
 /**
- * The same, where there may be another way beside the one that is asked about.
+ * Asks like `confirm`, and may offer a second choice.
  * @param {{title: string, text: string, act: string}} question
  * @param {string} [other] what is on the button for that
  * @returns {Promise<'act' | 'other' | null>}

@@ -3,7 +3,7 @@
 
 import { h, set } from '../dom.js';
 
-/** Whose they are. @type {import('../app.js').App | null} */
+/** The app that knows the pictures. @type {import('../app.js').App | null} */
 let app = null;
 
 /** From now on pictures are those that this one knows. @returns {() => void} ends it */

@@ -173,7 +173,7 @@ class Finder {
       if (item === chosen) element.scrollIntoView({ block: 'nearest' });
     });
     set(this.input, 'aria-activedescendant', chosen ? `finder-${chosen.key}` : null);
-    // Who sees the messages need not be told how many they are.
+    // The count is for screen readers only while the list is visible.
     const is_listed = this.items.length > 0;
     say(this.none, is_listed ? (this.hits.length > 0 ? t('find.count', { n: this.hits.length }) : '') : this.said);
     this.none.classList.toggle('unseen', is_listed);
@@ -210,7 +210,7 @@ class Finder {
     }
   }
 
-  /** Who types fast means what was typed, not what stood there before. */
+  /** Enter acts on what was typed last: a search that is still due runs first. */
   async enter() {
     if (this.is_behind) {
       clearTimeout(this.timer);

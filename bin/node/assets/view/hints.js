@@ -56,7 +56,7 @@ export class Hints {
     this.draw();
   }
 
-  /** Who wrote here last stands first. @returns {Hint[]} */
+  /** People to mention, the latest authors of this conversation first. @returns {Hint[]} */
   people(begun) {
     const { people, store } = this.app;
     const label = this.label();

@@ -11,7 +11,7 @@ import { ownEmoji, teamEmoji } from './faces.js';
 import { written } from './written.js';
 
 const GROUP_MS = 5 * 60_000;
-/** Who stands for whoever is gone: no account can be called so. */
+/** The author's name for a deleted account: no account can be called so. */
 const DELETED = 'deleted user';
 
 /**

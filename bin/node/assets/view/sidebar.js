@@ -115,7 +115,7 @@ export class Sidebar {
     else this.app.toast(t('side.read'));
   }
 
-  /** Who is here, in which team, and how the cluster does. */
+  /** Shows the signed-in user, the team, and the state of the cluster. */
   foot() {
     const { app } = this;
     const { cluster } = app.pulse;
@@ -188,7 +188,7 @@ export class Sidebar {
       say(name, visible(called));
     }
     say(status, visible(people.status(one.label, clock.now())));
-    // Whoever writes directly means one, too.
+    // A direct message counts like a mention.
     const is_quiet = kept.isQuiet(one);
     const is_called = one.unread > 0 && (one.mentions > 0 || (!isChannel(one) && !is_quiet));
     set(link, 'aria-current', this.app.route.label === one.label ? 'page' : null);

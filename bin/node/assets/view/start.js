@@ -44,7 +44,7 @@ export class Start {
   hidden() {}
 }
 
-/** Who may join is for a new team's owner to say, before anything else. */
+/** Asks a new team's owner, before anything else, who may join. */
 class Joining {
   /** @param {import('../app.js').App} app */
   constructor(app) {

@@ -47,7 +47,7 @@ export class TeamView {
     this.is_shown = false;
   }
 
-  /** Whoever looked here has left. */
+  /** Clears the view: the user has signed out. */
   forget() {
     this.is_shown = false;
     this.tab = 'people';

@@ -37,7 +37,7 @@ export class Tray {
 
   chosen() {
     this.add(this.input.files);
-    // The same file may be chosen again.
+    // Reset the input, so that a file can be chosen twice in a row.
     this.input.value = '';
   }
 

@@ -34,7 +34,7 @@ pub(super) struct Sender {
     is_plain: bool,
 }
 
-/// Whoever asks for a token of ten minutes: by a token, or this node's own page by its cookie.
+/// The caller that asks for a token of ten minutes: by a token, or this node's own page by its cookie.
 pub(super) struct Opener {
     pub(super) caller: Caller,
     /// What the cookie holds, if it came by that.

@@ -50,7 +50,7 @@ schemas! {
     /// newline and tab are kept. Every other end of a line or page becomes a newline.
     Text => text(1, TEXT_BYTES_MAX)
         .pattern(Some(r"^[^\u0000-\u0008\u000b-\u001f\u007f-\u009f]+$")),
-    /// The same of a message that may bring files: with one, it may be empty.
+    /// The text of a message that may bring files: the rules of `Text` hold, but with a file it may be empty.
     Caption => text(0, TEXT_BYTES_MAX)
         .pattern(Some(r"^[^\u0000-\u0008\u000b-\u001f\u007f-\u009f]*$")),
     /// What a channel is about: one line, or empty. The greatest length counts bytes of UTF-8.

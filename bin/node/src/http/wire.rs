@@ -306,7 +306,7 @@ pub(super) struct Opened {
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct ShortToken {
-    /// Whose it is: a browser may have been given another cookie meanwhile.
+    /// The token's account: a browser may have been given another cookie meanwhile.
     pub(super) user: User,
     #[cfg_attr(test, schema(value_type = Token))]
     pub(super) token: String,
@@ -379,7 +379,7 @@ pub(super) struct MemberItem {
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct Channel {
-    /// The same under whatever name.
+    /// The channel's id, which stays when it is renamed.
     #[cfg_attr(test, schema(value_type = DecimalId))]
     pub(super) id: String,
     #[cfg_attr(test, schema(value_type = Name))]
@@ -398,7 +398,7 @@ pub(super) struct Channel {
     /// Nobody writes there any more; absent otherwise.
     #[serde(skip_serializing_if = "is_not")]
     pub(super) archived: bool,
-    /// Whoever registers is in it from the start; absent otherwise.
+    /// New accounts are members from the start; absent otherwise.
     #[serde(skip_serializing_if = "is_not")]
     pub(super) newcomers: bool,
     #[cfg_attr(test, schema(value_type = Time))]
@@ -414,7 +414,7 @@ pub(super) struct Channel {
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct Conversation {
-    /// The same under whatever name.
+    /// The conversation's id, which stays when it is renamed.
     #[cfg_attr(test, schema(value_type = DecimalId))]
     pub(super) id: String,
     #[cfg_attr(test, schema(value_type = Label))]
@@ -458,7 +458,7 @@ const fn is_not(said: &bool) -> bool {
 }
 
 impl Opened {
-    /// Who has just registered has nothing to read, and is not told so.
+    /// The answer to a registration leaves out the unread count: a new account has nothing to read.
     pub(super) fn of(opened: service::Opened, tells_unread: bool) -> Self {
         let service::Opened { account, token, expires_us, .. } = opened;
         let unread = tells_unread.then_some(account.unread);

@@ -81,7 +81,7 @@ pub(super) enum End {
     Unknown,
 }
 
-/// Whose log it is. The two long numbers are hexadecimal.
+/// The node, cluster and disk that the log belongs to. The two long numbers are hexadecimal.
 #[derive(Debug, Serialize)]
 pub(super) struct Owner {
     pub(super) node: u64,

@@ -419,7 +419,7 @@ fn every_command_leaves_what_is_none_of_its_business() {
     }
 }
 
-/// Whoever looks sees what was acknowledged before, and takes nothing that moves for damage.
+/// An inspection sees what was acknowledged before it, and does not take writes under way for damage.
 #[test]
 fn a_log_in_use_is_looked_at_while_it_is_written() {
     let data = Data::used(true);

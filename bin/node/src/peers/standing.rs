@@ -61,7 +61,7 @@ pub(super) struct Scene {
     pub(super) unfit: Vec<u64>,
     /// The voters that cannot read all of their logs.
     pub(super) lacking: Vec<u64>,
-    /// Who hears nothing from whom.
+    /// Pairs of nodes of which the first hears nothing from the second.
     pub(super) apart: Vec<(u64, u64)>,
     /// Members that are not reached, voters or not.
     pub(super) down: Vec<u64>,

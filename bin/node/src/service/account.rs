@@ -36,7 +36,7 @@ pub struct Account {
 /// A session, or a token that dies with one.
 #[derive(Clone, Eq, PartialEq)]
 pub struct Opened {
-    /// Whose it is.
+    /// The session's account.
     pub account: Account,
     /// What opens it. Nobody can tell it again.
     pub token: String,

@@ -16,7 +16,7 @@ pub struct ChangeChannel {
     pub topic: Option<String>,
     /// Nobody writes to an archived channel.
     pub archived: Option<bool>,
-    /// Whoever registers is in it from the start.
+    /// New accounts are members from the start.
     pub for_newcomers: Option<bool>,
     /// How long its messages are kept.
     pub keep: Option<Keep>,

@@ -1,4 +1,4 @@
-//! Whom a text mentions: `@name` in any case, followed by anything, outside code.
+//! Finds the mentions in a text: `@name` in any case, followed by anything, outside code.
 //!
 //! This is looked for once, when a message is sent; the log keeps what was found. So these rules may grow.
 
@@ -10,7 +10,7 @@ use chat::{
 /// The least length of a line of signs that begins and ends a block of code.
 const FENCE_MIN: usize = 3;
 
-/// Who is mentioned.
+/// The people that a text mentions.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Mentioned {
     pub(super) people: Vec<AccountId>,

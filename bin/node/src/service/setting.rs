@@ -1,4 +1,5 @@
-//! What the cluster is told about all of it: who may register, how soon deleted texts are erased.
+//! The settings of the whole chat: who may register, how soon deleted texts are erased, and how long messages
+//! are kept (retention).
 
 use chat::{Action, Keep, Registration, RequestId, Role, TeamAct, limits::SECOND_US};
 
@@ -11,7 +12,7 @@ const OPEN_TO_ALL: &str = "whoever reaches this address can register and read al
 /// The settings.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Settings {
-    /// Who may register.
+    /// The rule for registering new accounts.
     pub registration: Registration,
     /// So many seconds after its deletion the text of a message is gone from all files, at the latest.
     pub erase_within_s: u64,
@@ -24,7 +25,7 @@ pub struct Settings {
 /// What of them is to be changed.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct ChangeSettings {
-    /// Who may register: for owners and admins to say.
+    /// The rule for registering new accounts: for owners and admins to say.
     pub registration: Option<Registration>,
     /// How soon deleted texts are erased, in seconds: for owners to say.
     pub erase_within_s: Option<u64>,

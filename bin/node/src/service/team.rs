@@ -22,7 +22,7 @@ use crate::genesis::token_hash;
 /// An invitation lasts this long when nothing is said.
 const INVITE_LIFETIME_S: u64 = 7 * 86_400;
 
-/// Whom a new invitation is for.
+/// The terms of a new invitation.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct NewInvite {
     /// How many may register by it; one, when nothing is said.

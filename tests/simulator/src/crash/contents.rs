@@ -126,7 +126,7 @@ impl Contents {
         Ok(Self { base, purge_max: base.0, entries, hard_state, bindings })
     }
 
-    /// The same of a disk that does not fail.
+    /// The contents of a log on a disk that does not fail.
     ///
     /// # Panics
     /// When the log contradicts itself, or something cannot be read.

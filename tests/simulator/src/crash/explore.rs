@@ -31,7 +31,7 @@ use crate::sim::{
 const COMBINATIONS_MAX: usize = 4096;
 /// Beyond, so many are drawn.
 const DRAWN: usize = 512;
-/// The same for a crash during recovery.
+/// The bounds on combinations, tried and drawn, for a crash during recovery.
 const RECOVERY_COMBINATIONS_MAX: usize = 64;
 const RECOVERY_DRAWN: usize = 16;
 /// In one of so many states, recovery itself is cut short at every call.
@@ -323,7 +323,7 @@ impl<'a> Law<'a> {
             && (self.is_real(&held.entries) || all().any(|may| is_it(&held.with_entries_of(may))))
     }
 
-    /// The same when the end is in doubt: what is lost there may have replaced what is left.
+    /// Like `allows`, when the end is in doubt: what is lost there may have replaced what is left.
     fn allows_doubted(&self, held: &Contents, remains: &Remains) -> bool {
         let all = self.candidates.iter().chain(&self.untold).chain(self.model.past());
         let mut all = all.map(|may| held.with_entries_of(may));

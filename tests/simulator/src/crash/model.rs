@@ -9,7 +9,7 @@ use wal::{Entry, EntryKind, Error, HardState, Identity, Log, Op, Options, Recove
 use super::contents::Contents;
 use crate::sim::disk::SimDisk;
 
-/// Whose log it is.
+/// The identity of the log under test.
 pub const IDENTITY: Identity = Identity { cluster: 0xc1, node: 3, store: 0x5709e };
 
 /// The smallest segments, so that histories rotate.
@@ -44,7 +44,7 @@ impl Random {
         self.draw() % bound
     }
 
-    /// The same for places in memory.
+    /// A position in memory below `bound`.
     ///
     /// # Panics
     /// Never.

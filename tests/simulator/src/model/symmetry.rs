@@ -39,7 +39,7 @@ impl Naming {
         naming
     }
 
-    /// Who goes first, who second, and so on.
+    /// The nodes by their places: the first, the second, and so on.
     pub(super) fn order(self) -> [usize; NODES_MAX] {
         let mut order = [0; NODES_MAX];
         self.0.into_iter().enumerate().for_each(|(node, place)| order[place] = node);

@@ -375,7 +375,7 @@ impl World {
         self.checkers.votes(me, term, candidate)
     }
 
-    /// Whoever leads has voted for itself, and its disk knows it.
+    /// Checks that a leader has voted for itself, and that its disk knows it.
     fn check_own_vote(&self, id: NodeId, term: u64) -> Checked {
         let node = &self.nodes[&id];
         let me = node.identity().expect("it was started");

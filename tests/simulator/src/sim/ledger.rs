@@ -25,7 +25,7 @@ pub(crate) struct Ledger {
     chains: BTreeMap<RequestId, (usize, u64)>,
     /// The newest send of each client that took effect.
     newest: BTreeMap<usize, u64>,
-    /// Who sent each message.
+    /// The author of each message.
     authors: BTreeMap<MessageId, AccountId>,
     /// The request that sent each message.
     sends: BTreeMap<MessageId, RequestId>,
@@ -250,8 +250,8 @@ fn is_same_outcome(one: Result<Answer, Rejection>, other: Result<Answer, Rejecti
     }
 }
 
-/// The same answer. (A repeated log-in opens the same session; everything in it is the same. Of a file more may have
-/// come since.)
+/// Are two answers equal? A repeated log-in opens the same session, equal in everything. Of a file more may
+/// have come since.
 fn is_same(one: Answer, other: Answer) -> bool {
     match (one, other) {
         (Answer::PieceAdded { file: one, .. }, Answer::PieceAdded { file: other, .. }) => {

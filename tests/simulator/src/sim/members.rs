@@ -89,7 +89,7 @@ impl World {
         true
     }
 
-    /// Who is healed replaces what was lost.
+    /// While the cluster heals: asks to replace a lost member, or else to put back a lost setting.
     pub(super) fn replace_lost(&mut self) -> Checked {
         let config = self.checkers.newest_config();
         let lost = self.lost_voters(config).into_iter().chain(self.lost_others(config)).next();
@@ -101,7 +101,7 @@ impl World {
         Ok(())
     }
 
-    /// Who was drained leads again once that is undone, or it is started again.
+    /// Lets drained nodes lead again, by undoing the drain or by a restart.
     pub(super) fn end_drains(&mut self) -> Checked {
         let drained = |node: &&Node| {
             let process = node.process.as_ref();
@@ -240,7 +240,7 @@ impl World {
                 let identity = self.nodes[&node].identity().filter(|_| self.nodes[&node].is_up());
                 identity.is_some_and(|id| names(config, id)) && !self.is_lost(config, node)
             };
-            // Whoever doubts its end goes on when every other voter has said how far it can read.
+            // A node that doubts its end goes on when every other voter has said how far it can read.
             let voters = &config.voters;
             let all_answer = voters.len() > 1 && voters.iter().all(|voter| answers(voter.node));
             let stands = |node: NodeId| {

@@ -171,7 +171,7 @@ pub(crate) struct Calls {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Question {
     pub(super) key: Key,
-    /// Who reads the lobby.
+    /// The account that reads the lobby.
     pub(super) reader: Option<AccountId>,
 }
 
@@ -327,7 +327,7 @@ impl Node {
         self.process.is_some()
     }
 
-    /// Who it is; known from its first start on.
+    /// The node's number and disk; known from its first start on.
     pub(super) fn identity(&self) -> Option<VoterId> {
         Some(VoterId { node: self.id, store: self.store? })
     }

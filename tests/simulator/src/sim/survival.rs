@@ -44,12 +44,12 @@ pub enum Survival {
 /// What a process knows of the others' being off.
 #[derive(Debug, Default)]
 pub(crate) struct Proving {
-    /// Whom it has met, and on which disk.
+    /// The nodes that it has met, each with its disk.
     met: BTreeMap<NodeId, StoreId>,
     /// Which question of this process it is.
     number: u64,
     asked: Option<NodeId>,
-    /// Whose lock it has taken.
+    /// The voter whose lock it has taken.
     holds: Option<VoterId>,
 }
 
@@ -126,7 +126,7 @@ impl Survival {
 }
 
 impl ProofEvent {
-    /// Whose process has to do with it.
+    /// The node whose process the event belongs to.
     pub(super) const fn node(&self) -> Option<NodeId> {
         match self {
             Self::Try(question) | Self::Say(question, _) => Some(question.by),
@@ -336,7 +336,7 @@ impl World {
         self.survival != Survival::Never && configs.any(is_alone)
     }
 
-    /// Who does not vote and has lost its disk.
+    /// The members that do not vote and have lost their disks.
     pub(super) fn lost_others(&self, config: &ClusterConfig) -> Vec<NodeId> {
         let others = config.learners.iter().chain(&config.known);
         let others = others.filter(|member| member.store.is_some()).map(|member| member.node);

@@ -88,7 +88,7 @@ impl World {
         self.scrub_archive(id)
     }
 
-    /// The same of checkpoints and history: what is damaged is fetched from others.
+    /// Scrubs checkpoints and history: what is damaged is fetched from others.
     fn scrub_archive(&mut self, id: NodeId) -> Checked {
         let (keeper, mut found) = (&mut self.up(id).keeper, Vec::new());
         if !keeper.rotten.is_empty() {

@@ -73,7 +73,7 @@ impl World {
         }
         self.note_whole();
         let leader = self.calm_leader();
-        // Who finds that its log is damaged hands over.
+        // A leader that finds its log damaged hands over.
         let leader = leader.filter(|(_, leader)| !self.nodes[leader].may_be_in_need());
         let Some((term, leader)) = leader else { return Ok(false) };
         let others: Vec<NodeId> = self.other_voters(leader);

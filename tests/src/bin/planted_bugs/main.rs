@@ -164,7 +164,8 @@ mod checks {
     /// Of the 48 traps, so many are put back.
     const TRAPS_MIN: usize = 25;
 
-    /// Whoever changes one of these is told at once; of the others `cargo planted-bugs --check` tells.
+    /// A change of the code that a bug of the gate quotes fails here; of the others `cargo planted-bugs --check`
+    /// tells.
     #[test]
     fn every_bug_of_the_gate_finds_its_place() {
         let gate = gate();

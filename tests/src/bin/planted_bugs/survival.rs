@@ -1,5 +1,5 @@
-//! The same for the rules by which a cluster goes down to the last voter and back: the naive ways, each of
-//! which makes two histories.
+//! Planted bugs in the rules by which a cluster shrinks to one voter and grows back. Each replaces a rule by
+//! a naive one that lets the history split in two.
 
 use super::mutant::{
     By::{Scenario, Seeds},

@@ -167,7 +167,7 @@ pub(in crate::command) struct Full {
     pub(in crate::command) refuses: bool,
 }
 
-/// Whose disks are full, if any are. Nodes that do not tell are not known to be.
+/// The nodes whose disks are full, if any. A node that does not report its room is not counted.
 pub(in crate::command) fn full(status: &ClusterStatus) -> Option<Full> {
     let short = |node: &&NodeStatus| matches!(room(node), Some("low" | "none"));
     let nodes: Vec<u64> = status.nodes.iter().filter(short).map(|node| node.id).collect();

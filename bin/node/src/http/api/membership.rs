@@ -1,4 +1,4 @@
-//! Who is in the cluster, and who leads it: for owners and admins.
+//! Routes that change the cluster's members and its leader: for owners and admins.
 //!
 //! A change is answered when it is committed. What is done already is not done again: whoever does not
 //! know what came of a request asks the same once more.

@@ -108,7 +108,7 @@ fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
     ]
 }
 
-/// Whoever sent the values without their names would be misread once a field is added.
+/// A client that sent values without their names would be misread once a field is added.
 #[test]
 fn a_list_is_no_object() {
     let mut tried = BTreeSet::new();

@@ -100,7 +100,7 @@ async fn a_forgotten_password_is_set_anew_by_a_link() {
     };
     let first = reset(key.clone()).await;
     assert_eq!((first.status, &first.json["user"]["name"]), (StatusCode::OK, &json!("bob")));
-    // Whoever lost the answer asks again, and only under that key.
+    // A client that lost the answer may ask again, but only under that key.
     let again = reset(key).await;
     assert_eq!(again.status, StatusCode::OK, "{}", again.json);
     assert_eq!(node.get("/v1/me", again.json["token"].as_str().unwrap()).await.json["name"], "bob");

@@ -1,4 +1,4 @@
-//! Who is in the cluster, as JSON.
+//! The cluster's members and changes of them, as JSON.
 
 use serde::{Deserialize, Serialize};
 #[cfg(test)]
@@ -54,7 +54,7 @@ pub(in crate::http) struct Replace {
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct Transfer {
-    /// Who is to lead; the best there is, if nobody is named.
+    /// The node that is to lead; the best there is, if none is named.
     pub(in crate::http) to: Option<u64>,
 }
 
@@ -65,7 +65,7 @@ pub(in crate::http) struct Transfer {
 pub(in crate::http) struct SetCluster {
     /// Whether the cluster goes on with fewer voters when some are silent, down to the last one.
     pub(in crate::http) auto_shrink: Option<bool>,
-    /// Who is silent for so many milliseconds is left out, 1 to 3600000.
+    /// A voter that is silent for so many milliseconds is left out, 1 to 3600000.
     pub(in crate::http) dead_after_ms: Option<u64>,
     /// One of two goes on alone after so many milliseconds without the other one, 1 to 3600000.
     pub(in crate::http) solo_after_ms: Option<u64>,

@@ -35,7 +35,7 @@ pub(in crate::http) struct TeamEmoji {
     /// Its picture.
     #[cfg_attr(test, schema(value_type = DecimalId))]
     file: String,
-    /// Who added it.
+    /// The user who added it.
     by: String,
 }
 

@@ -37,7 +37,7 @@ pub(in crate::http) struct ChangeSettings {
     pub(in crate::http) retention: Option<Keep>,
 }
 
-/// Who may register: everyone, who has an invite, or no one.
+/// The rule for registering: open to everyone, to people with an invite, or to no one.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(rename_all = "lowercase")]

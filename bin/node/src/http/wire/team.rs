@@ -233,7 +233,7 @@ pub(in crate::http) struct ChangeChannel {
     topic: Option<String>,
     /// Nobody writes to an archived channel.
     archived: Option<bool>,
-    /// Whoever registers is in it from the start.
+    /// New accounts are members from the start.
     newcomers: Option<bool>,
     #[cfg_attr(test, schema(value_type = Option<Retention>))]
     retention: Option<Keep>,

@@ -24,9 +24,9 @@ pub enum Naive {
     RightOutlivesAStart,
     /// Words and votes pass between both from the question to the step.
     WordMeanwhile,
-    /// Who only pauses is taken for dead.
+    /// A node that only pauses is taken for dead.
     PausedForDead,
-    /// Who gave its word that it makes nothing durable keeps its right all the same.
+    /// A node that gave its word that it makes nothing durable keeps its right all the same.
     KeepsRightAfterWord,
     /// It gives it up, and gets it back from a commit or a leader under the same configuration.
     RegainsRightAfterWord,

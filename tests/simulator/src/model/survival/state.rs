@@ -35,7 +35,7 @@ pub(super) struct Node {
     pub(super) right: u8,
     /// The one under which it gave that up for good, with a word to the other one; 0 is none.
     pub(super) gave: u8,
-    /// Whom it knows to have been off since it asked, counted from 1; 0 is nobody.
+    /// The node that it knows to have been off since it asked, counted from 1; 0 is nobody.
     pub(super) proof: u8,
 }
 

@@ -97,7 +97,7 @@ impl World for Model {
         }
     }
 
-    /// Who led a term that everybody left is forgotten.
+    /// The state after a step. Leaders of terms that all nodes have left are forgotten.
     fn after(&self, state: &State, step: Step) -> (State, Option<Violation>) {
         let mut next = *state;
         let violation = match step {
@@ -249,7 +249,7 @@ impl Model {
     fn elections(&self, state: &State, node: usize, steps: &mut Vec<Step>) {
         let me = &state.nodes[node];
         let config = self.in_force(state, node).1;
-        // Who has no vote leads when it has the only log with which anybody is elected.
+        // A node without a vote leads when it has the only log with which anybody is elected.
         let stands = config.voters().contains(node) || self.bounds.more;
         if !stands || me.log.len() >= self.bounds.entries {
             return;
@@ -300,8 +300,8 @@ impl Model {
         }
     }
 
-    /// Whoever gives its word has this very configuration in force, and never takes it back: so it may come
-    /// late and more than once. But nothing comes from a process whose successor this node has heard of.
+    /// A node that gives its word has this very configuration in force, and never takes the word back: so it may
+    /// come late and more than once. But nothing comes from a process whose successor this node has heard of.
     fn words(&self, state: &State, node: usize, steps: &mut Vec<Step>) {
         let (at, config) = self.in_force(state, node);
         let Some(other) = config.other(node) else { return };

@@ -32,7 +32,7 @@ pub(super) const fn mix(mut z: u64) -> u64 {
     z ^ (z >> 31)
 }
 
-/// The same for any number of bytes; a tail of less than eight counts as if followed by zeros.
+/// Mixes any number of bytes into one number; a tail of less than eight counts as if followed by zeros.
 pub(super) fn hash(bytes: &[u8]) -> u64 {
     let words = bytes.chunks(8).map(|chunk| {
         let mut word = [0; 8];
