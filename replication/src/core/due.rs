@@ -17,13 +17,17 @@ const TABLE: [Due; 8] = [
     Due { at: |core| core.questions.deadline(core.timing.answer), then: Core::give_up_reads },
     Due { at: Core::binding_deadline, then: Core::ask_binding_if_due },
     Due { at: |core| core.lead.as_ref().map(Leader::deadline), then: Core::heartbeat_if_due },
+    // `Core::ask_for_repair` acts, called by `Core::flush`.
     Due { at: Core::repair_deadline, then: in_every_turn },
+    // `Core::recall` acts, called by `Replica::recall`.
     Due { at: Core::recall_deadline, then: in_every_turn },
+    // `Core::listens` ends the wait, called by `Replica::sync_election`.
     Due { at: Core::listening_deadline, then: in_every_turn },
+    // `Core::go_if_spared` acts, called by `Core::flush`.
     Due { at: Core::leaving_deadline, then: in_every_turn },
 ];
 
-/// Does nothing: this is looked at whenever a turn ends, whatever began that.
+/// Does nothing: the row only wakes the replica. The function named above the row runs at the end of every turn.
 const fn in_every_turn(_: &mut Core, _: Now, _: &mut Effects) {}
 
 impl Core {
