@@ -11,6 +11,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+mod comments;
 mod rooms;
 mod traps;
 
