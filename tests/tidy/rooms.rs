@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::sources;
+use super::{all_sources, sources};
 
 /// The rooms from the top floor down; those of one floor know nothing of each other.
 const FLOORS: [&[&str]; 15] = [
@@ -77,14 +77,29 @@ fn room(path: &str) -> Option<&str> {
     Some(below.split('/').next()?.trim_end_matches(".rs"))
 }
 
-/// A gateway translates: it sees no state of the chat, and makes no command.
+/// Does this source implement `service::Gateway`?
+fn is_gateway(text: &str) -> bool {
+    text.lines().any(|line| line.starts_with("impl") && line.contains("Gateway for "))
+}
+
+/// A gateway translates: it sees no state of the chat, and makes no command. A gateway is a file that implements
+/// the trait, with the folder of its name.
 #[test]
 fn no_gateway_goes_past_the_service() {
-    for (path, text) in sources("bin/node/src/http") {
-        if path.contains("/tests") {
+    let sources = all_sources();
+    let gateways: Vec<&str> = sources
+        .iter()
+        .filter(|(_, text)| is_gateway(text))
+        .map(|(path, _)| path.trim_end_matches(".rs"))
+        .collect();
+    assert!(gateways.contains(&"bin/node/src/http"), "HTTP is among {gateways:?}");
+    for (path, text) in &sources {
+        let mut rests = gateways.iter().filter_map(|gateway| path.strip_prefix(*gateway));
+        if path.contains("/tests") || !rests.any(|rest| rest == ".rs" || rest.starts_with('/')) {
             continue;
         }
-        let code = without_comments(text.split("\n#[cfg(test)]\nmod tests").next().unwrap());
+        // With the brace: `mod tests;` may stand above all the code.
+        let code = without_comments(text.split("\n#[cfg(test)]\nmod tests {").next().unwrap());
         for past in ["chat::State", "chat::Command", "chat::Body"] {
             let named = named_paths("chat", &code);
             assert!(!named.iter().any(|name| name.starts_with(past)), "{path} names {past}");
