@@ -4,12 +4,15 @@
 mod frames;
 
 use chatctl::{
-    Channel, ClusterStatus, Conversation, History, Login, Me, Message, Outgoing, Page, Person,
-    Settings, Target, User,
+    Attachment, Audited, Channel, ClusterStatus, Conversation, Found, History, Invitation, Login,
+    Me, Message, Outgoing, Page, Person, ResetLink, Settings, Signed, StateHash, Target, TeamEmoji,
+    Usage, User,
 };
+use reqwest::RequestBuilder;
 use serde::{Serialize, de::DeserializeOwned};
-use serde_json::Value;
-use tests::cluster::Cluster;
+use serde_json::{Value, json};
+use tests::cluster::{Cluster, PASSWORD};
+use uuid::Uuid;
 
 use super::PROGRAMS;
 
@@ -36,6 +39,64 @@ async fn the_node_and_the_client_library_mean_the_same() {
     reader.reads::<ClusterStatus>("/v1/cluster").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_about_a_team_mean_the_same() {
+    let cluster = Cluster::start(PROGRAMS, 1).await;
+    let owner = cluster.owner().await;
+    owner.create_channel("general", false, None).await.unwrap();
+    // The client library waits for the feature level; the plain requests below would not.
+    owner.make_invite(None, None, &[]).await.unwrap();
+    let reader = Reader { cluster: &cluster, token: owner.token().unwrap() };
+
+    let bob = json!({"name": "bob", "password": PASSWORD});
+    for path in ["/v1/register", "/v1/login"] {
+        let told = answer(reader.post(path).json(&bob)).await;
+        // It holds a token, and so the library does not serialize it.
+        let Signed { user, token, expires, unread } = read(path, &told);
+        let signed = json!({"user": user, "token": token, "expires": expires, "unread": unread});
+        same(path, &told, &signed);
+    }
+    let invite = json!({"uses": 2, "channels": ["general"]});
+    let invite = reader.post("/v1/admin/invites").bearer_auth(&reader.token).json(&invite);
+    read_whole::<Invitation>("a new invitation", invite).await;
+    let reset = reader.post("/v1/admin/users/bob/reset").bearer_auth(&reader.token);
+    read_whole::<ResetLink>("a link to a new password", reset).await;
+    reader.lists::<Invitation>("/v1/admin/invites").await;
+    reader.lists::<Audited>("/v1/admin/audit").await;
+    reader.lists::<Usage>("/v1/admin/usage").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_about_files_threads_and_searches_mean_the_same() {
+    let cluster = Cluster::start(PROGRAMS, 1).await;
+    let owner = cluster.owner().await;
+    owner.create_channel("general", false, None).await.unwrap();
+    owner.add_emoji("ship", frames::picture(&cluster, &owner).await).await.unwrap();
+    let reader = Reader { cluster: &cluster, token: owner.token().unwrap() };
+    reader.lists::<TeamEmoji>("/v1/emoji").await;
+
+    // In base64: a.gif, image/gif, 2 by 3 pixels.
+    let about = "filename YS5naWY=,filetype aW1hZ2UvZ2lm,width Mg==,height Mw==";
+    let upload = reader.post("/v1/files").bearer_auth(&reader.token);
+    let upload = upload.header("Upload-Metadata", about).body("GIF89a");
+    let file: Attachment = read_whole("a new file", upload).await;
+    assert_eq!((file.width, file.height), (Some(2), Some(3)));
+
+    let general: Target = "#general".parse().unwrap();
+    let first = owner.send_files(&said(&general, "harbour"), &[file.id]).await.unwrap();
+    owner.react(first.id, "\u{1f44d}", true).await.unwrap();
+    owner.pin(first.id, true).await.unwrap();
+    let reply = Outgoing { reply_to: Some(first.id), ..said(&general, "@all look") };
+    let reply = owner.send(&reply).await.unwrap();
+    let began: Message = reader.reads(&format!("/v1/messages/{}", first.id)).await;
+    assert_eq!((began.reactions.len(), began.replies, began.pinned), (1, 1, true));
+    assert_eq!(began.files, [file]);
+    let answered: Message = reader.reads(&format!("/v1/messages/{}", reply.id)).await;
+    assert_eq!((answered.reply_to, answered.thread), (Some(first.id), Some(first.seq)));
+    reader.lists::<Found>("/v1/search?q=harbour").await;
+    reader.reads::<StateHash>(&format!("/v1/cluster/hash?index={}", reply.id)).await;
+}
+
 fn said(to: &Target, text: &str) -> Outgoing {
     let (to, text) = (to.clone(), text.to_owned());
     Outgoing { to, text, reply_to: None, after_request: None, request_id: None }
@@ -47,12 +108,38 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    async fn reads<T: DeserializeOwned + Serialize>(&self, path: &str) {
+    async fn reads<T: DeserializeOwned + Serialize>(&self, path: &str) -> T {
         let url = format!("{}{path}", self.cluster.url(1));
-        let answer = self.cluster.http().get(url).bearer_auth(&self.token).send().await.unwrap();
-        let told: Value = answer.json().await.unwrap();
-        same(path, &told, &read_as::<T>(path, &told));
+        read_whole(path, self.cluster.http().get(url).bearer_auth(&self.token)).await
     }
+
+    /// Reads a list. An empty one would say nothing about its items.
+    async fn lists<T: DeserializeOwned + Serialize>(&self, path: &str) {
+        let page: Page<T> = self.reads(path).await;
+        assert!(!page.items.is_empty(), "{path} lists nothing");
+    }
+
+    /// A write under a fresh key, without a token.
+    fn post(&self, path: &str) -> RequestBuilder {
+        let url = format!("{}{path}", self.cluster.url(1));
+        self.cluster.http().post(url).header("Idempotency-Key", Uuid::now_v7().to_string())
+    }
+}
+
+/// The JSON of an answer that is no refusal.
+async fn answer(request: RequestBuilder) -> Value {
+    let response = request.send().await.unwrap();
+    let (status, url) = (response.status(), response.url().clone());
+    let told: Value = response.json().await.unwrap();
+    assert!(status.is_success(), "{url}: {status} {told}");
+    told
+}
+
+/// Asserts that the client library reads all of the answer, and gives what it read.
+async fn read_whole<T: DeserializeOwned + Serialize>(place: &str, request: RequestBuilder) -> T {
+    let told = answer(request).await;
+    same(place, &told, &read_as::<T>(place, &told));
+    read(place, &told)
 }
 
 /// What the client library makes of an answer.

@@ -66,7 +66,7 @@ async fn every_frame_means_the_same_to_the_client_library() {
 }
 
 /// A small file that is a picture, by its type.
-async fn picture(cluster: &Cluster, client: &Client) -> u64 {
+pub(super) async fn picture(cluster: &Cluster, client: &Client) -> u64 {
     let path = cluster.node_dir(1).join("ship.gif");
     fs::write(&path, "GIF89a").unwrap();
     let file = fs::File::open(path).unwrap();
