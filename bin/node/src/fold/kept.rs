@@ -197,7 +197,7 @@ mod tests {
         for event in [message(1), channel, message(3), message(4)] {
             kept.keep(event, None, COMMAND);
         }
-        let missed = |cursor| kept.among(cursor + 1..=u64::MAX, ANN, 9).unwrap_err();
+        let missed = |cursor: u64| kept.among(cursor + 1..=u64::MAX, ANN, 9).unwrap_err();
         assert_eq!(missed(1), Missed { upto: 3, others: true });
         assert_eq!(missed(2), Missed { upto: 3, others: false });
     }

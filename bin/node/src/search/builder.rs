@@ -200,7 +200,7 @@ impl Builder {
             return Ok(false);
         }
         let begun = Instant::now();
-        let texts = self.texts_after(0)?;
+        let texts = self.texts_to_count()?;
         self.judge(&texts)?;
         self.rested = Instant::now() + LOOK_REST_MIN.max(begun.elapsed() * LOOK_RESTS);
         self.judged = (checkpoint, applied);
@@ -221,6 +221,11 @@ impl Builder {
     fn texts_after(&self, index: u64) -> Result<Texts, TextsError> {
         let Sources { fold, store, .. } = &self.sources;
         fold.texts_after(store, index, Wanted::Texts).map(|(_, texts)| texts)
+    }
+
+    /// Where all texts stand. None is to be read, so nothing of the log is held.
+    fn texts_to_count(&self) -> Result<Texts, TextsError> {
+        self.texts_after(self.sources.fold.applied())
     }
 
     /// Let go of every part that has a text which nobody can read any more.
@@ -309,7 +314,7 @@ impl Builder {
             // Meanwhile a text of another part may have died. All are judged again when this one is made.
             let checkpoint = self.newest_checkpoint();
             if checkpoint != judged {
-                let now = self.texts_after(0)?;
+                let now = self.texts_to_count()?;
                 self.judge(&now)?;
                 judged = checkpoint;
             }
