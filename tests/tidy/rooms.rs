@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use super::{all_sources, sources};
 
 /// The rooms from the top floor down; those of one floor know nothing of each other.
-const FLOORS: [&[&str]; 15] = [
+const FLOORS: [&[&str]; 16] = [
     &["main", "lib"],
     &["program"],
     &["recover", "run", "small_log"],
-    &["certs", "dev", "docs", "install", "offline", "restore"],
-    &["args", "init", "output", "systemd", "telemetry"],
+    &["dev", "docs", "install", "issue", "offline", "restore"],
+    &["init"],
+    &["args", "certs", "output", "systemd", "telemetry"],
     &["error"],
     &["http"],
     &["service"],
@@ -98,8 +99,7 @@ fn no_gateway_goes_past_the_service() {
         if path.contains("/tests") || !rests.any(|rest| rest == ".rs" || rest.starts_with('/')) {
             continue;
         }
-        // With the brace: `mod tests;` may stand above all the code.
-        let code = without_comments(text.split("\n#[cfg(test)]\nmod tests {").next().unwrap());
+        let code = code_of(text);
         for past in ["chat::State", "chat::Command", "chat::Body"] {
             let named = named_paths("chat", &code);
             assert!(!named.iter().any(|name| name.starts_with(past)), "{path} names {past}");
@@ -119,9 +119,8 @@ fn a_room_uses_only_rooms_below_it() {
         if path.contains("/tests") {
             continue;
         }
-        let code = text.split("\n#[cfg(test)]\nmod tests").next().unwrap_or_default();
         let own = room(path).unwrap();
-        for named in named_paths("crate", &without_comments(code)) {
+        for named in named_paths("crate", &code_of(text)) {
             let used = named.split("::").nth(1).unwrap();
             let used = if used == "NodeError" { "error" } else { used };
             if used != own && floor(own) >= floor(used) {
@@ -130,6 +129,11 @@ fn a_room_uses_only_rooms_below_it() {
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// A source without its comments and its tests. `mod tests;`, without a brace, may stand above all the code.
+fn code_of(text: &str) -> String {
+    without_comments(text.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default())
 }
 
 pub(super) fn without_comments(code: &str) -> String {

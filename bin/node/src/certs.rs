@@ -6,7 +6,6 @@
 //! which every TLS client takes. A CA lasts ten years, a node's certificate one.
 
 mod check;
-mod folder;
 #[cfg(test)]
 mod tests;
 
@@ -31,7 +30,6 @@ use rustls_pki_types::{
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
 use self::check::check_at;
-pub(crate) use self::folder::command;
 use crate::{
     NodeError,
     clock::utc,
@@ -45,7 +43,7 @@ const CA_DAYS: u64 = 3_653;
 const NODE_DAYS: u64 = 365;
 /// Certificates are good from a day before they are made, because clocks differ.
 const BACKDATED_DAYS: u64 = 1;
-const DAY_SECONDS: u64 = 86_400;
+pub(crate) const DAY_SECONDS: u64 = 86_400;
 
 /// What a node's certificate says, after the check.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -168,7 +166,7 @@ impl Authority {
     }
 }
 
-fn describe(certificate: &X509Certificate<'_>) -> Result<NodeCertificate, String> {
+pub(crate) fn describe(certificate: &X509Certificate<'_>) -> Result<NodeCertificate, String> {
     let names = match certificate.subject_alternative_name() {
         Ok(Some(names)) => &names.value.general_names,
         Ok(None) | Err(_) => return Err("it names neither cluster nor node".to_owned()),
@@ -231,7 +229,7 @@ fn read_key(path: &Path) -> Result<KeyPair, NodeError> {
 }
 
 /// The public half of a node's key, in whatever form the transport takes it.
-fn public_key(path: &Path) -> Result<SubjectPublicKeyInfo, NodeError> {
+pub(crate) fn public_key(path: &Path) -> Result<SubjectPublicKeyInfo, NodeError> {
     let wrong = |problem| NodeError::Certificate { path: path.to_path_buf(), problem };
     let provider = rustls::crypto::ring::default_provider();
     let key = provider.key_provider.load_private_key(read_private_key(path)?);
@@ -249,7 +247,7 @@ fn read_private_key(path: &Path) -> Result<PrivateKeyDer<'static>, NodeError> {
 }
 
 /// Every certificate of a file, in their order; at least one.
-fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, NodeError> {
+pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, NodeError> {
     let pem = fs::read(path).map_err(NodeError::io("read", path))?;
     let all = CertificateDer::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>();
     let all =
@@ -260,7 +258,7 @@ fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, NodeEr
     })
 }
 
-fn parse<'a>(
+pub(crate) fn parse<'a>(
     path: &Path,
     der: &'a CertificateDer<'static>,
 ) -> Result<X509Certificate<'a>, NodeError> {
@@ -291,11 +289,11 @@ fn generator(action: &str, error: &rcgen::Error) -> NodeError {
     NodeError::Stopped(format!("cannot {action} a certificate: {error}"))
 }
 
-fn show_time(seconds: i64) -> String {
+pub(crate) fn show_time(seconds: i64) -> String {
     utc::to_the_second(seconds).unwrap_or_else(|| format!("second {seconds}"))
 }
 
-fn seconds_since_1970(time: SystemTime) -> i64 {
+pub(crate) fn seconds_since_1970(time: SystemTime) -> i64 {
     let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or(Duration::ZERO);
     i64::try_from(since.as_secs()).unwrap_or(i64::MAX)
 }

@@ -1,4 +1,4 @@
-//! `node certs`: certificates in the directory that `node init` made.
+//! `node certs`: issues, renews and shows certificates in the directory that `node init` made.
 
 use std::{
     fmt::Write as _,
@@ -8,13 +8,13 @@ use std::{
 
 use election::NodeId;
 
-use super::{
-    Authority, DAY_SECONDS, NodeCertificate, describe, parse, public_key, read_certificates,
-    seconds_since_1970, show_time,
-};
 use crate::{
     NodeError,
     args::CertsCommand,
+    certs::{
+        Authority, DAY_SECONDS, NodeCertificate, describe, parse, public_key, read_certificates,
+        seconds_since_1970, show_time,
+    },
     config::{CLUSTER_NODES_MAX, Config, HostPort, NODE_ID_MAX, TlsClient},
     durable::{self, Access},
     genesis::Genesis,

@@ -16,6 +16,7 @@ mod docs;
 pub mod genesis;
 mod init;
 mod install;
+mod issue;
 mod offline;
 mod recover;
 mod restore;

@@ -12,12 +12,12 @@ use crate::{
     NodeError,
     args::{self, Cli, Command},
     backup::BACKUP_VERSION,
-    called, certs,
+    called,
     config::Config,
     dev, docs,
     errors::chain,
     genesis::GENESIS_VERSION,
-    init, install, level, offline,
+    init, install, issue, level, offline,
     output::say,
     recover, restore,
     run::{self, Gateways},
@@ -75,7 +75,7 @@ fn command(cli: Cli, gateways: Gateways<'_>) -> Result<(), NodeError> {
             })
         }
         (None, Some(Command::Init(args))) => say(&init::command(&args)?),
-        (None, Some(Command::Certs(command))) => say(&certs::command(&command)?),
+        (None, Some(Command::Certs(command))) => say(&issue::command(&command)?),
         (None, Some(Command::Dev(args))) => dev::command(&args),
         (None, Some(Command::Wal(command))) => offline::command(&command),
         (None, Some(Command::Restore(args))) => say(&restore::command(&args)?),

@@ -7,6 +7,7 @@ use crate::{
     args::{CertsCommand, InitArgs},
     config::HostPort,
     init::{self, Layout},
+    issue::command,
 };
 
 const NOW_S: u64 = 1_800_000_000;

@@ -210,7 +210,7 @@ mod tests {
         init::command(&args).unwrap();
         let dir = dir.join("team");
         let at = host("c.example.org");
-        certs::command(&CertsCommand::Issue { dir: dir.clone(), node: 3, at }).unwrap();
+        crate::issue::command(&CertsCommand::Issue { dir: dir.clone(), node: 3, at }).unwrap();
         let folder = |node| Layout::new(&dir).node(NodeId(node)).join("node.toml");
         let founder = Config::load(&folder(1)).unwrap();
         let genesis = Genesis::load(&founder.node.data_dir).unwrap().unwrap();
