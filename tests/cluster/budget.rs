@@ -71,7 +71,7 @@ async fn a_message_costs_its_budget_at_most() {
     let after = Used::by(&cluster).await;
     let each = |after: u64, before: u64| (after - before) as f64 / MESSAGES as f64;
     let costs = [
-        ("allocations", each(after.allocations, before.allocations), 120.0),
+        ("allocations", each(after.allocations, before.allocations), 70.0),
         ("wakes", each(after.wakes, before.wakes), 2.0),
         ("reads and writes", each(after.calls, before.calls), 1.0),
     ];
