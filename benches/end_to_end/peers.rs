@@ -1,4 +1,4 @@
-//! The same work on etcd and NATS, in turn with ours.
+//! etcd and NATS under our work, in turn with us.
 //!
 //! What always holds: three processes each, on loopback and on one disk; the same number of clients with the same text
 //! and one send in flight, at equally cheap clients. etcd syncs on a majority before it answers; NATS `JetStream` does

@@ -32,7 +32,7 @@ pub use self::{
 };
 use crate::{payload, percentile};
 
-/// Who appends what.
+/// How many writers append what.
 #[derive(Clone, Copy, Debug)]
 pub struct Workload {
     /// For the report.
@@ -202,7 +202,7 @@ pub fn run_raw(
     write_raw(&file, workload, limit, &payload(1, append_bytes))
 }
 
-/// The same past the page cache. None where the file system cannot.
+/// The raw loop past the page cache. None where the file system cannot.
 ///
 /// # Errors
 /// When the file cannot be made or written.

@@ -63,7 +63,7 @@ pub struct LargeFile {
     pub id: FileId,
     /// How much room it takes, with its preview.
     pub bytes: u64,
-    /// Who sent it.
+    /// The name of the account that sent it.
     pub by: String,
     /// When, in microseconds of log time.
     pub time_us: u64,

@@ -116,7 +116,7 @@ pub(in crate::http) struct Large {
     #[cfg_attr(test, schema(value_type = DecimalId))]
     id: String,
     bytes: u64,
-    /// Who sent it.
+    /// The account that sent it.
     user: String,
     #[cfg_attr(test, schema(value_type = Time))]
     time: String,

@@ -80,7 +80,7 @@ pub(in crate::http) struct Tombstone {
     conversation: String,
     #[cfg_attr(test, schema(value_type = Seq))]
     seq: u64,
-    /// Who wrote it; absent when that account is deleted too. Who deleted it is not told.
+    /// Its author; absent when that account is deleted too. The one who deleted it is not told.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = String, required = false))]
     author: Option<String>,
