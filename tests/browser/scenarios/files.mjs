@@ -19,8 +19,8 @@ export async function play(stage) {
   await dropped(ann, ben);
   await isCancelled(stage, ann);
   await goesOn(stage, ann, cleo);
-  await warns(stage, ann);
   await isDeleted(stage, ann, ben, cleo);
+  await warns(stage, ann);
 }
 
 const tray = (person, state) => person.page.locator(`[data-testid="upload"][data-state="${state}"]`);
@@ -125,7 +125,6 @@ async function warns(stage, ann) {
   assert.match(await ann.page.locator(".largest li").first().textContent(), /plans\.bin/);
   await ann.at("all-bytes").selectOption(String(1 << 30));
   await ann.at("file-warning").waitFor({ state: "hidden" });
-  await ann.page.keyboard.press("Escape");
 }
 
 /** What has come to a node that dies is with the others, and the rest follows. */
