@@ -3,6 +3,7 @@
 //! What always holds (the driver's contract):
 //! - persist operations go to the log in ticket order;
 //! - an effect with `after = n` leaves only when everything up to ticket `n` is fsynced;
+//! - a message leaves at once otherwise, but for a [`notice`] of the commit index;
 //! - an I/O error ends the process: nothing is retried, nothing more is sent.
 //!
 //! ```text
@@ -21,13 +22,14 @@ pub(crate) mod line;
 mod load;
 mod measure;
 pub(crate) mod memory;
+mod notice;
 pub(crate) mod proof;
 pub(crate) mod space;
 
 use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use election::{Index, NodeId, Ticket, VoterId};
+use election::{Index, Micros, NodeId, Ticket, VoterId};
 use replication::{
     Change, ClusterConfig, Effect, Effects, Halt, Input, Lane, LinkEvent, Message, Outcome,
     ProposalId, ReadId, Replica, Role, Room,
@@ -46,6 +48,7 @@ use self::{
     line::Line,
     load::Load,
     memory::{Remembered, last_words, tell_of_older},
+    notice::Notices,
     proof::Proofs,
 };
 use crate::{
@@ -146,6 +149,7 @@ pub(crate) struct Driver {
     goal_read: Option<ReadId>,
     next_id: u64,
     load: Load,
+    notices: Notices,
     /// Report intervals since the last report.
     unreported: u32,
     round_trips: Recent,
@@ -178,6 +182,7 @@ impl Driver {
             goal_read: None,
             next_id: 1,
             load: Load::new(told),
+            notices: Notices::default(),
             unreported: 0,
             round_trips: Recent::default(),
             unpaced: 0,
@@ -211,7 +216,8 @@ impl Driver {
         // when it would be late: that costs less than setting it each time, though it wakes in vain now and then.
         let mut alarm = pin!(sleep(Duration::ZERO));
         loop {
-            let wake = Instant::from_std(self.parts.clock.instant(self.parts.replica.deadline()));
+            let deadline = self.parts.replica.deadline().min(self.notices.deadline());
+            let wake = Instant::from_std(self.parts.clock.instant(deadline));
             if alarm.is_elapsed() || wake < alarm.deadline() {
                 alarm.as_mut().reset(wake);
             }
@@ -240,6 +246,7 @@ impl Driver {
                     let clock_ahead_s = self.parts.clock.median_ahead_s();
                     self.parts.remembered.keep(self.parts.replica.seen(), clock_ahead_s);
                     self.load.look(self.view.commit);
+                    self.notices.look(self.load.is_steady());
                 }
             }
             if self.load.is_high() {
@@ -251,10 +258,14 @@ impl Driver {
             }
             // The deadline is looked at last, so that a node that was held up does not take unread messages for
             // silence.
-            if self.parts.clock.now().monotonic >= self.parts.replica.deadline() {
+            let now = self.parts.clock.now().monotonic;
+            if now >= self.parts.replica.deadline() {
                 self.give(Input::Wake);
             }
             self.perform()?;
+            while let Some((to, notice)) = self.notices.due(now) {
+                self.send(to, notice.lane(), notice);
+            }
         }
     }
 
@@ -330,6 +341,7 @@ impl Driver {
                     self.parts.reports.knocked(from);
                 }
                 tell_of_older(from.node, &message);
+                self.notices.heard(from, &message);
                 self.give(Input::Message { from, message });
             }
             quic::Event::Report { from, bytes } => self.on_report(from, &bytes),
@@ -399,7 +411,7 @@ impl Driver {
             let now = self.parts.clock.now();
             self.parts.replica.handle_all(now, self.inputs.drain(..), &mut self.effects);
             for effect in std::mem::take(&mut self.effects) {
-                self.perform_one(effect)?;
+                self.perform_one(now.monotonic, effect)?;
             }
         }
         // While operations wait behind the line, readers of the log may lack an entry there, or find one that was
@@ -418,17 +430,17 @@ impl Driver {
         }
     }
 
-    fn perform_one(&mut self, effect: Effect) -> Result<(), CoreError> {
+    fn perform_one(&mut self, now: Micros, effect: Effect) -> Result<(), CoreError> {
         match effect {
             Effect::Persist { ticket, op } => {
                 self.parts.metrics.disk.submitted(ticket.0, &op);
                 self.parts.line.submit(ticket, op);
             }
             Effect::Send { to, lane, message, after } => {
-                if after <= self.durable {
-                    self.send(to, lane, message);
-                } else {
+                if after > self.durable {
                     self.held.entry(after).or_default().push((to, lane, message));
+                } else if let Some(message) = self.notices.pass(now, to, message) {
+                    self.send(to, lane, message);
                 }
             }
             Effect::Role { role, term, leader } => {
