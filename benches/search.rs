@@ -150,9 +150,9 @@ async fn main() -> Result<()> {
         restart(&mut cluster, &folder, Index::Anew).await?;
         ratios.push(appends_per_s(&owner).await? / without);
     }
-    let made = files_bytes(&folder, &[""])? as f64 / (share * text_bytes as f64);
-    let more = format!("of without; {:.0} % of the index was made at the end", made * 100.0);
-    say_against("appends while it builds", median(&ratios), Bound::AtLeast(0.95), &more);
+    let is_building = (files_bytes(&folder, &[""])? as f64) < share * text_bytes as f64;
+    let more = if is_building { "of without" } else { "but the index was whole before their end" };
+    say_against("appends while it builds", median(&ratios), Bound::AtLeast(0.95), more);
     Ok(())
 }
 

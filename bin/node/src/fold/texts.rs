@@ -90,10 +90,8 @@ impl Fold {
             let state = if wanted == Wanted::WithoutFiles { state.without_files() } else { state };
             let index = state.applied();
             let term = store.reader.term_of(index);
-            let snapshot = store.archive.snapshot_after(&store.reader, cursor, index)?;
-            // Otherwise texts that died since may be gone already.
-            let is_whole = snapshot.live_at() <= index;
-            let Some(term) = term.filter(|_| is_whole) else { continue };
+            let snapshot = whole_snapshot(store, cursor, index)?;
+            let Some((term, snapshot)) = term.zip(snapshot) else { continue };
             let at = EntryId { term: Term(term), index: Index(index) };
             let live = match wanted {
                 Wanted::All | Wanted::WithoutFiles => state.live().collect(),
@@ -105,10 +103,23 @@ impl Fold {
     }
 }
 
+/// Log and history after `cursor` up to `index`; none when texts that have died since `index` may be gone already.
+fn whole_snapshot(store: &Store, cursor: u64, index: u64) -> Result<Option<Snapshot>, TextsError> {
+    let snapshot = store.archive.snapshot_after(&store.reader, cursor, index)?;
+    Ok(Some(snapshot).filter(|snapshot| snapshot.live_at() <= index))
+}
+
 impl Texts {
     /// The last entry of the log that the state has.
     pub(crate) const fn at(&self) -> EntryId {
         self.at
+    }
+
+    /// These texts after another cursor, without another look at every message. None when a checkpoint has
+    /// overtaken them.
+    pub(crate) fn after(self, store: &Store, cursor: u64) -> Result<Option<Self>, TextsError> {
+        let snapshot = whole_snapshot(store, cursor, self.at.index.0)?;
+        Ok(snapshot.map(|snapshot| Self { after: cursor, snapshot, ..self }))
     }
 
     /// How many texts there are from one entry up to another.

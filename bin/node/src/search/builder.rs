@@ -204,10 +204,11 @@ impl Builder {
         self.judge(&texts)?;
         self.rested = Instant::now() + LOOK_REST_MIN.max(begun.elapsed() * LOOK_RESTS);
         self.judged = (checkpoint, applied);
-        let wanted = self.next_stretch(&texts);
-        drop(texts);
-        let Some(wanted) = wanted.filter(|_| (self.sources.has_room)()) else { return Ok(false) };
-        if self.make(wanted)? {
+        let wanted = self.next_stretch(&texts).filter(|_| (self.sources.has_room)());
+        let Some((after, upto)) = wanted else { return Ok(false) };
+        // The checkpoint that has overtaken them calls for the next look.
+        let Some(texts) = texts.after(&self.sources.store, after)? else { return Ok(true) };
+        if self.make(texts, (after, upto))? {
             // There may be another stretch.
             self.judged.1 = 0;
         }
@@ -218,14 +219,10 @@ impl Builder {
         self.sources.store.archive.checkpoints().first().map_or(0, |kept| kept.index)
     }
 
-    fn texts_after(&self, index: u64) -> Result<Texts, TextsError> {
-        let Sources { fold, store, .. } = &self.sources;
-        fold.texts_after(store, index, Wanted::Texts).map(|(_, texts)| texts)
-    }
-
-    /// Where all texts stand. None is to be read, so nothing of the log is held.
+    /// Where all texts stand. None is to be read yet, so nothing of the log is held.
     fn texts_to_count(&self) -> Result<Texts, TextsError> {
-        self.texts_after(self.sources.fold.applied())
+        let Sources { fold, store, .. } = &self.sources;
+        fold.texts_after(store, fold.applied(), Wanted::Texts).map(|(_, texts)| texts)
     }
 
     /// Let go of every part that has a text which nobody can read any more.
@@ -288,8 +285,7 @@ impl Builder {
     }
 
     /// Make a part of the texts in a stretch, or of as many as fit. Says whether that was done.
-    fn make(&mut self, (after, upto): (u64, u64)) -> Result<bool, Fault> {
-        let mut texts = self.texts_after(after)?;
+    fn make(&mut self, mut texts: Texts, (after, upto): (u64, u64)) -> Result<bool, Fault> {
         let mut gathering = Gathering::after(after);
         let mut end = upto.min(texts.at().index.0);
         let mut judged = self.judged.0;
