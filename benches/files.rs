@@ -20,7 +20,7 @@ use tests::{
     courier::{Courier, noise},
 };
 use tokio::{
-    sync::watch,
+    sync::{mpsc, watch},
     time::{interval, sleep, timeout},
 };
 
@@ -30,6 +30,8 @@ const ROUNDS: usize = 5;
 const SEND_EVERY: Duration = Duration::from_millis(10);
 /// Between two looks at the nodes' memory.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
+const LONG_TEXT_BYTES: usize = 4_000;
+const SETTLE: Duration = Duration::from_secs(3);
 const MIB: usize = 1 << 20;
 
 #[tokio::main]
@@ -51,6 +53,7 @@ async fn main() -> Result<()> {
     let change = (Method::PATCH, "/v1/admin/files");
     courier.ask(change, StatusCode::OK, |request| request.json(&limits)).await;
 
+    fill_caches(&owner).await?;
     let before = most_memory(&cluster)?;
     let (stop, stopped) = watch::channel(false);
     let talking = tokio::spawn(talk(owner.clone(), stopped));
@@ -90,7 +93,7 @@ async fn main() -> Result<()> {
         // Only so many files may wait for their messages.
         courier.post("#general", "", &[&id]).await;
     }
-    let more = format!("after {} MiB of files; {before:.0} before", all / MIB);
+    let more = format!("after {} MiB of files; {before:.0} with texts alone", all / MIB);
     say_against("memory above, MiB", most - before, Bound::AtMost(64.0), &more);
     cluster.kill_all(&cluster.ids());
     let begun = Instant::now();
@@ -101,6 +104,20 @@ async fn main() -> Result<()> {
         Bound::AtMost(2.0),
         "all nodes",
     );
+    Ok(())
+}
+
+/// Texts fill the log's cache as files do: that memory is not the cost of files.
+async fn fill_caches(sender: &Client) -> Result<()> {
+    let cache_bytes = if is_full_run() { wal::Options::default().tail_cache_bytes } else { 0 };
+    let count = 1 + cache_bytes / LONG_TEXT_BYTES;
+    let (lines, rest) = mpsc::channel(count);
+    (0..count).try_for_each(|_| lines.try_send("x ".repeat(LONG_TEXT_BYTES / 2)))?;
+    drop(lines);
+    let sent = sender.stream_send(&"#general".parse()?, rest, |_| {}).await;
+    ensure!(sent.acknowledged == count as u64, "{sent:?}");
+    // What the allocator holds for a moment is given back meanwhile.
+    sleep(if is_full_run() { SETTLE } else { Duration::ZERO }).await;
     Ok(())
 }
 
