@@ -117,6 +117,9 @@ async fn disks_that_are_put_back_from_older_copies_lose_nothing() {
     all_are_there(&cluster, &owner, 30).await;
 }
 
+/// Longer than a lone voter listens.
+const SLOW_START: Duration = Duration::from_millis(1_500);
+
 /// Its disk says that it is alone; the others know better.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_first_node_that_is_put_back_from_when_it_was_alone_does_not_lead() {
@@ -144,13 +147,20 @@ async fn a_first_node_that_is_put_back_from_when_it_was_alone_does_not_lead() {
 
     cluster.kill(1);
     put_back(&cluster, 1, &old.path().join("alone"));
+    // Its start takes longer than it listens, as with a large state. That time must not count as listening.
+    let alive = fs::File::create(cluster.node_dir(1).join("data/ALIVE")).unwrap();
+    alive.lock().unwrap();
+    let before = cluster.said(1).len();
     cluster.spawn(1);
+    tokio::time::sleep(SLOW_START).await;
+    drop(alive);
     assert_eq!(cluster.ended(1).await, Some(1));
     let said = cluster.said(1);
     assert!(
         said.contains("it was put back from a copy of the time when this node was alone"),
         "{said}"
     );
+    assert!(!said.split_at(before).1.contains("role=Leader"), "{said}");
     let lacks = "put back from an older copy";
     assert!([2, 3].into_iter().any(|id| cluster.said(id).contains(lacks)), "said on both sides");
     seen(&owner, "the others go on", |status| status.leader.is_some_and(|leader| leader != 1))

@@ -211,7 +211,7 @@ impl Node {
     fn start(config: &Config, gateways: Gateways<'_>) -> Result<Self, NodeError> {
         let clock = Arc::new(Clock::start());
         let metrics = Metrics::new();
-        let boot = boot::open(config, clock.now(), &metrics.disk)?;
+        let boot = boot::open(config, &clock, &metrics.disk)?;
         clock.remember_median(boot.memory.1.clock_ahead_s);
         let listener = http::bind(&http_options(config)?)?;
         let others = gateways(config)?;

@@ -14,7 +14,7 @@ use std::{
 use bytes::Bytes;
 use election::{EntryId, HardState, Index, Micros, NodeId, StoreId, Term, Ticket, VoterId};
 use replication::{
-    Boot as ReplicaBoot, ClusterConfig, Limits, Memory, Now, Replica, Timing,
+    Boot as ReplicaBoot, ClusterConfig, Limits, Memory, Replica, Timing,
     quic::{self, QueueBounds, TlsOptions},
 };
 use tokio::sync::mpsc;
@@ -23,6 +23,7 @@ use wal::{Archive, Io, Log, RealIo, Recovery};
 use crate::{
     alive::Alive,
     certs,
+    clock::Clock,
     config::Config,
     error::NodeError,
     errors::FileError,
@@ -131,7 +132,7 @@ impl Opened {
 }
 
 /// Open the data directory that `config` names; gives what the node starts with.
-pub(super) fn open(config: &Config, now: Now, metrics: &Disk) -> Result<Boot, NodeError> {
+pub(super) fn open(config: &Config, clock: &Clock, metrics: &Disk) -> Result<Boot, NodeError> {
     let data_dir = &config.node.data_dir;
     let tls = read_tls(config)?;
     let opened = Opened::new(config, metrics)?;
@@ -194,7 +195,8 @@ pub(super) fn open(config: &Config, now: Now, metrics: &Disk) -> Result<Boot, No
         run,
         memory,
         tls,
-        replica: Replica::new(now, boot),
+        // However long the start took: a lone voter listens for other nodes from now on, when they can reach it.
+        replica: Replica::new(clock.now(), boot),
         log,
         archive,
         start,
