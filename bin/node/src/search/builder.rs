@@ -54,6 +54,8 @@ const LOOK_REST_MIN: Duration = Duration::from_secs(5);
 const RESTS_BUSY: u32 = 15;
 /// The longest rest between two steps.
 const REST_MAX: Duration = Duration::from_millis(100);
+/// The longest wait for the node to serve: one that never does must forget deleted words too.
+const START_WAIT_MAX: Duration = Duration::from_secs(5);
 /// The pause after the disk or the history was at fault.
 const FAULT_PAUSE: Duration = Duration::from_secs(10);
 
@@ -66,6 +68,8 @@ pub(crate) struct Sources {
     pub(crate) store: Store,
     /// Has the disk room for what can be done without?
     pub(crate) has_room: Box<dyn Fn() -> bool + Send>,
+    /// Has the node caught up after its start?
+    pub(crate) is_ready: Box<dyn Fn() -> bool + Send>,
 }
 
 /// The thread, which ends when this is dropped.
@@ -134,6 +138,13 @@ impl Builder {
         if let Err(error) = self.open() {
             tracing::warn!(%error, folder = %self.folder.display(), "no search index: every search reads all texts");
             return;
+        }
+        // A look at all messages would slow the fold while it catches up, and have it copy what it changes.
+        let begun = Instant::now();
+        while !(self.sources.is_ready)() && begun.elapsed() < START_WAIT_MAX {
+            if !self.rest(LOOK_EVERY) {
+                return;
+            }
         }
         loop {
             let begun = Instant::now();

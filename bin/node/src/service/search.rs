@@ -169,12 +169,16 @@ impl Service {
     /// Have an index of all texts made in the data directory, of a log that this number tells from others.
     pub(crate) fn start_index(&self, data_dir: PathBuf, log: u128) -> io::Result<IndexThread> {
         let core = self.inner.core.clone();
+        let (fold, goals) = (Arc::clone(&self.inner.fold), core.clone());
         let sources = Sources {
             data_dir,
             log,
             fold: Arc::clone(&self.inner.fold),
             store: self.inner.store.clone(),
             has_room: Box::new(move || core.borrow().room == Room::Enough),
+            is_ready: Box::new(move || {
+                goals.borrow().goal.is_some_and(|goal| fold.applied() >= goal.0)
+            }),
         };
         IndexThread::start(sources, self.shared.index.clone())
     }

@@ -74,7 +74,8 @@ fn sources_of(dir: &TempDir, done: impl Iterator<Item = Body>) -> (Sources, wal:
     let start = Start { at, state, head: CheckpointHead::default() };
     let fold = Fold::new(&start, Arc::new(Clock::start()), Metrics::new().fold);
     let data_dir = dir.path().to_owned();
-    (Sources { data_dir, log: 5, fold: Arc::new(fold), store, has_room: Box::new(|| true) }, log)
+    let (has_room, is_ready) = (Box::new(|| true), Box::new(|| true));
+    (Sources { data_dir, log: 5, fold: Arc::new(fold), store, has_room, is_ready }, log)
 }
 
 fn texts() -> Vec<String> {
