@@ -76,6 +76,26 @@ impl Posts {
         self.after(seq.checked_sub(1)?).next()
     }
 
+    /// The message at each of these places, if there is one. As long as the places rise, no chunk is read twice.
+    pub(crate) fn each(
+        &self,
+        seqs: impl Iterator<Item = u64>,
+    ) -> impl Iterator<Item = Option<Post>> {
+        let mut open: Option<(Post, Unpacked<'_>)> = None;
+        seqs.map(move |seq| {
+            if open.is_none_or(|(post, _)| post.seq > seq || first_of(post.seq) != first_of(seq)) {
+                let (first, chunk) = self.chunks(seq.checked_sub(1)?, seq).next()?;
+                let mut rest = chunk.posts(first);
+                open = Some((rest.read()?, rest));
+            }
+            let (post, rest) = open.as_mut()?;
+            while post.seq < seq {
+                *post = rest.read()?;
+            }
+            Some(*post)
+        })
+    }
+
     /// The messages after `seq`.
     pub(crate) fn after(&self, seq: u64) -> impl Iterator<Item = Post> {
         let messages = self.chunks(seq, u64::MAX).flat_map(|(first, chunk)| chunk.posts(first));
@@ -284,4 +304,32 @@ const fn first_of(seq: u64) -> u64 {
 
 fn count(posts: impl Iterator<Item = Post>) -> u64 {
     u64::try_from(posts.count()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn every_way_to_a_message_finds_the_same(
+            count in 0..100_u64,
+            gone in prop::collection::vec(0..101_u64, 0..9),
+            seqs in prop::collection::vec(0..110_u64, 0..40),
+        ) {
+            let mut posts = Posts::default();
+            for index in 1..=count {
+                posts.push(Entry { index, time_us: index, clock_us: index }, 7, None);
+            }
+            for seq in gone.into_iter().chain([count]) {
+                posts.get(seq).map(|post| posts.delete(post));
+            }
+            let scanned = |seq: &u64| posts.after(0).find(|post| post.seq == *seq);
+            let scanned: Vec<_> = seqs.iter().map(scanned).collect();
+            prop_assert_eq!(&posts.each(seqs.iter().copied()).collect::<Vec<_>>(), &scanned);
+            prop_assert_eq!(seqs.iter().map(|seq| posts.get(*seq)).collect::<Vec<_>>(), scanned);
+        }
+    }
 }

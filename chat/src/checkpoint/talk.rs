@@ -67,10 +67,11 @@ pub(super) const MENTIONS: Section = Section {
     },
     take: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<(u64, u32)>)>(bytes)?;
-        for (seq, who) in part {
-            (who == EVERYONE || state.accounts.author(who).is_some()).then_some(())?;
-            let talk = talk_mut(state, id)?;
-            talk.posts.get(seq)?.text?;
+        let is_known = |who| who == EVERYONE || state.accounts.author(who).is_some();
+        part.iter().all(|(_, who)| is_known(*who)).then_some(())?;
+        let talk = talk_mut(state, id)?;
+        for (&(seq, who), post) in part.iter().zip(talk.posts.each(part.iter().map(|it| it.0))) {
+            post?.text?;
             talk.extras.mentions.add(seq, who).then_some(())?;
         }
         Some(())
@@ -90,9 +91,9 @@ pub(super) const THREADS: Section = Section {
     take: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<(u64, u64)>)>(bytes)?;
         let talk = talk_mut(state, id)?;
-        for (seq, first) in part {
+        for (&(seq, first), post) in part.iter().zip(talk.posts.each(part.iter().map(|it| it.0))) {
             (0 < first && first < seq).then_some(())?;
-            let post = talk.posts.get(seq)?;
+            let post = post?;
             let author = post.text.map(|_| post.author);
             talk.extras.threads.put(seq, first, author).then_some(())?;
         }
