@@ -12,6 +12,8 @@ use crate::format::codec::to_usize;
 /// So many indexes lie in one block: 512 bytes of bits.
 const BLOCK_BITS: u64 = 4096;
 const WORDS: usize = (BLOCK_BITS / 64) as usize;
+/// While many indexes are added, so many blocks stand in a list by number: 4 MiB for a billion entries.
+const LISTED_BLOCKS_MAX: u64 = 1 << 18;
 
 /// A set of indexes.
 #[derive(Clone, Default, Eq, PartialEq)]
@@ -107,7 +109,24 @@ impl FromIterator<u64> for IndexSet {
 
 impl Extend<u64> for IndexSet {
     fn extend<I: IntoIterator<Item = u64>>(&mut self, indexes: I) {
-        indexes.into_iter().for_each(|index| self.insert(index));
+        // Indexes come in no order, so a search for the block of each would be most of the work.
+        let mut by_number: Vec<Option<Box<[u64]>>> = Vec::new();
+        indexes.into_iter().for_each(|index| {
+            let (block, word, bit) = place(index);
+            if block >= LISTED_BLOCKS_MAX {
+                return self.insert(index);
+            }
+            let number = to_usize(block);
+            if by_number.len() <= number {
+                by_number.resize(number.saturating_add(1), None);
+            }
+            let known = || self.blocks.remove(&block).unwrap_or_else(|| vec![0; WORDS].into());
+            let words = by_number.get_mut(number).map(|words| words.get_or_insert_with(known));
+            if let Some(word) = words.and_then(|words| words.get_mut(word)) {
+                *word |= bit;
+            }
+        });
+        self.blocks.extend((0..).zip(by_number).filter_map(|(block, words)| Some((block, words?))));
     }
 }
 
@@ -137,7 +156,9 @@ mod tests {
             (first, last) in (prop_oneof![0..200_u64, any::<u64>()], any::<u64>()),
         ) {
             let truth: BTreeSet<u64> = indexes.iter().copied().collect();
-            let set: IndexSet = indexes.into_iter().collect();
+            let (some, more) = indexes.split_at(indexes.len() / 2);
+            let mut set: IndexSet = some.iter().copied().collect();
+            set.extend(more.iter().copied());
             let within: Vec<u64> =
                 truth.iter().copied().filter(|index| (first..=last).contains(index)).collect();
             prop_assert_eq!(set.range(first, last).collect::<Vec<_>>(), &within[..]);
