@@ -10,6 +10,7 @@ use crate::{
     limits::{self, FILES_OF_ONE_MAX, TICK_FILES_MAX},
     query::history::Posted,
     rejection::Rejection,
+    request::RequestId,
     rights::Right,
     state::State,
 };
@@ -131,13 +132,18 @@ impl State {
     }
 
     /// May an account begin one more file, however small? The fold bounds only the bytes of an account, and the
-    /// outcome of a command never changes: so nodes ask this before they propose.
+    /// outcome of a command never changes: so nodes ask this before they propose. A request that is repeated may
+    /// always pass, to be answered with its first outcome.
     ///
     /// # Errors
     /// [`Rejection::FilesOfOneFull`].
-    pub fn may_begin_file(&self, account: AccountId) -> Result<(), Rejection> {
+    pub fn may_begin_file(&self, account: AccountId, request: RequestId) -> Result<(), Rejection> {
         let has_room = self.files.used_by(account).files < FILES_OF_ONE_MAX;
-        if has_room { Ok(()) } else { Err(Rejection::FilesOfOneFull) }
+        if has_room || self.remembers(account, request) {
+            Ok(())
+        } else {
+            Err(Rejection::FilesOfOneFull)
+        }
     }
 
     /// The largest files, largest first.

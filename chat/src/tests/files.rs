@@ -345,15 +345,18 @@ fn uploads_and_old_files_are_removed_in_time() {
 fn empty_files_of_one_account_leave_room_for_the_others() {
     let mut world = people();
     let (alice, first) = (world.id("alice"), begin(&mut world, "alice", 0));
+    let (begun, _) = world.state.account_known(alice).requests.iter().last().unwrap();
+    let (begun, fresh) = (*begun, world.request());
     let empty = world.state.files.get(first).unwrap().clone();
     for number in 1..FILES_OF_ONE_MAX as u64 {
-        assert_eq!(world.state.may_begin_file(alice), Ok(()));
+        assert_eq!(world.state.may_begin_file(alice, fresh), Ok(()));
         world.state.files.add(FileId(first.0 + number), empty.clone());
     }
-    assert_eq!(world.state.may_begin_file(alice), Err(Rejection::FilesOfOneFull));
-    assert_eq!(world.state.may_begin_file(world.id("bob")), Ok(()));
+    assert_eq!(world.state.may_begin_file(alice, fresh), Err(Rejection::FilesOfOneFull));
+    assert_eq!(world.state.may_begin_file(world.id("bob"), fresh), Ok(()));
+    assert_eq!(world.state.may_begin_file(alice, begun), Ok(()), "a retry gets its outcome");
     world.state.files.remove(first);
-    assert_eq!(world.state.may_begin_file(alice), Ok(()));
+    assert_eq!(world.state.may_begin_file(alice, fresh), Ok(()));
 }
 
 #[test]

@@ -52,7 +52,7 @@ impl Call {
     ) -> Result<FileStanding, Refusal> {
         limits::file(&about)?;
         let bytes = about.bytes;
-        self.peek(|state| state.may_begin_file(caller.account))?;
+        self.peek(|state| state.may_begin_file(caller.account, request))?;
         self.check_disks(bytes)?;
         let begun = self.act(caller, request, Action::File(FileAct::Begin(about))).await;
         let accepted = begun.map_err(|refusal| self.with_bounds(refusal, bytes))?;
