@@ -3,7 +3,7 @@
 //! What always holds (the driver's contract):
 //! - persist operations go to the log in ticket order;
 //! - an effect with `after = n` leaves only when everything up to ticket `n` is fsynced;
-//! - a message leaves at once otherwise, but for a [`notice`] of the commit index;
+//! - a message leaves at once otherwise, but for a notice of the commit index (`driver/notice.rs`);
 //! - an I/O error ends the process: nothing is retried, nothing more is sent.
 //!
 //! ```text
