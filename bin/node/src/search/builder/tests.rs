@@ -200,7 +200,7 @@ proptest! {
     #[test]
     fn the_index_rules_out_nothing_that_a_scan_finds(
         steps in prop::collection::vec(
-            prop::collection::vec((0..20_u8, any::<u16>(), "([a-fäß]{2,6}|[会议室]{1,3}|⭐)( [a-f]{3,9}){0,9}"), 600..900),
+            prop::collection::vec((0..20_u8, any::<u16>(), "([a-fäß]{2,6}|[会议室]{1,3}|⭐)( [a-f]{3,9}){0,9}"), 800..1_000),
             1..4,
         ),
         queries in prop::collection::vec("[a-fäß]{2,5}|[会议室⭐]{1,2}|\"[a-f]{3} [a-f]{3}\"|[a-f]{3} [a-f]{4}", 12),
