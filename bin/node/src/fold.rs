@@ -1,8 +1,8 @@
 //! The fold: applies committed entries in order, answers those who wait, and tells the subscribers.
 //!
-//! The entries of a usual turn are applied by the very task that says that they are committed, as long as nobody else applies:
-//! it would cost more to wake another thread, and a lone client would wait for that. Everything else is left to
-//! the fold's own thread.
+//! The entries of a usual turn are applied by the very task that says that they are committed, as long as nobody
+//! else applies: it would cost more to wake another thread, and a lone client would wait for that. Everything else
+//! is left to the fold's own thread.
 //!
 //! What always holds:
 //! - the state is written by whoever has the [`Turn`], one at a time; everybody else reads it under a
