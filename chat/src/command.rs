@@ -227,6 +227,31 @@ pub enum Action {
     Face(FaceAct),
 }
 
+impl Action {
+    const fn level(&self) -> u16 {
+        match self {
+            Self::Logout { .. }
+            | Self::CreateChannel { .. }
+            | Self::Join { .. }
+            | Self::Leave { .. }
+            | Self::Invite { .. }
+            | Self::Send { .. }
+            | Self::Mark { .. }
+            | Self::SetRegistration { .. }
+            | Self::Edit { .. }
+            | Self::Delete { .. }
+            | Self::SetPassword { .. }
+            | Self::DeleteAccount { .. }
+            | Self::OpenToken { .. }
+            | Self::SetEraseWithin { .. } => 1,
+            Self::Team(act) => act.level(),
+            Self::Talk(act) => act.level(),
+            Self::File(act) => act.level(),
+            Self::Face(act) => act.level(),
+        }
+    }
+}
+
 /// A conversation as a member names it.
 #[derive(Clone, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 pub enum Target {
@@ -275,6 +300,17 @@ impl Command {
     pub const fn body(&self) -> &Body {
         let Self::V1(command) = self;
         &command.body
+    }
+
+    /// The feature level that a cluster must have reached before this command is proposed.
+    #[must_use]
+    pub const fn level(&self) -> u16 {
+        match self.body() {
+            Body::Register(_) | Body::Login(_) => 1,
+            Body::Reset(_) | Body::Tick(_) => limits::TEAM_LEVEL,
+            Body::Piece(_) | Body::FileTick(_) => limits::FILES_LEVEL,
+            Body::Act { action, .. } => action.level(),
+        }
     }
 
     /// Does it hold the text of a message, or something of a file?

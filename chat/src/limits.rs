@@ -144,10 +144,13 @@ pub const REQUEST_AHEAD_US_MAX: u64 = 10 * SECOND_US;
 pub const CLOCKS_LEVEL: u16 = 2;
 /// The feature level from which on a team is looked after: invitations, roles, names to show, running channels.
 pub const TEAM_LEVEL: u16 = 4;
-/// The feature level from which on people do more with messages than write them.
+/// The feature level from which on people do more with messages than write them: reactions, mentions,
+/// threads, pins.
 pub const TALK_LEVEL: u16 = 5;
-/// The feature level from which on messages bring files.
+/// The feature level from which on messages bring files, people have pictures and the team its own emoji.
 pub const FILES_LEVEL: u16 = 6;
+/// The newest feature level, and so the one that a node of this build understands.
+pub const NEWEST_LEVEL: u16 = FILES_LEVEL;
 /// A file that no message brings is gone after this time.
 pub const UPLOAD_LIFETIME_US: u64 = DAY_US;
 /// Files that one entry removes for their age.

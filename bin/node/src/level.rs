@@ -4,27 +4,15 @@
 //! next one. A new command or kind of entry belongs to a level of its own, and is proposed only when the cluster
 //! has reached that: so a rolling upgrade never gives a node an entry that it cannot read.
 //!
-//! | level | brings |
-//! |---|---|
-//! | 1 | everything up to 0.1.0 |
-//! | 2 | request ids are judged by the clocks, not by log time (`chat::limits::CLOCKS_LEVEL`) |
-//! | 3 | settings of the cluster stand in its configuration (`replication::SETTINGS_LEVEL`) |
-//! | 4 | a team is looked after: invitations, roles, running channels (`chat::limits::TEAM_LEVEL`) |
-//! | 5 | people do more with messages than write them: reactions, mentions, threads, pins (`chat::limits::TALK_LEVEL`) |
-//! | 6 | messages bring files, people have pictures and the team its own emoji (`chat::limits::FILES_LEVEL`) |
+//! Level 1 is everything up to 0.1.0. What a later one brings stands at its constant: `replication::SETTINGS_LEVEL`
+//! and those in `chat::limits`. A command tells its own: `chat::Command::level`.
 
 use std::sync::OnceLock;
 
-use chat::{Action, Body, Command};
-
 /// The newest level that this build understands.
-pub(crate) const FEATURE_LEVEL: u16 = 6;
+pub(crate) const FEATURE_LEVEL: u16 = chat::limits::NEWEST_LEVEL;
 
-const _: () = assert!(FEATURE_LEVEL >= chat::limits::CLOCKS_LEVEL, "the fold knows its levels");
-const _: () = assert!(FEATURE_LEVEL >= chat::limits::TEAM_LEVEL, "the fold knows its levels");
-const _: () = assert!(FEATURE_LEVEL >= chat::limits::TALK_LEVEL, "the fold knows its levels");
-const _: () = assert!(FEATURE_LEVEL >= chat::limits::FILES_LEVEL, "the fold knows its levels");
-const _: () = assert!(FEATURE_LEVEL >= replication::SETTINGS_LEVEL, "and so does the core");
+const _: () = assert!(FEATURE_LEVEL >= replication::SETTINGS_LEVEL, "the core knows its levels");
 
 static UNDERSTOOD: OnceLock<u16> = OnceLock::new();
 
@@ -37,32 +25,4 @@ pub(crate) fn understood() -> u16 {
 pub(crate) fn play(level: u16) {
     let played = UNDERSTOOD.set(level).is_ok();
     assert!(played, "a process is one build");
-}
-
-/// The level that a cluster must have reached before this command is proposed.
-pub(crate) const fn needed(command: &Command) -> u16 {
-    match command.body() {
-        Body::Register(_) | Body::Login(_) => 1,
-        Body::Reset(_) | Body::Tick(_) => chat::limits::TEAM_LEVEL,
-        Body::Piece(_) | Body::FileTick(_) => chat::limits::FILES_LEVEL,
-        Body::Act { action, .. } => match action {
-            Action::Logout { .. }
-            | Action::CreateChannel { .. }
-            | Action::Join { .. }
-            | Action::Leave { .. }
-            | Action::Invite { .. }
-            | Action::Send { .. }
-            | Action::Mark { .. }
-            | Action::SetRegistration { .. }
-            | Action::Edit { .. }
-            | Action::Delete { .. }
-            | Action::SetPassword { .. }
-            | Action::DeleteAccount { .. }
-            | Action::OpenToken { .. }
-            | Action::SetEraseWithin { .. } => 1,
-            Action::Team(_) => chat::limits::TEAM_LEVEL,
-            Action::Talk(_) => chat::limits::TALK_LEVEL,
-            Action::File(_) | Action::Face(_) => chat::limits::FILES_LEVEL,
-        },
-    }
 }

@@ -1,12 +1,10 @@
 //! Pictures of people, and the team's own emoji: files that somebody brought become one or the other.
-//!
-//! All of it belongs to feature level [`FILES_LEVEL`](crate::limits::FILES_LEVEL).
 
 use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
-use crate::id::FileId;
+use crate::{id::FileId, limits::FILES_LEVEL};
 
 /// One act of it, in a session. Later kinds are appended.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -28,4 +26,15 @@ pub enum FaceAct {
         /// What it is called.
         name: String,
     },
+}
+
+impl FaceAct {
+    /// The feature level that brought it.
+    pub(super) const fn level(&self) -> u16 {
+        match self {
+            Self::SetPicture { .. } | Self::SetEmoji { .. } | Self::RemoveEmoji { .. } => {
+                FILES_LEVEL
+            }
+        }
+    }
 }

@@ -1,6 +1,4 @@
 //! Files: begun, brought in pieces, and sent with a message.
-//!
-//! All of it belongs to feature level [`FILES_LEVEL`](crate::limits::FILES_LEVEL).
 
 use alloc::{string::String, vec::Vec};
 use core::{fmt, ops::Deref};
@@ -13,6 +11,7 @@ use serde::{
 use crate::{
     command::Posting,
     id::{AccountId, FileId, SessionId},
+    limits::FILES_LEVEL,
 };
 
 /// One act of it, in a session. Later kinds are appended.
@@ -121,6 +120,15 @@ pub struct FileTick {
 }
 
 impl FileAct {
+    /// The feature level that brought it.
+    pub(super) const fn level(&self) -> u16 {
+        match self {
+            Self::Begin(_) | Self::Drop { .. } | Self::Post { .. } | Self::SetLimits(_) => {
+                FILES_LEVEL
+            }
+        }
+    }
+
     /// What a retry has in common with the first attempt. Another build may find other names in the same text.
     pub(crate) fn as_retried(&self) -> Self {
         let mut act = self.clone();

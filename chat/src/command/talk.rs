@@ -1,6 +1,4 @@
 //! What people do with messages beside writing them.
-//!
-//! All of it belongs to feature level [`TALK_LEVEL`](crate::limits::TALK_LEVEL).
 
 use alloc::{string::String, vec::Vec};
 
@@ -9,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     command::Target,
     id::{AccountId, MessageId},
+    limits::TALK_LEVEL,
     request::RequestId,
 };
 
@@ -45,6 +44,19 @@ pub enum TalkAct {
         /// From now on, or no longer.
         saved: bool,
     },
+}
+
+impl TalkAct {
+    /// The feature level that brought it.
+    pub(super) const fn level(&self) -> u16 {
+        match self {
+            Self::React { .. }
+            | Self::Post(_)
+            | Self::Unread { .. }
+            | Self::Pin { .. }
+            | Self::Save { .. } => TALK_LEVEL,
+        }
+    }
 }
 
 /// A message, and whom it mentions: its node has found them in the text, and nobody looks there again.

@@ -1,6 +1,4 @@
 //! What looks after a team: who may come, who may do what, how a channel is run, how people call themselves.
-//!
-//! All of it belongs to feature level [`TEAM_LEVEL`](crate::limits::TEAM_LEVEL).
 
 use alloc::{string::String, vec::Vec};
 
@@ -9,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     account::Role,
     id::{AccountId, ConversationId, InviteId, MessageId, TokenHash},
+    limits::TEAM_LEVEL,
 };
 
 /// One act of it, in a session. Later kinds are appended.
@@ -169,6 +168,26 @@ pub struct Reset {
 }
 
 impl TeamAct {
+    /// The feature level that brought it.
+    pub(super) const fn level(&self) -> u16 {
+        match self {
+            Self::SetRole { .. }
+            | Self::Suspend { .. }
+            | Self::OpenReset { .. }
+            | Self::MakeInvite { .. }
+            | Self::RevokeInvite { .. }
+            | Self::SetProfile(_)
+            | Self::SetChannel(_)
+            | Self::RemoveMember { .. }
+            | Self::SetRunner { .. }
+            | Self::RemoveMessage { .. }
+            | Self::KeepSession
+            | Self::SetPreference { .. }
+            | Self::OpenGroup { .. }
+            | Self::SetRetention { .. } => TEAM_LEVEL,
+        }
+    }
+
     /// What a retry has in common with the first attempt.
     pub(crate) fn without_token(&self) -> Self {
         let mut act = self.clone();

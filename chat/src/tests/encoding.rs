@@ -9,7 +9,9 @@ use crate::{
     FileAct, FileId, FileTick, InviteId, Keep, KeepFiles, Login, MessageId, NewFile, Picture,
     Piece, Place, Posting, Register, Registration, RequestId, Reset, Role, SessionId, SetChannel,
     SetFileLimits, SetProfile, Status, TalkAct, Target, TeamAct, Tick,
-    limits::{COMMAND_BYTES_MAX, PIECE_BYTES_MAX, PIECE_COMMAND_BYTES_MAX, TEXT_BYTES_MAX},
+    limits::{
+        COMMAND_BYTES_MAX, NEWEST_LEVEL, PIECE_BYTES_MAX, PIECE_COMMAND_BYTES_MAX, TEXT_BYTES_MAX,
+    },
     tests::kit::{PHC, check_file, send},
 };
 
@@ -219,6 +221,12 @@ fn version_1_is_frozen() {
         golden += &format!("{name} {hex}\n");
     }
     check_file("commands_v1.txt", &golden);
+}
+
+#[test]
+fn the_newest_level_is_that_of_the_newest_command() {
+    let levels = samples().into_iter().map(|(_, command)| command.level());
+    assert_eq!(levels.max(), Some(NEWEST_LEVEL));
 }
 
 #[test]

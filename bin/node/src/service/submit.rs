@@ -15,7 +15,6 @@ use super::{RETRY_PAUSE, Service};
 use crate::{
     driver::Request,
     fold::{Refused, Submitted},
-    level,
     peers::CoreStatus,
 };
 
@@ -82,7 +81,7 @@ impl Service {
         let first = if Instant::now() >= deadline {
             // The deadline has passed before anything was offered, perhaps while a password was hashed.
             Err(SubmitError::Unavailable)
-        } else if level::needed(command) > self.inner.core.borrow().level {
+        } else if command.level() > self.inner.core.borrow().level {
             Err(SubmitError::UpgradeUnderWay)
         } else {
             self.offer(&body).map_err(SubmitError::Down)
