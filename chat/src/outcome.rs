@@ -35,6 +35,25 @@ pub enum Concern {
     Everyone,
 }
 
+/// The accounts that may hear of an event.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Audience {
+    /// This account, for its own devices.
+    Account(AccountId),
+    /// This account, while it is in the conversation.
+    Member(ConversationId, AccountId),
+    /// The members of the conversation.
+    Members(ConversationId),
+    /// Those of the members who can still read the message at this `seq`.
+    Readers(ConversationId, u64),
+    /// The members of the channel, and this account though it may have left.
+    MembersAnd(ConversationId, AccountId),
+    /// All who may know that the channel exists.
+    Onlookers(ConversationId),
+    /// Every account that is not deleted.
+    Everyone,
+}
+
 /// An accepted command.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Accepted {
@@ -344,6 +363,31 @@ impl Event {
             | Self::Pins { index, .. }
             | Self::Saved { index, .. }
             | Self::Emoji { index } => index,
+        }
+    }
+
+    pub(crate) const fn audience(&self) -> Audience {
+        match *self {
+            Self::Read { account, .. }
+            | Self::Preference { account, .. }
+            | Self::Saved { account, .. } => Audience::Account(account),
+            Self::Deleted { conversation, only_for: Some(account), .. } => {
+                Audience::Member(conversation, account)
+            }
+            Self::Message { conversation, .. }
+            | Self::Deleted { conversation, only_for: None, .. }
+            | Self::Expired { conversation, .. }
+            | Self::Pins { conversation, .. } => Audience::Members(conversation),
+            Self::Edited { conversation, seq, .. } | Self::Reaction { conversation, seq, .. } => {
+                Audience::Readers(conversation, seq)
+            }
+            Self::Member { conversation, account, .. } => {
+                Audience::MembersAnd(conversation, account)
+            }
+            Self::Channel { conversation, .. } => Audience::Onlookers(conversation),
+            Self::AccountDeleted { .. } | Self::Person { .. } | Self::Emoji { .. } => {
+                Audience::Everyone
+            }
         }
     }
 

@@ -9,7 +9,7 @@ use crate::{
     id::{AccountId, ConversationId, SessionId, TokenHash},
     limits::TEAM_LEVEL,
     map::Map,
-    outcome::{Concern, Event},
+    outcome::{Audience, Concern, Event},
     rejection::Rejection,
     request::RequestId,
     state::State,
@@ -151,34 +151,21 @@ impl State {
     /// May `account` hear of `event` now?
     #[must_use]
     pub fn sees(&self, account: AccountId, event: &Event) -> bool {
-        match *event {
-            Event::Message { conversation, .. }
-            | Event::Expired { conversation, .. }
-            | Event::Pins { conversation, .. } => self.is_member(account, conversation),
-            // Of what it cannot read it hears no more.
-            Event::Edited { conversation, seq, .. } | Event::Reaction { conversation, seq, .. } => {
-                self.is_member(account, conversation)
-                    && self
-                        .posted(account, conversation, seq)
-                        .is_some_and(|post| post.body.is_some())
+        match event.audience() {
+            Audience::Account(only) => only == account,
+            Audience::Member(id, only) => only == account && self.is_member(account, id),
+            Audience::Members(id) => self.is_member(account, id),
+            Audience::Readers(id, seq) => {
+                self.is_member(account, id)
+                    && self.posted(account, id, seq).is_some_and(|post| post.body.is_some())
             }
-            Event::Deleted { conversation, only_for, .. } => {
-                only_for.is_none_or(|only| only == account) && self.is_member(account, conversation)
+            Audience::MembersAnd(id, also) => also == account || self.is_member(account, id),
+            Audience::Onlookers(id) => {
+                self.conversations.get(&id).is_some_and(|channel| channel.is_seen_by(account))
             }
-            // Every account may know which accounts and which emoji there are.
-            Event::AccountDeleted { .. } | Event::Person { .. } | Event::Emoji { .. } => {
+            Audience::Everyone => {
                 self.accounts.get(account).is_some_and(|account| !account.deleted)
             }
-            Event::Read { account: reader, .. }
-            | Event::Preference { account: reader, .. }
-            | Event::Saved { account: reader, .. } => reader == account,
-            Event::Member { conversation, account: who, .. } => {
-                who == account || self.is_member(account, conversation)
-            }
-            Event::Channel { conversation, .. } => self
-                .conversations
-                .get(&conversation)
-                .is_some_and(|conversation| conversation.is_seen_by(account)),
         }
     }
 
@@ -186,27 +173,15 @@ impl State {
     /// when there may be others.
     #[must_use]
     pub fn only_for(&self, event: &Event) -> Option<[AccountId; 2]> {
-        match *event {
-            Event::Read { account, .. }
-            | Event::Preference { account, .. }
-            | Event::Saved { account, .. }
-            | Event::Deleted { only_for: Some(account), .. } => Some([account; 2]),
-            Event::Message { conversation, .. }
-            | Event::Expired { conversation, .. }
-            | Event::Edited { conversation, .. }
-            | Event::Reaction { conversation, .. }
-            | Event::Pins { conversation, .. }
-            | Event::Deleted { conversation, .. } => {
-                match self.conversations.get(&conversation)?.kind {
+        match event.audience() {
+            Audience::Account(only) | Audience::Member(_, only) => Some([only; 2]),
+            Audience::Members(id) | Audience::Readers(id, _) => {
+                match self.conversations.get(&id)?.kind {
                     Kind::Direct(one, other) => Some([one, other]),
                     Kind::Channel(_) => None,
                 }
             }
-            Event::AccountDeleted { .. }
-            | Event::Member { .. }
-            | Event::Channel { .. }
-            | Event::Person { .. }
-            | Event::Emoji { .. } => None,
+            Audience::MembersAnd(..) | Audience::Onlookers(_) | Audience::Everyone => None,
         }
     }
 
