@@ -47,6 +47,7 @@ mod files;
 mod level;
 mod message;
 mod session;
+mod setting;
 mod state;
 mod team;
 
@@ -78,5 +79,6 @@ pub use query::{
 };
 pub use rejection::{Kind, Rejection};
 pub use request::RequestId;
+pub use setting::{Setting, Settings};
 pub use state::{Genesis, State};
 pub use team::Deed;

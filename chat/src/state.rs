@@ -21,6 +21,7 @@ use crate::{
     name::Name,
     outcome::Outcome,
     request::RequestId,
+    setting::Settings,
     team::Team,
 };
 
@@ -55,6 +56,7 @@ pub struct State {
     pub(crate) tokens: Map<TokenHash, (AccountId, SessionId)>,
     /// The account that was tidied up last.
     pub(crate) swept: AccountId,
+    pub(crate) settings: Settings,
     pub(crate) team: Team,
     pub(crate) files: Files,
     pub(crate) faces: Faces,
@@ -79,6 +81,7 @@ impl State {
             directs: Map::new(),
             tokens: Map::new(),
             swept: AccountId::default(),
+            settings: Settings::default(),
             team: Team::default(),
             files: Files::default(),
             faces: Faces::default(),

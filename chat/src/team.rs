@@ -13,6 +13,7 @@ use crate::{
     id::{AccountId, ConversationId, InviteId, MessageId, TokenHash},
     limits::{AUDIT_MAX, RESETS_MAX},
     map::Map,
+    setting::Setting,
 };
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -28,9 +29,7 @@ pub(crate) struct Team {
     /// Where whoever registers is from the start, at most
     /// [`NEWCOMER_CHANNELS_MAX`](crate::limits::NEWCOMER_CHANNELS_MAX).
     pub(crate) for_newcomers: Map<ConversationId, ()>,
-    /// How long messages are kept where nothing else is said; for ever without.
-    pub(crate) retention_us: Option<u64>,
-    /// Where something else is said, or messages were deleted for their age.
+    /// The conversations that keep messages for a time of their own, or have deleted some for their age.
     pub(crate) kept: Map<ConversationId, Kept>,
     /// What people keep for their own devices, at most
     /// [`PREFERENCES_MAX`](crate::limits::PREFERENCES_MAX) each.
@@ -142,11 +141,8 @@ pub enum Deed {
         /// The message.
         message: MessageId,
     },
-    /// Messages are kept for another time.
-    RetentionSet {
-        /// In microseconds; for ever without.
-        within_us: Option<u64>,
-    },
+    /// A setting of the whole chat has another value.
+    Set(Setting),
     /// Files may be larger or smaller than before, or are kept for another time.
     FileLimitsSet {
         /// All that holds from then on.

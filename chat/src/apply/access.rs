@@ -18,7 +18,6 @@ use crate::{
     rights::Right,
     session::Session,
     state::State,
-    team::Deed,
 };
 
 impl State {
@@ -290,36 +289,5 @@ impl State {
             self.tokens.remove(&dropped);
         }
         Ok(answer)
-    }
-
-    pub(super) fn set_registration(
-        &mut self,
-        account: AccountId,
-        entry: Entry,
-        registration: Registration,
-    ) -> Done {
-        self.may(account, Right::SetRegistration)?;
-        self.registration = registration;
-        self.audit_setting(entry, account, Deed::RegistrationSet { registration });
-        Ok((Answer::SettingChanged, None))
-    }
-
-    pub(super) fn set_erase_within(
-        &mut self,
-        account: AccountId,
-        entry: Entry,
-        within_us: u64,
-    ) -> Done {
-        self.may(account, Right::SetErasing)?;
-        self.erasure.within_us = limits::erase_within(within_us)?;
-        self.audit_setting(entry, account, Deed::EraseWithinSet { within_us });
-        Ok((Answer::SettingChanged, None))
-    }
-
-    /// What an older build applied left no trace, and must leave none for ever.
-    fn audit_setting(&mut self, entry: Entry, by: AccountId, deed: Deed) {
-        if self.level >= TEAM_LEVEL {
-            self.audit(entry, by, deed);
-        }
     }
 }

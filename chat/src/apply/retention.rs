@@ -7,16 +7,15 @@ use alloc::vec::Vec;
 use core::ops::Bound;
 
 use crate::{
-    apply::{Done, Entry},
+    apply::Entry,
     command::{Keep, Tick},
-    id::{AccountId, ConversationId},
+    id::ConversationId,
     limits::{self, TICK_MESSAGES_MAX},
     message::Post,
     outcome::{Answer, Applied, Event},
     rejection::Rejection,
-    rights::Right,
     state::State,
-    team::{Deed, Kept},
+    team::Kept,
 };
 
 impl State {
@@ -26,14 +25,8 @@ impl State {
         match self.team.kept.get(&id).map(|kept| kept.keep) {
             Some(Keep::For { within_us }) => Some(within_us),
             Some(Keep::Forever) => None,
-            Some(Keep::AsAll) | None => self.team.retention_us,
+            Some(Keep::AsAll) | None => self.settings.retention_us,
         }
-    }
-
-    /// How long messages are kept where nothing else is said, in microseconds; for ever without an answer.
-    #[must_use]
-    pub const fn retention_for_all_us(&self) -> Option<u64> {
-        self.team.retention_us
     }
 
     /// Look at `count` conversations after the one called `after`: the first where messages have been kept for
@@ -94,20 +87,6 @@ impl State {
         let upto = old.last().map_or(0, |last| last.seq);
         let event = Event::Expired { index: entry.index, conversation: id, upto };
         Applied::fresh(Ok((Answer::SettingChanged, is_changed.then_some(event))))
-    }
-
-    /// Say how long messages are kept where nothing else is said.
-    pub(super) fn set_retention(
-        &mut self,
-        entry: Entry,
-        by: AccountId,
-        within_us: Option<u64>,
-    ) -> Done {
-        self.may(by, Right::SetRetention)?;
-        within_us.map_or(Ok(()), limits::retention)?;
-        self.team.retention_us = within_us;
-        self.audit(entry, by, Deed::RetentionSet { within_us });
-        Ok((Answer::SettingChanged, None))
     }
 
     /// Say how long messages of one conversation are kept. What was deleted stays so.

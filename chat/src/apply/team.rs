@@ -46,7 +46,7 @@ impl State {
             TeamAct::SetPreference { key, value } => {
                 self.set_preference(entry, account, key, value)
             }
-            TeamAct::SetRetention { within_us } => self.set_retention(entry, account, *within_us),
+            TeamAct::Set(setting) => self.set(entry, account, *setting),
             TeamAct::OpenGroup { users } => self.open_group(entry, account, users),
             TeamAct::KeepSession => {
                 let session = self.account_known_mut(account).sessions.get_mut(&session);
@@ -293,7 +293,7 @@ impl State {
         (Answer::SettingChanged, Some(Event::Person { index: entry.index, account }))
     }
 
-    pub(super) fn audit(&mut self, entry: Entry, by: AccountId, deed: Deed) {
+    pub(crate) fn audit(&mut self, entry: Entry, by: AccountId, deed: Deed) {
         self.team.note(entry.index, Audited { by, time_us: entry.time_us, deed });
     }
 }

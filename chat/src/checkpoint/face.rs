@@ -3,10 +3,7 @@
 use alloc::string::String;
 
 use crate::{
-    checkpoint::{
-        section::Section,
-        team::{all, item},
-    },
+    checkpoint::section::{Section, all, item},
     faces::{Emoji, Image},
     id::AccountId,
     limits::{self, TEAM_EMOJI_MAX},

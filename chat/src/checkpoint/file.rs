@@ -6,9 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     checkpoint::{
-        section::Section,
+        section::{Section, all, item},
         talk::{shared, talks},
-        team::{all, item},
     },
     command::{NewFile, SetFileLimits},
     files::{File, FileLimits, Preview},

@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     checkpoint::{CheckpointError, Version, face, file, input::Input, output::Output, talk, team},
-    hash,
+    command::is_encoded_as,
+    hash, setting,
     state::State,
 };
 
@@ -43,7 +44,7 @@ pub(super) const SECTIONS: &[Section] = &[
     team::KEPT_SESSIONS,
     team::PREFERENCES,
     team::GROUPS,
-    team::RETENTION,
+    setting::RETENTION,
     team::KEPT,
     talk::EMOJI,
     talk::REACTIONS,
@@ -120,3 +121,40 @@ pub(super) fn read<B: AsRef<[u8]>, E>(
     }
     Ok(())
 }
+
+/// The item that these bytes are the one encoding of.
+pub(crate) fn item<'a, T: Deserialize<'a> + Serialize>(bytes: &'a [u8]) -> Option<T> {
+    let (item, rest) = postcard::take_from_bytes::<T>(bytes).ok()?;
+    (rest.is_empty() && is_encoded_as(&item, bytes)).then_some(item)
+}
+
+/// The items of a section: they are counted first, and written one at a time.
+pub(crate) fn all<'a, T: Serialize, I: Iterator<Item = T> + 'a>(
+    items: impl Fn() -> I,
+) -> Items<'a> {
+    Box::new(Counted { left: items().count(), items: items() })
+}
+
+struct Counted<I> {
+    left: usize,
+    items: I,
+}
+
+impl<T: Serialize, I: Iterator<Item = T>> Iterator for Counted<I> {
+    type Item = Vec<u8>;
+
+    fn next(&mut self) -> Option<Vec<u8>> {
+        let item = self.items.next()?;
+        self.left = self.left.saturating_sub(1);
+        match postcard::to_extend(&item, Vec::new()) {
+            Ok(bytes) => Some(bytes),
+            Err(error) => unreachable!("an item of a section encodes: {error}"),
+        }
+    }
+
+    fn size_hint(&self) -> (usize, Option<usize>) {
+        (self.left, Some(self.left))
+    }
+}
+
+impl<T: Serialize, I: Iterator<Item = T>> ExactSizeIterator for Counted<I> {}

@@ -4,10 +4,7 @@ use alloc::{string::String, sync::Arc, vec::Vec};
 use core::iter;
 
 use crate::{
-    checkpoint::{
-        section::Section,
-        team::{all, item},
-    },
+    checkpoint::section::{Section, all, item},
     conversation::Conversation,
     extras::{EVERYONE, Reaction},
     id::{AccountId, ConversationId, MessageId},

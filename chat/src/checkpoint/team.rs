@@ -1,13 +1,11 @@
 //! What feature level 4 brought to the state, as sections.
 
-use alloc::{boxed::Box, string::String, vec::Vec};
-
-use serde::{Deserialize, Serialize};
+use alloc::{string::String, vec::Vec};
 
 use crate::{
     account::Role,
-    checkpoint::section::{Items, Section},
-    command::{Keep, is_encoded_as},
+    checkpoint::section::{Section, all, item},
+    command::Keep,
     conversation::{Channel, Conversation, Kind},
     id::{AccountId, ConversationId, SessionId, TokenHash},
     limits::{
@@ -184,17 +182,6 @@ pub(super) const GROUPS: Section = Section {
     },
 };
 
-/// One thing, or nothing.
-pub(super) const RETENTION: Section = Section {
-    tag: 12,
-    items: |state| all(|| state.team.retention_us.into_iter()),
-    take: |state, bytes| {
-        let within_us = item::<u64>(bytes)?;
-        limits::retention(within_us).ok()?;
-        state.team.retention_us.replace(within_us).is_none().then_some(())
-    },
-};
-
 pub(super) const KEPT: Section = Section {
     tag: 13,
     items: |state| all(|| state.team.kept.iter()),
@@ -222,39 +209,3 @@ impl State {
         self.accounts.get(account).is_some_and(|account| !account.deleted)
     }
 }
-
-pub(super) fn item<'a, T: Deserialize<'a> + Serialize>(bytes: &'a [u8]) -> Option<T> {
-    let (item, rest) = postcard::take_from_bytes::<T>(bytes).ok()?;
-    (rest.is_empty() && is_encoded_as(&item, bytes)).then_some(item)
-}
-
-/// They are counted first, and written one at a time.
-pub(super) fn all<'a, T: Serialize, I: Iterator<Item = T> + 'a>(
-    items: impl Fn() -> I,
-) -> Items<'a> {
-    Box::new(Counted { left: items().count(), items: items() })
-}
-
-struct Counted<I> {
-    left: usize,
-    items: I,
-}
-
-impl<T: Serialize, I: Iterator<Item = T>> Iterator for Counted<I> {
-    type Item = Vec<u8>;
-
-    fn next(&mut self) -> Option<Vec<u8>> {
-        let item = self.items.next()?;
-        self.left = self.left.saturating_sub(1);
-        match postcard::to_extend(&item, Vec::new()) {
-            Ok(bytes) => Some(bytes),
-            Err(error) => unreachable!("an item of a section encodes: {error}"),
-        }
-    }
-
-    fn size_hint(&self) -> (usize, Option<usize>) {
-        (self.left, Some(self.left))
-    }
-}
-
-impl<T: Serialize, I: Iterator<Item = T>> ExactSizeIterator for Counted<I> {}

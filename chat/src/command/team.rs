@@ -8,6 +8,7 @@ use crate::{
     account::Role,
     id::{AccountId, ConversationId, InviteId, MessageId, TokenHash},
     limits::TEAM_LEVEL,
+    setting::Setting,
 };
 
 /// One act of it, in a session. Later kinds are appended.
@@ -89,11 +90,8 @@ pub enum TeamAct {
         /// The others.
         users: Vec<String>,
     },
-    /// Say how long messages are kept where a channel says nothing else.
-    SetRetention {
-        /// In microseconds; for ever without.
-        within_us: Option<u64>,
-    },
+    /// Change a setting of the whole chat.
+    Set(Setting),
 }
 
 /// What is missing stays.
@@ -183,8 +181,8 @@ impl TeamAct {
             | Self::RemoveMessage { .. }
             | Self::KeepSession
             | Self::SetPreference { .. }
-            | Self::OpenGroup { .. }
-            | Self::SetRetention { .. } => TEAM_LEVEL,
+            | Self::OpenGroup { .. } => TEAM_LEVEL,
+            Self::Set(setting) => setting.level(),
         }
     }
 

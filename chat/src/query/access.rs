@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::{
-    account::{PasswordHash, Registration},
+    account::PasswordHash,
     command::{Body, Command, Login, Reset, Target},
     conversation::{Conversation, Kind},
     id::{AccountId, ConversationId, SessionId, TokenHash},
@@ -104,18 +104,6 @@ impl State {
             return Ok(());
         }
         self.role_of_newcomer(invite, self.time_us()).map(|_role| ())
-    }
-
-    /// The rule for who may register.
-    #[must_use]
-    pub const fn registration(&self) -> Registration {
-        self.registration
-    }
-
-    /// How soon the text of a deleted message must be gone from all files, in microseconds.
-    #[must_use]
-    pub const fn erase_within_us(&self) -> u64 {
-        self.erasure.within_us
     }
 
     /// Is the owner's token still to be used?

@@ -160,7 +160,7 @@ impl Deed {
             Self::InviteMade { .. }
             | Self::InviteRevoked { .. }
             | Self::RegistrationSet { .. }
-            | Self::RetentionSet { .. }
+            | Self::Set(_)
             | Self::FileLimitsSet { .. }
             | Self::EraseWithinSet { .. } => (None, None),
         }

@@ -8,7 +8,7 @@ use crate::{
     AccountId, Action, Body, Bytes, Command, CommandV1, ConversationId, DecodeError, FaceAct,
     FileAct, FileId, FileTick, InviteId, Keep, KeepFiles, Login, MessageId, NewFile, Picture,
     Piece, Place, Posting, Register, Registration, RequestId, Reset, Role, SessionId, SetChannel,
-    SetFileLimits, SetProfile, Status, TalkAct, Target, TeamAct, Tick,
+    SetFileLimits, SetProfile, Setting, Status, TalkAct, Target, TeamAct, Tick,
     limits::{
         COMMAND_BYTES_MAX, NEWEST_LEVEL, PIECE_BYTES_MAX, PIECE_COMMAND_BYTES_MAX, TEXT_BYTES_MAX,
     },
@@ -141,7 +141,7 @@ fn acts_in_team() -> impl Iterator<Item = (&'static str, Action)> {
         ("remove_message", TeamAct::RemoveMessage { message: MessageId(70_000) }),
         ("keep_session", TeamAct::KeepSession),
         ("set_preference", TeamAct::SetPreference { key: name("dnd"), value: name("22-7") }),
-        ("set_retention", TeamAct::SetRetention { within_us: Some(3_600_000_000) }),
+        ("set_retention", TeamAct::Set(Setting::KeepFor { within_us: 3_600_000_000 })),
         ("open_group", TeamAct::OpenGroup { users: vec![name("bob"), name("carol")] }),
     ];
     acts.into_iter().map(|(name, act)| (name, Action::Team(act)))
@@ -227,6 +227,16 @@ fn version_1_is_frozen() {
 fn the_newest_level_is_that_of_the_newest_command() {
     let levels = samples().into_iter().map(|(_, command)| command.level());
     assert_eq!(levels.max(), Some(NEWEST_LEVEL));
+}
+
+/// Logs and checkpoints of level 4 hold the time for which messages are kept as an `Option`.
+#[test]
+fn retention_is_encoded_as_a_time_or_none() {
+    let a_time = (Setting::KeepFor { within_us: 300 }, Some(300_u64));
+    for (setting, within_us) in [(Setting::KeepForever, None), a_time] {
+        let bytes = postcard::to_extend(&within_us, Vec::new());
+        assert_eq!(postcard::to_extend(&setting, Vec::new()), bytes);
+    }
 }
 
 #[test]

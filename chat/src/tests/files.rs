@@ -263,7 +263,7 @@ fn whatever_ends_a_message_ends_its_files_and_calls_for_a_checkpoint() {
             world.act("alice", Action::Team(act)).outcome.unwrap();
         }),
         ("kept for long enough", false, |world, _| {
-            let keep = crate::TeamAct::SetRetention { within_us: Some(5 * SECOND_US) };
+            let keep = crate::TeamAct::Set(crate::Setting::KeepFor { within_us: 5 * SECOND_US });
             world.act("owner", Action::Team(keep)).outcome.unwrap();
             world.clock_us += 6 * SECOND_US;
             let (tick, _) = world.state.due(Default::default(), 99, world.clock_us);

@@ -1,7 +1,7 @@
 //! Messages are kept for as long as was said, and no longer.
 
 use crate::{
-    Action, Body, ConversationId, Keep, Rejection, SetChannel, TeamAct, Tick, Window,
+    Action, Body, ConversationId, Keep, Rejection, SetChannel, Setting, TeamAct, Tick, Window,
     limits::{DAY_US, TICK_MESSAGES_MAX},
     tests::{
         checkpoint::{read, written},
@@ -61,7 +61,7 @@ fn a_channel_forgets_after_its_time() {
 fn what_holds_for_all_holds_where_nothing_else_is_said() {
     let (mut world, _) = channel(false);
     world.send("mia", "@max", "hello").unwrap();
-    let for_all = Action::Team(TeamAct::SetRetention { within_us: Some(DAY_US) });
+    let for_all = Action::Team(TeamAct::Set(Setting::KeepFor { within_us: DAY_US }));
     world.act("olga", for_all).outcome.unwrap();
     world.act("mia", keep(Keep::Forever)).outcome.unwrap();
     world.clock_us += 2 * DAY_US;

@@ -4,8 +4,8 @@ use std::{format, string::String, vec, vec::Vec};
 
 use crate::{
     Accepted, AccountId, Action, Answer, Body, FileAct, InviteId, Keep, MessageId, Outcome,
-    Registration, Rejection, Reset, Role, SetChannel, SetFileLimits, SetProfile, Status, TeamAct,
-    TokenHash, Window,
+    Registration, Rejection, Reset, Role, SetChannel, SetFileLimits, SetProfile, Setting, Status,
+    TeamAct, TokenHash, Window,
     limits::{
         AUDIT_MAX, DAY_US, INVITE_CHANNELS_MAX, INVITE_USES_MAX, INVITES_MAX,
         NEWCOMER_CHANNELS_MAX, RESET_LIFETIME_US,
@@ -99,7 +99,7 @@ fn try_right(world: &mut World, who: &str, right: Right, other: &str) -> Result<
         }
         Right::SetRegistration => Action::SetRegistration { registration: Registration::Invite },
         Right::SetErasing => Action::SetEraseWithin { within_us: DAY_US },
-        Right::SetRetention => Action::Team(TeamAct::SetRetention { within_us: Some(DAY_US) }),
+        Right::SetRetention => Action::Team(TeamAct::Set(Setting::KeepFor { within_us: DAY_US })),
         Right::SetFileLimits => {
             let change = SetFileLimits { file_bytes: Some(1 << 20), ..SetFileLimits::default() };
             Action::File(FileAct::SetLimits(change))
@@ -490,7 +490,7 @@ fn version_2_is_frozen() {
         ("adam", create("old")),
         ("adam", archive("old")),
         ("max", Action::Team(TeamAct::KeepSession)),
-        ("olga", Action::Team(TeamAct::SetRetention { within_us: Some(DAY_US) })),
+        ("olga", Action::Team(TeamAct::Set(Setting::KeepFor { within_us: DAY_US }))),
         ("anna", change("ops", SetChannel { keep: Some(Keep::Forever), ..SetChannel::default() })),
         ("max", keep("dnd", "22:00-07:00")),
         ("max", Action::Team(TeamAct::OpenGroup { users: vec!["anna".into(), "olga".into()] })),

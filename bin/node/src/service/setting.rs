@@ -1,7 +1,7 @@
 //! The settings of the whole chat: who may register, how soon deleted texts are erased, and how long messages
 //! are kept (retention).
 
-use chat::{Action, Keep, Registration, RequestId, Role, TeamAct, limits::SECOND_US};
+use chat::{Action, Keep, Registration, RequestId, Role, Setting, TeamAct, limits::SECOND_US};
 
 use super::{Call, Caller, Refusal, SubmitError, refusal::Kind};
 
@@ -60,23 +60,18 @@ impl Call {
             Action::SetEraseWithin { within_us }
         });
         let register = registration.map(|registration| Action::SetRegistration { registration });
-        let retain = keep.map(|keep| {
-            let within_us = match keep {
-                Keep::For { within_us } => Some(within_us),
-                Keep::Forever | Keep::AsAll => None,
-            };
-            Action::Team(TeamAct::SetRetention { within_us })
+        let retain = keep.map(|keep| match keep {
+            Keep::For { within_us } => Setting::KeepFor { within_us },
+            Keep::Forever | Keep::AsAll => Setting::KeepForever,
         });
-        let mut is_begun = false;
-        let requests = [request, sibling(request, 1)?, sibling(request, 2)?];
-        for (action, request) in erase.into_iter().chain(retain).chain(register).zip(requests) {
-            let done = self.act(caller, request, action).await;
+        let later = retain.into_iter().map(|setting| Action::Team(TeamAct::Set(setting)));
+        for (number, action) in (0..).zip(erase.into_iter().chain(later).chain(register)) {
+            let done = self.act(caller, sibling(request, number)?, action).await;
             done.map_err(|refusal| {
                 // That would say that nothing was done.
-                let is_half_done = is_begun && refusal.kind == Kind::Unavailable;
+                let is_half_done = number > 0 && refusal.kind == Kind::Unavailable;
                 if is_half_done { SubmitError::OutcomeUnknown.into() } else { refusal }
             })?;
-            is_begun = true;
         }
         Ok(self.settings_now())
     }
@@ -86,7 +81,7 @@ impl Call {
         self.look(|state| Settings {
             registration: state.registration(),
             erase_within_s: state.erase_within_us() / SECOND_US,
-            retention_s: state.retention_for_all_us().map(|us| us / SECOND_US),
+            retention_s: state.settings().retention_us.map(|us| us / SECOND_US),
             notice: (state.registration() == Registration::Open && !is_near).then_some(OPEN_TO_ALL),
         })
     }
@@ -98,7 +93,7 @@ fn is_on_this_machine(address: &str) -> bool {
     ["localhost", "127.", "[::1]"].iter().any(|near| rest.starts_with(near))
 }
 
-/// The name of a request's further command, from 1: the same for every retry.
+/// The name of a request's further command, from 1, or with 0 its own: the same for every retry.
 pub(super) fn sibling(request: RequestId, number: u8) -> Result<RequestId, Refusal> {
     let mut bytes = request.bytes();
     bytes[15] ^= number;

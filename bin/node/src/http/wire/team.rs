@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use chat::{AuditView, Deed, FileId, InviteView};
+use chat::{AuditView, Deed, FileId, InviteView, Setting};
 use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
@@ -373,9 +373,10 @@ impl From<AuditView> for Audited {
                 let seconds = within_us / chat::limits::SECOND_US;
                 Self { act: "erase_within", erase_within: Some(seconds), ..told }
             }
-            Deed::RetentionSet { within_us } => {
-                let seconds = within_us.map(|us| us / chat::limits::SECOND_US);
-                Self { act: "retention", retention: seconds, ..told }
+            Deed::Set(Setting::KeepForever) => Self { act: "retention", ..told },
+            Deed::Set(Setting::KeepFor { within_us }) => {
+                let seconds = within_us / chat::limits::SECOND_US;
+                Self { act: "retention", retention: Some(seconds), ..told }
             }
             Deed::FileLimitsSet { .. } => Self { act: "file_limits", ..told },
             Deed::EmojiRemoved { .. } => Self { act: "remove_emoji", ..told },

@@ -1,0 +1,124 @@
+//! The settings of the whole chat: what each is, who changes it to what, and how a checkpoint keeps it.
+//!
+//! Who may register and how soon deleted texts are erased are of the first release: each has a command and a deed
+//! of its own, and stands in the head of a checkpoint. Every later setting is a [`Setting`].
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    account::Registration,
+    apply::{Done, Entry},
+    checkpoint::section::{Section, all, item},
+    id::AccountId,
+    limits::{self, TEAM_LEVEL},
+    outcome::Answer,
+    rights::Right,
+    state::State,
+    team::Deed,
+};
+
+/// A setting with its new value, as a command asks for it and the audit tells of it. Later kinds are appended.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub enum Setting {
+    /// Messages are kept for ever where a channel says nothing else.
+    KeepForever,
+    /// Messages are kept for so long where a channel says nothing else.
+    KeepFor {
+        /// In microseconds.
+        within_us: u64,
+    },
+}
+
+impl Setting {
+    /// The feature level that brought it.
+    pub(crate) const fn level(self) -> u16 {
+        match self {
+            Self::KeepForever | Self::KeepFor { .. } => TEAM_LEVEL,
+        }
+    }
+}
+
+/// What each [`Setting`] is now.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct Settings {
+    /// How long messages are kept where a channel says nothing else, in microseconds; for ever without.
+    pub retention_us: Option<u64>,
+}
+
+/// One thing, or nothing.
+pub(crate) const RETENTION: Section = Section {
+    tag: 12,
+    items: |state| all(|| state.settings.retention_us.into_iter()),
+    take: |state, bytes| {
+        let within_us = item::<u64>(bytes)?;
+        limits::retention(within_us).ok()?;
+        state.settings.retention_us.replace(within_us).is_none().then_some(())
+    },
+};
+
+impl State {
+    /// The settings that came after the first release.
+    #[must_use]
+    pub const fn settings(&self) -> Settings {
+        self.settings
+    }
+
+    /// The rule for who may register.
+    #[must_use]
+    pub const fn registration(&self) -> Registration {
+        self.registration
+    }
+
+    /// How soon the text of a deleted message must be gone from all files, in microseconds.
+    #[must_use]
+    pub const fn erase_within_us(&self) -> u64 {
+        self.erasure.within_us
+    }
+
+    pub(crate) fn set(&mut self, entry: Entry, by: AccountId, setting: Setting) -> Done {
+        match setting {
+            Setting::KeepForever => {
+                self.may(by, Right::SetRetention)?;
+                self.settings.retention_us = None;
+            }
+            Setting::KeepFor { within_us } => {
+                self.may(by, Right::SetRetention)?;
+                limits::retention(within_us)?;
+                self.settings.retention_us = Some(within_us);
+            }
+        }
+        self.audit(entry, by, Deed::Set(setting));
+        Ok((Answer::SettingChanged, None))
+    }
+
+    pub(crate) fn set_registration(
+        &mut self,
+        account: AccountId,
+        entry: Entry,
+        registration: Registration,
+    ) -> Done {
+        self.may(account, Right::SetRegistration)?;
+        self.registration = registration;
+        self.audit_setting(entry, account, Deed::RegistrationSet { registration });
+        Ok((Answer::SettingChanged, None))
+    }
+
+    pub(crate) fn set_erase_within(
+        &mut self,
+        account: AccountId,
+        entry: Entry,
+        within_us: u64,
+    ) -> Done {
+        self.may(account, Right::SetErasing)?;
+        self.erasure.within_us = limits::erase_within(within_us)?;
+        self.audit_setting(entry, account, Deed::EraseWithinSet { within_us });
+        Ok((Answer::SettingChanged, None))
+    }
+
+    /// What an older build applied left no trace, and must leave none for ever.
+    fn audit_setting(&mut self, entry: Entry, by: AccountId, deed: Deed) {
+        if self.level >= TEAM_LEVEL {
+            self.audit(entry, by, deed);
+        }
+    }
+}
