@@ -3,18 +3,11 @@
 //! Codes are final once released. A rejection holds no text from a client, so that it can be
 //! remembered for a retry at the price of a few bytes.
 
-mod rules;
-
-use alloc::{borrow::Cow, format, string::String};
+use alloc::{format, string::String};
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use self::rules::{
-    at_most, rule_of_erasing, rule_of_file_limits, rule_of_files, rule_of_invites, rule_of_names,
-    rule_of_passwords, rule_of_pictures, rule_of_preferences, rule_of_profiles, rule_of_reactions,
-    rule_of_retention,
-};
 use crate::limits;
 
 /// A refusal. Later kinds are appended.
@@ -190,181 +183,177 @@ pub enum Kind {
 }
 
 impl Rejection {
-    /// The stable code.
-    #[must_use]
-    #[expect(clippy::too_many_lines, reason = "a line for each refusal reads best in one table")]
-    pub const fn code(self) -> &'static str {
-        match self {
-            Self::Malformed => "malformed",
-            Self::RequestIdMalformed => "request_id_malformed",
-            Self::RequestIdAhead => "request_id_ahead",
-            Self::RequestIdExpired => "request_id_expired",
-            Self::RequestIdConflict => "request_id_conflict",
-            Self::OutOfOrder => "out_of_order",
-            Self::BadCredentials => "bad_credentials",
-            Self::SessionEnded => "session_ended",
-            Self::NotAllowed => "not_allowed",
-            Self::NameInvalid => "name_invalid",
-            Self::PasswordInvalid => "password_invalid",
-            Self::NameTaken => "name_taken",
-            Self::RegistrationClosed => "registration_closed",
-            Self::InviteRequired => "invite_required",
-            Self::InviteUnknown => "invite_unknown",
-            Self::TooManyAccounts => "too_many_accounts",
-            Self::TooManySessions => "too_many_sessions",
-            Self::TargetMalformed => "target_malformed",
-            Self::NoSuchUser => "no_such_user",
-            Self::NoSuchChannel => "no_such_channel",
-            Self::NoSuchMessage => "no_such_message",
-            Self::NoSuchSession => "no_such_session",
-            Self::ChannelExists => "channel_exists",
-            Self::TopicInvalid => "topic_invalid",
-            Self::TooManyChannels => "too_many_channels",
-            Self::ChannelFull => "channel_full",
-            Self::TooManyConversations => "too_many_conversations",
-            Self::NotAMember => "not_a_member",
-            Self::TextEmpty => "text_empty",
-            Self::TextTooLong => "text_too_long",
-            Self::TextControl => "text_control",
-            Self::ToSelf => "to_self",
-            Self::ReplyUnknown => "reply_unknown",
-            Self::LimitInvalid => "limit_invalid",
-            Self::GlobInvalid => "glob_invalid",
-            Self::NotAuthor => "not_author",
-            Self::MessageDeleted => "message_deleted",
-            Self::AccountDeleted => "account_deleted",
-            Self::LastOwner => "last_owner",
-            Self::TooManyHidden => "too_many_hidden",
-            Self::EraseWithinInvalid => "erase_within_invalid",
-            Self::AccountSuspended => "account_suspended",
-            Self::ResetUnknown => "reset_unknown",
-            Self::InviteInvalid => "invite_invalid",
-            Self::TooManyInvites => "too_many_invites",
-            Self::NoSuchInvite => "no_such_invite",
-            Self::NotRunner => "not_runner",
-            Self::LastRunner => "last_runner",
-            Self::ChannelArchived => "channel_archived",
-            Self::TooManyForNewcomers => "too_many_for_newcomers",
-            Self::ProfileInvalid => "profile_invalid",
-            Self::OnOneself => "on_oneself",
-            Self::PreferenceInvalid => "preference_invalid",
-            Self::TooManyPreferences => "too_many_preferences",
-            Self::GroupInvalid => "group_invalid",
-            Self::RetentionInvalid => "retention_invalid",
-            Self::EmojiInvalid => "emoji_invalid",
-            Self::TooManyReactions => "too_many_reactions",
-            Self::TooManyPins => "too_many_pins",
-            Self::TooManySaved => "too_many_saved",
-            Self::NoSuchFile => "no_such_file",
-            Self::FileInvalid => "file_invalid",
-            Self::FileTooLarge => "file_too_large",
-            Self::FilesFull => "files_full",
-            Self::FilesOfOneFull => "your_files_full",
-            Self::TooManyUploads => "too_many_uploads",
-            Self::FileGap => "file_gap",
-            Self::FileNotWhole => "file_not_whole",
-            Self::FileSent => "file_sent",
-            Self::TooManyFiles => "too_many_files",
-            Self::FileLimitsInvalid => "file_limits_invalid",
-            Self::NotAPicture => "not_a_picture",
-            Self::NoSuchEmoji => "no_such_emoji",
-            Self::EmojiExists => "emoji_exists",
-            Self::TooManyEmoji => "too_many_emoji",
-        }
-    }
-
     /// The class.
     #[must_use]
-    #[expect(clippy::too_many_lines, reason = "a line for each refusal reads best in one table")]
     pub const fn kind(self) -> Kind {
+        self.row().0
+    }
+
+    /// The stable code.
+    #[must_use]
+    pub const fn code(self) -> &'static str {
+        self.row().1
+    }
+
+    /// What to do about it, as a sentence without its full stop.
+    #[must_use]
+    pub const fn hint(self) -> &'static str {
+        self.row().2
+    }
+
+    /// Class, code and hint.
+    #[expect(clippy::too_many_lines, reason = "a line for each refusal reads best in one table")]
+    const fn row(self) -> (Kind, &'static str, &'static str) {
+        use Kind::{Conflict, Forbidden, Malformed, NotFound, OutOfBounds, Unauthenticated};
         match self {
-            Self::Malformed | Self::RequestIdMalformed | Self::TargetMalformed => Kind::Malformed,
-            Self::BadCredentials | Self::SessionEnded => Kind::Unauthenticated,
-            Self::NotAllowed
-            | Self::RegistrationClosed
-            | Self::InviteRequired
-            | Self::InviteUnknown
-            | Self::NotAMember
-            | Self::NotAuthor
-            | Self::AccountSuspended
-            | Self::ResetUnknown
-            | Self::NotRunner => Kind::Forbidden,
-            Self::NoSuchUser
-            | Self::NoSuchChannel
-            | Self::NoSuchMessage
-            | Self::NoSuchSession
-            | Self::AccountDeleted
-            | Self::NoSuchInvite
-            | Self::NoSuchFile
-            | Self::NoSuchEmoji => Kind::NotFound,
-            Self::RequestIdAhead
-            | Self::RequestIdExpired
-            | Self::RequestIdConflict
-            | Self::OutOfOrder
-            | Self::NameTaken
-            | Self::ChannelExists
-            | Self::TooManyAccounts
-            | Self::TooManySessions
-            | Self::TooManyChannels
-            | Self::ChannelFull
-            | Self::TooManyConversations
-            | Self::MessageDeleted
-            | Self::LastOwner
-            | Self::TooManyHidden
-            | Self::TooManyInvites
-            | Self::LastRunner
-            | Self::ChannelArchived
-            | Self::TooManyForNewcomers
-            | Self::OnOneself
-            | Self::TooManyPreferences
-            | Self::TooManyReactions
-            | Self::TooManyPins
-            | Self::TooManySaved
-            | Self::FilesFull
-            | Self::FilesOfOneFull
-            | Self::TooManyUploads
-            | Self::FileGap
-            | Self::FileNotWhole
-            | Self::FileSent
-            | Self::EmojiExists
-            | Self::TooManyEmoji => Kind::Conflict,
-            Self::NameInvalid
-            | Self::PasswordInvalid
-            | Self::TopicInvalid
-            | Self::TextEmpty
-            | Self::TextTooLong
-            | Self::TextControl
-            | Self::ToSelf
-            | Self::ReplyUnknown
-            | Self::LimitInvalid
-            | Self::GlobInvalid
-            | Self::EraseWithinInvalid
-            | Self::InviteInvalid
-            | Self::ProfileInvalid
-            | Self::PreferenceInvalid
-            | Self::GroupInvalid
-            | Self::RetentionInvalid
-            | Self::EmojiInvalid
-            | Self::FileInvalid
-            | Self::FileTooLarge
-            | Self::TooManyFiles
-            | Self::FileLimitsInvalid
-            | Self::NotAPicture => Kind::OutOfBounds,
+            Self::Malformed => (Malformed, "malformed", "report it, with the node's log"),
+            Self::RequestIdMalformed => (Malformed, "request_id_malformed", "make a fresh UUIDv7"),
+            Self::RequestIdAhead => (
+                Conflict,
+                "request_id_ahead",
+                "set the clock, or take the time from 'Holdfast-Time'",
+            ),
+            Self::RequestIdExpired => (
+                Conflict,
+                "request_id_expired",
+                "look whether it has been done; if not, use a fresh id",
+            ),
+            Self::RequestIdConflict => {
+                (Conflict, "request_id_conflict", "use a fresh id for every new request")
+            }
+            Self::OutOfOrder => {
+                (Conflict, "out_of_order", "send the missing request again, then this one")
+            }
+            Self::BadCredentials => (Unauthenticated, "bad_credentials", "try again"),
+            Self::SessionEnded => (Unauthenticated, "session_ended", "log in again"),
+            Self::NotAllowed => (Forbidden, "not_allowed", "ask the owner"),
+            Self::NameInvalid => (OutOfBounds, "name_invalid", "choose another name"),
+            Self::PasswordInvalid => (OutOfBounds, "password_invalid", "choose another password"),
+            Self::NameTaken => (Conflict, "name_taken", "choose another name"),
+            Self::RegistrationClosed => {
+                (Forbidden, "registration_closed", "ask the owner to open registration")
+            }
+            Self::InviteRequired => (Forbidden, "invite_required", "ask the owner for an invite"),
+            Self::InviteUnknown => (Forbidden, "invite_unknown", "ask the owner for an invite"),
+            Self::TooManyAccounts => (Conflict, "too_many_accounts", "ask the owner"),
+            Self::TooManySessions => (
+                Conflict,
+                "too_many_sessions",
+                "log out of one that is not in use, or wait until one expires",
+            ),
+            Self::TargetMalformed => {
+                (Malformed, "target_malformed", "put '@' or '#' in front of the name")
+            }
+            Self::NoSuchUser => (NotFound, "no_such_user", "look at the list of users"),
+            Self::NoSuchChannel => (
+                NotFound,
+                "no_such_channel",
+                "look at the list of channels, or ask a member for an invite",
+            ),
+            Self::NoSuchMessage => (NotFound, "no_such_message", "look at the history"),
+            Self::NoSuchSession => (NotFound, "no_such_session", "look at the list of sessions"),
+            Self::ChannelExists => (Conflict, "channel_exists", "choose another name"),
+            Self::TopicInvalid => (OutOfBounds, "topic_invalid", "make it shorter"),
+            Self::TooManyChannels => (Conflict, "too_many_channels", "use a channel that exists"),
+            Self::ChannelFull => (Conflict, "channel_full", "make another channel"),
+            Self::TooManyConversations => (Conflict, "too_many_conversations", "leave a channel"),
+            Self::NotAMember => (Forbidden, "not_a_member", "join the channel first"),
+            Self::TextEmpty => (OutOfBounds, "text_empty", "write something"),
+            Self::TextTooLong => (OutOfBounds, "text_too_long", "make it shorter"),
+            Self::TextControl => (OutOfBounds, "text_control", "take the control characters out"),
+            Self::ToSelf => (OutOfBounds, "to_self", "choose somebody else"),
+            Self::ReplyUnknown => {
+                (OutOfBounds, "reply_unknown", "answer a message of the same conversation")
+            }
+            Self::LimitInvalid => {
+                (OutOfBounds, "limit_invalid", "ask for fewer, and for the next page after that")
+            }
+            Self::GlobInvalid => (OutOfBounds, "glob_invalid", "use '*', '?' and '[a-z]'"),
+            Self::NotAuthor => (Forbidden, "not_author", "send a message of your own"),
+            Self::MessageDeleted => (Conflict, "message_deleted", "send a new message"),
+            Self::AccountDeleted => (NotFound, "account_deleted", "look at the list of users"),
+            Self::LastOwner => (Conflict, "last_owner", "make another account an owner first"),
+            Self::TooManyHidden => {
+                (Conflict, "too_many_hidden", "ask the author to delete the message")
+            }
+            Self::EraseWithinInvalid => {
+                (OutOfBounds, "erase_within_invalid", "choose a time between the two")
+            }
+            Self::AccountSuspended => (Forbidden, "account_suspended", "ask an admin"),
+            Self::ResetUnknown => (Forbidden, "reset_unknown", "ask an admin for another one"),
+            Self::InviteInvalid => (OutOfBounds, "invite_invalid", "choose less"),
+            Self::TooManyInvites => (Conflict, "too_many_invites", "revoke one"),
+            Self::NoSuchInvite => (NotFound, "no_such_invite", "look at the list of invitations"),
+            Self::NotRunner => (Forbidden, "not_runner", "ask who runs it"),
+            Self::LastRunner => (Conflict, "last_runner", "have somebody else run it first"),
+            Self::ChannelArchived => {
+                (Conflict, "channel_archived", "ask who runs it to open it again")
+            }
+            Self::TooManyForNewcomers => {
+                (Conflict, "too_many_for_newcomers", "have another channel take them no longer")
+            }
+            Self::ProfileInvalid => (OutOfBounds, "profile_invalid", "make it shorter"),
+            Self::OnOneself => (Conflict, "on_oneself", "ask somebody else"),
+            Self::PreferenceInvalid => (OutOfBounds, "preference_invalid", "make it shorter"),
+            Self::TooManyPreferences => (Conflict, "too_many_preferences", "remove one"),
+            Self::GroupInvalid => {
+                (OutOfBounds, "group_invalid", "write to one directly, or make a channel for many")
+            }
+            Self::RetentionInvalid => {
+                (OutOfBounds, "retention_invalid", "choose a time between the two, or for ever")
+            }
+            Self::EmojiInvalid => (OutOfBounds, "emoji_invalid", "choose one, such as \u{1f44d}"),
+            Self::TooManyReactions => {
+                (Conflict, "too_many_reactions", "choose one that others gave, or write an answer")
+            }
+            Self::TooManyPins => (Conflict, "too_many_pins", "take one off"),
+            Self::TooManySaved => (Conflict, "too_many_saved", "take one off"),
+            Self::NoSuchFile => (
+                NotFound,
+                "no_such_file",
+                "look at the message: files may be kept for a shorter time",
+            ),
+            Self::FileInvalid => (OutOfBounds, "file_invalid", "choose what fits"),
+            Self::FileTooLarge => {
+                (OutOfBounds, "file_too_large", "make it smaller, or ask an admin to allow more")
+            }
+            Self::FilesFull => (
+                Conflict,
+                "files_full",
+                "delete messages with large files, or ask an admin for more room",
+            ),
+            Self::FilesOfOneFull => {
+                (Conflict, "your_files_full", "delete messages with large files of yours")
+            }
+            Self::TooManyUploads => (Conflict, "too_many_uploads", "send them, or give them up"),
+            Self::FileGap => {
+                (Conflict, "file_gap", "ask with HEAD how much has come, and go on from there")
+            }
+            Self::FileNotWhole => (Conflict, "file_not_whole", "send the rest first"),
+            Self::FileSent => (Conflict, "file_sent", "send it anew"),
+            Self::TooManyFiles => (OutOfBounds, "too_many_files", "send several messages"),
+            Self::FileLimitsInvalid => (OutOfBounds, "file_limits_invalid", "choose what fits"),
+            Self::NotAPicture => {
+                (OutOfBounds, "not_a_picture", "make it smaller, or save it as another type")
+            }
+            Self::NoSuchEmoji => (NotFound, "no_such_emoji", "look at the list of emoji"),
+            Self::EmojiExists => (Conflict, "emoji_exists", "choose another name"),
+            Self::TooManyEmoji => (Conflict, "too_many_emoji", "remove one that nobody uses"),
         }
     }
 
-    /// What is wrong, as a sentence without its full stop.
+    /// What is wrong, with the bounds that hold, as a sentence without its full stop.
     #[must_use]
     #[expect(clippy::too_many_lines, reason = "a line for each refusal reads best in one table")]
     pub fn message(self) -> String {
-        let text: Cow<'static, str> = match self {
+        let at_most = |count: usize, what: &str| format!("no more than {count} {what}");
+        match self {
             Self::Malformed => "the node made a malformed command".into(),
             Self::RequestIdMalformed => "the request id is not a UUID of version 7".into(),
             Self::RequestIdAhead => format!(
                 "the request id's time is more than {} s ahead of the log's",
                 limits::REQUEST_AHEAD_US_MAX / limits::SECOND_US
-            )
-            .into(),
+            ),
             Self::RequestIdExpired => {
                 "the request id is too old to say whether it has been carried out".into()
             }
@@ -373,8 +362,15 @@ impl Rejection {
             Self::BadCredentials => "the name or the password is wrong".into(),
             Self::SessionEnded => "the session has ended".into(),
             Self::NotAllowed => "this is for the owner and admins only".into(),
-            Self::NameInvalid => rule_of_names(),
-            Self::PasswordInvalid => rule_of_passwords(),
+            Self::NameInvalid => format!(
+                "a name is 1 to {} of a-z, 0-9, '.', '_' and '-', and starts with a letter or digit",
+                limits::NAME_BYTES_MAX
+            ),
+            Self::PasswordInvalid => format!(
+                "a password has {} to {} characters",
+                limits::PASSWORD_CHARS_MIN,
+                limits::PASSWORD_CHARS_MAX
+            ),
             Self::NameTaken => "the name is taken".into(),
             Self::RegistrationClosed => "registration is closed".into(),
             Self::InviteRequired => "registration needs an invite".into(),
@@ -390,8 +386,7 @@ impl Rejection {
             Self::TopicInvalid => format!(
                 "a topic has at most {} bytes and no control characters",
                 limits::TOPIC_BYTES_MAX
-            )
-            .into(),
+            ),
             Self::TooManyChannels => at_most(limits::CHANNELS_MAX, "channels fit"),
             Self::ChannelFull => at_most(limits::MEMBERS_MAX, "members fit a channel"),
             Self::TooManyConversations => {
@@ -400,19 +395,18 @@ impl Rejection {
             Self::NotAMember => "only members of the channel may do that".into(),
             Self::TextEmpty => "the text is empty".into(),
             Self::TextTooLong => {
-                format!("the text has more than {} bytes", limits::TEXT_BYTES_MAX).into()
+                format!("the text has more than {} bytes", limits::TEXT_BYTES_MAX)
             }
             Self::TextControl => {
                 "the text has control characters other than newline and tab".into()
             }
             Self::ToSelf => "one cannot write to oneself".into(),
             Self::ReplyUnknown => "the message answered is not in this conversation".into(),
-            Self::LimitInvalid => format!("a page has 1 to {} items", limits::PAGE_MAX).into(),
+            Self::LimitInvalid => format!("a page has 1 to {} items", limits::PAGE_MAX),
             Self::GlobInvalid => format!(
                 "a pattern has 1 to {} bytes, and every '[' has its ']'",
                 limits::GLOB_BYTES_MAX
-            )
-            .into(),
+            ),
             Self::NotAuthor => "only who wrote a message may change it".into(),
             Self::MessageDeleted => "the message is deleted".into(),
             Self::AccountDeleted => "the account is deleted".into(),
@@ -420,10 +414,20 @@ impl Rejection {
             Self::TooManyHidden => {
                 at_most(limits::HIDDEN_MAX, "messages of others can be deleted for oneself")
             }
-            Self::EraseWithinInvalid => rule_of_erasing(),
+            Self::EraseWithinInvalid => format!(
+                "deleted texts are erased within {} seconds to {} days",
+                limits::ERASE_WITHIN_US_MIN / limits::SECOND_US,
+                limits::ERASE_WITHIN_US_MAX / limits::DAY_US
+            ),
             Self::AccountSuspended => "the account is suspended".into(),
             Self::ResetUnknown => "the link is unknown, was used, or is too old".into(),
-            Self::InviteInvalid => rule_of_invites(),
+            Self::InviteInvalid => format!(
+                "an invitation is for 1 to {} people, into at most {} channels, and lasts {} seconds to {} days",
+                limits::INVITE_USES_MAX,
+                limits::INVITE_CHANNELS_MAX,
+                limits::INVITE_LIFETIME_US_MIN / limits::SECOND_US,
+                limits::INVITE_LIFETIME_US_MAX / limits::DAY_US
+            ),
             Self::TooManyInvites => at_most(limits::INVITES_MAX, "invitations fit"),
             Self::NoSuchInvite => "there is no such invitation".into(),
             Self::NotRunner => "only who runs the channel may do that".into(),
@@ -432,17 +436,37 @@ impl Rejection {
             Self::TooManyForNewcomers => {
                 at_most(limits::NEWCOMER_CHANNELS_MAX, "channels take newcomers")
             }
-            Self::ProfileInvalid => rule_of_profiles(),
+            Self::ProfileInvalid => format!(
+                "a display name has at most {} bytes and a status {}, each is one line without spaces around it",
+                limits::DISPLAY_NAME_BYTES_MAX,
+                limits::STATUS_BYTES_MAX
+            ),
             Self::OnOneself => "one cannot do that to oneself".into(),
-            Self::PreferenceInvalid => rule_of_preferences(),
+            Self::PreferenceInvalid => format!(
+                "its name has 1 to {} of a-z, 0-9, '.', '_', '-' and ':', and its value at most {} bytes of one line",
+                limits::PREFERENCE_KEY_BYTES_MAX,
+                limits::PREFERENCE_BYTES_MAX
+            ),
             Self::TooManyPreferences => at_most(limits::PREFERENCES_MAX, "things can be kept"),
-            Self::RetentionInvalid => rule_of_retention(),
+            Self::RetentionInvalid => format!(
+                "messages are kept for {} seconds to {} days, or for ever",
+                limits::RETENTION_US_MIN / limits::SECOND_US,
+                limits::RETENTION_US_MAX / limits::DAY_US
+            ),
             Self::EmojiInvalid => "a reaction is one emoji".into(),
-            Self::TooManyReactions => rule_of_reactions(),
+            Self::TooManyReactions => format!(
+                "a message has at most {} kinds of reactions, and {} in all",
+                limits::REACTION_KINDS_MAX,
+                limits::REACTIONS_MAX
+            ),
             Self::TooManyPins => at_most(limits::PINS_MAX, "messages can be pinned here"),
             Self::TooManySaved => at_most(limits::SAVED_MAX, "messages can be saved"),
             Self::NoSuchFile => "there is no such file".into(),
-            Self::FileInvalid => rule_of_files(),
+            Self::FileInvalid => format!(
+                "a file has a name of at most {} bytes without '/', a type such as 'image/png', and a preview of 1 to {} bytes",
+                limits::FILE_NAME_BYTES_MAX,
+                limits::PIECE_BYTES_MAX
+            ),
             Self::FileTooLarge => "the file is larger than this team allows".into(),
             Self::FilesFull => "there is no room for more files".into(),
             Self::FilesOfOneFull => "your files take all the room that one account may have".into(),
@@ -451,92 +475,23 @@ impl Rejection {
             Self::FileNotWhole => "the file has not come to its end".into(),
             Self::FileSent => "the file is in use already".into(),
             Self::TooManyFiles => {
-                format!("a message brings 1 to {} files", limits::FILES_PER_MESSAGE_MAX).into()
+                format!("a message brings 1 to {} files", limits::FILES_PER_MESSAGE_MAX)
             }
-            Self::FileLimitsInvalid => rule_of_file_limits(),
-            Self::NotAPicture => rule_of_pictures(),
+            Self::FileLimitsInvalid => format!(
+                "a file has at most {} MiB, all files {} GiB, and they are kept for {} seconds to {} days",
+                limits::FILE_BYTES_MAX >> 20,
+                limits::ALL_FILES_BYTES_MAX >> 30,
+                limits::RETENTION_US_MIN / limits::SECOND_US,
+                limits::RETENTION_US_MAX / limits::DAY_US
+            ),
+            Self::NotAPicture => format!(
+                "a picture is a png, jpeg, gif, webp or avif of 1 to {} bytes",
+                limits::PIECE_BYTES_MAX
+            ),
             Self::NoSuchEmoji => "the team has no such emoji".into(),
             Self::EmojiExists => "somebody else added an emoji of this name".into(),
             Self::TooManyEmoji => at_most(limits::TEAM_EMOJI_MAX, "emoji fit a team"),
-            Self::GroupInvalid => format!("a group has 3 to {} people", limits::GROUP_MAX).into(),
-        };
-        text.into_owned()
-    }
-
-    /// What to do about it, as a sentence without its full stop.
-    #[must_use]
-    #[expect(clippy::too_many_lines, reason = "a line for each refusal reads best in one table")]
-    pub const fn hint(self) -> &'static str {
-        match self {
-            Self::Malformed => "report it, with the node's log",
-            Self::RequestIdMalformed => "make a fresh UUIDv7",
-            Self::RequestIdAhead => "set the clock, or take the time from 'Holdfast-Time'",
-            Self::RequestIdExpired => "look whether it has been done; if not, use a fresh id",
-            Self::RequestIdConflict => "use a fresh id for every new request",
-            Self::OutOfOrder => "send the missing request again, then this one",
-            Self::BadCredentials => "try again",
-            Self::SessionEnded => "log in again",
-            Self::NotAllowed => "ask the owner",
-            Self::NameInvalid | Self::NameTaken | Self::ChannelExists => "choose another name",
-            Self::PasswordInvalid => "choose another password",
-            Self::RegistrationClosed => "ask the owner to open registration",
-            Self::InviteRequired | Self::InviteUnknown => "ask the owner for an invite",
-            Self::TooManyAccounts => "ask the owner",
-            Self::TooManySessions => "log out of one that is not in use, or wait until one expires",
-            Self::TargetMalformed => "put '@' or '#' in front of the name",
-            Self::NoSuchUser => "look at the list of users",
-            Self::NoSuchChannel => "look at the list of channels, or ask a member for an invite",
-            Self::NoSuchMessage => "look at the history",
-            Self::NoSuchSession => "look at the list of sessions",
-            Self::TopicInvalid | Self::TextTooLong => "make it shorter",
-            Self::TooManyChannels => "use a channel that exists",
-            Self::ChannelFull => "make another channel",
-            Self::TooManyConversations => "leave a channel",
-            Self::NotAMember => "join the channel first",
-            Self::TextEmpty => "write something",
-            Self::TextControl => "take the control characters out",
-            Self::ToSelf => "choose somebody else",
-            Self::ReplyUnknown => "answer a message of the same conversation",
-            Self::LimitInvalid => "ask for fewer, and for the next page after that",
-            Self::GlobInvalid => "use '*', '?' and '[a-z]'",
-            Self::NotAuthor => "send a message of your own",
-            Self::MessageDeleted => "send a new message",
-            Self::AccountDeleted => "look at the list of users",
-            Self::LastOwner => "make another account an owner first",
-            Self::TooManyHidden => "ask the author to delete the message",
-            Self::EraseWithinInvalid => "choose a time between the two",
-            Self::AccountSuspended => "ask an admin",
-            Self::ResetUnknown => "ask an admin for another one",
-            Self::InviteInvalid => "choose less",
-            Self::TooManyInvites => "revoke one",
-            Self::NoSuchInvite => "look at the list of invitations",
-            Self::NotRunner => "ask who runs it",
-            Self::LastRunner => "have somebody else run it first",
-            Self::ChannelArchived => "ask who runs it to open it again",
-            Self::TooManyForNewcomers => "have another channel take them no longer",
-            Self::ProfileInvalid => "make it shorter",
-            Self::OnOneself => "ask somebody else",
-            Self::PreferenceInvalid => "make it shorter",
-            Self::TooManyPreferences => "remove one",
-            Self::RetentionInvalid => "choose a time between the two, or for ever",
-            Self::EmojiInvalid => "choose one, such as \u{1f44d}",
-            Self::TooManyReactions => "choose one that others gave, or write an answer",
-            Self::TooManyPins | Self::TooManySaved => "take one off",
-            Self::NoSuchFile => "look at the message: files may be kept for a shorter time",
-            Self::FileInvalid | Self::FileLimitsInvalid => "choose what fits",
-            Self::FileTooLarge => "make it smaller, or ask an admin to allow more",
-            Self::FilesFull => "delete messages with large files, or ask an admin for more room",
-            Self::FilesOfOneFull => "delete messages with large files of yours",
-            Self::TooManyUploads => "send them, or give them up",
-            Self::FileGap => "ask with HEAD how much has come, and go on from there",
-            Self::FileNotWhole => "send the rest first",
-            Self::FileSent => "send it anew",
-            Self::TooManyFiles => "send several messages",
-            Self::NotAPicture => "make it smaller, or save it as another type",
-            Self::NoSuchEmoji => "look at the list of emoji",
-            Self::EmojiExists => "choose another name",
-            Self::TooManyEmoji => "remove one that nobody uses",
-            Self::GroupInvalid => "write to one directly, or make a channel for many",
+            Self::GroupInvalid => format!("a group has 3 to {} people", limits::GROUP_MAX),
         }
     }
 }
