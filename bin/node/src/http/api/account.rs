@@ -14,6 +14,22 @@ use super::super::{
 use super::super::{request::Fresh, schema};
 use crate::service::{Call, Caller, Opened};
 
+super::table! {
+    post "/v1/register" => register,
+    post "/v1/login" => login,
+    post "/v1/logout" => logout,
+    post "/v1/token" => token,
+    get "/v1/me" => me,
+    patch "/v1/me" => set_profile,
+    delete "/v1/me" => delete,
+    put "/v1/me/password" => set_password,
+    get "/v1/me/preferences" => preferences,
+    put "/v1/me/preferences/{key}" => set_preference,
+    get "/v1/me/sessions" => sessions,
+    delete "/v1/me/sessions/{id}" => end_session,
+    get "/v1/users" => users,
+}
+
 /// Make an account, and open its first session.
 ///
 /// The owner's one-time token goes into `invite`.
@@ -22,7 +38,7 @@ use crate::service::{Call, Caller, Opened};
     request_body = wire::Register,
     responses((status = 201, description = "the account and a token", body = wire::Opened)),
 ))]
-pub(super) async fn register(
+async fn register(
     call: Call,
     key: Key,
     sender: Sender,
@@ -43,7 +59,7 @@ pub(super) async fn register(
     request_body = wire::Login,
     responses((status = 200, description = "the account and a token", body = wire::Opened)),
 ))]
-pub(super) async fn login(
+async fn login(
     call: Call,
     key: Key,
     sender: Sender,
@@ -60,7 +76,7 @@ pub(super) async fn login(
     post, path = "/v1/logout", tag = "account",
     responses((status = 204, description = "the session has ended")),
 ))]
-pub(super) async fn logout(
+async fn logout(
     call: Call,
     caller: Caller,
     key: Key,
@@ -78,7 +94,7 @@ pub(super) async fn logout(
     post, path = "/v1/token", tag = "account",
     responses((status = 200, description = "the token", body = wire::ShortToken)),
 ))]
-pub(super) async fn token(
+async fn token(
     call: Call,
     Opener { caller, cookie }: Opener,
     sender: Sender,
@@ -97,7 +113,7 @@ pub(super) async fn token(
     get, path = "/v1/me", tag = "account", params(Fresh),
     responses((status = 200, description = "the account", body = wire::Me)),
 ))]
-pub(super) async fn me(
+async fn me(
     Reader { caller, call }: Reader,
     _: Params<wire::Plain>,
 ) -> Result<Json<wire::Me>, Refusal> {
@@ -109,7 +125,7 @@ pub(super) async fn me(
     patch, path = "/v1/me", tag = "account", request_body = wire::SetProfile,
     responses((status = 200, description = "the account", body = wire::Me)),
 ))]
-pub(super) async fn set_profile(
+async fn set_profile(
     call: Call,
     caller: Caller,
     key: Key,
@@ -128,7 +144,7 @@ pub(super) async fn set_profile(
     request_body = wire::DeleteAccount,
     responses((status = 204, description = "the account is deleted")),
 ))]
-pub(super) async fn delete(
+async fn delete(
     call: Call,
     caller: Caller,
     key: Key,
@@ -146,7 +162,7 @@ pub(super) async fn delete(
     request_body = wire::SetPassword,
     responses((status = 204, description = "the password is changed")),
 ))]
-pub(super) async fn set_password(
+async fn set_password(
     call: Call,
     caller: Caller,
     key: Key,
@@ -162,7 +178,7 @@ pub(super) async fn set_password(
     get, path = "/v1/me/preferences", tag = "account", params(Fresh),
     responses((status = 200, description = "all of it", body = wire::Preferences)),
 ))]
-pub(super) async fn preferences(
+async fn preferences(
     Reader { caller, call }: Reader,
     _: Params<wire::Plain>,
 ) -> Json<wire::Preferences> {
@@ -176,7 +192,7 @@ pub(super) async fn preferences(
     params(("key" = String, Path, description = "its name")),
     responses((status = 204, description = "it is kept")),
 ))]
-pub(super) async fn set_preference(
+async fn set_preference(
     call: Call,
     caller: Caller,
     key: Key,
@@ -192,7 +208,7 @@ pub(super) async fn set_preference(
     get, path = "/v1/me/sessions", tag = "account", params(Fresh),
     responses((status = 200, description = "the sessions", body = wire::Page<wire::Session>)),
 ))]
-pub(super) async fn sessions(
+async fn sessions(
     Reader { caller, call }: Reader,
     _: Params<wire::Plain>,
 ) -> Json<wire::Page<wire::Session>> {
@@ -211,7 +227,7 @@ pub(super) async fn sessions(
     params(("id" = schema::DecimalId, Path, description = "the session")),
     responses((status = 204, description = "the session has ended")),
 ))]
-pub(super) async fn end_session(
+async fn end_session(
     call: Call,
     caller: Caller,
     key: Key,
@@ -227,7 +243,7 @@ pub(super) async fn end_session(
     get, path = "/v1/users", tag = "account", params(Fresh, wire::Listing),
     responses((status = 200, description = "a page", body = wire::Page<wire::UserItem>)),
 ))]
-pub(super) async fn users(
+async fn users(
     Reader { call, .. }: Reader,
     Params(asked): Params<wire::Listing>,
 ) -> Result<Json<wire::Page<wire::UserItem>>, Refusal> {

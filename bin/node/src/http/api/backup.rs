@@ -21,6 +21,10 @@ use crate::{
     service::{Call, Caller},
 };
 
+super::table! {
+    get "/v1/admin/backup" => download,
+}
+
 type Pieces = mpsc::Sender<Result<Bytes, io::Error>>;
 
 /// Everything as it is now, in one file: accounts, channels, messages, settings. Whatever was acknowledged before
@@ -34,7 +38,7 @@ type Pieces = mpsc::Sender<Result<Bytes, io::Error>>;
         content_type = "application/octet-stream",
     )),
 ))]
-pub(super) async fn download(
+async fn download(
     call: Call,
     caller: Caller,
     Params(asked): Params<wire::BackupQuery>,

@@ -12,13 +12,28 @@ use super::super::{
 use super::super::{request::Fresh, schema};
 use crate::service::{Call, Caller};
 
+super::table! {
+    post "/v1/groups" => open_group,
+    get "/v1/channels" => list,
+    post "/v1/channels" => create,
+    get "/v1/channels/{name}" => one,
+    patch "/v1/channels/{name}" => change,
+    post "/v1/channels/{name}/join" => join,
+    post "/v1/channels/{name}/leave" => leave,
+    get "/v1/channels/{name}/members" => members,
+    delete "/v1/channels/{name}/members/{user}" => remove_member,
+    put "/v1/channels/{name}/runners/{user}" => add_runner,
+    delete "/v1/channels/{name}/runners/{user}" => remove_runner,
+    post "/v1/channels/{name}/invites" => invite,
+}
+
 /// Make a channel; its creator is a member.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/channels", tag = "channel",
     request_body = wire::CreateChannel,
     responses((status = 201, description = "the channel", body = wire::Channel)),
 ))]
-pub(super) async fn create(
+async fn create(
     call: Call,
     caller: Caller,
     key: Key,
@@ -35,7 +50,7 @@ pub(super) async fn create(
     params(Fresh, wire::Listing),
     responses((status = 200, description = "a page", body = wire::Page<wire::Channel>)),
 ))]
-pub(super) async fn list(
+async fn list(
     Reader { caller, call }: Reader,
     Params(asked): Params<wire::Listing>,
 ) -> Result<Json<wire::Page<wire::Channel>>, Refusal> {
@@ -50,7 +65,7 @@ pub(super) async fn list(
     params(("name" = schema::Name, Path), Fresh),
     responses((status = 200, description = "the channel", body = wire::Channel)),
 ))]
-pub(super) async fn one(
+async fn one(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
     _: Params<wire::Plain>,
@@ -64,7 +79,7 @@ pub(super) async fn one(
     params(("name" = schema::Name, Path)),
     responses((status = 200, description = "the channel", body = wire::Channel)),
 ))]
-pub(super) async fn join(
+async fn join(
     call: Call,
     caller: Caller,
     key: Key,
@@ -79,7 +94,7 @@ pub(super) async fn join(
     params(("name" = schema::Name, Path)),
     responses((status = 204, description = "no member any more")),
 ))]
-pub(super) async fn leave(
+async fn leave(
     call: Call,
     caller: Caller,
     key: Key,
@@ -95,7 +110,7 @@ pub(super) async fn leave(
     params(("name" = schema::Name, Path), Fresh, wire::Paging),
     responses((status = 200, description = "a page", body = wire::Page<wire::MemberItem>)),
 ))]
-pub(super) async fn members(
+async fn members(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
     Params(asked): Params<wire::Paging>,
@@ -110,7 +125,7 @@ pub(super) async fn members(
     request_body = wire::Invite,
     responses((status = 204, description = "a member from now on")),
 ))]
-pub(super) async fn invite(
+async fn invite(
     call: Call,
     caller: Caller,
     key: Key,
@@ -128,7 +143,7 @@ pub(super) async fn invite(
     request_body = wire::ChangeChannel,
     responses((status = 200, description = "the channel", body = wire::Channel)),
 ))]
-pub(super) async fn change(
+async fn change(
     call: Call,
     caller: Caller,
     key: Key,
@@ -144,7 +159,7 @@ pub(super) async fn change(
     params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
     responses((status = 204, description = "no member any more")),
 ))]
-pub(super) async fn remove_member(
+async fn remove_member(
     call: Call,
     caller: Caller,
     key: Key,
@@ -160,7 +175,7 @@ pub(super) async fn remove_member(
     params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
     responses((status = 204, description = "one who runs it")),
 ))]
-pub(super) async fn add_runner(
+async fn add_runner(
     call: Call,
     caller: Caller,
     key: Key,
@@ -176,7 +191,7 @@ pub(super) async fn add_runner(
     params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
     responses((status = 204, description = "a member like others")),
 ))]
-pub(super) async fn remove_runner(
+async fn remove_runner(
     call: Call,
     caller: Caller,
     key: Key,
@@ -191,7 +206,7 @@ pub(super) async fn remove_runner(
     post, path = "/v1/groups", tag = "channel", request_body = wire::OpenGroup,
     responses((status = 200, description = "the channel", body = wire::Channel)),
 ))]
-pub(super) async fn open_group(
+async fn open_group(
     call: Call,
     caller: Caller,
     key: Key,

@@ -11,6 +11,13 @@ use crate::{
     service::{Call, Caller, ClusterView},
 };
 
+super::table! {
+    get "/healthz" => health,
+    get "/readyz" => ready,
+    get "/v1/cluster" => status,
+    get "/v1/cluster/hash" => hash,
+}
+
 /// What the clock of this node's host shows, be it wrong.
 const HOST_TIME: HeaderName = HeaderName::from_static("holdfast-host-time");
 
@@ -19,7 +26,7 @@ const HOST_TIME: HeaderName = HeaderName::from_static("holdfast-host-time");
     get, path = "/healthz", tag = "node", security(()),
     responses((status = 200, description = "alive", body = String, content_type = "text/plain")),
 ))]
-pub(super) async fn health() -> &'static str {
+async fn health() -> &'static str {
     "ok\n"
 }
 
@@ -29,7 +36,7 @@ pub(super) async fn health() -> &'static str {
     get, path = "/readyz", tag = "node", security(()),
     responses((status = 200, description = "ready", body = String, content_type = "text/plain")),
 ))]
-pub(super) async fn ready(State(api): State<Api>) -> impl IntoResponse {
+async fn ready(State(api): State<Api>) -> impl IntoResponse {
     let readiness = api.service.readiness().map(|()| "ready\n").map_err(Refusal::from);
     ([(HOST_TIME, wire::rfc3339(clock::host_us()))], readiness)
 }
@@ -39,7 +46,7 @@ pub(super) async fn ready(State(api): State<Api>) -> impl IntoResponse {
     get, path = "/v1/cluster", tag = "node",
     responses((status = 200, description = "the cluster", body = ClusterView)),
 ))]
-pub(super) async fn status(
+async fn status(
     State(api): State<Api>,
     _caller: Caller,
     _: Params<wire::Nothing>,
@@ -56,7 +63,7 @@ pub(super) async fn status(
         (status = 404, description = "no longer known"),
     ),
 ))]
-pub(super) async fn hash(
+async fn hash(
     call: Call,
     _caller: Caller,
     Params(asked): Params<wire::HashQuery>,

@@ -12,13 +12,21 @@ use super::super::{
 use super::super::{request::Fresh, schema};
 use crate::service::{Call, Caller};
 
+super::table! {
+    put "/v1/me/picture" => set_picture,
+    delete "/v1/me/picture" => remove_picture,
+    get "/v1/emoji" => all,
+    put "/v1/emoji/{name}" => add,
+    delete "/v1/emoji/{name}" => remove,
+}
+
 /// Have a picture: a file that one brought, whole and in no message, of type png, jpeg, gif, webp or avif and at most
 /// 60 KiB. It is seen by everybody in the team, and is no file any more.
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/me/picture", tag = "account", request_body = wire::SetFace,
     responses((status = 200, description = "the account", body = wire::Me)),
 ))]
-pub(super) async fn set_picture(
+async fn set_picture(
     call: Call,
     caller: Caller,
     key: Key,
@@ -32,11 +40,7 @@ pub(super) async fn set_picture(
     delete, path = "/v1/me/picture", tag = "account",
     responses((status = 200, description = "the account", body = wire::Me)),
 ))]
-pub(super) async fn remove_picture(
-    call: Call,
-    caller: Caller,
-    key: Key,
-) -> Result<Json<wire::Me>, Refusal> {
+async fn remove_picture(call: Call, caller: Caller, key: Key) -> Result<Json<wire::Me>, Refusal> {
     Ok(Json(call.set_picture(caller, key.id, None).await?.into()))
 }
 
@@ -45,7 +49,7 @@ pub(super) async fn remove_picture(
     get, path = "/v1/emoji", tag = "emoji", operation_id = "emoji", params(Fresh),
     responses((status = 200, description = "all of them", body = wire::AllEmoji)),
 ))]
-pub(super) async fn all(
+async fn all(
     Reader { call, .. }: Reader,
     _: Params<wire::Plain>,
 ) -> Result<Json<wire::AllEmoji>, Refusal> {
@@ -58,7 +62,7 @@ pub(super) async fn all(
     params(("name" = schema::Name, Path)), request_body = wire::SetFace,
     responses((status = 200, description = "the emoji", body = wire::TeamEmoji)),
 ))]
-pub(super) async fn add(
+async fn add(
     call: Call,
     caller: Caller,
     key: Key,
@@ -74,7 +78,7 @@ pub(super) async fn add(
     params(("name" = schema::Name, Path)),
     responses((status = 204, description = "it is gone")),
 ))]
-pub(super) async fn remove(
+async fn remove(
     call: Call,
     caller: Caller,
     key: Key,

@@ -31,6 +31,17 @@ use crate::{
     service::{Call, Caller, Download, FileStanding, Upload},
 };
 
+super::table! {
+    get "/v1/admin/files" => all,
+    patch "/v1/admin/files" => change,
+    post "/v1/files" => begin,
+    get "/v1/files/{id}" => show,
+    patch "/v1/files/{id}" => go_on,
+    delete "/v1/files/{id}" => give_up,
+    get "/v1/files/{id}/preview" => preview,
+    put "/v1/files/{id}/preview" => add_preview,
+}
+
 /// What a browser may do with a file that it opens: show it, and nothing else.
 const SANDBOX: &str = "sandbox; default-src 'none'; img-src 'self'; style-src 'unsafe-inline'";
 
@@ -47,7 +58,7 @@ const SANDBOX: &str = "sandbox; default-src 'none'; img-src 'self'; style-src 'u
         (status = 412, description = "another version of tus"),
     ),
 ))]
-pub(super) async fn begin(
+async fn begin(
     State(api): State<Api>,
     call: Call,
     caller: Caller,
@@ -86,7 +97,7 @@ pub(super) async fn begin(
         (status = 412, description = "another version of tus"),
     ),
 ))]
-pub(super) async fn go_on(
+async fn go_on(
     State(api): State<Api>,
     (call, caller): (Call, Caller),
     _: Key,
@@ -155,7 +166,7 @@ fn tell_offset(headers: &mut HeaderMap, received: u64) {
         (status = 416, description = "it has no such bytes"),
     ),
 ))]
-pub(super) async fn show(
+async fn show(
     method: Method,
     headers: HeaderMap,
     Reader { caller, call }: Reader,
@@ -251,7 +262,7 @@ fn put(headers: &mut HeaderMap, name: HeaderName, value: String) {
     params(("id" = schema::DecimalId, Path)),
     responses((status = 204, description = "it is gone")),
 ))]
-pub(super) async fn give_up(
+async fn give_up(
     call: Call,
     caller: Caller,
     key: Key,
@@ -267,7 +278,7 @@ pub(super) async fn give_up(
     params(("id" = schema::DecimalId, Path), Fresh),
     responses((status = 200, description = "the picture", body = String, content_type = "image/*")),
 ))]
-pub(super) async fn preview(
+async fn preview(
     Reader { caller, call }: Reader,
     Segment(id): Segment,
     _: Params<wire::Plain>,
@@ -285,7 +296,7 @@ pub(super) async fn preview(
     params(("id" = schema::DecimalId, Path)),
     responses((status = 204, description = "it has one")),
 ))]
-pub(super) async fn add_preview(
+async fn add_preview(
     State(api): State<Api>,
     (call, caller): (Call, Caller),
     _: Key,
@@ -304,7 +315,7 @@ pub(super) async fn add_preview(
     get, path = "/v1/admin/files", tag = "admin", operation_id = "files", params(wire::FilesQuery),
     responses((status = 200, description = "all about them", body = wire::Files)),
 ))]
-pub(super) async fn all(
+async fn all(
     call: Call,
     caller: Caller,
     Params(asked): Params<wire::FilesQuery>,
@@ -319,7 +330,7 @@ pub(super) async fn all(
     request_body = wire::ChangeFiles,
     responses((status = 200, description = "as it is now", body = wire::Files)),
 ))]
-pub(super) async fn change(
+async fn change(
     call: Call,
     caller: Caller,
     key: Key,

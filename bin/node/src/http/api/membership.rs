@@ -17,12 +17,22 @@ use crate::{
     service::{Call, Caller},
 };
 
+super::table! {
+    post "/v1/admin/cluster/nodes" => add,
+    delete "/v1/admin/cluster/nodes/{node}" => remove,
+    post "/v1/admin/cluster/nodes/{node}/replace" => replace,
+    post "/v1/admin/cluster/nodes/{node}/drain" => drain,
+    delete "/v1/admin/cluster/nodes/{node}/drain" => undrain,
+    post "/v1/admin/cluster/transfer" => transfer,
+    post "/v1/admin/cluster/settings" => set,
+}
+
 /// Admit a node: it learns what there is, and becomes a voter by itself when it has caught up.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/nodes", tag = "admin", request_body = wire::AddNode,
     responses((status = 201, description = "it is a learner", body = wire::Changed)),
 ))]
-pub(super) async fn add(
+async fn add(
     call: Call,
     caller: Caller,
     _: Key,
@@ -51,7 +61,7 @@ pub(super) async fn add(
     params(("node" = u64, Path, description = "its number")),
     responses((status = 200, description = "it is no member", body = wire::Changed)),
 ))]
-pub(super) async fn remove(
+async fn remove(
     call: Call,
     caller: Caller,
     _: Key,
@@ -69,7 +79,7 @@ pub(super) async fn remove(
     params(("node" = u64, Path, description = "its number")),
     responses((status = 200, description = "it is a learner", body = wire::Changed)),
 ))]
-pub(super) async fn replace(
+async fn replace(
     call: Call,
     caller: Caller,
     _: Key,
@@ -85,7 +95,7 @@ pub(super) async fn replace(
     post, path = "/v1/admin/cluster/transfer", tag = "admin", request_body = wire::Transfer,
     responses((status = 200, description = "the leader hands over", body = wire::Changed)),
 ))]
-pub(super) async fn transfer(
+async fn transfer(
     call: Call,
     caller: Caller,
     _: Key,
@@ -99,7 +109,7 @@ pub(super) async fn transfer(
     post, path = "/v1/admin/cluster/settings", tag = "admin", request_body = wire::SetCluster,
     responses((status = 200, description = "all nodes go by it", body = wire::Changed)),
 ))]
-pub(super) async fn set(
+async fn set(
     call: Call,
     caller: Caller,
     _: Key,
@@ -125,7 +135,7 @@ pub(super) async fn set(
     params(("node" = u64, Path, description = "its number")),
     responses((status = 204, description = "it knows")),
 ))]
-pub(super) async fn drain(
+async fn drain(
     call: Call,
     caller: Caller,
     _: Key,
@@ -140,7 +150,7 @@ pub(super) async fn drain(
     params(("node" = u64, Path, description = "its number")),
     responses((status = 204, description = "it knows")),
 ))]
-pub(super) async fn undrain(
+async fn undrain(
     call: Call,
     caller: Caller,
     _: Key,

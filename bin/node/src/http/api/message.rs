@@ -13,6 +13,19 @@ use super::super::{
 use super::super::{request::Fresh, schema};
 use crate::service::{self, Call, Caller};
 
+super::table! {
+    get "/v1/channels/{name}/messages" => channel_history,
+    post "/v1/channels/{name}/read" => mark_channel,
+    get "/v1/direct/{user}/messages" => direct_history,
+    post "/v1/direct/{user}/read" => mark_direct,
+    get "/v1/conversations" => conversations,
+    post "/v1/messages" => send,
+    get "/v1/messages/{id}" => one,
+    patch "/v1/messages/{id}" => edit,
+    delete "/v1/messages/{id}" => delete,
+    post "/v1/messages/{id}/remove" => remove,
+}
+
 /// Send a message.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/messages", tag = "message",
@@ -22,7 +35,7 @@ use crate::service::{self, Call, Caller};
         (status = 200, description = "the message, sent before under this key", body = wire::Message),
     ),
 ))]
-pub(super) async fn send(
+async fn send(
     call: Call,
     caller: Caller,
     key: Key,
@@ -41,7 +54,7 @@ pub(super) async fn send(
     params(("name" = schema::Name, Path), Fresh, wire::HistoryQuery),
     responses((status = 200, description = "the messages", body = wire::History)),
 ))]
-pub(super) async fn channel_history(
+async fn channel_history(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
     Params(asked): Params<wire::HistoryQuery>,
@@ -55,7 +68,7 @@ pub(super) async fn channel_history(
     params(("user" = schema::Name, Path), Fresh, wire::HistoryQuery),
     responses((status = 200, description = "the messages", body = wire::History)),
 ))]
-pub(super) async fn direct_history(
+async fn direct_history(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
     Params(asked): Params<wire::HistoryQuery>,
@@ -70,7 +83,7 @@ pub(super) async fn direct_history(
     request_body = wire::Mark,
     responses((status = 204, description = "read")),
 ))]
-pub(super) async fn mark_channel(
+async fn mark_channel(
     call: Call,
     caller: Caller,
     key: Key,
@@ -88,7 +101,7 @@ pub(super) async fn mark_channel(
     request_body = wire::Mark,
     responses((status = 204, description = "read")),
 ))]
-pub(super) async fn mark_direct(
+async fn mark_direct(
     call: Call,
     caller: Caller,
     key: Key,
@@ -104,7 +117,7 @@ pub(super) async fn mark_direct(
     get, path = "/v1/conversations", tag = "message", params(Fresh, wire::InboxQuery),
     responses((status = 200, description = "a page", body = wire::Page<wire::Conversation>)),
 ))]
-pub(super) async fn conversations(
+async fn conversations(
     Reader { caller, call }: Reader,
     Params(asked): Params<wire::InboxQuery>,
 ) -> Result<Json<wire::Page<wire::Conversation>>, Refusal> {
@@ -119,7 +132,7 @@ pub(super) async fn conversations(
     params(("id" = schema::DecimalId, Path), Fresh),
     responses((status = 200, description = "the message", body = wire::Message)),
 ))]
-pub(super) async fn one(
+async fn one(
     Reader { caller, call }: Reader,
     Segment(id): Segment,
     _: Params<wire::Plain>,
@@ -134,7 +147,7 @@ pub(super) async fn one(
     request_body = wire::EditMessage,
     responses((status = 200, description = "the message as it is now", body = wire::Message)),
 ))]
-pub(super) async fn edit(
+async fn edit(
     call: Call,
     caller: Caller,
     key: Key,
@@ -153,7 +166,7 @@ pub(super) async fn edit(
     params(("id" = schema::DecimalId, Path)),
     responses((status = 200, description = "the message as it is now", body = wire::Message)),
 ))]
-pub(super) async fn delete(
+async fn delete(
     call: Call,
     caller: Caller,
     key: Key,
@@ -168,7 +181,7 @@ pub(super) async fn delete(
     params(("id" = schema::DecimalId, Path)),
     responses((status = 200, description = "the message as it is now", body = wire::Message)),
 ))]
-pub(super) async fn remove(
+async fn remove(
     call: Call,
     caller: Caller,
     key: Key,

@@ -6,6 +6,10 @@ use axum::Json;
 use super::super::request::Fresh;
 use super::super::{auth::Reader, error::Refusal, request::Params, wire};
 
+super::table! {
+    get "/v1/search" => search,
+}
+
 /// Find messages by their texts, newest first, in all that one can read: one's conversations and the public channels.
 ///
 /// A page may have fewer items than asked for, even none, and still a `next`: only one without `next` is the last.
@@ -13,7 +17,7 @@ use super::super::{auth::Reader, error::Refusal, request::Params, wire};
     get, path = "/v1/search", tag = "message", params(Fresh, wire::SearchQuery),
     responses((status = 200, description = "a page", body = wire::Page<wire::Found>)),
 ))]
-pub(super) async fn search(
+async fn search(
     Reader { caller, call }: Reader,
     Params(asked): Params<wire::SearchQuery>,
 ) -> Result<Json<wire::Page<wire::Found>>, Refusal> {

@@ -10,12 +10,17 @@ use super::super::{
 };
 use crate::service::{Call, Caller, ChangeSettings};
 
+super::table! {
+    get "/v1/admin/settings" => show,
+    patch "/v1/admin/settings" => change,
+}
+
 /// The settings, for owners and admins.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/admin/settings", tag = "admin", operation_id = "settings",
     responses((status = 200, description = "the settings", body = wire::Settings)),
 ))]
-pub(super) async fn show(
+async fn show(
     call: Call,
     caller: Caller,
     _: Params<wire::Nothing>,
@@ -30,7 +35,7 @@ pub(super) async fn show(
     request_body = wire::ChangeSettings,
     responses((status = 200, description = "the settings as they are now", body = wire::Settings)),
 ))]
-pub(super) async fn change(
+async fn change(
     call: Call,
     caller: Caller,
     key: Key,

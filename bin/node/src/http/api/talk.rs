@@ -16,13 +16,26 @@ use super::{
 };
 use crate::service::{self, Call, Caller};
 
+super::table! {
+    get "/v1/me/saved" => saved,
+    get "/v1/channels/{name}/pins" => channel_pins,
+    get "/v1/direct/{user}/pins" => direct_pins,
+    put "/v1/messages/{id}/pin" => pin,
+    delete "/v1/messages/{id}/pin" => unpin,
+    put "/v1/messages/{id}/saved" => save,
+    delete "/v1/messages/{id}/saved" => unsave,
+    post "/v1/messages/{id}/unread" => unread,
+    put "/v1/messages/{id}/reactions/{emoji}" => react,
+    delete "/v1/messages/{id}/reactions/{emoji}" => take_back,
+}
+
 /// React to a message with an emoji; it stands in the path as UTF-8, percent-encoded. Twice is no error.
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/messages/{id}/reactions/{emoji}", tag = "message",
     params(("id" = schema::DecimalId, Path), ("emoji" = schema::Emoji, Path)),
     responses((status = 200, description = "the message as it is now", body = wire::Message)),
 ))]
-pub(super) async fn react(
+async fn react(
     call: Call,
     caller: Caller,
     key: Key,
@@ -37,7 +50,7 @@ pub(super) async fn react(
     params(("id" = schema::DecimalId, Path), ("emoji" = schema::Emoji, Path)),
     responses((status = 200, description = "the message as it is now", body = wire::Message)),
 ))]
-pub(super) async fn take_back(
+async fn take_back(
     call: Call,
     caller: Caller,
     key: Key,
@@ -52,7 +65,7 @@ pub(super) async fn take_back(
     params(("id" = schema::DecimalId, Path)),
     responses((status = 204, description = "not read")),
 ))]
-pub(super) async fn unread(
+async fn unread(
     call: Call,
     caller: Caller,
     key: Key,
@@ -68,7 +81,7 @@ pub(super) async fn unread(
     params(("id" = schema::DecimalId, Path)),
     responses((status = 200, description = "the message as it is now", body = wire::Message)),
 ))]
-pub(super) async fn pin(
+async fn pin(
     call: Call,
     caller: Caller,
     key: Key,
@@ -83,7 +96,7 @@ pub(super) async fn pin(
     params(("id" = schema::DecimalId, Path)),
     responses((status = 200, description = "the message as it is now", body = wire::Message)),
 ))]
-pub(super) async fn unpin(
+async fn unpin(
     call: Call,
     caller: Caller,
     key: Key,
@@ -98,7 +111,7 @@ pub(super) async fn unpin(
     params(("name" = schema::Name, Path), Fresh),
     responses((status = 200, description = "the messages", body = wire::Page<wire::Message>)),
 ))]
-pub(super) async fn channel_pins(
+async fn channel_pins(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
     _: Params<wire::Plain>,
@@ -112,7 +125,7 @@ pub(super) async fn channel_pins(
     params(("user" = schema::Name, Path), Fresh),
     responses((status = 200, description = "the messages", body = wire::Page<wire::Message>)),
 ))]
-pub(super) async fn direct_pins(
+async fn direct_pins(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
     _: Params<wire::Plain>,
@@ -135,7 +148,7 @@ async fn pins(
     params(("id" = schema::DecimalId, Path)),
     responses((status = 204, description = "it is on the list")),
 ))]
-pub(super) async fn save(
+async fn save(
     call: Call,
     caller: Caller,
     key: Key,
@@ -151,7 +164,7 @@ pub(super) async fn save(
     params(("id" = schema::DecimalId, Path)),
     responses((status = 204, description = "it is not on the list")),
 ))]
-pub(super) async fn unsave(
+async fn unsave(
     call: Call,
     caller: Caller,
     key: Key,
@@ -166,7 +179,7 @@ pub(super) async fn unsave(
     get, path = "/v1/me/saved", tag = "message", params(Fresh, wire::InboxQuery),
     responses((status = 200, description = "a page", body = wire::Page<wire::Message>)),
 ))]
-pub(super) async fn saved(
+async fn saved(
     Reader { caller, call }: Reader,
     Params(asked): Params<wire::InboxQuery>,
 ) -> Result<Json<wire::Page<wire::Message>>, Refusal> {

@@ -13,13 +13,24 @@ use super::super::{
 };
 use crate::service::{Call, Caller};
 
+super::table! {
+    post "/v1/admin/invites" => invite,
+    get "/v1/admin/invites" => invites,
+    delete "/v1/admin/invites/{id}" => revoke,
+    patch "/v1/admin/users/{name}" => change_user,
+    post "/v1/admin/users/{name}/reset" => open_reset,
+    get "/v1/admin/audit" => audit,
+    get "/v1/admin/usage" => usage,
+    post "/v1/reset" => reset,
+}
+
 /// Make a link by which people register, for owners and admins.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/invites", tag = "admin", operation_id = "make_invite",
     request_body = wire::NewInvite,
     responses((status = 201, description = "the invitation and its link", body = wire::Invitation)),
 ))]
-pub(super) async fn invite(
+async fn invite(
     call: Call,
     caller: Caller,
     key: Key,
@@ -34,7 +45,7 @@ pub(super) async fn invite(
     get, path = "/v1/admin/invites", tag = "admin", operation_id = "invites",
     responses((status = 200, description = "all of them", body = wire::Page<wire::Invitation>)),
 ))]
-pub(super) async fn invites(
+async fn invites(
     call: Call,
     caller: Caller,
     _: Params<wire::Nothing>,
@@ -50,7 +61,7 @@ pub(super) async fn invites(
     params(("id" = schema::DecimalId, Path, description = "the invitation")),
     responses((status = 204, description = "nobody comes by it any more")),
 ))]
-pub(super) async fn revoke(
+async fn revoke(
     call: Call,
     caller: Caller,
     key: Key,
@@ -67,7 +78,7 @@ pub(super) async fn revoke(
     params(("name" = schema::Name, Path)),
     responses((status = 200, description = "the account", body = wire::UserItem)),
 ))]
-pub(super) async fn change_user(
+async fn change_user(
     call: Call,
     caller: Caller,
     key: Key,
@@ -83,7 +94,7 @@ pub(super) async fn change_user(
     params(("name" = schema::Name, Path)),
     responses((status = 201, description = "the link", body = wire::Link)),
 ))]
-pub(super) async fn open_reset(
+async fn open_reset(
     call: Call,
     caller: Caller,
     key: Key,
@@ -97,7 +108,7 @@ pub(super) async fn open_reset(
     post, path = "/v1/reset", tag = "account", security(()), request_body = wire::Reset,
     responses((status = 200, description = "the account and a token", body = wire::Opened)),
 ))]
-pub(super) async fn reset(
+async fn reset(
     call: Call,
     key: Key,
     sender: Sender,
@@ -115,7 +126,7 @@ pub(super) async fn reset(
     get, path = "/v1/admin/usage", tag = "admin",
     responses((status = 200, description = "all of them", body = wire::Page<wire::Usage>)),
 ))]
-pub(super) async fn usage(
+async fn usage(
     call: Call,
     caller: Caller,
     _: Params<wire::Nothing>,
@@ -129,7 +140,7 @@ pub(super) async fn usage(
     get, path = "/v1/admin/audit", tag = "admin", params(wire::AuditQuery),
     responses((status = 200, description = "a page", body = wire::Page<wire::Audited>)),
 ))]
-pub(super) async fn audit(
+async fn audit(
     call: Call,
     caller: Caller,
     Params(asked): Params<wire::AuditQuery>,

@@ -2,7 +2,7 @@
 //! describes itself; what they have in common (who asks, under which key, how long, what may go
 //! wrong) is added here, by rule.
 //!
-//! What always holds: the description has every route of the table and no other, and every code of an error;
+//! What always holds: the description has every route of the tables and no other, and every code of an error;
 //! nothing in it depends on the node.
 
 use serde_json::{Value, json};
@@ -36,7 +36,7 @@ const HEADERS: [(&str, &str); 9] = [
 
 /// The whole document.
 pub(in crate::http) fn document() -> Value {
-    let mut described = api::Described::openapi();
+    let mut described = api::described();
     described.merge(events::Frames::openapi());
     described.info = Info::builder()
         .title("Holdfast")

@@ -5,7 +5,7 @@ use reqwest::{Method, StatusCode, header::HeaderMap};
 use serde_json::{Value, json};
 
 use super::{
-    super::{api::TABLE, limits, openapi},
+    super::{api, limits, openapi},
     kit::{Answer, Node, OWNER_TOKEN, PASSWORD},
 };
 
@@ -39,7 +39,7 @@ struct Route {
 impl Route {
     /// All of them.
     fn all() -> impl Iterator<Item = Self> {
-        TABLE.iter().map(|&(method, path)| Self { method, path })
+        api::rows().map(|(method, path)| Self { method, path })
     }
 
     fn is_open(self) -> bool {

@@ -47,9 +47,9 @@ fn the_document_has_the_routes_and_no_other() {
     let document = openapi::document();
     let described: BTreeSet<_> =
         operations(&document).into_iter().map(|(method, path, _)| (method, path)).collect();
-    let served: BTreeSet<_> = api::TABLE.iter().copied().collect();
+    let served: BTreeSet<_> = api::rows().collect();
     assert_eq!(described, served);
-    assert_eq!(served.len(), api::TABLE.len(), "no route stands there twice");
+    assert_eq!(served.len(), api::rows().count(), "no route stands there twice");
 }
 
 #[test]
