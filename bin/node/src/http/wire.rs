@@ -15,18 +15,7 @@ use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
-pub(super) use self::{
-    cluster::{AddNode, Changed, HashQuery, Replace, SetCluster, StateHash, Transfer},
-    face::{AllEmoji, SetFace, TeamEmoji},
-    file::{BackupQuery, ChangeFiles, File, Files, FilesQuery},
-    message::Message,
-    search::{Found, SearchQuery},
-    settings::{ChangeSettings, Registration, Settings},
-    team::{
-        AuditQuery, Audited, ChangeChannel, ChangeUser, Invitation, Keep, Link, NewInvite,
-        OpenGroup, Preferences, Profile, Reset, SetPreference, SetProfile, Usage,
-    },
-};
+pub(super) use self::{cluster::*, face::*, file::*, message::*, search::*, settings::*, team::*};
 #[cfg(test)]
 use super::schema::{
     Caption, DecimalId, Glob, Label, Limit, Name, Password, Role, Seq, Target, Text, Time, Token,

@@ -8,7 +8,7 @@ use super::super::{
     request::{Body, Key, Params},
     wire,
 };
-use crate::service::{Call, Caller, ChangeSettings};
+use crate::service::{Call, Caller};
 
 super::table! {
     get "/v1/admin/settings" => show,
@@ -41,8 +41,5 @@ async fn change(
     key: Key,
     Body(asked): Body<wire::ChangeSettings>,
 ) -> Result<Json<wire::Settings>, Refusal> {
-    let wire::ChangeSettings { registration, erase_within, retention } = asked;
-    let (registration, keep) = (registration.map(Into::into), retention.map(|keep| keep.0));
-    let change = ChangeSettings { registration, erase_within_s: erase_within, keep };
-    Ok(Json(call.change_settings(caller, key.id, change).await?.into()))
+    Ok(Json(call.change_settings(caller, key.id, asked.into()).await?.into()))
 }

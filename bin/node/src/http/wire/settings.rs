@@ -13,16 +13,16 @@ use crate::service;
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Settings {
-    pub(in crate::http) registration: Registration,
+    registration: Registration,
     /// So many seconds after its deletion the text of a message is gone from all files, at the latest.
     #[cfg_attr(test, schema(value_type = EraseWithin))]
-    pub(in crate::http) erase_within: u64,
+    erase_within: u64,
     /// For so many seconds messages are kept where a channel says nothing else; absent for ever.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(in crate::http) retention: Option<u64>,
+    retention: Option<u64>,
     /// What follows of them that may not be meant; absent when there is nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(in crate::http) notice: Option<&'static str>,
+    notice: Option<&'static str>,
 }
 
 /// `PATCH /v1/admin/settings`: what is missing stays.
@@ -30,11 +30,11 @@ pub(in crate::http) struct Settings {
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct ChangeSettings {
-    pub(in crate::http) registration: Option<Registration>,
+    registration: Option<Registration>,
     #[cfg_attr(test, schema(value_type = Option<EraseWithin>))]
-    pub(in crate::http) erase_within: Option<u64>,
+    erase_within: Option<u64>,
     #[cfg_attr(test, schema(value_type = Option<Retention>))]
-    pub(in crate::http) retention: Option<Keep>,
+    retention: Option<Keep>,
 }
 
 /// The rule for registering: open to everyone, to people with an invite, or to no one.
@@ -72,5 +72,13 @@ impl From<service::Settings> for Settings {
         let service::Settings { registration, erase_within_s, retention_s, notice } = settings;
         let (registration, erase_within) = (registration.into(), erase_within_s);
         Self { registration, erase_within, retention: retention_s, notice }
+    }
+}
+
+impl From<ChangeSettings> for service::ChangeSettings {
+    fn from(asked: ChangeSettings) -> Self {
+        let ChangeSettings { registration, erase_within, retention } = asked;
+        let (registration, keep) = (registration.map(Into::into), retention.map(|keep| keep.0));
+        Self { registration, erase_within_s: erase_within, keep }
     }
 }
