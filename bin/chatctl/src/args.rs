@@ -1,12 +1,10 @@
 //! The command line, to the letter of the documented contract.
 //!
 //! A flag beats the environment, which beats the file, which beats the default. No secret but the one-time
-//! invite is ever an argument.
+//! invite is ever an argument. The subcommands of an area stand with what carries them out, in `command`.
 
 mod account;
-mod admin;
 mod bench;
-mod cluster;
 mod message;
 mod mistake;
 mod parse;
@@ -16,18 +14,18 @@ use std::{ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 
-use self::parse::duration;
 pub(crate) use self::{
-    account::{AccountCommand, NewPasswordArgs, Notify, PasswordArgs},
-    admin::{AdminCommand, FilesArgs, InviteArgs, SettingsArgs},
+    account::{NewPasswordArgs, PasswordArgs},
     bench::{BenchArgs, BenchCommand},
-    cluster::{ChannelCommand, ClusterCommand, ClusterKey},
     message::{EmojiCommand, FileCommand, ReadArgs, SendArgs},
     mistake::hint,
-    parse::{ChannelName, Name},
+    parse::{ChannelName, KeepTime, Name, duration, long_time, size},
     search::SearchArgs,
 };
-use crate::{Consistency, Endpoint, Target};
+use crate::{
+    Consistency, Endpoint, Target,
+    command::{AccountCommand, AdminCommand, ChannelCommand, ClusterCommand, TalkCommand},
+};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -253,53 +251,8 @@ pub(crate) enum Command {
         #[arg(required = true, value_name = "ID")]
         ids: Vec<u64>,
     },
-    /// React to a message with an emoji
-    #[command(
-        after_help = "Example:\n  chatctl react 4711 \u{1f44d}\n  chatctl react 4711 \u{1f44d} --remove"
-    )]
-    React {
-        /// The message
-        id: u64,
-        /// One emoji, or :name: for one of the team
-        emoji: String,
-        /// Take it back
-        #[arg(long)]
-        remove: bool,
-    },
-    /// Pin a message to its conversation, for everybody there
-    #[command(after_help = "Example:\n  chatctl pin 4711\n  chatctl pin 4711 --remove")]
-    Pin {
-        /// The message
-        id: u64,
-        /// Take it off
-        #[arg(long)]
-        remove: bool,
-    },
-    /// Show the messages that are pinned to a conversation
-    #[command(after_help = "Example:\n  chatctl pins '#general'")]
-    Pins {
-        /// @user or '#channel'
-        to: Target,
-    },
-    /// Put a message on your own list, which nobody else sees
-    #[command(after_help = "Example:\n  chatctl save 4711\n  chatctl save 4711 --remove")]
-    Save {
-        /// The message
-        id: u64,
-        /// Take it off
-        #[arg(long)]
-        remove: bool,
-    },
-    /// Show the messages that you saved, newest first
-    #[command(after_help = "Example:\n  chatctl saved --limit 20")]
-    Saved {
-        /// At most so many
-        #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u64).range(1..))]
-        limit: u64,
-        /// Continue after this message
-        #[arg(long, value_name = "ID")]
-        after: Option<u64>,
-    },
+    #[command(flatten)]
+    Talk(TalkCommand),
     /// List the team's own emoji, add one, or remove one
     #[command(
         after_help = "Example:\n  chatctl emoji\n  chatctl emoji add ship ship.gif\n  chatctl react 4711 :ship:"

@@ -42,6 +42,11 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
+pub(crate) use self::{
+    admin::given,
+    endpoint::ENDPOINTS_MAX,
+    stream::{Line, StreamEnd},
+};
 pub use self::{
     backup::{Backed, Check},
     download::Download,
@@ -57,10 +62,6 @@ use self::{
     dial::Names,
     endpoint::Endpoints,
     request_id::RequestIds,
-};
-pub(crate) use self::{
-    endpoint::ENDPOINTS_MAX,
-    stream::{Line, StreamEnd},
 };
 use crate::{
     ClientError,

@@ -21,21 +21,21 @@ mod password;
 mod read;
 mod search;
 mod send;
+mod settings;
 mod talk;
 mod team;
 mod verify;
 
 use std::{ffi::OsString, process::ExitCode};
 
-use serde_json::json;
-
 use self::app::{App, Cut};
+pub(crate) use self::{
+    account::AccountCommand, admin::AdminCommand, channel::ChannelCommand, cluster::ClusterCommand,
+    talk::TalkCommand,
+};
 use crate::{
     ClientError,
-    args::{
-        self, AccountCommand, AdminCommand, BenchCommand, ChannelCommand, Cli, ClusterCommand,
-        Command, FileCommand,
-    },
+    args::{self, BenchCommand, Cli, Command, FileCommand},
     output::{self, Output},
 };
 
@@ -141,106 +141,21 @@ async fn dispatch(app: &mut App, command: Command) -> Result<(), ClientError> {
         Command::Edit { id, text } => message::edit(app, id, &text).await,
         Command::Delete { ids, everyone } => message::delete(app, &ids, everyone).await,
         Command::Unread { id } => talk::unread(app, id).await,
-        Command::Pin { id, remove } => talk::pin(app, id, remove).await,
-        Command::Pins { to } => talk::pins(app, &to).await,
-        Command::Save { id, remove } => talk::save(app, id, remove).await,
-        Command::Saved { limit, after } => {
-            talk::saved(app, Cut { limit, after: after.map(|id| id.to_string()) }).await
-        }
-        Command::React { id, emoji, remove } => talk::react(app, id, &emoji, remove).await,
+        Command::Talk(command) => talk::perform(app, command).await,
         Command::Emoji { command } => face::emoji(app, command).await,
         Command::File(FileCommand::Get { id, path }) => file::get(app, id, path.as_deref()).await,
         Command::Channels { glob, limit, after } => {
             let cut = Cut { limit, after: after.map(|name| name.0) };
             channel::list(app, glob.as_deref(), cut).await
         }
-        Command::Account(command) => account(app, command).await,
-        Command::Admin(command) => admin(app, command).await,
+        Command::Account(command) => account::perform(app, command).await,
+        Command::Admin(command) => admin::perform(app, command).await,
         Command::Backup { file, without_files } => backup::backup(app, &file, !without_files).await,
         Command::Group { users } => team::group(app, &users).await,
-        Command::Channel(command) => channel(app, command).await,
-        Command::Cluster(command) => cluster(app, command).await,
+        Command::Channel(command) => channel::perform(app, command).await,
+        Command::Cluster(command) => cluster::perform(app, command).await,
         Command::Doctor => doctor::doctor(app).await,
         Command::Bench(BenchCommand::Send(args)) => bench::send(app, &args).await,
         Command::Docs(command) => docs::print(&command),
-    }
-}
-
-async fn admin(app: &App, command: AdminCommand) -> Result<(), ClientError> {
-    match command {
-        AdminCommand::Settings(args) => admin::settings(app, &args).await,
-        AdminCommand::Invite(args) => team::invite(app, &args).await,
-        AdminCommand::Invites => team::invites(app).await,
-        AdminCommand::Files(args) => file::room(app, &args).await,
-        AdminCommand::Usage => team::usage(app).await,
-        AdminCommand::Role { user, role } => team::role(app, &user.0, role.as_str()).await,
-        AdminCommand::Suspend { user, undo } => team::suspend(app, &user.0, undo).await,
-        AdminCommand::ResetPassword { user } => team::open_reset(app, &user.0).await,
-        AdminCommand::Audit { limit, after } => {
-            team::audit(app, Cut { limit, after: after.map(|id| id.to_string()) }).await
-        }
-    }
-}
-
-async fn account(app: &mut App, command: AccountCommand) -> Result<(), ClientError> {
-    match command {
-        AccountCommand::Favourite { to, undo } => team::favourite(app, &to, undo).await,
-        AccountCommand::Notify { to, about } => team::notify(app, &to, about).await,
-        AccountCommand::Quiet { hours } => team::quiet(app, &hours).await,
-        AccountCommand::Name { name } => team::name(app, &name).await,
-        AccountCommand::Status { text, lasts } => team::status(app, &text, lasts).await,
-        AccountCommand::Picture { file, remove: _ } => face::picture(app, file.as_deref()).await,
-        AccountCommand::Sessions { end } => account::sessions(app, end).await,
-        AccountCommand::Delete { erase_messages, yes, password } => {
-            deletion::delete(app, &deletion::Asked { erase_messages, yes, password }).await
-        }
-    }
-}
-
-async fn cluster(app: &App, command: ClusterCommand) -> Result<(), ClientError> {
-    match command {
-        ClusterCommand::Status { watch } => cluster::status(app, watch).await,
-        ClusterCommand::Verify => verify::verify(app).await,
-        ClusterCommand::Add { node, peer, client, wait } => {
-            membership::add(app, node, (&peer, &client), wait).await
-        }
-        ClusterCommand::Remove { node, yes } => membership::remove(app, node, yes).await,
-        ClusterCommand::Replace { node, yes, wait } => {
-            membership::replace(app, node, (yes, wait)).await
-        }
-        ClusterCommand::Transfer { node } => membership::transfer(app, node).await,
-        ClusterCommand::Drain { node, undo } => membership::drain(app, node, undo).await,
-        ClusterCommand::Set { key, value } => membership::set(app, key, &value).await,
-    }
-}
-
-async fn channel(app: &App, command: ChannelCommand) -> Result<(), ClientError> {
-    match command {
-        ChannelCommand::Create { name, private, topic } => {
-            channel::create(app, &name.0, private, topic.as_deref()).await
-        }
-        ChannelCommand::Join { name } => channel::join(app, &name.0).await,
-        ChannelCommand::Leave { name } => channel::leave(app, &name.0).await,
-        ChannelCommand::Invite { name, user } => channel::invite(app, &name.0, &user.0).await,
-        ChannelCommand::Topic { name, topic } => {
-            channel::change(app, &name.0, json!({"topic": topic})).await
-        }
-        ChannelCommand::Rename { name, to } => {
-            channel::change(app, &name.0, json!({"name": to.0})).await
-        }
-        ChannelCommand::Archive { name, undo } => {
-            channel::change(app, &name.0, json!({"archived": !undo})).await
-        }
-        ChannelCommand::Newcomers { name, undo } => {
-            channel::change(app, &name.0, json!({"newcomers": !undo})).await
-        }
-        ChannelCommand::Retention { name, time } => {
-            channel::change(app, &name.0, json!({"retention": time.0})).await
-        }
-        ChannelCommand::Kick { name, user } => channel::kick(app, &name.0, &user.0).await,
-        ChannelCommand::Runner { name, user, undo } => {
-            channel::runner(app, &name.0, &user.0, !undo).await
-        }
-        ChannelCommand::Members { name } => channel::members(app, &name.0).await,
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use chat::plain;
+use serde::Serialize;
 
 use crate::{ClientError, types::checked_name};
 
@@ -33,7 +34,7 @@ impl std::str::FromStr for ChannelName {
 }
 
 /// A time such as `500ms`, `10s` or `2m`.
-pub(super) fn duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     let allowed = || format!("{text:?} is not a time from 1ms to 1h, such as 500ms, 10s or 2m");
     let span: jiff::SignedDuration = text.parse().map_err(|_unclear| allowed())?;
     let time = Duration::try_from(span).map_err(|_negative| allowed())?;
@@ -41,7 +42,7 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
 }
 
 /// A time of whole seconds, such as `90s`, `12h` or `7d`.
-pub(super) fn long_time(text: &str) -> Result<u64, String> {
+pub(crate) fn long_time(text: &str) -> Result<u64, String> {
     let wrong = || format!("{text:?} is not a time in whole seconds, such as 90s, 12h or 7d");
     let span: jiff::Span = text.parse().map_err(|_unclear| wrong())?;
     let time = span.to_duration(jiff::SpanRelativeTo::days_are_24_hours());
@@ -51,7 +52,7 @@ pub(super) fn long_time(text: &str) -> Result<u64, String> {
 }
 
 /// A size such as `500KiB`, `25MiB` or `10GiB`; a number alone counts bytes.
-pub(super) fn size(text: &str) -> Result<u64, String> {
+pub(crate) fn size(text: &str) -> Result<u64, String> {
     const UNITS: [(&str, u32); 4] = [("KiB", 10), ("MiB", 20), ("GiB", 30), ("", 0)];
     let wrong = || format!("{text:?} is not a size, such as 500KiB, 25MiB or 10GiB");
     let of_unit = |(unit, shift)| Some((text.strip_suffix(unit)?, shift));
@@ -61,7 +62,7 @@ pub(super) fn size(text: &str) -> Result<u64, String> {
 }
 
 /// How long messages are kept: a time, `forever`, or `default`; as the API takes it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize)]
 pub(crate) struct KeepTime(pub(crate) String);
 
 impl std::str::FromStr for KeepTime {

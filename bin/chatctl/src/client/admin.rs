@@ -1,7 +1,7 @@
 //! What owners and admins say for the whole cluster.
 
 use reqwest::Method;
-use serde::{Deserialize, Serialize};
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use super::{Client, call::Key};
@@ -10,30 +10,17 @@ use crate::{
     types::{Registration, Settings},
 };
 
-/// Settings as a node tells them.
-#[derive(Debug, Deserialize, Serialize)]
-pub(crate) struct ToldSettings {
-    #[serde(flatten)]
-    pub(crate) settings: Settings,
-    /// A warning from the node about consequences of the settings that may not be meant.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) notice: Option<String>,
-    /// For so many seconds messages are kept; none for ever.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) retention: Option<u64>,
-}
-
 impl Client {
     /// The settings.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn settings(&self) -> Result<Settings, ClientError> {
-        Ok(self.told_settings().await?.settings)
+        self.settings_as().await
     }
 
-    /// The settings, with what the node has to say about them.
-    pub(crate) async fn told_settings(&self) -> Result<ToldSettings, ClientError> {
+    /// The settings, for a reader of more than [`Settings`] has.
+    pub(crate) async fn settings_as<T: DeserializeOwned>(&self) -> Result<T, ClientError> {
         self.get(vec!["admin", "settings"], Vec::new()).await
     }
 
@@ -46,24 +33,23 @@ impl Client {
         registration: Option<Registration>,
         erase_within_s: Option<u64>,
     ) -> Result<Settings, ClientError> {
-        Ok(self.change_settings(registration, erase_within_s, None).await?.settings)
+        let change = json!({"registration": registration, "erase_within": erase_within_s});
+        self.change_settings(given(change)).await
     }
 
-    /// Changes settings like [`set_settings`](Self::set_settings), and gives what the node has to say about them
-    /// as well.
-    pub(crate) async fn change_settings(
+    /// Changes the settings of these keys, and gives all of them.
+    pub(crate) async fn change_settings<T: DeserializeOwned>(
         &self,
-        registration: Option<Registration>,
-        erase_within_s: Option<u64>,
-        retention: Option<&str>,
-    ) -> Result<ToldSettings, ClientError> {
-        let registration = registration.map(|who| ("registration", json!(who)));
-        let erase_within = erase_within_s.map(|seconds| ("erase_within", json!(seconds)));
-        let retention = retention.map(|time| ("retention", json!(time)));
-        let given = registration.into_iter().chain(erase_within).chain(retention);
-        let body: Map<String, Value> =
-            given.map(|(name, value)| (name.to_owned(), value)).collect();
+        change: Map<String, Value>,
+    ) -> Result<T, ClientError> {
         let path = vec!["admin", "settings"];
-        self.write(Method::PATCH, path, Some(body.into()), Key::Fresh).await?.json()
+        self.write(Method::PATCH, path, Some(change.into()), Key::Fresh).await?.json()
     }
+}
+
+/// The keys of an object that have a value: a node refuses a key that it does not know, even as `null`.
+pub(crate) fn given(object: Value) -> Map<String, Value> {
+    let Value::Object(mut keys) = object else { return Map::new() };
+    keys.retain(|_, value| !value.is_null());
+    keys
 }

@@ -1,24 +1,149 @@
-//! `register`, `login`, `logout`, `whoami`, `passwd`, `account sessions`, `users`.
+//! `register`, `login`, `logout`, `whoami`, `passwd`, `users`, and `account` with its subcommands.
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
+use clap::{Subcommand, ValueEnum};
 use comfy_table::{Table, presets};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::{
     app::{App, Cut},
-    password,
+    deletion, face, password, team,
 };
 use crate::{
-    Client, ClientError, Signed,
-    args::{NewPasswordArgs, PasswordArgs},
+    Client, ClientError, Signed, Target,
+    args::{NewPasswordArgs, PasswordArgs, long_time},
     output::{columns, visible_line},
     types::Person,
 };
 
 /// How long a login waits to learn the other nodes of the cluster.
 const DISCOVERY_LIMIT: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AccountCommand {
+    /// Say how others see your name; an empty one is the account's own
+    #[command(after_help = "Example:\n  chatctl account name 'Alice Smith'")]
+    Name { name: String },
+    /// Say what you are up to; an empty one is none
+    #[command(
+        after_help = "Example:\n  chatctl account status 'back on Monday' --lasts 3d\n  chatctl account status ''"
+    )]
+    Status {
+        text: String,
+        /// It goes by itself after so long, such as 2h or 3d
+        #[arg(long, value_name = "TIME", value_parser = long_time)]
+        lasts: Option<u64>,
+    },
+    /// Have a picture that everybody sees beside your name: png, jpeg, gif, webp or avif
+    #[command(after_help = PICTURE_HELP)]
+    Picture {
+        /// At most 60 KiB
+        #[arg(required_unless_present = "remove")]
+        file: Option<PathBuf>,
+        /// Have none any more
+        #[arg(long, conflicts_with = "file")]
+        remove: bool,
+    },
+    /// Keep a conversation at the top of the list
+    #[command(
+        after_help = "Example:\n  chatctl account favourite '#general'\n  chatctl account favourite @bob --undo"
+    )]
+    Favourite {
+        /// @user or '#channel'
+        to: Target,
+        /// No longer
+        #[arg(long)]
+        undo: bool,
+    },
+    /// Say what of a conversation browsers notify you of
+    #[command(after_help = "Example:\n  chatctl account notify '#general' mentions")]
+    Notify {
+        /// @user or '#channel'
+        to: Target,
+        about: Notify,
+    },
+    /// Say in which hours of the day nothing notifies you
+    #[command(
+        after_help = "Example:\n  chatctl account quiet 22:00-07:00\n  chatctl account quiet off"
+    )]
+    Quiet {
+        /// From and to, in your time, or off
+        hours: String,
+    },
+    /// List where you are logged in, or end one of these logins
+    #[command(
+        after_help = "Example:\n  chatctl account sessions\n  chatctl account sessions --end 4711"
+    )]
+    Sessions {
+        /// End the login with this id
+        #[arg(long, value_name = "ID")]
+        end: Option<u64>,
+    },
+    /// Delete the own account, for good; says what that means and asks before
+    #[command(after_help = DELETE_HELP)]
+    Delete {
+        /// Delete the messages that you sent, for everyone
+        #[arg(long)]
+        erase_messages: bool,
+        /// Do not ask
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        password: PasswordArgs,
+    },
+}
+
+/// What of a conversation notifies.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum Notify {
+    All,
+    Mentions,
+    None,
+}
+
+impl Notify {
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::All => "all",
+            Self::Mentions => "mentions",
+            Self::None => "none",
+        }
+    }
+}
+
+const PICTURE_HELP: &str = "\
+Example:
+  chatctl account picture me.webp
+  chatctl account picture --remove
+
+The page cuts a photo to a square and makes it small. Here ImageMagick does:
+  magick photo.jpg -resize 256x256^ -gravity center -extent 256x256 me.webp";
+
+const DELETE_HELP: &str = "\
+Example:
+  chatctl account delete
+  chatctl account delete --erase-messages
+  printf %s \"$PW\" | chatctl account delete --yes --password-stdin
+
+What you sent stays readable under \"deleted user\", unless --erase-messages is given. What you have
+not read stays with those who sent it. The name is not given to anyone again.";
+
+pub(super) async fn perform(app: &mut App, command: AccountCommand) -> Result<(), ClientError> {
+    match command {
+        AccountCommand::Favourite { to, undo } => team::favourite(app, &to, undo).await,
+        AccountCommand::Notify { to, about } => team::notify(app, &to, about).await,
+        AccountCommand::Quiet { hours } => team::quiet(app, &hours).await,
+        AccountCommand::Name { name } => team::name(app, &name).await,
+        AccountCommand::Status { text, lasts } => team::status(app, &text, lasts).await,
+        AccountCommand::Picture { file, remove: _ } => face::picture(app, file.as_deref()).await,
+        AccountCommand::Sessions { end } => sessions(app, end).await,
+        AccountCommand::Delete { erase_messages, yes, password } => {
+            deletion::delete(app, &deletion::Asked { erase_messages, yes, password }).await
+        }
+    }
+}
 
 pub(super) async fn register(
     app: &mut App,
@@ -96,7 +221,7 @@ pub(super) async fn passwd(app: &App, args: &NewPasswordArgs) -> Result<(), Clie
     app.output.done(&json!({"user": {"name": name}}), &text)
 }
 
-pub(super) async fn sessions(app: &mut App, end: Option<u64>) -> Result<(), ClientError> {
+async fn sessions(app: &mut App, end: Option<u64>) -> Result<(), ClientError> {
     match end {
         None => list_sessions(app).await,
         Some(id) => end_session(app, id).await,

@@ -1,62 +1,98 @@
-//! `admin settings`.
+//! `admin`: the commands of owners and admins, and where each is carried out.
 
-use std::time::Duration;
+use clap::{Subcommand, ValueEnum};
 
-use jiff::SignedDuration;
+use super::{
+    app::{App, Cut},
+    file::{self, FilesArgs},
+    settings::{self, SETTINGS_HELP, SettingsArgs},
+    team::{self, InviteArgs},
+};
+use crate::{ClientError, args::Name};
 
-use super::app::App;
-use crate::{ClientError, Settings, args::SettingsArgs, output::visible_line};
+#[derive(Debug, Subcommand)]
+pub(crate) enum AdminCommand {
+    /// Show the settings of the whole cluster, or change them
+    #[command(after_help = SETTINGS_HELP)]
+    Settings(SettingsArgs),
+    /// Make a link by which people register, and print it; or end one before its time
+    #[command(
+        after_help = "Example:\n  chatctl admin invite\n  chatctl admin invite --uses 20 --expires 7d --channel general\n  chatctl admin invite --revoke 4711"
+    )]
+    Invite(InviteArgs),
+    /// List the invitations that can still be used
+    #[command(after_help = "Example:\n  chatctl admin invites")]
+    Invites,
+    /// Give an account another role: for owners
+    #[command(after_help = "Example:\n  chatctl admin role bob admin")]
+    Role {
+        user: Name,
+        /// What it may do from now on
+        role: RoleName,
+    },
+    /// Lock an account out, or let it in again
+    #[command(
+        after_help = "Example:\n  chatctl admin suspend bob\n  chatctl admin suspend bob --undo"
+    )]
+    Suspend {
+        user: Name,
+        /// Let it in again
+        #[arg(long)]
+        undo: bool,
+    },
+    /// Print a link by which somebody who forgot the password sets a new one, once, within a day
+    #[command(after_help = "Example:\n  chatctl admin reset-password bob")]
+    ResetPassword { user: Name },
+    /// Show how much room files take, or say how large they may be, and how long they stay
+    #[command(
+        after_help = "Example:\n  chatctl admin files\n  chatctl admin files --each 50MiB --all 20GiB\n  chatctl admin files --retention 90d"
+    )]
+    Files(FilesArgs),
+    /// Show how many accounts, channels and invitations there are, and how many fit
+    #[command(after_help = "Example:\n  chatctl admin usage")]
+    Usage,
+    /// Show what owners and admins did, newest first
+    #[command(after_help = "Example:\n  chatctl admin audit --limit 20")]
+    Audit {
+        /// At most so many
+        #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u64).range(1..))]
+        limit: u64,
+        /// Continue before this id
+        #[arg(long, value_name = "ID")]
+        after: Option<u64>,
+    },
+}
 
-pub(super) async fn settings(app: &App, args: &SettingsArgs) -> Result<(), ClientError> {
-    let client = app.client()?;
-    let is_asked =
-        args.registration.is_none() && args.erase_within.is_none() && args.retention.is_none();
-    let told = if is_asked {
-        client.told_settings().await?
-    } else {
-        let retention = args.retention.as_ref().map(|time| &*time.0);
-        client.change_settings(args.registration, args.erase_within, retention).await?
-    };
-    if !is_asked && !app.output.confirms() {
-        return Ok(());
+/// What an account may do.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum RoleName {
+    Owner,
+    Admin,
+    Member,
+}
+
+impl RoleName {
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Owner => "owner",
+            Self::Admin => "admin",
+            Self::Member => "member",
+        }
     }
-    app.output.item(&told, &text(&told.settings, told.retention))?;
-    if let Some(notice) = told.notice.filter(|_| !app.output.is_json()) {
-        app.output.note(&format!("note: {}", visible_line(&notice)));
-    }
-    Ok(())
 }
 
-fn time(seconds: u64) -> String {
-    let time = SignedDuration::try_from(Duration::from_secs(seconds));
-    format!("{:#}", time.unwrap_or(SignedDuration::MAX))
-}
-
-/// How long messages are kept, in whole days where that says it.
-pub(super) fn kept_for(retention_s: Option<u64>) -> String {
-    match retention_s {
-        None => "forever".to_owned(),
-        Some(seconds) if seconds % 86_400 == 0 => format!("{}d", seconds / 86_400),
-        Some(seconds) => time(seconds),
-    }
-}
-
-fn text(settings: &Settings, retention: Option<u64>) -> String {
-    let Settings { registration, erase_within } = settings;
-    let (within, kept) = (time(*erase_within), kept_for(retention));
-    format!("registration  {registration}\nerase-within  {within}\nretention     {kept}")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Registration;
-
-    #[test]
-    fn settings_are_shown_as_they_are_given() {
-        let settings = Settings { registration: Registration::Invite, erase_within: 5400 };
-        let shown = "registration  invite\nerase-within  1h 30m\nretention     ";
-        assert_eq!(text(&settings, None), format!("{shown}forever"));
-        assert_eq!(text(&settings, Some(86_400)), format!("{shown}1d"));
+pub(super) async fn perform(app: &App, command: AdminCommand) -> Result<(), ClientError> {
+    match command {
+        AdminCommand::Settings(args) => settings::settings(app, &args).await,
+        AdminCommand::Invite(args) => team::invite(app, &args).await,
+        AdminCommand::Invites => team::invites(app).await,
+        AdminCommand::Files(args) => file::room(app, &args).await,
+        AdminCommand::Usage => team::usage(app).await,
+        AdminCommand::Role { user, role } => team::role(app, &user.0, role.as_str()).await,
+        AdminCommand::Suspend { user, undo } => team::suspend(app, &user.0, undo).await,
+        AdminCommand::ResetPassword { user } => team::open_reset(app, &user.0).await,
+        AdminCommand::Audit { limit, after } => {
+            team::audit(app, Cut { limit, after: after.map(|id| id.to_string()) }).await
+        }
     }
 }

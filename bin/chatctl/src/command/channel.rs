@@ -1,12 +1,116 @@
-//! `channels` and `channel create|join|leave|invite|members|topic|rename|kick|archive|runner|newcomers`.
+//! `channels`, and `channel` with its subcommands.
 
+use clap::Subcommand;
 use serde_json::{Value, json};
 
 use super::{
-    admin::kept_for,
     app::{App, Cut},
+    settings::kept_for,
 };
-use crate::{Channel, ClientError, output::visible_line};
+use crate::{
+    Channel, ClientError,
+    args::{ChannelName, KeepTime, Name},
+    output::visible_line,
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ChannelCommand {
+    /// Make a channel and join it
+    #[command(after_help = "Example:\n  chatctl channel create general --topic 'all of us'")]
+    Create {
+        name: ChannelName,
+        /// Only its members see it
+        #[arg(long)]
+        private: bool,
+        /// What it is about
+        #[arg(long)]
+        topic: Option<String>,
+    },
+    /// Join a channel
+    #[command(after_help = "Example:\n  chatctl channel join general")]
+    Join { name: ChannelName },
+    /// Leave a channel
+    #[command(after_help = "Example:\n  chatctl channel leave general")]
+    Leave { name: ChannelName },
+    /// Let somebody join a private channel
+    #[command(after_help = "Example:\n  chatctl channel invite staff @bob")]
+    Invite { name: ChannelName, user: Name },
+    /// Say what a channel is about
+    #[command(after_help = "Example:\n  chatctl channel topic general 'all of us'")]
+    Topic { name: ChannelName, topic: String },
+    /// Give a channel another name; everything in it stays
+    #[command(after_help = "Example:\n  chatctl channel rename ops on-call")]
+    Rename { name: ChannelName, to: ChannelName },
+    /// Have somebody be in a channel no longer
+    #[command(after_help = "Example:\n  chatctl channel kick general @bob")]
+    Kick { name: ChannelName, user: Name },
+    /// Have nobody write to a channel any more; what is there can still be read
+    #[command(
+        after_help = "Example:\n  chatctl channel archive ops\n  chatctl channel archive ops --undo"
+    )]
+    Archive {
+        name: ChannelName,
+        /// People write to it again
+        #[arg(long)]
+        undo: bool,
+    },
+    /// Say how long a channel keeps its messages: a time such as 30d, forever, or default
+    #[command(
+        after_help = "Example:\n  chatctl channel retention random 30d\n  chatctl channel retention random default"
+    )]
+    Retention { name: ChannelName, time: KeepTime },
+    /// Have a member run a channel too, or no longer
+    #[command(
+        after_help = "Example:\n  chatctl channel runner ops @bob\n  chatctl channel runner ops @bob --undo"
+    )]
+    Runner {
+        name: ChannelName,
+        user: Name,
+        /// No longer
+        #[arg(long)]
+        undo: bool,
+    },
+    /// Have whoever registers be in a channel from the start: for owners and admins
+    #[command(
+        after_help = "Example:\n  chatctl channel newcomers general\n  chatctl channel newcomers general --undo"
+    )]
+    Newcomers {
+        name: ChannelName,
+        /// No longer
+        #[arg(long)]
+        undo: bool,
+    },
+    /// List the members of a channel
+    #[command(after_help = "Example:\n  chatctl channel members general")]
+    Members { name: ChannelName },
+}
+
+pub(super) async fn perform(app: &App, command: ChannelCommand) -> Result<(), ClientError> {
+    match command {
+        ChannelCommand::Create { name, private, topic } => {
+            create(app, &name.0, private, topic.as_deref()).await
+        }
+        ChannelCommand::Join { name } => join(app, &name.0).await,
+        ChannelCommand::Leave { name } => leave(app, &name.0).await,
+        ChannelCommand::Invite { name, user } => invite(app, &name.0, &user.0).await,
+        ChannelCommand::Topic { name, topic } => {
+            change(app, &name.0, json!({"topic": topic})).await
+        }
+        ChannelCommand::Rename { name, to } => change(app, &name.0, json!({"name": to.0})).await,
+        ChannelCommand::Archive { name, undo } => {
+            change(app, &name.0, json!({"archived": !undo})).await
+        }
+        ChannelCommand::Newcomers { name, undo } => {
+            change(app, &name.0, json!({"newcomers": !undo})).await
+        }
+        ChannelCommand::Retention { name, time } => {
+            change(app, &name.0, json!({"retention": time.0})).await
+        }
+        ChannelCommand::Kick { name, user } => kick(app, &name.0, &user.0).await,
+        ChannelCommand::Runner { name, user, undo } => runner(app, &name.0, &user.0, !undo).await,
+        ChannelCommand::Members { name } => members(app, &name.0).await,
+    }
+}
 
 pub(super) async fn list(app: &App, glob: Option<&str>, cut: Cut) -> Result<(), ClientError> {
     let client = app.client()?;
@@ -27,7 +131,7 @@ fn text(channel: &Channel) -> String {
     format!("#{}{private}{archived}{kept}{topic}", visible_line(&channel.name))
 }
 
-pub(super) async fn create(
+async fn create(
     app: &App,
     name: &str,
     private: bool,
@@ -37,46 +141,41 @@ pub(super) async fn create(
     app.output.done(&channel, &format!("made {}", text(&channel)))
 }
 
-pub(super) async fn join(app: &App, name: &str) -> Result<(), ClientError> {
+async fn join(app: &App, name: &str) -> Result<(), ClientError> {
     app.client()?.join(name).await?;
     app.output.done(&json!({"channel": name, "member": true}), &format!("joined #{name}"))
 }
 
-pub(super) async fn leave(app: &App, name: &str) -> Result<(), ClientError> {
+async fn leave(app: &App, name: &str) -> Result<(), ClientError> {
     app.client()?.leave(name).await?;
     app.output.done(&json!({"channel": name, "member": false}), &format!("left #{name}"))
 }
 
-pub(super) async fn invite(app: &App, name: &str, user: &str) -> Result<(), ClientError> {
+async fn invite(app: &App, name: &str, user: &str) -> Result<(), ClientError> {
     app.client()?.invite(name, user).await?;
     let text = format!("{user} may join #{name} now: chatctl channel join {name}");
     app.output.done(&json!({"channel": name, "invited": user}), &text)
 }
 
-pub(super) async fn change(app: &App, name: &str, change: Value) -> Result<(), ClientError> {
+async fn change(app: &App, name: &str, change: Value) -> Result<(), ClientError> {
     let channel = app.client()?.change_channel(name, change).await?;
     app.output.done(&channel, &text(&channel))
 }
 
-pub(super) async fn kick(app: &App, name: &str, user: &str) -> Result<(), ClientError> {
+async fn kick(app: &App, name: &str, user: &str) -> Result<(), ClientError> {
     app.client()?.remove_member(name, user).await?;
     let object = json!({"channel": name, "user": user, "member": false});
     app.output.done(&object, &format!("{user} is in #{name} no longer"))
 }
 
-pub(super) async fn runner(
-    app: &App,
-    name: &str,
-    user: &str,
-    runs: bool,
-) -> Result<(), ClientError> {
+async fn runner(app: &App, name: &str, user: &str, runs: bool) -> Result<(), ClientError> {
     app.client()?.set_runner(name, user, runs).await?;
     let text = if runs { "runs" } else { "no longer runs" };
     let object = json!({"channel": name, "user": user, "runs": runs});
     app.output.done(&object, &format!("{user} {text} #{name}"))
 }
 
-pub(super) async fn members(app: &App, name: &str) -> Result<(), ClientError> {
+async fn members(app: &App, name: &str) -> Result<(), ClientError> {
     let client = app.client()?;
     let mut after = None;
     loop {

@@ -1,16 +1,22 @@
-//! `cluster status`: the nodes, the leader, and which losses are survived now, by name.
+//! `cluster` with its subcommands, and `cluster status`: the nodes, the leader, and which losses are survived now, by name.
 
 pub(super) mod state;
 
 use std::time::Duration;
 
+use clap::{Subcommand, ValueEnum};
 use comfy_table::{Table, presets};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use self::state::{Full, are, count};
-use super::{app::App, membership::part};
+use super::{
+    app::App,
+    membership::{self, part},
+    verify,
+};
 use crate::{
     ClientError, ClusterStatus, NodeStatus,
+    args::duration,
     output::{columns, visible_line},
 };
 
@@ -18,7 +24,143 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Between two pictures on a terminal: cursor home and erase below, without flicker.
 const REDRAW: &str = "\x1b[H\x1b[J";
 
-pub(super) async fn status(app: &App, watch: bool) -> Result<(), ClientError> {
+#[derive(Debug, Subcommand)]
+pub(crate) enum ClusterCommand {
+    /// Show the nodes, the leader and which losses are survived
+    #[command(
+        after_help = "Example:\n  chatctl cluster status\n  chatctl cluster status --watch\n\nExit code 0 when a node leads, 3 when none does: then chat is down."
+    )]
+    Status {
+        /// Again every second, until Ctrl-C
+        #[arg(long)]
+        watch: bool,
+    },
+    /// Compare the state of all nodes at one index
+    #[command(
+        after_help = "Example:\n  chatctl cluster verify\n\nExit code 0 when all agree, 4 when one differs, 3 when not all could be compared."
+    )]
+    Verify,
+    /// Admit a node: it learns what there is, and votes by itself when it has caught up
+    #[command(
+        after_help = "Example:\n  node certs issue --dir team --node 6 chat6.example.org     # where the cluster was made\n  node --config node-6/node.toml                            # there\n  chatctl cluster add 6 --peer chat6.example.org:7410 --client https://chat6.example.org:7411"
+    )]
+    Add {
+        /// Its number, as in its certificate
+        node: u64,
+        /// Where its peers reach it
+        #[arg(long, value_name = "HOST:PORT")]
+        peer: String,
+        /// Where its clients reach it
+        #[arg(long, value_name = "URL")]
+        client: String,
+        /// Stay until it votes, also without a terminal
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Have a node leave for good
+    #[command(
+        after_help = "Example:\n  chatctl cluster remove 2\n  chatctl cluster remove 2 --yes"
+    )]
+    Remove {
+        /// Its number
+        node: u64,
+        /// Do not ask
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Take a node whose disk is lost for a new one under its old number and addresses
+    #[command(
+        after_help = "Example:\n  chatctl cluster replace 3\n  node --config node-3/node.toml     # there, with an empty data directory"
+    )]
+    Replace {
+        /// Its number
+        node: u64,
+        /// Do not ask
+        #[arg(long)]
+        yes: bool,
+        /// Stay until it votes, also without a terminal
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Give leadership to a node, or to the best there is
+    #[command(after_help = "Example:\n  chatctl cluster transfer\n  chatctl cluster transfer 4")]
+    Transfer {
+        /// The node that is to lead
+        node: Option<u64>,
+    },
+    /// Have a node lead no more until that is undone or it is started again; it votes and serves on
+    #[command(after_help = "Example:\n  chatctl cluster drain 1\n  chatctl cluster drain 1 --undo")]
+    Drain {
+        /// Its number
+        node: u64,
+        /// It may lead again
+        #[arg(long)]
+        undo: bool,
+    },
+    /// Set what the cluster does by itself when nodes fall silent
+    #[command(after_help = "\
+Settings:
+  auto_shrink  on: go on with fewer voters when some are silent, down to the last one; or off
+  dead_after   who is silent for so long is left out, such as 5s
+  solo_after   one of two goes on alone after so long without the other one, such as 700ms
+  min_copies   on how many disks an acknowledged message is at least: 1, or 2 (then a lone node takes none)
+
+Example:
+  chatctl cluster set auto_shrink on
+  chatctl cluster set dead_after 10s")]
+    Set {
+        /// Which one
+        key: ClusterKey,
+        /// Its value
+        value: String,
+    },
+}
+
+/// A setting of the cluster.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+#[value(rename_all = "snake_case")]
+pub(crate) enum ClusterKey {
+    AutoShrink,
+    DeadAfter,
+    SoloAfter,
+    MinCopies,
+}
+
+impl ClusterKey {
+    /// The setting as the API takes it.
+    pub(crate) fn with(self, value: &str) -> Result<Value, String> {
+        let millis = || duration(value).map(|time| time.as_millis());
+        match (self, value) {
+            (Self::AutoShrink, "on") => Ok(json!({"auto_shrink": true})),
+            (Self::AutoShrink, "off") => Ok(json!({"auto_shrink": false})),
+            (Self::AutoShrink, _) => Err(format!("{value:?} is neither on nor off")),
+            (Self::DeadAfter, _) => Ok(json!({"dead_after_ms": millis()?})),
+            (Self::SoloAfter, _) => Ok(json!({"solo_after_ms": millis()?})),
+            (Self::MinCopies, "1") => Ok(json!({"min_copies": 1})),
+            (Self::MinCopies, "2") => Ok(json!({"min_copies": 2})),
+            (Self::MinCopies, _) => Err(format!("{value:?} is neither 1 nor 2")),
+        }
+    }
+}
+
+pub(super) async fn perform(app: &App, command: ClusterCommand) -> Result<(), ClientError> {
+    match command {
+        ClusterCommand::Status { watch } => status(app, watch).await,
+        ClusterCommand::Verify => verify::verify(app).await,
+        ClusterCommand::Add { node, peer, client, wait } => {
+            membership::add(app, node, (&peer, &client), wait).await
+        }
+        ClusterCommand::Remove { node, yes } => membership::remove(app, node, yes).await,
+        ClusterCommand::Replace { node, yes, wait } => {
+            membership::replace(app, node, (yes, wait)).await
+        }
+        ClusterCommand::Transfer { node } => membership::transfer(app, node).await,
+        ClusterCommand::Drain { node, undo } => membership::drain(app, node, undo).await,
+        ClusterCommand::Set { key, value } => membership::set(app, key, &value).await,
+    }
+}
+
+async fn status(app: &App, watch: bool) -> Result<(), ClientError> {
     let client = app.client()?;
     if !watch {
         let state = state::look(client).await?;

@@ -14,6 +14,7 @@ use super::{
         self,
         state::{Full, State},
     },
+    settings::ToldSettings,
 };
 use crate::{
     ClientError, ClusterStatus, Endpoint, Finding, Me, Probe, client::fault::Fault,
@@ -242,7 +243,8 @@ async fn inside(sheet: &mut Sheet<'_>) -> Result<(), ClientError> {
                 return Ok(());
             }
             // Only owners and admins are told the settings, and can change them.
-            let notice = client.told_settings().await.ok().and_then(|told| told.notice);
+            let notice =
+                client.settings_as::<ToldSettings>().await.ok().and_then(|told| told.notice);
             notice.map_or(Ok(()), |notice| sheet.tell(&joining(notice)))
         }
         Err(error) => {

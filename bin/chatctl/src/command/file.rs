@@ -6,15 +6,31 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use clap::Args;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use serde_json::{Map, json};
 use uuid::Uuid;
 
-use super::{admin::kept_for, app::App};
+use super::{app::App, settings::kept_for};
 use crate::{
-    Attachment, Client, ClientError, FileBytes, args::FilesArgs, output::visible_line,
+    Attachment, Client, ClientError, FileBytes,
+    args::{KeepTime, size},
+    output::visible_line,
     types::FileRoom,
 };
+
+#[derive(Args, Debug)]
+pub(crate) struct FilesArgs {
+    /// How large a file may be, up to 100MiB
+    #[arg(long, value_name = "SIZE", value_parser = size)]
+    each: Option<u64>,
+    /// How much all files together may take, up to 50GiB
+    #[arg(long, value_name = "SIZE", value_parser = size)]
+    all: Option<u64>,
+    /// How long files are kept, even if their messages stay: 5s to 36500d, or forever
+    #[arg(long, value_name = "TIME")]
+    retention: Option<KeepTime>,
+}
 
 /// How many nodes are asked in all, when one after the other fails in the middle.
 const ATTEMPTS_MAX: usize = 5;

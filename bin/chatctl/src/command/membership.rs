@@ -11,10 +11,8 @@ use std::{
 use serde_json::json;
 use tokio::time::{Instant, interval};
 
-use super::app::App;
-use crate::{
-    ClientError, ClusterStatus, Finding, NodeStatus, args::ClusterKey, output::visible_line,
-};
+use super::{app::App, cluster::ClusterKey};
+use crate::{ClientError, ClusterStatus, Finding, NodeStatus, output::visible_line};
 
 /// The pause between two looks at the progress.
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);

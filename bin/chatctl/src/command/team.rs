@@ -2,22 +2,39 @@
 
 use std::time::Duration;
 
+use clap::Args;
 use comfy_table::{Table, presets};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::{
-    account::welcome,
+    account::{Notify, welcome},
     app::{App, Cut},
     password,
     read::all_conversations,
 };
 use crate::{
     ClientError, Target,
-    args::{InviteArgs, Name, Notify, PasswordArgs},
+    args::{ChannelName, Name, PasswordArgs, long_time},
     output::{columns, visible_line},
     types::Audited,
 };
+
+#[derive(Args, Debug)]
+pub(crate) struct InviteArgs {
+    /// How many people may register by it (1, when nothing is said)
+    #[arg(long, value_name = "N")]
+    uses: Option<u32>,
+    /// For how long, such as 12h or 7d (7d, when nothing is said)
+    #[arg(long, value_name = "TIME", value_parser = long_time)]
+    expires: Option<u64>,
+    /// A channel that they are in from the start; repeat it for more
+    #[arg(long, value_name = "NAME")]
+    channel: Vec<ChannelName>,
+    /// End this one instead of making one
+    #[arg(long, value_name = "ID", conflicts_with_all = ["uses", "expires", "channel"])]
+    revoke: Option<u64>,
+}
 
 pub(super) async fn invite(app: &App, args: &InviteArgs) -> Result<(), ClientError> {
     let client = app.client()?;
