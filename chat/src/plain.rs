@@ -102,7 +102,9 @@ pub fn emoji(text: &str) -> bool {
     !is_joined && letters != 1
 }
 
-const fn is_picture(c: char) -> bool {
+/// Is this a character that emoji are made of? Reactions and the search go by this one list.
+#[must_use]
+pub const fn is_picture(c: char) -> bool {
     matches!(c,
         '\u{a9}' | '\u{ae}' | '\u{203c}' | '\u{2049}' | '\u{2122}' | '\u{2139}' | '\u{24c2}'
         | '\u{2190}'..='\u{21ff}' | '\u{2300}'..='\u{23ff}' | '\u{25a0}'..='\u{27bf}'

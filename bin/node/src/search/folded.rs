@@ -8,6 +8,7 @@
 //! no space between words stand together, apart from letters; the same letters written in another way (composed or
 //! not, in full width) are the same here.
 
+use chat::plain::is_picture;
 use unicode_normalization::char::{compose, decompose_canonical, decompose_compatible};
 
 /// A text made plain.
@@ -58,15 +59,10 @@ pub(super) fn class(c: char) -> Class {
         | '\u{200b}'..='\u{200f}'
         | '\u{fe00}'..='\u{fe0f}'
         | '\u{feff}' => Class::Nothing,
-        // Thai, Lao, Myanmar, Khmer; Hangul; kana and Han; pictures.
+        // Thai, Lao, Myanmar, Khmer; Hangul; kana and Han.
         '\u{e01}'..='\u{eff}'
         | '\u{1000}'..='\u{11ff}'
         | '\u{1780}'..='\u{17ff}'
-        | '\u{2190}'..='\u{21ff}'
-        | '\u{2300}'..='\u{23ff}'
-        | '\u{25a0}'..='\u{27bf}'
-        | '\u{2934}'..='\u{2935}'
-        | '\u{2b00}'..='\u{2bff}'
         | '\u{3005}'..='\u{3007}'
         | '\u{3041}'..='\u{3096}'
         | '\u{3099}'..='\u{309f}'
@@ -77,8 +73,8 @@ pub(super) fn class(c: char) -> Class {
         | '\u{4e00}'..='\u{9fff}'
         | '\u{ac00}'..='\u{d7af}'
         | '\u{f900}'..='\u{faff}'
-        | '\u{1f000}'..='\u{1faff}'
         | '\u{20000}'..='\u{3ffff}' => Class::Free,
+        _ if is_picture(c) => Class::Free,
         _ if c.is_alphanumeric() || unicode_normalization::char::is_combining_mark(c) => {
             Class::Letter
         }
@@ -150,11 +146,11 @@ pub(super) fn fold(text: &str, spelled: bool, tell: impl FnMut(Origin)) -> (Stri
     (folding.out, folding.has_other)
 }
 
-/// Is this character made of no others that matter?
+/// Is this character made of no others that matter? `‼` and `⁉` are emoji, of whose parts nothing would be left.
 const fn is_plain(c: char) -> bool {
     matches!(c,
-        '\0'..='\x7f' | '\u{3041}'..='\u{3096}' | '\u{30a1}'..='\u{30fa}' | '\u{4e00}'..='\u{9fff}'
-        | '\u{ac00}'..='\u{d7a3}')
+        '\0'..='\x7f' | '‼' | '⁉' | '\u{3041}'..='\u{3096}' | '\u{30a1}'..='\u{30fa}'
+        | '\u{4e00}'..='\u{9fff}' | '\u{ac00}'..='\u{d7a3}')
 }
 
 struct Folding<F> {

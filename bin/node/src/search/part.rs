@@ -28,7 +28,7 @@ use super::{
 /// So a file begins.
 const MARK: [u8; 8] = *b"HFsearch";
 /// Rises when the layout changes, or how texts are folded: older parts are made again.
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 const HEAD_BYTES: usize = 16;
 /// Bytes of text that a block has, or one text.
 const BLOCK_BYTES: usize = 2 << 10;
