@@ -95,7 +95,8 @@ pub const SAVED_MAX: usize = 1_000;
 /// Files, those that are on their way included.
 pub const FILES_MAX: usize = 262_144;
 /// Files of one account: its share of [`FILES_MAX`].
-pub const FILES_OF_ONE_MAX: usize = 65_536;
+#[expect(clippy::cast_possible_truncation, reason = "the number of shares is small")]
+pub const FILES_OF_ONE_MAX: usize = FILES_MAX / FILE_SHARES as usize;
 /// Files that one message brings.
 pub const FILES_PER_MESSAGE_MAX: usize = 10;
 /// Files of an account that are in no message yet.
