@@ -14,11 +14,61 @@ use crate::{
 /// Bytes held at a time: so many that held bytes seldom have to be moved.
 const HELD_BYTES: usize = 8 * PART_BYTES_MAX;
 
-/// What is still to be read.
-pub(super) struct Input<I, B> {
-    pieces: I,
+/// Why reading ends. The error of a source stays with the source, so that only [`Pieces`] is compiled anew for each
+/// kind of it.
+pub(super) type Fault = CheckpointError<()>;
+
+/// Where the bytes come from.
+pub(super) trait Source {
+    /// Adds bytes until [`HELD_BYTES`] are held, or none is left.
+    fn fill(&mut self, held: &mut Vec<u8>) -> Result<(), Fault>;
+}
+
+/// A source of pieces of any size.
+pub(super) struct Pieces<I, B, E> {
+    rest: I,
     /// The newest piece, and how many of its bytes are held already; none after the last piece.
     piece: Option<(B, usize)>,
+    failed: Option<E>,
+}
+
+impl<I: Iterator<Item = Result<B, E>>, B, E> Pieces<I, B, E> {
+    pub(super) fn new(mut rest: I) -> Result<Self, CheckpointError<E>> {
+        let piece = rest.next().transpose().map_err(CheckpointError::Source)?;
+        Ok(Self { rest, piece: piece.map(|piece| (piece, 0)), failed: None })
+    }
+
+    /// The fault, with the error of this source if that caused it.
+    pub(super) fn explain(self, fault: Fault) -> CheckpointError<E> {
+        match fault {
+            Fault::Source(()) => CheckpointError::Source(self.failed.expect("kept by `fill`")),
+            Fault::UpgradeNeeded => CheckpointError::UpgradeNeeded,
+            Fault::Malformed { offset } => CheckpointError::Malformed { offset },
+        }
+    }
+}
+
+impl<I: Iterator<Item = Result<B, E>>, B: AsRef<[u8]>, E> Source for Pieces<I, B, E> {
+    fn fill(&mut self, held: &mut Vec<u8>) -> Result<(), Fault> {
+        while held.len() < HELD_BYTES
+            && let Some((piece, used)) = &mut self.piece
+        {
+            let rest = piece.as_ref().get(*used..).unwrap_or_default();
+            let fits = rest.len().min(HELD_BYTES.saturating_sub(held.len()));
+            held.extend_from_slice(rest.get(..fits).unwrap_or_default());
+            *used = used.saturating_add(fits);
+            if fits == rest.len() {
+                let next = self.rest.next().transpose().map_err(|error| self.failed = Some(error));
+                self.piece = next.map_err(Fault::Source)?.map(|piece| (piece, 0));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// What is still to be read.
+pub(super) struct Input<'s> {
+    source: &'s mut dyn Source,
     /// The bytes held, and how many of them are read.
     held: Vec<u8>,
     read: usize,
@@ -26,17 +76,13 @@ pub(super) struct Input<I, B> {
     offset: u64,
 }
 
-impl<I: Iterator<Item = Result<B, E>>, B: AsRef<[u8]>, E> Input<I, B> {
-    pub(super) fn new(mut pieces: I) -> Result<Self, CheckpointError<E>> {
-        let piece = pieces.next().transpose().map_err(CheckpointError::Source)?;
-        let held = Vec::with_capacity(HELD_BYTES);
-        Ok(Self { pieces, piece: piece.map(|piece| (piece, 0)), held, read: 0, offset: 0 })
+impl<'s> Input<'s> {
+    pub(super) fn new(source: &'s mut dyn Source) -> Self {
+        Self { source, held: Vec::with_capacity(HELD_BYTES), read: 0, offset: 0 }
     }
 
     /// The next part, if it is written in the one right way.
-    pub(super) fn part<'a, T: Deserialize<'a> + Serialize>(
-        &'a mut self,
-    ) -> Result<T, CheckpointError<E>> {
+    pub(super) fn part<'a, T: Deserialize<'a> + Serialize>(&'a mut self) -> Result<T, Fault> {
         self.hold()?;
         let read = take(ahead(&self.held, self.read));
         let (part, bytes) = read.map_err(|error| match error {
@@ -50,7 +96,7 @@ impl<I: Iterator<Item = Result<B, E>>, B: AsRef<[u8]>, E> Input<I, B> {
     }
 
     /// The next bytes, which stand behind their number.
-    pub(super) fn raw(&mut self) -> Result<&[u8], CheckpointError<E>> {
+    pub(super) fn raw(&mut self) -> Result<&[u8], Fault> {
         let count = self.part::<usize>()?;
         self.hold()?;
         let rest = ahead(&self.held, self.read);
@@ -60,42 +106,30 @@ impl<I: Iterator<Item = Result<B, E>>, B: AsRef<[u8]>, E> Input<I, B> {
     }
 
     /// What was made of the last part; an error when nothing could be.
-    pub(super) fn made<T>(&self, made: Option<T>) -> Result<T, CheckpointError<E>> {
+    pub(super) fn made<T>(&self, made: Option<T>) -> Result<T, Fault> {
         made.ok_or(CheckpointError::Malformed { offset: self.offset })
     }
 
     /// Is nothing left?
-    pub(super) fn is_at_end(&mut self) -> Result<bool, CheckpointError<E>> {
+    pub(super) fn is_at_end(&mut self) -> Result<bool, Fault> {
         self.hold()?;
         Ok(self.read == self.held.len())
     }
 
     /// Check that nothing is left.
-    pub(super) fn end(mut self) -> Result<(), CheckpointError<E>> {
+    pub(super) fn end(mut self) -> Result<(), Fault> {
         let is_at_end = self.is_at_end()?;
         self.made(is_at_end.then_some(()))
     }
 
     /// Hold the longest part that may come, if that much is left.
-    fn hold(&mut self) -> Result<(), CheckpointError<E>> {
+    fn hold(&mut self) -> Result<(), Fault> {
         if self.held.len().saturating_sub(self.read) >= PART_BYTES_MAX {
             return Ok(());
         }
         self.held.drain(..self.read);
         self.read = 0;
-        while self.held.len() < HELD_BYTES
-            && let Some((piece, used)) = &mut self.piece
-        {
-            let rest = piece.as_ref().get(*used..).unwrap_or_default();
-            let fits = rest.len().min(HELD_BYTES.saturating_sub(self.held.len()));
-            self.held.extend_from_slice(rest.get(..fits).unwrap_or_default());
-            *used = used.saturating_add(fits);
-            if fits == rest.len() {
-                let next = self.pieces.next().transpose().map_err(CheckpointError::Source)?;
-                self.piece = next.map(|piece| (piece, 0));
-            }
-        }
-        Ok(())
+        self.source.fill(&mut self.held)
     }
 }
 

@@ -9,7 +9,7 @@ use crate::{
     checkpoint::{
         AccountPart, CheckpointError, Head, MemberPart, SessionPart, TalkPart, Version,
         authors::Authors,
-        input::Input,
+        input::{Fault, Input, Pieces},
         section::{self, SECTIONS, Section},
     },
     conversation::Conversation,
@@ -36,7 +36,11 @@ impl State {
         known: &[Section],
         pieces: impl IntoIterator<Item = Result<B, E>>,
     ) -> Result<Self, CheckpointError<E>> {
-        let mut input = Input::new(pieces.into_iter())?;
+        let mut pieces = Pieces::new(pieces.into_iter())?;
+        Self::read_parts(known, Input::new(&mut pieces)).map_err(|fault| pieces.explain(fault))
+    }
+
+    fn read_parts(known: &[Section], mut input: Input<'_>) -> Result<Self, Fault> {
         let version = input.part()?;
         let head = input.part::<Head>()?;
         let mut state = input.made(Self::begun(&head))?;
@@ -57,10 +61,7 @@ impl State {
     }
 }
 
-fn read_account<B: AsRef<[u8]>, E>(
-    input: &mut Input<impl Iterator<Item = Result<B, E>>, B>,
-    state: &mut State,
-) -> Result<(), CheckpointError<E>> {
+fn read_account(input: &mut Input<'_>, state: &mut State) -> Result<(), Fault> {
     let part = input.part::<AccountPart<'_>>()?;
     let (id, requests, sessions, hidden) = (part.id, part.requests, part.sessions, part.hidden);
     let account = state.account_of(&part);
@@ -82,9 +83,7 @@ fn read_account<B: AsRef<[u8]>, E>(
     Ok(())
 }
 
-fn read_session<B: AsRef<[u8]>, E>(
-    input: &mut Input<impl Iterator<Item = Result<B, E>>, B>,
-) -> Result<(SessionId, Session), CheckpointError<E>> {
+fn read_session(input: &mut Input<'_>) -> Result<(SessionId, Session), Fault> {
     let part = input.part::<SessionPart>()?;
     input.made(part.has_fair_counts().then_some(()))?;
     let tokens = (0..part.tokens).map(|_| input.part()).collect::<Result<Vec<_>, _>>()?;
@@ -92,11 +91,7 @@ fn read_session<B: AsRef<[u8]>, E>(
     Ok((part.id, Session::resumed(part.opened_us, tokens, access)))
 }
 
-fn read_talk<B: AsRef<[u8]>, E>(
-    input: &mut Input<impl Iterator<Item = Result<B, E>>, B>,
-    state: &mut State,
-    authors: &mut Authors,
-) -> Result<(), CheckpointError<E>> {
+fn read_talk(input: &mut Input<'_>, state: &mut State, authors: &mut Authors) -> Result<(), Fault> {
     let part = input.part::<TalkPart<'_>>()?;
     let (id, members, messages) = (part.id, part.members, part.messages);
     let kind = state.kind_of(&part);

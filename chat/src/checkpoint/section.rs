@@ -12,7 +12,12 @@ use alloc::{boxed::Box, vec::Vec};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    checkpoint::{CheckpointError, Version, face, file, input::Input, output::Output, talk, team},
+    checkpoint::{
+        CheckpointError, Version, face, file,
+        input::{Fault, Input},
+        output::{Output, Written},
+        talk, team,
+    },
     command::is_encoded_as,
     hash, setting,
     state::State,
@@ -81,10 +86,7 @@ impl<'a> Sections<'a> {
         if self.0.is_empty() { Version::V1 } else { Version::V2 }
     }
 
-    pub(super) fn write<E>(
-        self,
-        output: &mut Output<'_, impl FnMut(&[u8]) -> Result<(), E>>,
-    ) -> Result<(), E> {
+    pub(super) fn write(self, output: &mut Output<'_>) -> Written {
         for (tag, mut items) in self.0 {
             let count = u64::try_from(items.len()).unwrap_or(u64::MAX);
             output.put(&SectionPart { tag, items: count })?;
@@ -95,11 +97,11 @@ impl<'a> Sections<'a> {
 }
 
 /// All sections of a checkpoint, which has one at least.
-pub(super) fn read<B: AsRef<[u8]>, E>(
-    input: &mut Input<impl Iterator<Item = Result<B, E>>, B>,
+pub(super) fn read(
+    input: &mut Input<'_>,
     state: &mut State,
     known: &[Section],
-) -> Result<(), CheckpointError<E>> {
+) -> Result<(), Fault> {
     let mut last = None;
     while last.is_none() || !input.is_at_end()? {
         let SectionPart { tag, items } = input.part()?;

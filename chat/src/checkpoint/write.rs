@@ -4,7 +4,7 @@ use crate::{
     account::Account,
     checkpoint::{
         AccountPart, Head, KindPart, MemberPart, SessionPart, TalkPart,
-        output::Output,
+        output::{Output, Written},
         section::{SECTIONS, Section, Sections},
     },
     conversation::{Conversation, Kind},
@@ -31,8 +31,15 @@ impl State {
         known: &[Section],
         sink: &mut impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
+        // The sink's error stays here, so that only these lines are compiled anew for each kind of sink.
+        let mut failed = None;
+        let mut sink = |piece: &[u8]| sink(piece).map_err(|error| failed = Some(error));
+        let written = self.write_parts(known, Output::new(&mut sink));
+        written.map_err(|()| failed.expect("only the sink fails"))
+    }
+
+    fn write_parts(&self, known: &[Section], mut output: Output<'_>) -> Written {
         let sections = Sections::of(self, known);
-        let mut output = Output::new(sink);
         output.put(&sections.version())?;
         output.put(&Head {
             applied: self.applied(),
@@ -58,11 +65,7 @@ impl State {
     }
 }
 
-fn write_account<E>(
-    output: &mut Output<'_, impl FnMut(&[u8]) -> Result<(), E>>,
-    id: AccountId,
-    account: &Account,
-) -> Result<(), E> {
+fn write_account(output: &mut Output<'_>, id: AccountId, account: &Account) -> Written {
     output.put(&AccountPart {
         id,
         name: &account.name,
@@ -87,11 +90,7 @@ fn write_account<E>(
     account.hidden.keys().try_for_each(|place| output.put(place))
 }
 
-fn write_talk<E>(
-    output: &mut Output<'_, impl FnMut(&[u8]) -> Result<(), E>>,
-    id: ConversationId,
-    conversation: &Conversation,
-) -> Result<(), E> {
+fn write_talk(output: &mut Output<'_>, id: ConversationId, conversation: &Conversation) -> Written {
     let kind = match &conversation.kind {
         Kind::Direct(low, high) => KindPart::Direct(*low, *high),
         Kind::Channel(channel) => KindPart::Channel {
