@@ -11,8 +11,14 @@ use std::{
 };
 
 use axum::Router;
-use axum_server::{Handle, accept::Accept, tls_rustls::RustlsAcceptor};
+use axum_server::{
+    Handle,
+    accept::Accept,
+    tls_rustls::{RustlsAcceptor, RustlsConfig},
+};
+use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use tokio::{
+    io::{AsyncRead, AsyncWrite},
     net::TcpStream,
     sync::{OwnedSemaphorePermit, watch},
 };
@@ -99,22 +105,8 @@ impl Listener {
             stop.graceful_shutdown(Some(drain));
         });
         let bounds = self.options.limits;
-        let places = Places::new(&bounds, clients);
-        let tls = self.reload.config();
-        let served = async {
-            let mut server = axum_server::from_tcp(self.socket)?.handle(handle);
-            bound(&mut server, patience, &bounds);
-            let service = router.into_make_service_with_connect_info::<SocketAddr>();
-            match tls {
-                None => server.acceptor(Prompt::new(places, patience.head)).serve(service).await,
-                Some(config) => {
-                    let acceptor = RustlsAcceptor::new(config)
-                        .handshake_timeout(patience.handshake)
-                        .acceptor(places);
-                    server.acceptor(Prompt::new(acceptor, patience.head)).serve(service).await
-                }
-            }
-        };
+        let door = Door::new(&bounds, clients, self.reload.config(), patience);
+        let served = serve(self.socket, door, handle, router, (patience, &bounds));
         let result = served.await.map_err(|source| HttpError::Serve { address, source });
         stopper.abort();
         if let Some(metrics) = metrics {
@@ -124,7 +116,14 @@ impl Listener {
     }
 }
 
-fn bound(server: &mut axum_server::Server<SocketAddr>, patience: Patience, bounds: &Limits) {
+async fn serve(
+    socket: TcpListener,
+    door: Door,
+    handle: Handle<SocketAddr>,
+    router: Router,
+    (patience, bounds): (Patience, &Limits),
+) -> io::Result<()> {
+    let mut server = axum_server::from_tcp(socket)?.handle(handle);
     let builder = server.http_builder();
     builder
         .http1()
@@ -137,21 +136,62 @@ fn bound(server: &mut axum_server::Server<SocketAddr>, patience: Patience, bound
         .max_header_list_size(u32::try_from(bounds.head_bytes).unwrap_or(u32::MAX))
         .keep_alive_interval(patience.head)
         .keep_alive_timeout(patience.head);
+    let service = router.into_make_service_with_connect_info::<SocketAddr>();
+    server.acceptor(Prompt::new(door, patience.head)).serve(service).await
 }
 
 /// Serves the metrics on loopback, to the last moment. A few places suffice, since few ask.
 async fn scraped(socket: TcpListener, router: Router, clients: Clients) {
     let few = limits::METRICS_CONNECTIONS_MAX;
     let bounds = Limits { connections: few, connections_per_address: few, ..Limits::DEFAULT };
-    let places = Places::new(&bounds, clients);
-    let served = async {
-        let mut server = axum_server::from_tcp(socket)?;
-        bound(&mut server, Patience::default(), &bounds);
-        let places = Prompt::new(places, Patience::default().head);
-        server.acceptor(places).serve(router.into_make_service()).await
-    };
-    if let Err(error) = served.await {
+    let patience = Patience::default();
+    let door = Door::new(&bounds, clients, None, patience);
+    if let Err(error) = serve(socket, door, Handle::new(), router, (patience, &bounds)).await {
         tracing::error!(%error, "the metrics are no longer served");
+    }
+}
+
+/// Gives a connection its place, and speaks TLS on it if there is a certificate.
+#[derive(Clone)]
+enum Door {
+    Plain(Places),
+    Tls(RustlsAcceptor<Places>),
+}
+
+/// A connection with or without TLS: as one type, so that HTTP is compiled once and not for each.
+trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
+
+impl Door {
+    fn new(
+        bounds: &Limits,
+        clients: Clients,
+        tls: Option<RustlsConfig>,
+        patience: Patience,
+    ) -> Self {
+        let places = Places::new(bounds, clients);
+        let Some(config) = tls else { return Self::Plain(places) };
+        Self::Tls(
+            RustlsAcceptor::new(config).handshake_timeout(patience.handshake).acceptor(places),
+        )
+    }
+}
+
+impl<S: Send + 'static> Accept<TcpStream, S> for Door {
+    type Stream = Box<dyn Connection>;
+    type Service = S;
+    type Future = BoxFuture<'static, io::Result<(Self::Stream, S)>>;
+
+    fn accept(&self, stream: TcpStream, service: S) -> Self::Future {
+        fn boxed<T>((stream, _): (impl Connection + 'static, T)) -> Box<dyn Connection> {
+            Box::new(stream)
+        }
+        let stream = match self {
+            Self::Plain(places) => places.accept(stream, ()).map_ok(boxed).boxed(),
+            Self::Tls(tls) => tls.accept(stream, ()).map_ok(boxed).boxed(),
+        };
+        stream.map_ok(|stream| (stream, service)).boxed()
     }
 }
 
