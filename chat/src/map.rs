@@ -17,7 +17,7 @@
 //! How the entries are divided into leaves depends on the past, and shows in no comparison and in no iteration.
 
 use alloc::{sync::Arc, vec::Vec};
-use core::{borrow::Borrow, fmt, iter, mem, ops::Bound};
+use core::{borrow::Borrow, fmt, mem, ops::Bound, slice};
 
 /// Entries of a full leaf.
 const LEAF_MAX: usize = 32;
@@ -36,6 +36,13 @@ struct Leaf<K, V> {
     end: K,
 }
 
+/// Entries of a map, in order. Written out, since a chain of adapters would be compiled anew for every kind of map.
+pub(crate) struct Iter<'a, K, V> {
+    front: slice::Iter<'a, (K, V)>,
+    between: slice::Iter<'a, Leaf<K, V>>,
+    back: slice::Iter<'a, (K, V)>,
+}
+
 impl<K, V> Map<K, V> {
     pub(crate) const fn new() -> Self {
         Self { others: Vec::new(), last: Vec::new(), len: 0 }
@@ -45,10 +52,8 @@ impl<K, V> Map<K, V> {
         self.len
     }
 
-    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> {
-        let others = self.others.iter().map(|leaf| &*leaf.entries);
-        let entries = others.chain(iter::once(&self.last)).flatten();
-        entries.map(|(key, value)| (key, value))
+    pub(crate) fn iter(&self) -> Iter<'_, K, V> {
+        Iter { front: [].iter(), between: self.others.iter(), back: self.last.iter() }
     }
 
     pub(crate) fn keys(&self) -> impl DoubleEndedIterator<Item = &K> {
@@ -111,10 +116,7 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
     }
 
     /// The entries from `start` on.
-    pub(crate) fn after<'a, Q: Ord + ?Sized>(
-        &'a self,
-        start: Bound<&Q>,
-    ) -> impl Iterator<Item = (&'a K, &'a V)> + use<'a, Q, K, V>
+    pub(crate) fn after<Q: Ord + ?Sized>(&self, start: Bound<&Q>) -> Iter<'_, K, V>
     where
         K: Borrow<Q>,
     {
@@ -128,8 +130,9 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
                 (at, place + usize::from(is_skipped))
             }
         };
-        let leaves = (at..=self.others.len()).flat_map(|at| self.leaf(at));
-        leaves.skip(place).map(|(key, value)| (key, value))
+        let back = if at < self.others.len() { &*self.last } else { &[] };
+        let between = self.others.get(at + 1..).unwrap_or_default();
+        Iter { front: self.leaf(at)[place..].iter(), between: between.iter(), back: back.iter() }
     }
 
     /// Put a value in; returns the one that the key had before.
@@ -221,6 +224,34 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
             Some(leaf) => Arc::make_mut(&mut leaf.entries),
             None => &mut self.last,
         }
+    }
+}
+
+impl<'a, K, V> Iterator for Iter<'a, K, V> {
+    type Item = (&'a K, &'a V);
+
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.front.len() == 0
+            && let Some(leaf) = self.between.next()
+        {
+            self.front = leaf.entries.iter();
+        }
+        let (key, value) =
+            if self.front.len() > 0 { &mut self.front } else { &mut self.back }.next()?;
+        Some((key, value))
+    }
+}
+
+impl<K, V> DoubleEndedIterator for Iter<'_, K, V> {
+    fn next_back(&mut self) -> Option<Self::Item> {
+        if self.back.len() == 0
+            && let Some(leaf) = self.between.next_back()
+        {
+            self.back = leaf.entries.iter();
+        }
+        let (key, value) =
+            if self.back.len() > 0 { &mut self.back } else { &mut self.front }.next_back()?;
+        Some((key, value))
     }
 }
 

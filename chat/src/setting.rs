@@ -48,7 +48,7 @@ pub struct Settings {
 /// One thing, or nothing.
 pub(crate) const RETENTION: Section = Section {
     tag: 12,
-    items: |state| all(|| state.settings.retention_us.into_iter()),
+    items: |state| all(state.settings.retention_us.into_iter()),
     take: |state, bytes| {
         let within_us = item::<u64>(bytes)?;
         limits::retention(within_us).ok()?;

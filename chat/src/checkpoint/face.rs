@@ -12,7 +12,7 @@ use crate::{
 
 pub(super) const PICTURES: Section = Section {
     tag: 24,
-    items: |state| all(|| state.faces.people()),
+    items: |state| all(state.faces.people()),
     take: |state, bytes| {
         let (account, image) = item::<(AccountId, Image)>(bytes)?;
         let is_living = state.accounts.get(account).is_some_and(|account| !account.deleted);
@@ -24,7 +24,7 @@ pub(super) const PICTURES: Section = Section {
 
 pub(super) const TEAM_EMOJI: Section = Section {
     tag: 25,
-    items: |state| all(|| state.faces.all_emoji()),
+    items: |state| all(state.faces.all_emoji()),
     take: |state, bytes| {
         let (name, emoji) = item::<(String, Emoji)>(bytes)?;
         let is_fair = limits::is_name(&name)

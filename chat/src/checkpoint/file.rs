@@ -19,7 +19,7 @@ pub(super) const LIMITS: Section = Section {
     tag: 20,
     items: |state| {
         let limits = state.files.limits;
-        all(move || (limits != FileLimits::default()).then_some(limits).into_iter())
+        all((limits != FileLimits::default()).then_some(limits).into_iter())
     },
     take: |state, bytes| {
         let read = item::<FileLimits>(bytes)?;
@@ -48,20 +48,18 @@ struct FilePart {
 pub(super) const FILES: Section = Section {
     tag: 21,
     items: |state| {
-        all(|| {
-            state.files.iter().map(|(id, file)| FilePart {
-                id,
-                by: file.by,
-                about: NewFile {
-                    name: file.name.clone(),
-                    kind: file.kind.clone(),
-                    bytes: file.bytes,
-                    size: file.size,
-                },
-                begun_us: file.begun_us,
-                preview: file.preview,
-            })
-        })
+        all(state.files.iter().map(|(id, file)| FilePart {
+            id,
+            by: file.by,
+            about: NewFile {
+                name: file.name.clone(),
+                kind: file.kind.clone(),
+                bytes: file.bytes,
+                size: file.size,
+            },
+            begun_us: file.begun_us,
+            preview: file.preview,
+        }))
     },
     take: |state, bytes| {
         let FilePart { id, by, about, begun_us, preview } = item(bytes)?;
@@ -92,15 +90,13 @@ type Pieces = (FileId, u64, Vec<u64>);
 pub(super) const PIECES: Section = Section {
     tag: 22,
     items: |state| {
-        all(|| {
-            state.files.iter().flat_map(|(id, file)| {
-                let mut upto = 0;
-                shared(file.pieces.iter().copied()).map(move |part| {
-                    upto += part.len() as u64 * PIECE_BYTES_MAX as u64;
-                    (id, upto.min(file.received), part)
-                })
+        all(state.files.iter().flat_map(|(id, file)| {
+            let mut upto = 0;
+            shared(file.pieces.iter().copied()).map(move |part| {
+                upto += part.len() as u64 * PIECE_BYTES_MAX as u64;
+                (id, upto.min(file.received), part)
             })
-        })
+        }))
     },
     take: |state, bytes| {
         let (id, received, part) = item::<Pieces>(bytes)?;
@@ -127,13 +123,10 @@ pub(super) const PIECES: Section = Section {
 pub(super) const ATTACHED: Section = Section {
     tag: 23,
     items: |state| {
-        all(|| {
-            talks(state).flat_map(|(id, talk)| {
-                let files = talk.extras.files.iter();
-                shared(files.map(|((seq, at), file)| (*seq, *at, *file)))
-                    .map(move |part| (id, part))
-            })
-        })
+        all(talks(state).flat_map(|(id, talk)| {
+            let files = talk.extras.files.iter();
+            shared(files.map(|((seq, at), file)| (*seq, *at, *file))).map(move |part| (id, part))
+        }))
     },
     take: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<(u64, u8, FileId)>)>(bytes)?;

@@ -34,7 +34,7 @@ pub(crate) struct Section {
     pub(crate) take: fn(&mut State, &[u8]) -> Option<()>,
 }
 
-pub(crate) type Items<'a> = Box<dyn ExactSizeIterator<Item = Vec<u8>> + 'a>;
+pub(crate) type Items<'a> = Box<dyn Iterator<Item = Vec<u8>> + 'a>;
 
 /// All that this build knows, tags ascending.
 pub(super) const SECTIONS: &[Section] = &[
@@ -73,12 +73,15 @@ struct SectionPart {
 }
 
 /// The sections that a state has, on their way out.
-pub(super) struct Sections<'a>(Vec<(u8, Items<'a>)>);
+pub(super) struct Sections<'a>(Vec<(SectionPart, Items<'a>)>);
 
 impl<'a> Sections<'a> {
     pub(super) fn of(state: &'a State, known: &[Section]) -> Self {
-        let all = known.iter().map(|section| (section.tag, (section.items)(state)));
-        Self(all.filter(|(_, items)| items.len() > 0).collect())
+        let all = known.iter().filter_map(|Section { tag, items, .. }| {
+            let part = SectionPart { tag: *tag, items: items(state).map(|_| 1).sum() };
+            (part.items > 0).then(|| (part, items(state)))
+        });
+        Self(all.collect())
     }
 
     /// The oldest version that can say everything in these sections.
@@ -87,9 +90,8 @@ impl<'a> Sections<'a> {
     }
 
     pub(super) fn write(self, output: &mut Output<'_>) -> Written {
-        for (tag, mut items) in self.0 {
-            let count = u64::try_from(items.len()).unwrap_or(u64::MAX);
-            output.put(&SectionPart { tag, items: count })?;
+        for (part, mut items) in self.0 {
+            output.put(&part)?;
             items.try_for_each(|item| output.put_raw(&item))?;
         }
         Ok(())
@@ -131,32 +133,9 @@ pub(crate) fn item<'a, T: Deserialize<'a> + Serialize>(bytes: &'a [u8]) -> Optio
 }
 
 /// The items of a section: they are counted first, and written one at a time.
-pub(crate) fn all<'a, T: Serialize, I: Iterator<Item = T> + 'a>(
-    items: impl Fn() -> I,
-) -> Items<'a> {
-    Box::new(Counted { left: items().count(), items: items() })
+pub(crate) fn all<'a>(items: impl Iterator<Item = impl Serialize> + 'a) -> Items<'a> {
+    Box::new(items.map(|item| match postcard::to_extend(&item, Vec::new()) {
+        Ok(bytes) => bytes,
+        Err(error) => unreachable!("an item of a section encodes: {error}"),
+    }))
 }
-
-struct Counted<I> {
-    left: usize,
-    items: I,
-}
-
-impl<T: Serialize, I: Iterator<Item = T>> Iterator for Counted<I> {
-    type Item = Vec<u8>;
-
-    fn next(&mut self) -> Option<Vec<u8>> {
-        let item = self.items.next()?;
-        self.left = self.left.saturating_sub(1);
-        match postcard::to_extend(&item, Vec::new()) {
-            Ok(bytes) => Some(bytes),
-            Err(error) => unreachable!("an item of a section encodes: {error}"),
-        }
-    }
-
-    fn size_hint(&self) -> (usize, Option<usize>) {
-        (self.left, Some(self.left))
-    }
-}
-
-impl<T: Serialize, I: Iterator<Item = T>> ExactSizeIterator for Counted<I> {}

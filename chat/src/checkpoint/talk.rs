@@ -19,11 +19,9 @@ const SHARED_MAX: usize = 256;
 pub(super) const EMOJI: Section = Section {
     tag: 14,
     items: |state| {
-        all(|| {
-            talks(state).flat_map(|(id, talk)| {
-                talk.extras.reactions.emoji().map(move |(number, text)| (id, number, text))
-            })
-        })
+        all(talks(state).flat_map(|(id, talk)| {
+            talk.extras.reactions.emoji().map(move |(number, text)| (id, number, text))
+        }))
     },
     take: |state, bytes| {
         let (id, number, text) = item::<(ConversationId, u32, String)>(bytes)?;
@@ -35,11 +33,9 @@ pub(super) const EMOJI: Section = Section {
 pub(super) const REACTIONS: Section = Section {
     tag: 15,
     items: |state| {
-        all(|| {
-            talks(state).flat_map(|(id, talk)| {
-                shared(talk.extras.reactions.iter()).map(move |part| (id, part))
-            })
-        })
+        all(talks(state).flat_map(|(id, talk)| {
+            shared(talk.extras.reactions.iter()).map(move |part| (id, part))
+        }))
     },
     take: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<Reaction>)>(bytes)?;
@@ -56,11 +52,9 @@ pub(super) const REACTIONS: Section = Section {
 pub(super) const MENTIONS: Section = Section {
     tag: 16,
     items: |state| {
-        all(|| {
-            talks(state).flat_map(|(id, talk)| {
-                shared(talk.extras.mentions.from(0)).map(move |part| (id, part))
-            })
-        })
+        all(talks(state).flat_map(|(id, talk)| {
+            shared(talk.extras.mentions.from(0)).map(move |part| (id, part))
+        }))
     },
     take: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<(u64, u32)>)>(bytes)?;
@@ -79,11 +73,8 @@ pub(super) const MENTIONS: Section = Section {
 pub(super) const THREADS: Section = Section {
     tag: 17,
     items: |state| {
-        all(|| {
-            talks(state).flat_map(|(id, talk)| {
-                shared(talk.extras.threads.iter()).map(move |part| (id, part))
-            })
-        })
+        all(talks(state)
+            .flat_map(|(id, talk)| shared(talk.extras.threads.iter()).map(move |part| (id, part))))
     },
     take: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<(u64, u64)>)>(bytes)?;
@@ -101,9 +92,7 @@ pub(super) const THREADS: Section = Section {
 pub(super) const PINS: Section = Section {
     tag: 18,
     items: |state| {
-        all(|| {
-            talks(state).flat_map(|(id, talk)| talk.extras.pins.keys().map(move |seq| (id, *seq)))
-        })
+        all(talks(state).flat_map(|(id, talk)| talk.extras.pins.keys().map(move |seq| (id, *seq))))
     },
     take: |state, bytes| {
         let (id, seq) = item::<(ConversationId, u64)>(bytes)?;
@@ -116,7 +105,7 @@ pub(super) const PINS: Section = Section {
 
 pub(super) const SAVED: Section = Section {
     tag: 19,
-    items: |state| all(|| state.team.saved.iter()),
+    items: |state| all(state.team.saved.iter()),
     take: |state, bytes| {
         let ((account, message), id) = item::<((AccountId, MessageId), ConversationId)>(bytes)?;
         let is_living = state.accounts.get(account).is_some_and(|account| !account.deleted);

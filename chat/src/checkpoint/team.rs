@@ -19,7 +19,7 @@ use crate::{
 
 pub(super) const INVITES: Section = Section {
     tag: 1,
-    items: |state| all(|| state.team.invites.iter()),
+    items: |state| all(state.team.invites.iter()),
     take: |state, bytes| {
         let (token, invite) = item::<(TokenHash, Invite)>(bytes)?;
         let is_fair = state.accounts.get(invite.by).is_some()
@@ -36,7 +36,7 @@ pub(super) const INVITES: Section = Section {
 
 pub(super) const RESETS: Section = Section {
     tag: 2,
-    items: |state| all(|| state.team.resets.iter()),
+    items: |state| all(state.team.resets.iter()),
     take: |state, bytes| {
         let (token, link) = item::<(TokenHash, Link)>(bytes)?;
         let is_fair = state.is_living(link.account) && state.team.resets.len() < RESETS_MAX;
@@ -47,7 +47,7 @@ pub(super) const RESETS: Section = Section {
 
 pub(super) const PROFILES: Section = Section {
     tag: 3,
-    items: |state| all(|| state.team.profiles.iter()),
+    items: |state| all(state.team.profiles.iter()),
     take: |state, bytes| {
         let (account, profile) = item::<(AccountId, Profile)>(bytes)?;
         limits::display_name(&profile.display_name).ok()?;
@@ -59,7 +59,7 @@ pub(super) const PROFILES: Section = Section {
 
 pub(super) const AUDIT: Section = Section {
     tag: 4,
-    items: |state| all(|| state.team.audit.iter()),
+    items: |state| all(state.team.audit.iter()),
     take: |state, bytes| {
         let (index, audited) = item::<(u64, Audited)>(bytes)?;
         let is_fair = index <= state.applied() && state.team.audit.len() < AUDIT_MAX;
@@ -70,7 +70,7 @@ pub(super) const AUDIT: Section = Section {
 
 pub(super) const FOR_NEWCOMERS: Section = Section {
     tag: 5,
-    items: |state| all(|| state.team.for_newcomers.keys()),
+    items: |state| all(state.team.for_newcomers.keys()),
     take: |state, bytes| {
         let id = item::<ConversationId>(bytes)?;
         let is_fair = state.channel_at(id).is_some_and(|channel| !channel.private)
@@ -85,7 +85,7 @@ pub(super) const ARCHIVED: Section = Section {
     items: |state| {
         let archived =
             |(id, talk): (_, &alloc::sync::Arc<Conversation>)| talk.is_archived().then_some(id);
-        all(|| state.conversations.iter().filter_map(archived))
+        all(state.conversations.iter().filter_map(archived))
     },
     take: |state, bytes| {
         let id = item::<ConversationId>(bytes)?;
@@ -98,15 +98,13 @@ pub(super) const ARCHIVED: Section = Section {
 pub(super) const RUNNERS: Section = Section {
     tag: 7,
     items: |state| {
-        all(|| {
-            state.conversations.iter().flat_map(|(id, talk)| {
-                let runners = match &talk.kind {
-                    Kind::Channel(channel) => Some(channel.runners.keys()),
-                    Kind::Direct(..) => None,
-                };
-                runners.into_iter().flatten().map(move |account| (*id, *account))
-            })
-        })
+        all(state.conversations.iter().flat_map(|(id, talk)| {
+            let runners = match &talk.kind {
+                Kind::Channel(channel) => Some(channel.runners.keys()),
+                Kind::Direct(..) => None,
+            };
+            runners.into_iter().flatten().map(move |account| (*id, *account))
+        }))
     },
     take: |state, bytes| {
         let (id, account) = item::<(ConversationId, AccountId)>(bytes)?;
@@ -120,7 +118,7 @@ pub(super) const SUSPENDED: Section = Section {
     items: |state| {
         let suspended = state.accounts.iter().filter(|(_, account)| account.suspended);
         let suspended: Vec<_> = suspended.map(|(id, _)| id).collect();
-        all(move || suspended.clone().into_iter())
+        all(suspended.into_iter())
     },
     take: |state, bytes| {
         let id = item::<AccountId>(bytes)?;
@@ -137,14 +135,11 @@ pub(super) const SUSPENDED: Section = Section {
 pub(super) const KEPT_SESSIONS: Section = Section {
     tag: 9,
     items: |state| {
-        all(|| {
-            state.accounts.iter().flat_map(|(account, known)| {
-                let kept =
-                    |(_, session): &(&SessionId, &Session)| session.used_us > session.opened_us;
-                let kept = known.sessions.iter().filter(kept);
-                kept.map(move |(id, session)| (account, *id, session.used_us))
-            })
-        })
+        all(state.accounts.iter().flat_map(|(account, known)| {
+            let kept = |(_, session): &(&SessionId, &Session)| session.used_us > session.opened_us;
+            let kept = known.sessions.iter().filter(kept);
+            kept.map(move |(id, session)| (account, *id, session.used_us))
+        }))
     },
     take: |state, bytes| {
         let (account, id, used_us) = item::<(AccountId, SessionId, u64)>(bytes)?;
@@ -158,7 +153,7 @@ pub(super) const KEPT_SESSIONS: Section = Section {
 
 pub(super) const PREFERENCES: Section = Section {
     tag: 10,
-    items: |state| all(|| state.team.preferences.iter()),
+    items: |state| all(state.team.preferences.iter()),
     take: |state, bytes| {
         let ((account, key), value) = item::<((AccountId, String), String)>(bytes)?;
         limits::preference(&key, &value).ok()?;
@@ -172,7 +167,7 @@ pub(super) const GROUPS: Section = Section {
     items: |state| {
         let groups =
             |(id, talk): (_, &alloc::sync::Arc<Conversation>)| talk.is_group().then_some(id);
-        all(|| state.conversations.iter().filter_map(groups))
+        all(state.conversations.iter().filter_map(groups))
     },
     take: |state, bytes| {
         let id = item::<ConversationId>(bytes)?;
@@ -184,7 +179,7 @@ pub(super) const GROUPS: Section = Section {
 
 pub(super) const KEPT: Section = Section {
     tag: 13,
-    items: |state| all(|| state.team.kept.iter()),
+    items: |state| all(state.team.kept.iter()),
     take: |state, bytes| {
         let (id, kept) = item::<(ConversationId, Kept)>(bytes)?;
         if let Keep::For { within_us } = kept.keep {
