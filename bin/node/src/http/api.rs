@@ -15,7 +15,8 @@ mod settings;
 mod talk;
 mod team;
 
-use axum::{Router, routing::get};
+use axum::{Router, extract::Request, handler::Handler, response::Response, routing::get};
+use futures_util::future::BoxFuture;
 #[cfg(test)]
 use utoipa::{OpenApi, openapi::OpenApi as Description};
 
@@ -36,6 +37,18 @@ pub(super) struct Table {
     rows: &'static [(&'static str, &'static str)],
 }
 
+/// Any handler as one type: axum's layers around a handler are then compiled once, and not for each route.
+#[derive(Clone)]
+pub(super) struct Boxed(fn(Request, Api) -> BoxFuture<'static, Response>);
+
+impl Handler<Self, Api> for Boxed {
+    type Future = BoxFuture<'static, Response>;
+
+    fn call(self, request: Request, api: Api) -> Self::Future {
+        self.0(request, api)
+    }
+}
+
 /// Makes a file's `TABLE` of one list: for the router, for the description (`#[utoipa::path]` at each handler),
 /// and for the tests that walk all routes.
 macro_rules! table {
@@ -46,7 +59,9 @@ macro_rules! table {
         struct Described;
 
         pub(in crate::http) const TABLE: $crate::http::api::Table = $crate::http::api::Table {
-            add_to: |router| router$(.route($path, axum::routing::$method($($handler)::+)))+,
+            add_to: |router| router$(.route($path, axum::routing::$method(
+                $crate::http::api::Boxed(|request, api| axum::handler::Handler::call($($handler)::+, request, api))
+            )))+,
             #[cfg(test)]
             describe: <Described as utoipa::OpenApi>::openapi,
             #[cfg(test)]
