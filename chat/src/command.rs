@@ -404,7 +404,10 @@ impl Flavor for Expected<'_> {
     type Output = bool;
 
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        self.try_extend(&[byte])
+        // Most bytes come one by one: comparing slices would be a call for each.
+        let rest = self.0.split_first().filter(|(first, _)| **first == byte);
+        self.0 = rest.ok_or(postcard::Error::SerializeBufferFull)?.1;
+        Ok(())
     }
 
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {

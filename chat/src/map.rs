@@ -21,6 +21,8 @@ use core::{borrow::Borrow, fmt, mem, ops::Bound, slice};
 
 /// Entries of a full leaf.
 const LEAF_MAX: usize = 32;
+/// Entries between those that a search in a leaf looks at first: about the root of [`LEAF_MAX`].
+const STRIDE: usize = 6;
 
 /// An ordered map; a set is one to `()`.
 #[derive(Clone)]
@@ -257,7 +259,19 @@ impl<K, V> DoubleEndedIterator for Iter<'_, K, V> {
 
 /// Where in a leaf `key` is, or would be put.
 fn place_in<K: Borrow<Q>, V, Q: Ord + ?Sized>(leaf: &[(K, V)], key: &Q) -> Result<usize, usize> {
-    leaf.binary_search_by(|(known, _)| known.borrow().cmp(key))
+    // Two steps whose reads do not depend on each other: a binary search waits for memory five times in a row.
+    let mut place = 0;
+    for some in leaf.chunks_exact(STRIDE) {
+        place += STRIDE * usize::from(some[STRIDE - 1].0.borrow() < key);
+    }
+    for (known, _) in &leaf[place..leaf.len().min(place + STRIDE - 1)] {
+        place += usize::from(known.borrow() < key);
+    }
+    if leaf.get(place).is_some_and(|(known, _)| known.borrow() == key) {
+        Ok(place)
+    } else {
+        Err(place)
+    }
 }
 
 impl<K: Clone, V> Clone for Leaf<K, V> {

@@ -44,6 +44,7 @@ impl Authors {
     }
 
     /// Count the next message. None when nobody can have written it.
+    #[inline]
     pub(super) fn count(&mut self, post: &Post) -> Option<()> {
         let author = self.all.get_mut(place(post.author))?;
         if author.wrote.count == 0 {

@@ -125,6 +125,7 @@ impl State {
     }
 
     /// Can this message stand in the conversation `id`?
+    #[inline]
     pub(super) fn may_hold(&self, id: ConversationId, post: &Post) -> bool {
         let newest = post.text.unwrap_or(post.index).max(post.index);
         post.index >= id.0 && newest <= self.applied() && post.time_us <= self.time_us()

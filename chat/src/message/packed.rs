@@ -59,6 +59,8 @@ impl<'a> Unpacked<'a> {
     }
 
     /// The next message, if one is there, written in the one right way.
+    // A restart reads every message: inlined, the state of the reading stays in registers.
+    #[inline(always)]
     pub(crate) fn read(&mut self) -> Option<Post> {
         let head = self.number()?;
         let author = u32::try_from(head >> FLAG_BITS).ok()?;
@@ -87,11 +89,13 @@ impl<'a> Unpacked<'a> {
         self.bytes
     }
 
-    /// The bytes that are not read yet.
+    /// A number that cannot be 0.
+    #[inline(always)]
     fn distance(&mut self) -> Option<u64> {
         self.number().filter(|number| *number > 0)
     }
 
+    #[inline(always)]
     fn number(&mut self) -> Option<u64> {
         let Some(&word) = self.bytes.first_chunk() else { return self.long_number() };
         let word = u64::from_le_bytes(word);
@@ -113,6 +117,7 @@ impl<'a> Unpacked<'a> {
     }
 
     /// One of nine or ten bytes, or one near the end.
+    #[cold]
     fn long_number(&mut self) -> Option<u64> {
         let mut number = 0;
         for shift in (0..u64::BITS).step_by(7) {
@@ -133,6 +138,7 @@ impl<'a> Unpacked<'a> {
 impl Iterator for Unpacked<'_> {
     type Item = Post;
 
+    #[inline]
     fn next(&mut self) -> Option<Post> {
         self.read()
     }
