@@ -29,6 +29,7 @@ use std::{
 };
 
 use election::NodeId;
+use futures_util::FutureExt as _;
 use rustix::process::Signal;
 use tokio::{
     runtime,
@@ -262,13 +263,16 @@ fn listen_for_signals(sender: &mpsc::Sender<Event>) -> Result<(), NodeError> {
         let mut signals = signal(kind)
             .map_err(|source| NodeError::System { action: "listen for signals", source })?;
         let sender = sender.clone();
-        tokio::spawn(async move {
-            while signals.recv().await.is_some() {
-                if sender.send(Event::Interrupt).await.is_err() {
-                    return;
+        tokio::spawn(
+            async move {
+                while signals.recv().await.is_some() {
+                    if sender.send(Event::Interrupt).await.is_err() {
+                        return;
+                    }
                 }
             }
-        });
+            .boxed(),
+        );
     }
     Ok(())
 }

@@ -26,6 +26,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::FutureExt as _;
 use replication::{
     CheckpointHead,
     quic::{self, Transport},
@@ -173,7 +174,7 @@ fn start_or_leave(config: &Config, gateways: Gateways<'_>) -> Result<Node, NodeE
         tracing::info!("asked to stop while starting");
         std::process::exit(0);
     }
-    let leaving = tokio::spawn(leave_when_asked(Signals::listen()?));
+    let leaving = tokio::spawn(leave_when_asked(Signals::listen()?).boxed());
     let started = Node::start(config, gateways);
     leaving.abort();
     started

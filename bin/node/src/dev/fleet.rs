@@ -10,6 +10,7 @@ use std::{
 };
 
 use election::NodeId;
+use futures_util::FutureExt as _;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
     process::{Child, Command},
@@ -120,17 +121,19 @@ impl<'a> Fleet<'a> {
         assert!(!self.running.contains_key(&node), "node {node} runs already");
         let mut child = spawn(self.cluster, node)?;
         if let Some(output) = child.stdout.take() {
-            tokio::spawn(picture::listen(node, output, self.events.clone()));
+            tokio::spawn(picture::listen(node, output, self.events.clone()).boxed());
         }
         let pid = child.id().expect("nobody has waited for the child yet");
         let pid_file = self.cluster.pid_file(node);
         fs::write(&pid_file, format!("{pid}\n")).map_err(NodeError::io("write", &pid_file))?;
         let (signals, received) = mpsc::channel(SIGNALS_MAX);
-        tokio::spawn(watch(node, child, received, self.events.clone()));
+        tokio::spawn(watch(node, child, received, self.events.clone()).boxed());
         let config = self.cluster.nodes.iter().find(|config| config.node.id == node);
         if let Some(config) = config {
             let gone = signals.clone();
-            tokio::spawn(probe::watch(node, config.listen.client, gone, self.events.clone()));
+            tokio::spawn(
+                probe::watch(node, config.listen.client, gone, self.events.clone()).boxed(),
+            );
         }
         self.running.insert(node, Running { pid, signals, restart: false });
         Ok(pid)

@@ -13,6 +13,7 @@ use std::{
 };
 
 use election::{NodeId, VoterId};
+use futures_util::FutureExt as _;
 use replication::{Input, Proof};
 use tokio::{process::Command, sync::mpsc, task::JoinHandle, time::timeout};
 
@@ -115,11 +116,11 @@ impl Proofs {
         self.asked = match (self.watched.get(&node), &self.command) {
             (Some(lock), _) => {
                 let held = Arc::new(Held { lock: Arc::clone(lock), is_wanted: Mutex::new(true) });
-                let task = tokio::spawn(Arc::clone(&held).watch(node, answers));
+                let task = tokio::spawn(Arc::clone(&held).watch(node, answers).boxed());
                 Some(Asked { task, held: Some(held) })
             }
             (None, Some(command)) => {
-                let task = tokio::spawn(switch_off(command.clone(), node, answers));
+                let task = tokio::spawn(switch_off(command.clone(), node, answers).boxed());
                 Some(Asked { task, held: None })
             }
             (None, None) => None,

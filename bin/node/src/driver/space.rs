@@ -12,6 +12,7 @@
 
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
+use futures_util::FutureExt as _;
 use replication::Room;
 use tokio::{
     sync::watch,
@@ -51,7 +52,7 @@ impl Space {
         let seen = (self.free_bytes)();
         let first = seen.map_or(Room::Enough, |free_bytes| self.room(free_bytes));
         let (sender, receiver) = watch::channel(first);
-        tokio::spawn(self.look(sender));
+        tokio::spawn(self.look(sender).boxed());
         receiver
     }
 

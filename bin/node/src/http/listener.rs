@@ -96,14 +96,17 @@ impl Listener {
         let stop = handle.clone();
         let metrics = self
             .metrics
-            .map(|socket| tokio::spawn(scraped(socket, metrics_router, clients.clone())));
-        let stopper = tokio::spawn(async move {
-            // A dropped sender means that the node is gone: stop as well.
-            if shutdown.wait_for(|stop| *stop).await.is_err() {
-                tracing::debug!("the node ended without saying so");
+            .map(|socket| tokio::spawn(scraped(socket, metrics_router, clients.clone()).boxed()));
+        let stopper = tokio::spawn(
+            async move {
+                // A dropped sender means that the node is gone: stop as well.
+                if shutdown.wait_for(|stop| *stop).await.is_err() {
+                    tracing::debug!("the node ended without saying so");
+                }
+                stop.graceful_shutdown(Some(drain));
             }
-            stop.graceful_shutdown(Some(drain));
-        });
+            .boxed(),
+        );
         let bounds = self.options.limits;
         let door = Door::new(&bounds, clients, self.reload.config(), patience);
         let served = serve(self.socket, door, handle, router, (patience, &bounds));

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
 
 use chat::Command;
+use futures_util::FutureExt as _;
 use replication::Room;
 use tokio::{
     sync::oneshot,
@@ -119,12 +120,15 @@ impl Service {
     pub fn refresh(&self, patience: Duration) {
         if let Some(turn) = self.shared.age.turn() {
             let service = self.clone();
-            tokio::spawn(async move {
-                if let Err(error) = service.barrier(Instant::now() + patience).await {
-                    tracing::debug!(%error, "the state could not be proved current");
+            tokio::spawn(
+                async move {
+                    if let Err(error) = service.barrier(Instant::now() + patience).await {
+                        tracing::debug!(%error, "the state could not be proved current");
+                    }
+                    drop(turn);
                 }
-                drop(turn);
-            });
+                .boxed(),
+            );
         }
     }
 

@@ -7,6 +7,7 @@ use chat::{
     AccountId, Action, Rejection, RequestId, Role, SessionId, TeamAct, TokenHash,
     limits::{DAY_US, SESSION_LIFETIME_US, TEAM_LEVEL},
 };
+use futures_util::FutureExt as _;
 
 use super::{Call, Refusal, Service, call::command_of};
 use crate::genesis::token_hash;
@@ -73,12 +74,15 @@ impl Call {
             return;
         };
         let kept = self.submit(&command_of(caller, request, Action::Team(TeamAct::KeepSession)));
-        tokio::spawn(async move {
-            if let Err(refusal) = kept.await {
-                tracing::debug!(code = refusal.code, "a session's end was not put off");
+        tokio::spawn(
+            async move {
+                if let Err(refusal) = kept.await {
+                    tracing::debug!(code = refusal.code, "a session's end was not put off");
+                }
+                drop(turn);
             }
-            drop(turn);
-        });
+            .boxed(),
+        );
     }
 
     /// How long the caller's session lasts from now, in microseconds, if it is not used any more.
