@@ -38,14 +38,14 @@ const ARROWS: [(&str, &[&str]); 4] = [
             "tokio",
             "tracing",
             "wal",
-            "x509-parser",
+            "webpki",
         ],
     ),
 ];
 
 /// Dependencies of `replication` that only its transport may name.
 const TRANSPORT_ONLY: [&str; 7] =
-    ["quinn", "ring", "rustls", "rustls_pki_types", "tokio", "tracing", "x509_parser"];
+    ["quinn", "ring", "rustls", "rustls_pki_types", "tokio", "tracing", "webpki"];
 
 /// Words that would break the determinism of a core.
 const NOT_IN_CORES: [&str; 7] =

@@ -6,6 +6,7 @@
 //! which every TLS client takes. A CA lasts ten years, a node's certificate one.
 
 mod check;
+mod der;
 #[cfg(test)]
 mod tests;
 
@@ -19,17 +20,18 @@ use std::{
 use election::NodeId;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose, PublicKeyData, SanType, SubjectPublicKeyInfo,
-    string::Ia5String,
+    Issuer, KeyPair, KeyUsagePurpose, PublicKeyData, SanType, string::Ia5String,
 };
 use replication::quic::identity;
 use rustls_pki_types::{
     CertificateDer, PrivateKeyDer,
     pem::{self, PemObject},
 };
-use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
-use self::check::check_at;
+use self::{
+    check::check_at,
+    der::{Certificate, PublicKey},
+};
 use crate::{
     NodeError,
     clock::utc,
@@ -103,10 +105,12 @@ impl Authority {
     /// The authority that was kept.
     pub(crate) fn load(cert: &Path, key: &Path) -> Result<Self, NodeError> {
         let key_pair = read_key(key)?;
-        let pem = fs::read_to_string(cert).map_err(NodeError::io("read", cert))?;
-        let issuer =
-            Issuer::from_ca_cert_pem(&pem, key_pair).map_err(|error| unusable(cert, &error))?;
-        Ok(Self { issuer, from: SystemTime::now() })
+        let params = parse(cert, &read_certificates(cert)?[0])?.as_issuer().ok_or_else(|| {
+            let problem = "its name cannot be written into a certificate here: issue with the tool \
+                           that made this authority";
+            NodeError::Certificate { path: cert.to_path_buf(), problem: problem.to_owned() }
+        })?;
+        Ok(Self { issuer: Issuer::new(params, key_pair), from: SystemTime::now() })
     }
 
     /// A certificate for a node with a new key.
@@ -127,7 +131,7 @@ impl Authority {
         cluster: ClusterId,
         node: NodeId,
         hosts: &[String],
-        key: &impl PublicKeyData,
+        key: &dyn PublicKeyData,
     ) -> Result<String, NodeError> {
         let mut params = params(&format!("Holdfast node {node}"), self.from, NODE_DAYS);
         params.is_ca = IsCa::ExplicitNoCa;
@@ -146,7 +150,7 @@ impl Authority {
             });
         }
         let certificate =
-            params.signed_by(key, &self.issuer).map_err(|error| generator("sign", &error))?;
+            params.signed_by(&key, &self.issuer).map_err(|error| generator("sign", &error))?;
         Ok(certificate.pem())
     }
 
@@ -166,22 +170,12 @@ impl Authority {
     }
 }
 
-pub(crate) fn describe(certificate: &X509Certificate<'_>) -> Result<NodeCertificate, String> {
-    let names = match certificate.subject_alternative_name() {
-        Ok(Some(names)) => &names.value.general_names,
-        Ok(None) | Err(_) => return Err("it names neither cluster nor node".to_owned()),
-    };
-    let mut identities = Vec::new();
-    let mut hosts = Vec::new();
-    for name in names {
-        if let GeneralName::URI(uri) = name {
-            identities.extend(identity::parse_san_uri(uri));
-        } else if let GeneralName::DNSName(host) = name {
-            hosts.push((*host).to_owned());
-        } else if let GeneralName::IPAddress(bytes) = name {
-            hosts.extend(ip(bytes).map(|address| address.to_string()));
-        }
+pub(crate) fn describe(certificate: &Certificate) -> Result<NodeCertificate, String> {
+    let Certificate { uris, hosts, not_after_s, .. } = certificate;
+    if uris.is_empty() && hosts.is_empty() {
+        return Err("it names neither cluster nor node".to_owned());
     }
+    let identities: Vec<_> = uris.iter().filter_map(|uri| identity::parse_san_uri(uri)).collect();
     let [(cluster, node)] = identities[..] else {
         return Err(format!(
             "it names {} cluster nodes and must name one: `node certs issue` makes such",
@@ -193,13 +187,11 @@ pub(crate) fn describe(certificate: &X509Certificate<'_>) -> Result<NodeCertific
     if !hosts.contains(&own_name) {
         return Err(format!("it lacks the name {own_name}: `node certs renew` makes it anew"));
     }
-    hosts.retain(|host| *host != own_name);
-    let usage = certificate.extended_key_usage().ok().flatten();
-    if !usage.is_none_or(|usage| usage.value.server_auth && usage.value.client_auth) {
+    let hosts = hosts.iter().filter(|host| **host != own_name).cloned().collect();
+    if !certificate.serves_and_dials {
         return Err("it must be allowed to serve and to dial (extended key usage)".to_owned());
     }
-    let not_after_s = certificate.validity().not_after.timestamp();
-    Ok(NodeCertificate { cluster, node, hosts, not_after_s })
+    Ok(NodeCertificate { cluster, node, hosts, not_after_s: *not_after_s })
 }
 
 fn params(common_name: &str, from: SystemTime, days: u64) -> CertificateParams {
@@ -229,13 +221,13 @@ fn read_key(path: &Path) -> Result<KeyPair, NodeError> {
 }
 
 /// The public half of a node's key, in whatever form the transport takes it.
-pub(crate) fn public_key(path: &Path) -> Result<SubjectPublicKeyInfo, NodeError> {
+pub(crate) fn public_key(path: &Path) -> Result<PublicKey, NodeError> {
     let wrong = |problem| NodeError::Certificate { path: path.to_path_buf(), problem };
     let provider = rustls::crypto::ring::default_provider();
     let key = provider.key_provider.load_private_key(read_private_key(path)?);
     let key = key.map_err(|error| wrong(format!("it cannot be used: {error}")))?;
-    let public = key.public_key().ok_or_else(|| wrong("its kind is not known".to_owned()))?;
-    SubjectPublicKeyInfo::from_der(&public).map_err(|error| unusable(path, &error))
+    let public = key.public_key().and_then(|public| PublicKey::read(&public));
+    public.ok_or_else(|| wrong("its kind is not known".to_owned()))
 }
 
 fn read_private_key(path: &Path) -> Result<PrivateKeyDer<'static>, NodeError> {
@@ -258,26 +250,15 @@ pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'stati
     })
 }
 
-pub(crate) fn parse<'a>(
-    path: &Path,
-    der: &'a CertificateDer<'static>,
-) -> Result<X509Certificate<'a>, NodeError> {
-    match X509Certificate::from_der(der) {
-        Ok((_, certificate)) => Ok(certificate),
-        Err(error) => Err(NodeError::Certificate {
-            path: path.to_path_buf(),
-            problem: format!("it is no certificate: {error}"),
-        }),
-    }
+pub(crate) fn parse(path: &Path, der: &CertificateDer<'_>) -> Result<Certificate, NodeError> {
+    Certificate::read(der).map_err(|_error| NodeError::Certificate {
+        path: path.to_path_buf(),
+        problem: "it is no certificate: what stands between its PEM lines is not X.509".to_owned(),
+    })
 }
 
 fn ascii(text: &str) -> Result<Ia5String, NodeError> {
     Ia5String::try_from(text).map_err(|error| generator("name", &error))
-}
-
-fn ip(bytes: &[u8]) -> Option<IpAddr> {
-    let v4 = <[u8; 4]>::try_from(bytes).ok().map(IpAddr::from);
-    v4.or_else(|| <[u8; 16]>::try_from(bytes).ok().map(IpAddr::from))
 }
 
 fn unusable(path: &Path, error: &rcgen::Error) -> NodeError {

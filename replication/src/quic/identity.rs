@@ -5,7 +5,8 @@
 //! `node-<number>.holdfast`, under which it is dialled. A certificate without a readable identity is refused.
 
 use election::NodeId;
-use x509_parser::{extensions::GeneralName, parse_x509_certificate};
+use rustls_pki_types::CertificateDer;
+use webpki::EndEntityCert;
 
 mod verify;
 
@@ -68,17 +69,12 @@ pub enum IdentityError {
 /// # Errors
 /// When it names no node of this cluster.
 pub fn read_identity(certificate: &[u8], cluster: u128) -> Result<NodeId, IdentityError> {
-    let Ok(([], certificate)) = parse_x509_certificate(certificate) else {
+    // Read by the parser that judges the chain, so that the two cannot see different names.
+    let certificate = CertificateDer::from(certificate);
+    let Ok(certificate) = EndEntityCert::try_from(&certificate) else {
         return Err(IdentityError::Unreadable);
     };
-    let Ok(names) = certificate.subject_alternative_name() else {
-        return Err(IdentityError::Unreadable);
-    };
-    let names = names.map_or(&[][..], |names| names.value.general_names.as_slice());
-    let mut ours = names.iter().filter_map(|name| {
-        let GeneralName::URI(uri) = name else { return None };
-        uri.starts_with(SCHEME).then_some(*uri)
-    });
+    let mut ours = certificate.valid_uri_names().filter(|uri| uri.starts_with(SCHEME));
     let (Some(uri), None) = (ours.next(), ours.next()) else {
         return Err(IdentityError::Absent);
     };

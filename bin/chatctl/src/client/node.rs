@@ -13,7 +13,6 @@ use jiff::{SignedDuration, Timestamp};
 use rustls::{ClientConfig, ClientConnection};
 use rustls_pki_types::ServerName;
 use tokio::time::{sleep, timeout};
-use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::{
     CONNECT_LIMIT, Client, Endpoint, Inner,
@@ -174,11 +173,45 @@ fn handshake(
     connection.complete_io(&mut tcp).map_err(|error| fault::in_words(&error))?;
     let chain = connection.peer_certificates().unwrap_or_default();
     let ends = chain.iter().map(|certificate| {
-        let (_rest, parsed) =
-            X509Certificate::from_der(certificate).map_err(|error| error.to_string())?;
-        Timestamp::from_second(parsed.validity().not_after.timestamp())
-            .map_err(|error| error.to_string())
+        let end = not_after_s(certificate).map_err(|error| error.to_string())?;
+        Timestamp::from_second(end).map_err(|error| error.to_string())
     });
     let ends: Vec<Timestamp> = ends.collect::<Result<_, _>>()?;
     ends.into_iter().min().ok_or_else(|| "the node shows no certificate".to_owned())
+}
+
+/// When a certificate expires, in seconds since 1970 (RFC 5280, 4.1).
+fn not_after_s(certificate: &[u8]) -> yasna::ASN1Result<i64> {
+    #[expect(clippy::redundant_closure_for_method_calls, reason = "yasna takes no methods")]
+    let parts =
+        |der: &[u8]| yasna::parse_ber(der, |all| all.collect_sequence_of(|it| it.read_der()));
+    let invalid = || yasna::ASN1Error::new(yasna::ASN1ErrorKind::Invalid);
+    let fields = parts(parts(certificate)?.first().ok_or_else(invalid)?)?;
+    // Of the fields that are sequences, the third has the dates: after the algorithm and the issuer.
+    let dates = fields.iter().filter(|field| field.first() == Some(&0x30)).nth(2);
+    let end = parts(dates.ok_or_else(invalid)?)?.pop().ok_or_else(invalid)?;
+    yasna::parse_ber(&end, |date| {
+        if date.lookahead_tag()? == yasna::tags::TAG_UTCTIME {
+            Ok(date.read_utctime()?.datetime().unix_timestamp())
+        } else {
+            Ok(date.read_generalized_time()?.datetime().unix_timestamp())
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_end_of_a_certificate_is_read_in_both_forms_of_a_date() {
+        let key = rcgen::KeyPair::generate().unwrap();
+        for (year, end_s) in [(2049, 2_493_072_000), (2050, 2_524_608_000)] {
+            let mut params = rcgen::CertificateParams::default();
+            params.not_after = rcgen::date_time_ymd(year, 1, 1);
+            let certificate = params.self_signed(&key).unwrap();
+            assert_eq!(not_after_s(certificate.der()), Ok(end_s));
+            not_after_s(&certificate.der()[..100]).unwrap_err();
+        }
+    }
 }

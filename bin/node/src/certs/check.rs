@@ -12,9 +12,10 @@ use rustls::{
     sign::CertifiedKey,
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
-use x509_parser::prelude::X509Certificate;
 
-use super::{NodeCertificate, describe, parse, read_certificates, read_private_key, show_time};
+use super::{
+    Certificate, NodeCertificate, describe, parse, read_certificates, read_private_key, show_time,
+};
 use crate::{NodeError, config::Config, genesis::Genesis};
 
 pub(super) fn check_at(
@@ -96,12 +97,11 @@ fn check_authorities(
 
 fn check_dates(
     path: &Path,
-    certificate: &X509Certificate<'_>,
+    certificate: &Certificate,
     now_s: i64,
     mend: &str,
 ) -> Result<(), NodeError> {
-    let from_s = certificate.validity().not_before.timestamp();
-    let until_s = certificate.validity().not_after.timestamp();
+    let (from_s, until_s) = (certificate.not_before_s, certificate.not_after_s);
     if now_s > until_s {
         Err(wrong(path, format!("it expired at {}: {mend}", show_time(until_s))))
     } else if now_s < from_s {

@@ -230,6 +230,57 @@ fn chains_and_bundles_are_taken_as_the_transport_takes_them() {
     refused(&config, &genesis, &config.tls.cert, "it was not issued by the CA in ");
 }
 
+/// What `openssl` wrote for the authority of this name: its certificate and its key.
+fn own_authority(name: &str) -> &'static str {
+    let mut all = include_str!("../../testdata/own-authorities.txt").split("\n= ");
+    all.find_map(|text| text.strip_prefix(name)).unwrap()
+}
+
+/// Its name has five parts in three kinds of text, and it ends after 2049, when dates change their form.
+#[test]
+fn an_authority_made_by_another_tool_issues_what_peers_take() {
+    let cluster = Cluster::new();
+    let (mut config, genesis) = cluster.node(1);
+    config.tls.ca = cluster.keep("company.pem", own_authority("company"));
+    let own = parse(&config.tls.ca, &read_certificates(&config.tls.ca).unwrap()[0]).unwrap();
+    assert_eq!((own.not_before_s, own.not_after_s), (1_798_238_591, 3_526_238_591));
+    let mut authority = Authority::load(&config.tls.ca, &config.tls.ca).unwrap();
+    authority.from = UNIX_EPOCH + Duration::from_secs(NOW_S);
+    let hosts = ["a.example.org", "10.0.0.1", "fd00::1"].map(str::to_owned);
+    let issued = authority.issue(genesis.cluster, NodeId(1), &hosts).unwrap();
+    config.tls.cert = cluster.keep("own.pem", &issued.cert_pem);
+    config.tls.key = cluster.keep("own.key", &issued.key_pem);
+    let found = check_at(&config, Some(&genesis), i64::try_from(NOW_S).unwrap()).unwrap();
+    assert_eq!(found.hosts, hosts);
+}
+
+/// Of `DC=org, DC=example` only one part would be written, and no peer would take the certificate.
+#[test]
+fn an_authority_whose_name_repeats_a_part_issues_nothing() {
+    let cluster = Cluster::new();
+    let path = cluster.keep("domain.pem", own_authority("domain"));
+    let error = Authority::load(&path, &path).unwrap_err().to_string();
+    assert!(error.contains("domain.pem: its name cannot be written"), "{error}");
+}
+
+#[test]
+fn a_damaged_certificate_is_read_or_refused() {
+    let cluster = Cluster::new();
+    let company = cluster.keep("company.pem", own_authority("company"));
+    for path in [company, cluster.node(2).0.tls.cert] {
+        let whole = read_certificates(&path).unwrap().remove(0);
+        for at in 0..whole.len() {
+            let cut = parse(&path, &whole[..at].into()).unwrap_err().to_string();
+            assert!(cut.contains("it is no certificate"), "{cut}");
+            for bit in 0..8 {
+                let mut damaged = whole.to_vec();
+                damaged[at] ^= 1 << bit;
+                drop(Certificate::read(&damaged).map(|read| (read.as_issuer(), describe(&read))));
+            }
+        }
+    }
+}
+
 /// An authority that may have others under it.
 fn authority(name: &str, over: Option<&Authority>) -> (Authority, String) {
     let (key, from) = (new_key().unwrap(), SystemTime::now());

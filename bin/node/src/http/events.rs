@@ -14,6 +14,7 @@
 
 mod chores;
 pub(super) mod frame;
+mod handshake;
 mod own;
 mod picture;
 mod proxy;
@@ -22,19 +23,14 @@ mod socket;
 mod woken;
 
 use axum::{
-    extract::{
-        State,
-        ws::{
-            Message, Utf8Bytes, WebSocket, WebSocketUpgrade, rejection::WebSocketUpgradeRejection,
-        },
-    },
-    http::HeaderMap,
+    extract::{Request, State},
     response::Response,
 };
 use chat::{RequestId, plain};
 use chores::{Chore, chores};
 use frame::{ClientFrame, Hello, Named, Send, ServerFrame};
 use futures_util::{FutureExt as _, Stream, StreamExt as _, stream::FuturesUnordered};
+use handshake::{Handshake, WebSocket};
 use own::{Answer, Echoes};
 pub(super) use picture::Gallery;
 use picture::Watched;
@@ -42,6 +38,7 @@ pub(super) use proxy::Proxy;
 pub(super) use rendered::Rendered;
 use socket::{End, Socket};
 use tokio::time::{Instant, timeout};
+use tokio_tungstenite::tungstenite::{self, Message, Utf8Bytes, protocol::WebSocketConfig};
 #[cfg(test)]
 use utoipa::OpenApi;
 
@@ -87,11 +84,12 @@ pub(super) struct Frames;
 ))]
 pub(super) async fn upgrade(
     State(api): State<Api>,
-    headers: HeaderMap,
     Params(query): Params<wire::EventsQuery>,
-    upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
+    mut request: Request,
 ) -> Result<Response, Refusal> {
-    let upgrade = upgrade.map_err(|rejection| api.proxy.refuse(&headers, rejection.body_text()))?;
+    let handshake = Handshake::of(&mut request);
+    let headers = request.into_parts().0.headers;
+    let handshake = handshake.map_err(|lack| api.proxy.refuse(&headers, lack.to_owned()))?;
     let place = api.websockets.take().ok_or_else(|| {
         Refusal::unavailable("busy", "as many WebSockets are open as this node allows")
     })?;
@@ -102,16 +100,20 @@ pub(super) async fn upgrade(
             Some(Greeting { caller, after: query.after.map(|id| id.0), cluster: query.cluster })
         }
     };
-    Ok(upgrade
-        .max_message_size(size(api.limits.frame_bytes))
-        .max_frame_size(size(api.limits.frame_bytes))
+    let config = WebSocketConfig::default()
+        .max_message_size(Some(size(api.limits.frame_bytes)))
+        .max_frame_size(Some(size(api.limits.frame_bytes)))
         .read_buffer_size(limits::READ_BUFFER_BYTES)
         .write_buffer_size(limits::WRITE_BUFFER_BYTES)
-        .max_write_buffer_size(size(api.limits.websocket_buffer_bytes))
-        .on_upgrade(async move |socket| {
+        .max_write_buffer_size(size(api.limits.websocket_buffer_bytes));
+    let (answer, socket) = handshake.accept(config);
+    tokio::spawn(async move {
+        if let Some(socket) = Box::pin(socket).await {
             serve(api, socket, greeting).await;
-            drop(place);
-        }))
+        }
+        drop(place);
+    });
+    Ok(answer)
 }
 
 async fn serve(api: Api, socket: WebSocket, greeting: Option<Greeting>) {
@@ -321,11 +323,11 @@ impl Connection<'_> {
 /// The text that a client sent; none for a ping or its answer.
 fn text_of(
     api: &Api,
-    message: Option<Result<Message, axum::Error>>,
+    message: Option<Result<Message, tungstenite::Error>>,
 ) -> Result<Option<Utf8Bytes>, End> {
     match message {
         Some(Ok(Message::Text(text))) => Ok(Some(text)),
-        Some(Ok(Message::Ping(_) | Message::Pong(_))) => Ok(None),
+        Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => Ok(None),
         Some(Ok(Message::Binary(_))) => Err(Refusal::malformed("frames are JSON text").into()),
         Some(Ok(Message::Close(_))) | None => Err(End::Gone),
         Some(Err(_)) => Err(End::Unreadable { bytes_max: api.limits.frame_bytes }),

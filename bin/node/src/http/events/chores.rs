@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use axum::extract::ws::Utf8Bytes;
 use futures_util::{
     StreamExt as _,
     stream::{BoxStream, once, select, unfold},
@@ -11,6 +10,7 @@ use tokio::{
     sync::watch,
     time::{Instant, MissedTickBehavior, interval_at},
 };
+use tokio_tungstenite::tungstenite::Utf8Bytes;
 
 use super::{picture::Watched, woken::Woken};
 

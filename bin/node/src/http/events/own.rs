@@ -6,8 +6,8 @@ use std::{
     fmt::{Display, Write as _},
 };
 
-use axum::extract::ws::Utf8Bytes;
 use chat::RequestId;
+use tokio_tungstenite::tungstenite::Utf8Bytes;
 
 use super::{
     frame::{ServerFrame, json},

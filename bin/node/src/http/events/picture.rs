@@ -4,11 +4,12 @@
 
 use std::{future::pending, sync::Arc, time::Duration};
 
-use axum::extract::ws::Utf8Bytes;
+use futures_util::FutureExt as _;
 use tokio::{
     sync::watch,
     time::{MissedTickBehavior, interval},
 };
+use tokio_tungstenite::tungstenite::Utf8Bytes;
 
 use super::frame::ServerFrame;
 use crate::{
@@ -39,22 +40,25 @@ impl Gallery {
         let sign = ServerFrame::Alive { next_ms }.json().unwrap_or_default().into();
         let gallery = Self { service, newest: Arc::new(newest), sign };
         let painter = gallery.clone();
-        tokio::spawn(async move {
-            let mut ticks = interval(limits::CLUSTER_FRAME_INTERVAL);
-            ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-            let paint = async {
-                loop {
-                    ticks.tick().await;
-                    if painter.newest.receiver_count() > 0 {
-                        painter.paint();
+        tokio::spawn(
+            async move {
+                let mut ticks = interval(limits::CLUSTER_FRAME_INTERVAL);
+                ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+                let paint = async {
+                    loop {
+                        ticks.tick().await;
+                        if painter.newest.receiver_count() > 0 {
+                            painter.paint();
+                        }
                     }
+                };
+                tokio::select! {
+                    () = paint => {}
+                    _ = stop.wait_for(|stop| *stop) => {}
                 }
-            };
-            tokio::select! {
-                () = paint => {}
-                _ = stop.wait_for(|stop| *stop) => {}
             }
-        });
+            .boxed(),
+        );
         gallery
     }
 

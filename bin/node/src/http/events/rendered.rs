@@ -2,7 +2,7 @@
 
 use std::sync::{PoisonError, RwLock};
 
-use axum::extract::ws::Utf8Bytes;
+use tokio_tungstenite::tungstenite::Utf8Bytes;
 
 /// Texts that are kept, at most. For a socket that is further behind, the text is made again.
 const KEPT_MAX: usize = 1_024;

@@ -2,18 +2,19 @@
 
 use std::{future::Future, mem, pin::pin, time::Duration};
 
-use axum::{
-    extract::ws::{CloseFrame, Message, Utf8Bytes, WebSocket, close_code},
-    http::StatusCode,
-};
+use axum::http::StatusCode;
 use futures_util::{FutureExt as _, SinkExt as _, StreamExt as _};
 use tokio::time::timeout;
+use tokio_tungstenite::tungstenite::{
+    self, Message, Utf8Bytes,
+    protocol::{CloseFrame, frame::coding::CloseCode},
+};
 
-use super::{frame::ServerFrame, woken::Woken};
+use super::{frame::ServerFrame, handshake::WebSocket, woken::Woken};
 use crate::http::error::Refusal;
 
 /// The close code for a session that has ended or was never shown, like 401 in HTTP.
-const UNAUTHORIZED: u16 = 4401;
+const UNAUTHORIZED: CloseCode = CloseCode::Library(4401);
 
 /// Why a WebSocket ends.
 #[derive(Debug)]
@@ -54,7 +55,7 @@ impl Socket {
     }
 
     /// What the client sends next; nothing more when it is gone. Nothing is lost when this is dropped.
-    pub(super) async fn hear(&mut self) -> Option<Result<Message, axum::Error>> {
+    pub(super) async fn hear(&mut self) -> Option<Result<Message, tungstenite::Error>> {
         self.frames.next().await
     }
 
@@ -96,13 +97,13 @@ impl Socket {
 
     /// Says why the socket ends, and the cursor to go on from.
     pub(super) async fn close(mut self, end: &End, cursor: Option<u64>) {
-        let Some((close_code, refusal)) = last_word(end) else {
+        let Some((code, refusal)) = last_word(end) else {
             return;
         };
         let frame = ServerFrame::Error { error: refusal.object(), retry: refusal.may_retry };
         let cursor = cursor.map_or_else(|| "null".to_owned(), |cursor| format!("\"{cursor}\""));
         let reason = format!("{{\"code\":\"{}\",\"cursor\":{cursor}}}", refusal.code);
-        let close = Message::Close(Some(CloseFrame { code: close_code, reason: reason.into() }));
+        let close = Message::Close(Some(CloseFrame { code, reason: reason.into() }));
         let goodbye = async {
             self.feed(&frame).await?;
             self.put(close).await?;
@@ -115,36 +116,36 @@ impl Socket {
     }
 }
 
-fn last_word(end: &End) -> Option<(u16, Refusal)> {
+fn last_word(end: &End) -> Option<(CloseCode, Refusal)> {
     match end {
         End::Gone => None,
         End::Unreadable { bytes_max } => {
             let message = format!("a frame is JSON text of {bytes_max} bytes at most");
-            Some((close_code::POLICY, Refusal::malformed(message)))
+            Some((CloseCode::Policy, Refusal::malformed(message)))
         }
         End::Slow => {
             let message = "events come faster than this client reads them";
             let mut refusal = Refusal::unavailable("too_slow", message);
             "go on from the cursor, or read the history".clone_into(&mut refusal.hint);
-            Some((close_code::AGAIN, refusal))
+            Some((CloseCode::Again, refusal))
         }
         End::Leaving => {
             let refusal = Refusal::unavailable("draining", "this node is about to stop");
-            Some((close_code::AWAY, refusal))
+            Some((CloseCode::Away, refusal))
         }
         End::Refused(refusal) if refusal.may_retry => {
-            Some((close_code::AGAIN, Refusal::clone(refusal)))
+            Some((CloseCode::Again, Refusal::clone(refusal)))
         }
         End::Refused(refusal) if refusal.status == StatusCode::UNAUTHORIZED => {
             Some((UNAUTHORIZED, Refusal::clone(refusal)))
         }
-        End::Refused(refusal) => Some((close_code::POLICY, Refusal::clone(refusal))),
+        End::Refused(refusal) => Some((CloseCode::Policy, Refusal::clone(refusal))),
     }
 }
 
 async fn in_time(
     limit: Duration,
-    write: impl Future<Output = Result<(), axum::Error>>,
+    write: impl Future<Output = Result<(), tungstenite::Error>>,
 ) -> Result<(), End> {
     let mut write = pin!(write);
     // A write that is done at once needs no clock.
