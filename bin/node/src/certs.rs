@@ -216,8 +216,7 @@ fn new_key() -> Result<KeyPair, NodeError> {
 }
 
 fn read_key(path: &Path) -> Result<KeyPair, NodeError> {
-    let pem = fs::read_to_string(path).map_err(NodeError::io("read", path))?;
-    KeyPair::from_pem(&pem).map_err(|error| unusable(path, &error))
+    KeyPair::try_from(&read_private_key(path)?).map_err(|error| unusable(path, &error))
 }
 
 /// The public half of a node's key, in whatever form the transport takes it.
