@@ -250,7 +250,7 @@ pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'stati
 }
 
 pub(crate) fn parse(path: &Path, der: &CertificateDer<'_>) -> Result<Certificate, NodeError> {
-    Certificate::read(der).map_err(|_error| NodeError::Certificate {
+    Certificate::read(der).ok_or_else(|| NodeError::Certificate {
         path: path.to_path_buf(),
         problem: "it is no certificate: what stands between its PEM lines is not X.509".to_owned(),
     })

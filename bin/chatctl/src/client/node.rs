@@ -11,8 +11,9 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 use rustls::{ClientConfig, ClientConnection};
-use rustls_pki_types::ServerName;
+use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio::time::{sleep, timeout};
+use webpki::{EndEntityCert, KeyUsage};
 
 use super::{
     CONNECT_LIMIT, Client, Endpoint, Inner,
@@ -172,31 +173,19 @@ fn handshake(
     tcp.set_write_timeout(Some(Duration::from_secs(1))).map_err(text)?;
     connection.complete_io(&mut tcp).map_err(|error| fault::in_words(&error))?;
     let chain = connection.peer_certificates().unwrap_or_default();
-    let ends = chain.iter().map(|certificate| {
-        let end = not_after_s(certificate).map_err(|error| error.to_string())?;
-        Timestamp::from_second(end).map_err(|error| error.to_string())
-    });
-    let ends: Vec<Timestamp> = ends.collect::<Result<_, _>>()?;
-    ends.into_iter().min().ok_or_else(|| "the node shows no certificate".to_owned())
+    let first = chain.iter().filter_map(end_of).min();
+    first.ok_or_else(|| "the node shows no certificate".to_owned())
 }
 
-/// When a certificate expires, in seconds since 1970 (RFC 5280, 4.1).
-fn not_after_s(certificate: &[u8]) -> yasna::ASN1Result<i64> {
-    #[expect(clippy::redundant_closure_for_method_calls, reason = "yasna takes no methods")]
-    let parts =
-        |der: &[u8]| yasna::parse_ber(der, |all| all.collect_sequence_of(|it| it.read_der()));
-    let invalid = || yasna::ASN1Error::new(yasna::ASN1ErrorKind::Invalid);
-    let fields = parts(parts(certificate)?.first().ok_or_else(invalid)?)?;
-    // Of the fields that are sequences, the third has the dates: after the algorithm and the issuer.
-    let dates = fields.iter().filter(|field| field.first() == Some(&0x30)).nth(2);
-    let end = parts(dates.ok_or_else(invalid)?)?.pop().ok_or_else(invalid)?;
-    yasna::parse_ber(&end, |date| {
-        if date.lookahead_tag()? == yasna::tags::TAG_UTCTIME {
-            Ok(date.read_utctime()?.datetime().unix_timestamp())
-        } else {
-            Ok(date.read_generalized_time()?.datetime().unix_timestamp())
-        }
-    })
+/// When a certificate expires; none for one that can be in no chain. `webpki` tells the date only in a refusal.
+fn end_of(certificate: &CertificateDer<'_>) -> Option<Timestamp> {
+    let certificate = EndEntityCert::try_from(certificate).ok()?;
+    let never = UnixTime::since_unix_epoch(Duration::MAX);
+    let judged =
+        certificate.verify_for_usage(&[], &[], &[], never, KeyUsage::server_auth(), None, None);
+    let Err(webpki::Error::CertExpired { not_after, .. }) = judged else { return None };
+    let end = Timestamp::from_second(i64::try_from(not_after.as_secs()).ok()?);
+    Some(end.unwrap_or(Timestamp::MAX))
 }
 
 #[cfg(test)]
@@ -208,10 +197,11 @@ mod tests {
         let key = rcgen::KeyPair::generate().unwrap();
         for (year, end_s) in [(2049, 2_493_072_000), (2050, 2_524_608_000)] {
             let mut params = rcgen::CertificateParams::default();
+            params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
             params.not_after = rcgen::date_time_ymd(year, 1, 1);
             let certificate = params.self_signed(&key).unwrap();
-            assert_eq!(not_after_s(certificate.der()), Ok(end_s));
-            not_after_s(&certificate.der()[..100]).unwrap_err();
+            assert_eq!(end_of(certificate.der()).map(Timestamp::as_second), Some(end_s));
+            assert_eq!(end_of(&certificate.der()[..100].into()), None);
         }
     }
 }

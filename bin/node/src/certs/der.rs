@@ -1,10 +1,9 @@
 //! What the tools need to know of a certificate or a public key, and rustls does not tell (RFC 5280, 4.1). Only
 //! the operator's own files are read here; whether a certificate is to be trusted is for rustls to say.
+//!
+//! What always holds: what is not needed is passed over unread, and no bytes make this panic.
 
-#![expect(
-    clippy::redundant_closure_for_method_calls,
-    reason = "yasna takes closures for any lifetime, no methods"
-)]
+#![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 use std::net::IpAddr;
 
@@ -13,17 +12,39 @@ use rcgen::{
     SignatureAlgorithm,
     string::{BmpString, UniversalString},
 };
-use yasna::{
-    ASN1Error, ASN1ErrorKind, ASN1Result, BERReader, BERReaderSeq, Tag,
-    models::{ObjectIdentifier, TaggedDerValue},
-    parse_ber, tags,
-};
 
-const SUBJECT_KEY_ID: &[u64] = &[2, 5, 29, 14];
-const ALTERNATIVE_NAMES: &[u64] = &[2, 5, 29, 17];
-const EXTENDED_KEY_USAGE: &[u64] = &[2, 5, 29, 37];
-const SERVES: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 1];
-const DIALS: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 2];
+use crate::clock::utc;
+
+/// Tags.
+const BIT_STRING: u8 = 0x03;
+const OCTET_STRING: u8 = 0x04;
+const OID: u8 = 0x06;
+const UTF8_STRING: u8 = 0x0c;
+const PRINTABLE_STRING: u8 = 0x13;
+const TELETEX_STRING: u8 = 0x14;
+const IA5_STRING: u8 = 0x16;
+const UTC_TIME: u8 = 0x17;
+const GENERALIZED_TIME: u8 = 0x18;
+const UNIVERSAL_STRING: u8 = 0x1c;
+const BMP_STRING: u8 = 0x1e;
+const SEQUENCE: u8 = 0x30;
+const DNS_NAME: u8 = 0x82;
+const URI: u8 = 0x86;
+const IP_ADDRESS: u8 = 0x87;
+const EXTENSIONS: u8 = 0xa3;
+
+/// Object identifiers, encoded: 2.5.29.14, .17 and .37; 1.3.6.1.5.5.7.3.1 and .2.
+const SUBJECT_KEY_ID: &[u8] = &[0x55, 29, 14];
+const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
+const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 29, 37];
+const SERVES: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 1];
+const DIALS: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 2];
+
+/// The last second of the year 9999, by which a certificate says that it never expires.
+const NEVER_S: i64 = 253_402_300_799;
+
+/// A tag, and the content under it.
+type Value<'a> = (u8, &'a [u8]);
 
 /// What a certificate says.
 #[derive(Debug)]
@@ -43,85 +64,67 @@ pub(crate) struct Certificate {
 }
 
 impl Certificate {
-    pub(super) fn read(der: &[u8]) -> ASN1Result<Self> {
-        parse_ber(der, |signed| {
-            signed.read_sequence(|signed| {
-                let certificate = signed.next().read_sequence(Self::read_fields)?;
-                skip(signed, &["algorithm", "signature"])?;
-                Ok(certificate)
-            })
-        })
-    }
-
-    fn read_fields(fields: &mut BERReaderSeq<'_, '_>) -> ASN1Result<Self> {
-        let _version =
-            fields.read_optional(|field| field.read_tagged(Tag::context(0), |it| it.read_u8()))?;
-        skip(fields, &["serial number", "algorithm", "issuer"])?;
-        let (not_before_s, not_after_s) = fields
-            .next()
-            .read_sequence(|dates| Ok((seconds(dates.next())?, seconds(dates.next())?)))?;
+    pub(super) fn read(der: &[u8]) -> Option<Self> {
+        let [(SEQUENCE, signed), _algorithm, _signature] = sequence(der)?[..] else { return None };
+        let fields = values(signed)?;
+        // Before them stand a serial number and, but in the first version, the version.
+        let mut sequences = fields.iter().filter(|(tag, _)| *tag == SEQUENCE).map(|field| field.1);
+        let (_algorithm, _issuer) = (sequences.next()?, sequences.next()?);
+        let [from, until] = values(sequences.next()?)?[..] else { return None };
         let mut certificate = Self {
-            not_before_s,
-            not_after_s,
+            not_before_s: seconds(from)?,
+            not_after_s: seconds(until)?,
             uris: Vec::new(),
             hosts: Vec::new(),
             serves_and_dials: true,
-            subject: fields.next().read_der()?,
+            subject: sequences.next()?.to_vec(),
             key_id: None,
         };
-        skip(fields, &["public key"])?;
-        while let Some(field) = fields.read_optional(|field| field.read_tagged_der())? {
-            if field.tag() == Tag::context(3) {
-                parse_ber(field.value(), |extensions| {
-                    extensions.read_sequence_of(|it| it.read_sequence(|it| certificate.extend(it)))
-                })?;
+        if let Some(&(EXTENSIONS, extensions)) = fields.last() {
+            for (_, extension) in sequence(extensions)? {
+                let [(OID, id), .., (OCTET_STRING, content)] = values(extension)?[..] else {
+                    return None;
+                };
+                certificate.extend(id, content)?;
             }
         }
-        Ok(certificate)
+        Some(certificate)
     }
 
-    fn extend(&mut self, extension: &mut BERReaderSeq<'_, '_>) -> ASN1Result<()> {
-        let id = extension.next().read_oid()?;
-        let _is_critical = extension.read_optional(|field| field.read_bool())?;
-        let value = extension.next().read_bytes()?;
-        if id.components() == SUBJECT_KEY_ID {
-            self.key_id = Some(parse_ber(&value, |id| id.read_bytes())?);
-        } else if id.components() == ALTERNATIVE_NAMES {
-            parse_ber(&value, |names| {
-                names.read_sequence_of(|it| self.name(&it.read_tagged_der()?))
-            })?;
-        } else if id.components() == EXTENDED_KEY_USAGE {
-            let usages = parse_ber(&value, |all| all.collect_sequence_of(|it| it.read_oid()))?;
-            let allows = |usage| usages.contains(&ObjectIdentifier::from_slice(usage));
-            self.serves_and_dials = allows(SERVES) && allows(DIALS);
+    fn extend(&mut self, id: &[u8], content: &[u8]) -> Option<()> {
+        match id {
+            SUBJECT_KEY_ID => self.key_id = Some(values(content)?.first()?.1.to_vec()),
+            ALTERNATIVE_NAMES => {
+                for (tag, name) in sequence(content)? {
+                    match tag {
+                        DNS_NAME => self.hosts.extend(text(name)),
+                        IP_ADDRESS => {
+                            self.hosts.extend(ip(name).map(|address| address.to_string()));
+                        }
+                        URI => self.uris.extend(text(name)),
+                        _ => {}
+                    }
+                }
+            }
+            EXTENDED_KEY_USAGE => {
+                let usages = sequence(content)?;
+                self.serves_and_dials =
+                    usages.contains(&(OID, SERVES)) && usages.contains(&(OID, DIALS));
+            }
+            _ => {}
         }
-        Ok(())
-    }
-
-    fn name(&mut self, name: &TaggedDerValue) -> ASN1Result<()> {
-        let (dns_name, uri, ip_address) = (Tag::context(2), Tag::context(6), Tag::context(7));
-        if name.tag() == dns_name {
-            self.hosts.push(text(name)?);
-        } else if name.tag() == uri {
-            self.uris.push(text(name)?);
-        } else if name.tag() == ip_address {
-            let v4 = <[u8; 4]>::try_from(name.value()).map(IpAddr::from);
-            let address = v4.or_else(|_| <[u8; 16]>::try_from(name.value()).map(IpAddr::from));
-            self.hosts.extend(address.map(|address| address.to_string()));
-        }
-        Ok(())
+        Some(())
     }
 
     /// This authority as it stands in the certificates that it signs. None for a name that `rcgen` would write in
     /// another way, so that no chain would lead back here.
     pub(super) fn as_issuer(&self) -> Option<CertificateParams> {
         let mut name = DistinguishedName::new();
-        let parts = parse_ber(&self.subject, |parts| parts.collect_sequence_of(attributes)).ok()?;
-        for part in parts {
-            let [(id, value)] = &part[..] else { return None };
-            let kind = DnType::from_oid(id.components());
+        for (_, part) in values(&self.subject)? {
+            let [(OID, id), value] = sequence(part)?[..] else { return None };
+            let kind = DnType::from_oid(&arcs(id)?);
             name.get(&kind).is_none().then_some(())?;
-            name.push(kind, attribute_value(value)?);
+            name.push(kind, name_part(value)?);
         }
         let mut params = CertificateParams::default();
         params.distinguished_name = name;
@@ -141,20 +144,14 @@ pub(crate) struct PublicKey {
 impl PublicKey {
     /// The key of a `SubjectPublicKeyInfo`; none if its kind is not known.
     pub(super) fn read(der: &[u8]) -> Option<Self> {
-        let bits = parse_ber(der, |info| {
-            info.read_sequence(|info| {
-                skip(info, &["algorithm"])?;
-                info.next().read_bitvec_bytes()
-            })
-        });
-        let (bits, _) = bits.ok()?;
+        let [_algorithm, (BIT_STRING, [0, bits @ ..])] = sequence(der)?[..] else { return None };
         let known = [
             &rcgen::PKCS_ECDSA_P256_SHA256,
             &rcgen::PKCS_ECDSA_P384_SHA384,
             &rcgen::PKCS_ED25519,
             &rcgen::PKCS_RSA_SHA256,
         ];
-        let mut keys = known.into_iter().map(|algorithm| Self { algorithm, bits: bits.clone() });
+        let mut keys = known.into_iter().map(|algorithm| Self { algorithm, bits: bits.to_vec() });
         keys.find(|key| key.subject_public_key_info() == der)
     }
 }
@@ -169,42 +166,84 @@ impl PublicKeyData for PublicKey {
     }
 }
 
-/// Passes over as many fields as are named.
-fn skip(fields: &mut BERReaderSeq<'_, '_>, names: &[&str]) -> ASN1Result<()> {
-    names.iter().try_for_each(|_| fields.next().read_der().map(drop))
-}
-
-/// A date has one form up to 2049, and another from then on.
-fn seconds(date: BERReader<'_, '_>) -> ASN1Result<i64> {
-    if date.lookahead_tag()? == tags::TAG_UTCTIME {
-        Ok(date.read_utctime()?.datetime().unix_timestamp())
-    } else {
-        Ok(date.read_generalized_time()?.datetime().unix_timestamp())
+/// The values that these bytes hold, one after the other.
+fn values(mut bytes: &[u8]) -> Option<Vec<Value<'_>>> {
+    let mut values = Vec::new();
+    while let [tag, first, rest @ ..] = bytes {
+        // A length above 127 stands in further bytes, and the first says in how many.
+        let (length, rest) = match first.checked_sub(0x80) {
+            None => (usize::from(*first), rest),
+            Some(count @ 1..=4) => {
+                let (length, rest) = rest.split_at_checked(count.into())?;
+                (length.iter().fold(0, |length, byte| length << 8 | usize::from(*byte)), rest)
+            }
+            Some(_) => return None,
+        };
+        let (content, rest) = rest.split_at_checked(length)?;
+        values.push((*tag, content));
+        bytes = rest;
     }
+    bytes.is_empty().then_some(values)
 }
 
-fn attributes(part: BERReader<'_, '_>) -> ASN1Result<Vec<(ObjectIdentifier, TaggedDerValue)>> {
-    part.collect_set_of(|attribute| {
-        attribute.read_sequence(|it| Ok((it.next().read_oid()?, it.next().read_tagged_der()?)))
-    })
+/// The values of the one sequence that these bytes hold.
+fn sequence(bytes: &[u8]) -> Option<Vec<Value<'_>>> {
+    let [(SEQUENCE, content)] = values(bytes)?[..] else { return None };
+    values(content)
 }
 
-fn attribute_value(value: &TaggedDerValue) -> Option<DnValue> {
-    let (text, bytes) = (text(value).ok(), value.value().to_vec());
-    match value.tag() {
-        tags::TAG_UTF8STRING => text.map(DnValue::Utf8String),
-        tags::TAG_PRINTABLESTRING => text?.try_into().ok().map(DnValue::PrintableString),
-        tags::TAG_IA5STRING => text?.try_into().ok().map(DnValue::Ia5String),
-        tags::TAG_TELETEXSTRING => text?.try_into().ok().map(DnValue::TeletexString),
-        tags::TAG_BMPSTRING => BmpString::from_utf16be(bytes).ok().map(DnValue::BmpString),
-        tags::TAG_UNIVERSALSTRING => {
-            UniversalString::from_utf32be(bytes).ok().map(DnValue::UniversalString)
+/// A date in seconds since 1970, and 0 for an earlier one. From 1950 to 2049 it is written without its century.
+fn seconds((tag, date): Value<'_>) -> Option<i64> {
+    let century: &[u8] = match tag {
+        GENERALIZED_TIME => b"",
+        UTC_TIME if date < b"50".as_slice() => b"20",
+        UTC_TIME => b"19",
+        _ => return None,
+    };
+    let date = text(&[century, date].concat())?;
+    if date.as_str() < "1970" {
+        return Some(0);
+    } else if date.starts_with("999912") {
+        return Some(NEVER_S);
+    }
+    let parts =
+        [(0..4, "-"), (4..6, "-"), (6..8, "T"), (8..10, ":"), (10..12, ":"), (12..date.len(), "")];
+    let parts = parts.map(|(at, mark)| Some([date.get(at)?, mark].concat()));
+    let time_us = utc::from_rfc3339(&parts.into_iter().collect::<Option<String>>()?)?;
+    i64::try_from(time_us / 1_000_000).ok()
+}
+
+/// The numbers of an object identifier: of 7 bits a byte, the first two as one.
+fn arcs(id: &[u8]) -> Option<Vec<u64>> {
+    let mut numbers = id.split_inclusive(|byte| *byte < 0x80).map(|number| {
+        number
+            .iter()
+            .try_fold(0_u64, |arc, byte| Some(arc.checked_mul(0x80)? | u64::from(byte & 0x7f)))
+    });
+    let both = numbers.next()??;
+    let first = (both / 40).min(2);
+    [Some(first), both.checked_sub(first.checked_mul(40)?)].into_iter().chain(numbers).collect()
+}
+
+fn name_part((tag, bytes): Value<'_>) -> Option<DnValue> {
+    match tag {
+        UTF8_STRING => text(bytes).map(DnValue::Utf8String),
+        PRINTABLE_STRING => text(bytes)?.try_into().ok().map(DnValue::PrintableString),
+        IA5_STRING => text(bytes)?.try_into().ok().map(DnValue::Ia5String),
+        TELETEX_STRING => text(bytes)?.try_into().ok().map(DnValue::TeletexString),
+        BMP_STRING => BmpString::from_utf16be(bytes.to_vec()).ok().map(DnValue::BmpString),
+        UNIVERSAL_STRING => {
+            UniversalString::from_utf32be(bytes.to_vec()).ok().map(DnValue::UniversalString)
         }
         _ => None,
     }
 }
 
-fn text(value: &TaggedDerValue) -> ASN1Result<String> {
-    let text = str::from_utf8(value.value());
-    text.map(str::to_owned).map_err(|_error| ASN1Error::new(ASN1ErrorKind::Invalid))
+fn text(bytes: &[u8]) -> Option<String> {
+    String::from_utf8(bytes.to_vec()).ok()
+}
+
+fn ip(bytes: &[u8]) -> Option<IpAddr> {
+    let v4 = <[u8; 4]>::try_from(bytes).ok().map(IpAddr::from);
+    v4.or_else(|| <[u8; 16]>::try_from(bytes).ok().map(IpAddr::from))
 }

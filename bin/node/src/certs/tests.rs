@@ -254,6 +254,20 @@ fn an_authority_made_by_another_tool_issues_what_peers_take() {
     assert_eq!(found.hosts, hosts);
 }
 
+/// What a company adds to its certificates is no reason to refuse them; nor is the date that means "never".
+#[test]
+fn unknown_extensions_and_the_last_date_are_taken() {
+    let mut params = params("odd", SystemTime::now(), 1);
+    let id = [1, 3, 6, 1, 4, 1, 16_385, u64::MAX];
+    params.custom_extensions = vec![rcgen::CustomExtension::from_oid_content(&id, vec![5, 0])];
+    params.not_before = rcgen::date_time_ymd(1969, 1, 1);
+    params.not_after = rcgen::date_time_ymd(9999, 12, 31) + Duration::from_secs(DAY_SECONDS - 1);
+    let read = Certificate::read(params.self_signed(&new_key().unwrap()).unwrap().der()).unwrap();
+    assert_eq!((read.not_before_s, read.not_after_s), (0, 253_402_300_799));
+    let endless = [[0x30, 0x0c, 0x30, 0x0a, 0x02, 0x88].as_slice(), &[0xff; 8]].concat();
+    assert!(Certificate::read(&endless).is_none());
+}
+
 /// Of `DC=org, DC=example` only one part would be written, and no peer would take the certificate.
 #[test]
 fn an_authority_whose_name_repeats_a_part_issues_nothing() {
