@@ -3,7 +3,7 @@
 use axum::{
     body::Body,
     extract::Request,
-    http::{HeaderName, Method, StatusCode, header},
+    http::{HeaderName, Method, StatusCode, Version, header},
     response::{IntoResponse as _, Response},
 };
 use hyper::upgrade::{OnUpgrade, Upgraded};
@@ -15,6 +15,8 @@ use tokio_tungstenite::{
         protocol::{Role, WebSocketConfig},
     },
 };
+
+const NEEDS_HTTP_1: &str = "a WebSocket needs HTTP/1.1";
 
 /// The frames of a connection.
 pub(super) type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
@@ -32,8 +34,13 @@ impl Handshake {
         let headers = request.headers();
         let has = |name: HeaderName, word: &str| {
             let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
-            values.flat_map(|list| list.split(',')).any(|it| it.trim().eq_ignore_ascii_case(word))
+            values
+                .flat_map(|list| list.split([',', ' ', '\t']))
+                .any(|it| it.eq_ignore_ascii_case(word))
         };
+        if request.version() > Version::HTTP_11 {
+            return Err(NEEDS_HTTP_1);
+        }
         if request.method() != Method::GET {
             return Err("Request method must be `GET`");
         }
@@ -49,7 +56,7 @@ impl Handshake {
             return Err("`Sec-WebSocket-Version` header did not include '13'");
         }
         let connection = request.extensions_mut().remove();
-        Ok(Self { accept, connection: connection.ok_or("a WebSocket needs HTTP/1.1")? })
+        Ok(Self { accept, connection: connection.ok_or(NEEDS_HTTP_1)? })
     }
 
     /// The answer, and the socket once the client has it; none if the client has left by then.
