@@ -74,6 +74,8 @@ pub(super) fn class(c: char) -> Class {
         | '\u{ac00}'..='\u{d7af}'
         | '\u{f900}'..='\u{faff}'
         | '\u{20000}'..='\u{3ffff}' => Class::Free,
+        // These two follow names in running text, and must not part a phrase.
+        '©' | '®' => Class::Gap,
         _ if is_picture(c) => Class::Free,
         _ if c.is_alphanumeric() || unicode_normalization::char::is_combining_mark(c) => {
             Class::Letter

@@ -299,12 +299,13 @@ mod tests {
 
     #[test]
     fn whatever_is_an_emoji_is_found() {
-        for emoji in ["©", "®", "‼", "⁉", "〰", "〽"] {
+        for emoji in ["‼", "⁉", "〰", "〽"] {
             assert!(finds(emoji, &format!("so{emoji}\u{fe0f} it is")), "{emoji}");
             assert!(!finds(emoji, "so!! it is!?"), "{emoji}");
         }
-        // Two angle brackets stand among the pictures, and are punctuation.
-        let all = ('\0'..=char::MAX).filter(|c| !matches!(c, '\u{2329}' | '\u{232a}'));
+        assert!(finds("\"acme widget\"", "Acme® Widget") && finds("Acme©", "acme"));
+        // These stand among the pictures, and are punctuation.
+        let all = ('\0'..=char::MAX).filter(|c| !matches!(c, '©' | '®' | '\u{2329}' | '\u{232a}'));
         for picture in all.filter(|c| chat::plain::is_picture(*c)) {
             assert!(finds(&picture.to_string(), &format!("so {picture} it is")), "{picture}");
         }
