@@ -132,7 +132,7 @@ pub(crate) fn item<'a, T: Deserialize<'a> + Serialize>(bytes: &'a [u8]) -> Optio
     (rest.is_empty() && is_encoded_as(&item, bytes)).then_some(item)
 }
 
-/// The items of a section: they are counted first, and written one at a time.
+/// The items of a section, encoded one at a time.
 pub(crate) fn all<'a>(items: impl Iterator<Item = impl Serialize> + 'a) -> Items<'a> {
     Box::new(items.map(|item| match postcard::to_extend(&item, Vec::new()) {
         Ok(bytes) => bytes,

@@ -93,7 +93,7 @@ fn is_on_this_machine(address: &str) -> bool {
     ["localhost", "127.", "[::1]"].iter().any(|near| rest.starts_with(near))
 }
 
-/// The name of a request's further command, from 1, or with 0 its own: the same for every retry.
+/// The id of a request's command with this number, the same for every retry; 0 is the request's own.
 pub(super) fn sibling(request: RequestId, number: u8) -> Result<RequestId, Refusal> {
     let mut bytes = request.bytes();
     bytes[15] ^= number;
