@@ -404,13 +404,16 @@ impl Flavor for Expected<'_> {
     type Output = bool;
 
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        // Most bytes come one by one: comparing slices would be a call for each.
+        // Most bytes come one by one, or as short numbers: comparing slices would be a call for each.
         let rest = self.0.split_first().filter(|(first, _)| **first == byte);
         self.0 = rest.ok_or(postcard::Error::SerializeBufferFull)?.1;
         Ok(())
     }
 
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        if bytes.len() <= size_of::<u64>() {
+            return bytes.iter().try_for_each(|byte| self.try_push(*byte));
+        }
         self.0 = self.0.strip_prefix(bytes).ok_or(postcard::Error::SerializeBufferFull)?;
         Ok(())
     }

@@ -9,10 +9,11 @@ mod packed;
 
 use alloc::vec::Vec;
 use core::{
-    iter,
+    iter, mem,
     ops::{Bound, RangeInclusive},
 };
 
+use self::packed::Authors;
 pub(crate) use self::packed::{PACKED_BYTES_MAX, Post, Unpacked, pack};
 use crate::{apply::Entry, id::MessageId, map::Map};
 
@@ -48,8 +49,8 @@ pub(crate) struct Chunk {
     first: u64,
     /// The newest index at which the text of one of its messages stands.
     newest: u64,
-    /// How many of its messages are deleted.
-    gone: u64,
+    /// Which of its messages are deleted, each at its [`bit`].
+    gone: u32,
     bytes: Vec<u8>,
 }
 
@@ -76,23 +77,32 @@ impl Posts {
         self.after(seq.checked_sub(1)?).next()
     }
 
-    /// The message at each of these places, if there is one. As long as the places rise, no chunk is read twice.
-    pub(crate) fn each(
+    /// Is there a message that is not deleted at each of these places? No chunk is unpacked for it.
+    pub(crate) fn have_texts(&self, mut seqs: impl Iterator<Item = u64>) -> bool {
+        let mut known = None;
+        seqs.all(|seq| {
+            known = known.filter(|&(first, _)| (first..first + CHUNK_MESSAGES).contains(&seq));
+            known = known.or_else(|| self.chunks(seq.checked_sub(1)?, seq).next());
+            seq <= self.count && known.is_some_and(|(_, chunk)| chunk.gone & bit(seq) == 0)
+        })
+    }
+
+    /// Who wrote the message at each of these places, unless it is deleted; none where there is no message. As long
+    /// as the places rise, no chunk is read twice.
+    pub(crate) fn authors(
         &self,
         seqs: impl Iterator<Item = u64>,
-    ) -> impl Iterator<Item = Option<Post>> {
-        let mut open: Option<(Post, Unpacked<'_>)> = None;
+    ) -> impl Iterator<Item = Option<Option<u32>>> {
+        // The place behind the last one asked for, and the rest of that one's chunk.
+        let (mut next, mut rest) = (0, Authors::of(&[]));
         seqs.map(move |seq| {
-            if open.is_none_or(|(post, _)| post.seq > seq || first_of(post.seq) != first_of(seq)) {
-                let (first, chunk) = self.chunks(seq.checked_sub(1)?, seq).next()?;
-                let mut rest = chunk.posts(first);
-                open = Some((rest.read()?, rest));
+            (1..=self.count).contains(&seq).then_some(())?;
+            if seq < next || next == 0 || first_of(seq) != first_of(next - 1) {
+                let (first, chunk) = self.chunks(seq - 1, seq).next()?;
+                (next, rest) = (first, Authors::of(&chunk.bytes));
             }
-            let (post, rest) = open.as_mut()?;
-            while post.seq < seq {
-                *post = rest.read()?;
-            }
-            Some(*post)
+            let passed = usize::try_from(seq - mem::replace(&mut next, seq + 1)).ok()?;
+            rest.nth(passed)
         })
     }
 
@@ -151,7 +161,7 @@ impl Posts {
             }
             look(&post)?;
             self.last = Some(post);
-            chunk.gone += u64::from(post.text.is_none());
+            chunk.gone |= if post.text.is_none() { bit(post.seq) } else { 0 };
             chunk.newest = chunk.newest.max(post.text.unwrap_or(0));
             if at == 0 {
                 chunk.first = post.index;
@@ -188,7 +198,7 @@ impl Posts {
             return false;
         }
         let chunk = self.replace(Post { text: None, answers: None, ..post });
-        chunk.gone += 1;
+        chunk.gone |= bit(post.seq);
         true
     }
 
@@ -219,16 +229,12 @@ impl Posts {
         if seq >= self.count {
             return 0;
         }
-        let first = first_of(seq + 1);
-        let following = self.full.after(Bound::Included(&first)).map(|(_, chunk)| chunk.gone);
-        let gone = following.sum::<u64>() + self.open.gone;
         // In the first of these chunks, messages up to `seq` do not count.
-        let chunk = self.full.get(&first).unwrap_or(&self.open);
-        if chunk.gone == 0 || first > seq {
-            return gone;
-        }
-        let upto = chunk.posts(first).take_while(|post| post.seq <= seq);
-        gone - count(upto.filter(|post| post.text.is_none()))
+        let mut counts = !(bit(seq + 1) - 1);
+        let chunks = self.chunks(seq, u64::MAX);
+        chunks
+            .map(|(_, chunk)| u64::from((chunk.gone & mem::replace(&mut counts, !0)).count_ones()))
+            .sum()
     }
 
     /// Delete all that `author` wrote. Gives the `seq` of each.
@@ -302,6 +308,12 @@ const fn first_of(seq: u64) -> u64 {
     (seq - 1) / CHUNK_MESSAGES * CHUNK_MESSAGES + 1
 }
 
+/// The bit of the message at `seq` among those of its chunk.
+const fn bit(seq: u64) -> u32 {
+    const { assert!(CHUNK_MESSAGES == u32::BITS as u64) };
+    1 << ((seq - 1) % CHUNK_MESSAGES)
+}
+
 fn count(posts: impl Iterator<Item = Post>) -> u64 {
     u64::try_from(posts.count()).unwrap_or(u64::MAX)
 }
@@ -316,19 +328,34 @@ mod tests {
         #[test]
         fn every_way_to_a_message_finds_the_same(
             count in 0..100_u64,
+            shift in 0..56_u32,
             gone in prop::collection::vec(0..101_u64, 0..9),
             seqs in prop::collection::vec(0..110_u64, 0..40),
         ) {
             let mut posts = Posts::default();
             for index in 1..=count {
-                posts.push(Entry { index, time_us: index, clock_us: index }, 7, None);
+                let time_us = index << shift;
+                let author = u32::try_from(index * 997).unwrap();
+                posts.push(Entry { index: time_us, time_us, clock_us: time_us }, author, (index % 3 == 0).then_some(1));
+                if index % 4 == 1 {
+                    posts.edit(posts.get(index).unwrap(), u64::MAX);
+                }
             }
             for seq in gone.into_iter().chain([count]) {
                 posts.get(seq).map(|post| posts.delete(post));
             }
             let scanned = |seq: &u64| posts.after(0).find(|post| post.seq == *seq);
             let scanned: Vec<_> = seqs.iter().map(scanned).collect();
-            prop_assert_eq!(&posts.each(seqs.iter().copied()).collect::<Vec<_>>(), &scanned);
+            let authors = scanned.iter().map(|post| post.map(|post| post.text.and(Some(post.author))));
+            prop_assert!(posts.authors(seqs.iter().copied()).eq(authors));
+            let has_text = |seq: &u64| posts.get(*seq).is_some_and(|post| post.text.is_some());
+            prop_assert!(posts.have_texts(seqs.iter().copied().filter(has_text)));
+            for seq in &seqs {
+                let before = seq.checked_sub(1).filter(has_text);
+                prop_assert_eq!(posts.have_texts(before.into_iter().chain([*seq])), has_text(seq));
+                let gone = posts.after(*seq).filter(|post| post.text.is_none());
+                prop_assert_eq!(posts.gone_after(*seq), super::count(gone));
+            }
             prop_assert_eq!(seqs.iter().map(|seq| posts.get(*seq)).collect::<Vec<_>>(), scanned);
         }
     }

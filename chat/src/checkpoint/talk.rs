@@ -61,8 +61,8 @@ pub(super) const MENTIONS: Section = Section {
         let is_known = |who| who == EVERYONE || state.accounts.author(who).is_some();
         part.iter().all(|(_, who)| is_known(*who)).then_some(())?;
         let talk = talk_mut(state, id)?;
-        for (&(seq, who), post) in part.iter().zip(talk.posts.each(part.iter().map(|it| it.0))) {
-            post?.text?;
+        talk.posts.have_texts(part.iter().map(|(seq, _)| *seq)).then_some(())?;
+        for (seq, who) in part {
             talk.extras.mentions.add(seq, who).then_some(())?;
         }
         Some(())
@@ -79,11 +79,11 @@ pub(super) const THREADS: Section = Section {
     take: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<(u64, u64)>)>(bytes)?;
         let talk = talk_mut(state, id)?;
-        for (&(seq, first), post) in part.iter().zip(talk.posts.each(part.iter().map(|it| it.0))) {
+        for (&(seq, first), author) in
+            part.iter().zip(talk.posts.authors(part.iter().map(|it| it.0)))
+        {
             (0 < first && first < seq).then_some(())?;
-            let post = post?;
-            let author = post.text.map(|_| post.author);
-            talk.extras.threads.put(seq, first, author).then_some(())?;
+            talk.extras.threads.put(seq, first, author?).then_some(())?;
         }
         Some(())
     },

@@ -144,6 +144,40 @@ impl Iterator for Unpacked<'_> {
     }
 }
 
+/// The authors of a chunk that is known to be well formed; none for a deleted message. The other numbers are only
+/// passed over, which is much faster than reading them.
+pub(super) struct Authors<'a>(Unpacked<'a>);
+
+impl<'a> Authors<'a> {
+    pub(super) const fn of(bytes: &'a [u8]) -> Self {
+        Self(Unpacked::new(1, bytes))
+    }
+}
+
+impl Iterator for Authors<'_> {
+    type Item = Option<u32>;
+
+    #[inline]
+    fn next(&mut self) -> Option<Option<u32>> {
+        const HIGH_BITS: u128 = u128::from_le_bytes([0x80; 16]);
+        let head = self.0.number()?;
+        let has = |flag| u128::from(head & flag != 0);
+        // A bit for each byte ahead that ends a number. Taking 1 off clears the lowest: all but the message's last.
+        let mut ends =
+            self.0.bytes.first_chunk().map_or(0, |ahead| !u128::from_le_bytes(*ahead) & HIGH_BITS);
+        for is_there in [1, has(ANSWERS), has(EDITED)] {
+            ends &= ends.wrapping_sub(is_there);
+        }
+        if ends == 0 {
+            let flags = (head & (ANSWERS | EDITED)).count_ones();
+            (0..flags.saturating_add(2)).try_for_each(|_| self.0.long_number().map(drop))?;
+        } else {
+            self.0.bytes = self.0.bytes.get(ends.trailing_zeros() as usize / 8..)?.get(1..)?;
+        }
+        Some(u32::try_from(head >> FLAG_BITS).ok().filter(|_| head & GONE == 0))
+    }
+}
+
 /// Write `post`, which comes after the message at index and time `before`; (0, 0) for a chunk's first.
 pub(crate) fn pack(bytes: &mut Vec<u8>, before: (u64, u64), post: &Post) {
     let edited = post.text.filter(|text| *text != post.index);
