@@ -87,7 +87,7 @@ impl Posts {
         })
     }
 
-    /// Who wrote the message at each of these places, unless it is deleted; none where there is no message. As long
+    /// The author of the message at each of these places, unless it is deleted; none where there is none. As long
     /// as the places rise, no chunk is read twice.
     pub(crate) fn authors(
         &self,
