@@ -8,13 +8,14 @@ use std::{
 
 use clap::Args;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
-use serde_json::{Map, json};
+use serde_json::json;
 use uuid::Uuid;
 
 use super::{app::App, settings::kept_for};
 use crate::{
     Attachment, Client, ClientError, FileBytes,
     args::{KeepTime, size},
+    client::given,
     output::visible_line,
     types::FileRoom,
 };
@@ -135,12 +136,8 @@ async fn copy(
 
 /// Shows how much room files take, after a change if one is asked for.
 pub(super) async fn room(app: &App, args: &FilesArgs) -> Result<(), ClientError> {
-    let mut change = Map::new();
-    for (key, bytes) in [("file_bytes", args.each), ("all_bytes", args.all)] {
-        change.extend(bytes.map(|bytes| (key.to_owned(), bytes.into())));
-    }
-    let retention = args.retention.as_ref().map(|time| time.0.as_str().into());
-    change.extend(retention.map(|time| ("retention".to_owned(), time)));
+    let FilesArgs { each, all, retention } = args;
+    let change = given(json!({"file_bytes": each, "all_bytes": all, "retention": retention}));
     let is_asked = change.is_empty();
     let room = app.client()?.file_room(change).await?;
     if !is_asked && !app.output.confirms() {
