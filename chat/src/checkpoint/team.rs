@@ -1,6 +1,6 @@
 //! What feature level 4 brought to the state, as sections.
 
-use alloc::{string::String, vec::Vec};
+use alloc::string::String;
 
 use crate::{
     account::Role,
@@ -117,8 +117,7 @@ pub(super) const SUSPENDED: Section = Section {
     tag: 8,
     items: |state| {
         let suspended = state.accounts.iter().filter(|(_, account)| account.suspended);
-        let suspended: Vec<_> = suspended.map(|(id, _)| id).collect();
-        all(suspended.into_iter())
+        all(suspended.map(|(id, _)| id))
     },
     take: |state, bytes| {
         let id = item::<AccountId>(bytes)?;
