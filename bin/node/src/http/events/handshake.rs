@@ -3,7 +3,7 @@
 use axum::{
     body::Body,
     extract::Request,
-    http::{HeaderName, Method, StatusCode, Version, header},
+    http::{Method, StatusCode, Version, header},
     response::{IntoResponse as _, Response},
 };
 use hyper::upgrade::{OnUpgrade, Upgraded};
@@ -32,27 +32,22 @@ impl Handshake {
     /// Takes the connection of a request, or says what the request lacks.
     pub(super) fn of(request: &mut Request) -> Result<Self, &'static str> {
         let headers = request.headers();
-        let has = |name: HeaderName, word: &str| {
-            let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
-            values
-                .flat_map(|list| list.split([',', ' ', '\t']))
-                .any(|it| it.eq_ignore_ascii_case(word))
-        };
+        let value = |name| headers.get(name).and_then(|it| it.to_str().ok()).unwrap_or_default();
         if request.version() > Version::HTTP_11 {
             return Err(NEEDS_HTTP_1);
         }
         if request.method() != Method::GET {
             return Err("Request method must be `GET`");
         }
-        if !has(header::CONNECTION, "upgrade") {
+        if !value(header::CONNECTION).to_ascii_lowercase().contains("upgrade") {
             return Err("Connection header did not include 'upgrade'");
         }
-        if !has(header::UPGRADE, "websocket") {
+        if !value(header::UPGRADE).eq_ignore_ascii_case("websocket") {
             return Err("`Upgrade` header did not include 'websocket'");
         }
         let key = headers.get(header::SEC_WEBSOCKET_KEY);
         let accept = derive_accept_key(key.ok_or("`Sec-WebSocket-Key` header missing")?.as_bytes());
-        if !has(header::SEC_WEBSOCKET_VERSION, "13") {
+        if value(header::SEC_WEBSOCKET_VERSION) != "13" {
             return Err("`Sec-WebSocket-Version` header did not include '13'");
         }
         let connection = request.extensions_mut().remove();
@@ -75,5 +70,27 @@ impl Handshake {
             Some(WebSocket::from_raw_socket(connection, Role::Server, Some(config)).await)
         };
         (answer, socket)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_is_taken_only_in_connection() {
+        let lack = |connection, upgrade, version| {
+            let request = Request::builder()
+                .header(header::CONNECTION, connection)
+                .header(header::UPGRADE, upgrade)
+                .header(header::SEC_WEBSOCKET_KEY, "a2V5")
+                .header(header::SEC_WEBSOCKET_VERSION, version);
+            Handshake::of(&mut request.body(Body::empty()).unwrap()).unwrap_err()
+        };
+        // The headers pass; a request that was made here has no connection behind it.
+        assert_eq!(lack("keep-alive, Upgrade", "WebSocket", "13"), NEEDS_HTTP_1);
+        assert!(lack("keep-alive", "websocket", "13").starts_with("Connection"));
+        assert!(lack("upgrade", "h2c, websocket", "13").starts_with("`Upgrade`"));
+        assert!(lack("upgrade", "websocket", "8, 13").starts_with("`Sec-WebSocket-Version`"));
     }
 }
