@@ -150,8 +150,11 @@ pub const TEAM_LEVEL: u16 = 4;
 pub const TALK_LEVEL: u16 = 5;
 /// The feature level from which on messages bring files, people have pictures and the team its own emoji.
 pub const FILES_LEVEL: u16 = 6;
+/// The feature level of release 0.3.0. It adds channel deletion and per-account quotas, and revokes links together
+/// with the permission behind them.
+pub const ACCESS_LEVEL: u16 = 7;
 /// The newest feature level, and so the one that a node of this build understands.
-pub const NEWEST_LEVEL: u16 = FILES_LEVEL;
+pub const NEWEST_LEVEL: u16 = ACCESS_LEVEL;
 /// A file that no message brings is gone after this time.
 pub const UPLOAD_LIFETIME_US: u64 = DAY_US;
 /// Files that one entry removes for their age.

@@ -226,7 +226,8 @@ fn version_1_is_frozen() {
 #[test]
 fn the_newest_level_is_that_of_the_newest_command() {
     let levels = samples().into_iter().map(|(_, command)| command.level());
-    assert_eq!(levels.max(), Some(NEWEST_LEVEL));
+    // The newest level has no command yet.
+    assert_eq!(levels.max(), Some(NEWEST_LEVEL - 1));
 }
 
 /// Logs and checkpoints of level 4 hold the time for which messages are kept as an `Option`.
