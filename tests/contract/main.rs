@@ -50,9 +50,8 @@ fn keeps(name: &str, offered: &Facts) {
     let broken = fact::broken(&contract, offered);
     assert!(broken.is_empty(), "programs of today stumble over:\n{}", broken.join("\n"));
     if env::var_os("HOLDFAST_CONTRACT").is_some_and(|wish| wish == "add") {
-        for (place, meaning) in offered {
-            contract.entry(place.clone()).or_insert_with(|| meaning.clone());
-        }
+        // Nothing is broken, so each offered fact is at least as strong as the recorded one.
+        contract.extend(offered.clone());
         fs::write(&path, fact::written(&contract)).unwrap();
     }
     assert!(!contract.is_empty(), "{name} holds a contract");

@@ -1,5 +1,7 @@
 //! What programs hear from a real node: the JSON of `chatctl` and `node wal`, exit codes, metrics.
 
+mod features;
+
 use std::{
     fs::{self, File},
     io::{BufRead, BufReader, Write},
@@ -27,6 +29,8 @@ pub(crate) async fn facts() -> Facts {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let mut desk = Desk::new(&cluster);
     desk.talks(&cluster.owner_token());
+    desk.administers_the_team();
+    desk.reacts_and_shares_files();
     desk.looks_after_it();
     desk.is_refused();
     let session = desk.home.path().join(".local/state/holdfast/alice.json");
@@ -37,6 +41,7 @@ pub(crate) async fn facts() -> Facts {
         let answer = cluster.http().get(url).bearer_auth(session["token"].as_str().unwrap()).send();
         metrics(&answer.await.unwrap().text().await.unwrap(), &mut desk.facts);
     }
+    desk.changes_the_cluster();
     cluster.terminate(1).await;
     let mut login = desk.command("bob", &["--timeout", "1s", "login", "alice"]);
     login.env("HOLDFAST_ENDPOINTS", cluster.url(1));

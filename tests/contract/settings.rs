@@ -7,19 +7,17 @@ pub(crate) fn facts(example: &str) -> Facts {
     let mut facts = Facts::new();
     let (mut table, mut comment) = ("", String::new());
     for line in example.lines() {
-        if let Some(text) = line.strip_prefix('#') {
+        if let Some((key, value)) = commented_out(line) {
+            facts.insert(format!("takes node.toml {table}.{key}"), Meaning::of(kind(value)));
+            comment.clear();
+        } else if let Some(text) = line.strip_prefix('#') {
             comment.push_str(text);
         } else if line.starts_with('[') {
             table = line.trim_matches(['[', ']']);
             facts.insert(format!("takes node.toml {table}"), Meaning::of("table"));
             comment.clear();
         } else if let Some((key, value)) = line.split_once(" = ") {
-            let kind = match value.chars().next() {
-                Some('"') => "string",
-                Some('[') => "array",
-                Some(_) | None => "number",
-            };
-            let mut meaning = Meaning::of(kind);
+            let mut meaning = Meaning::of(kind(value));
             match comment.split_once("default ") {
                 Some((_, told)) => {
                     meaning.default = Some(value.to_owned());
@@ -32,6 +30,20 @@ pub(crate) fn facts(example: &str) -> Facts {
         }
     }
     facts
+}
+
+/// Parses an optional key without a default, which the example shows as `# key = value`.
+fn commented_out(line: &str) -> Option<(&str, &str)> {
+    let (key, value) = line.strip_prefix("# ")?.split_once(" = ")?;
+    key.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_').then_some((key, value))
+}
+
+fn kind(value: &str) -> &'static str {
+    match value.chars().next() {
+        Some('"') => "string",
+        Some('[') => "array",
+        Some(_) | None => "number",
+    }
 }
 
 /// Of `50, 5 to 5000`.

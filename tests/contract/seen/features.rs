@@ -1,0 +1,87 @@
+//! JSON output of the `chatctl` commands for administration, reactions, search, files and cluster changes.
+
+use std::fs;
+
+use serde_json::Value;
+
+use super::Desk;
+
+impl Desk {
+    /// Runs `chatctl COMMAND ARGUMENTS` and records its output under the command's name.
+    fn run(&mut self, profile: &str, command: &str, arguments: &[&str]) -> Value {
+        let words: Vec<&str> = command.split(' ').chain(arguments.iter().copied()).collect();
+        self.told(profile, &format!("chatctl {command}"), &words)
+    }
+
+    pub(super) fn administers_the_team(&mut self) {
+        let invite = self.run("alice", "admin invite", &["--uses", "2", "--channel", "general"]);
+        self.run("dave", "register", &["dave", "--invite", text(&invite["link"])]);
+        self.run("alice", "admin invites", &[]);
+        self.run("alice", "admin invite --revoke", &[text(&invite["id"])]);
+        self.run("alice", "admin role", &["dave", "admin"]);
+        self.run("alice", "admin suspend", &["dave"]);
+        self.run("alice", "admin suspend", &["dave", "--undo"]);
+        let reset = self.run("alice", "admin reset-password", &["dave"]);
+        self.run("dave", "reset-password", &[text(&reset["link"])]);
+        self.run("alice", "admin settings", &["--retention", "365d"]);
+        self.run("alice", "admin usage", &[]);
+
+        self.run("alice", "account name", &["Alice Smith"]);
+        self.run("alice", "account status", &["away", "--lasts", "1d"]);
+        self.run("alice", "account favourite", &["#general"]);
+        self.run("alice", "account notify", &["#general", "mentions"]);
+        self.run("alice", "account quiet", &["22:00-07:00"]);
+        self.run("alice", "group", &["@bob", "@dave"]);
+
+        self.run("alice", "channel create", &["draft"]);
+        self.run("alice", "channel rename", &["draft", "project"]);
+        self.run("alice", "channel topic", &["project", "plans"]);
+        self.run("alice", "channel retention", &["project", "30d"]);
+        self.run("alice", "channel newcomers", &["project"]);
+        self.run("alice", "channel newcomers", &["project", "--undo"]);
+        self.run("bob", "channel join", &["project"]);
+        self.run("alice", "channel runner", &["project", "@bob"]);
+        self.run("alice", "channel members", &["project"]);
+        let sent = self.run("bob", "send", &["#project", "off topic"]);
+        self.run("alice", "delete --everyone", &[text(&sent["id"])]);
+        self.run("alice", "channel kick", &["project", "@bob"]);
+        self.run("alice", "channel archive", &["project"]);
+        self.run("alice", "admin audit", &[]);
+    }
+
+    pub(super) fn reacts_and_shares_files(&mut self) {
+        fs::write(self.home.path().join("dot.gif"), b"GIF89a").unwrap();
+        let sent = self.run("alice", "send", &["#general", "plan for @dave", "--file", "dot.gif"]);
+        let id = text(&sent["id"]);
+        self.run("dave", "inbox", &[]);
+        self.run("dave", "send", &["#general", "a reply", "--reply-to", id]);
+        self.run("dave", "file get", &[text(&sent["files"][0]["id"]), "copy.gif"]);
+        self.run("dave", "react", &[id, "\u{1f44d}"]);
+        self.run("dave", "pin", &[id]);
+        self.run("dave", "pins", &["#general"]);
+        self.run("dave", "save", &[id]);
+        self.run("dave", "saved", &[]);
+        self.run("dave", "unread", &[id]);
+        self.run("dave", "read", &["#general", "--thread", id]);
+        self.run("dave", "search", &["plan"]);
+        self.run("alice", "account picture", &["dot.gif"]);
+        self.run("alice", "emoji add", &["dot", "dot.gif"]);
+        self.run("alice", "emoji", &[]);
+        self.run("alice", "emoji remove", &["dot"]);
+        self.run("alice", "admin files", &["--retention", "90d"]);
+    }
+
+    pub(super) fn changes_the_cluster(&mut self) {
+        self.run("alice", "cluster set", &["dead_after", "10s"]);
+        self.run("alice", "cluster transfer", &["1"]);
+        self.run("alice", "cluster drain", &["3"]);
+        self.run("alice", "cluster drain", &["3", "--undo"]);
+        let addresses = ["4", "--peer", "127.74.20.4:7410", "--client", "https://127.74.20.4:7411"];
+        self.run("alice", "cluster add", &addresses);
+        self.run("alice", "cluster remove", &["4", "--yes"]);
+    }
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap()
+}
