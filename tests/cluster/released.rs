@@ -1,6 +1,8 @@
 //! What the first release wrote: a data directory, a backup and both configuration files, as they are in
 //! `tests/golden/v1-node`. Every later build opens them, reads all of it and goes on.
 
+mod v2;
+
 use std::{
     collections::BTreeSet,
     fs,
