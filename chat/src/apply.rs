@@ -7,10 +7,12 @@
 mod access;
 mod account;
 mod channel;
+mod channel_deletion;
 mod face;
 mod file;
 mod message;
 mod retention;
+mod revocation;
 mod running;
 mod sweep;
 mod talk;

@@ -20,6 +20,7 @@
 //! The shapes here are released and frozen (golden bytes in the tests). What comes later is a new
 //! [section].
 
+mod access;
 mod authors;
 mod face;
 mod file;

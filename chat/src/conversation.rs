@@ -89,6 +89,11 @@ impl Conversation {
         matches!(&self.kind, Kind::Channel(channel) if channel.archived)
     }
 
+    /// Whether this is a private channel or a group DM.
+    pub(crate) const fn is_private_channel(&self) -> bool {
+        matches!(&self.kind, Kind::Channel(channel) if channel.private)
+    }
+
     /// Is it shown by its members' names?
     pub(crate) const fn is_group(&self) -> bool {
         matches!(&self.kind, Kind::Channel(channel) if channel.is_group)

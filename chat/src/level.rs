@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use crate::{
     id::{AccountId, ConversationId},
-    limits::{CLOCKS_LEVEL, SWEEP_EVERY, TALK_LEVEL},
+    limits::{ACCESS_LEVEL, CLOCKS_LEVEL, SWEEP_EVERY, TALK_LEVEL},
     outcome::Answer,
     rejection::Rejection,
     request::{RequestId, newest_old},
@@ -33,7 +33,13 @@ impl State {
         if self.level < TALK_LEVEL && level >= TALK_LEVEL {
             self.find_threads();
         }
+        let gains_access_rules = self.level < ACCESS_LEVEL && level >= ACCESS_LEVEL;
         self.level = self.level.max(level);
+        // A restored cluster passes every level again, so these steps must not change a state that is already there.
+        if gains_access_rules {
+            self.revoke_stale_links();
+            self.delete_abandoned_channels();
+        }
         // Outcomes forgotten before this level raised no floor, so the floor is raised now. In the log's first
         // entries nothing was forgotten yet.
         if is_new && index > SWEEP_EVERY {

@@ -46,10 +46,12 @@ mod faces;
 mod files;
 mod level;
 mod message;
+mod quota;
 mod session;
 mod setting;
 mod state;
 mod team;
+mod tombstone;
 
 mod apply;
 mod checkpoint;

@@ -50,10 +50,21 @@ pub const FILE_KIND_BYTES_MAX: usize = 127;
 pub const ACCOUNTS_MAX: usize = 1_000_000;
 /// Channels.
 pub const CHANNELS_MAX: usize = 65_536;
+/// Existing channels and group DMs that one account created: its share of [`CHANNELS_MAX`].
+pub const CHANNELS_PER_CREATOR_MAX: usize = 4_096;
 /// Members of a channel.
 pub const MEMBERS_MAX: usize = 10_000;
 /// Conversations that one account is in.
 pub const CONVERSATIONS_PER_ACCOUNT_MAX: usize = 16_384;
+/// An account's channels and group DMs to which one other account added it: that account's share of
+/// [`CONVERSATIONS_PER_ACCOUNT_MAX`].
+pub const MEMBERSHIPS_PER_ADDER_MAX: usize = 4_096;
+/// Direct conversations that an account can always have, even if channels have used up
+/// [`CONVERSATIONS_PER_ACCOUNT_MAX`].
+pub const DIRECTS_RESERVED: usize = 4_096;
+/// Former members remembered across all deleted channels, so that they receive the deletion event. The oldest are
+/// dropped first.
+pub const TOMBSTONE_MEMBERS_MAX: usize = 65_536;
 /// Sessions of an account that have not ended.
 pub const SESSIONS_MAX: usize = 256;
 /// Tokens that open one session: the newest ones of a log-in repeated under one request id.
@@ -62,6 +73,8 @@ pub const TOKENS_PER_SESSION_MAX: usize = 8;
 pub const ACCESS_TOKENS_MAX: usize = 8;
 /// Invitations that can still be used.
 pub const INVITES_MAX: usize = 1_024;
+/// Active invitations of one admin: their share of [`INVITES_MAX`]. Owners are exempt.
+pub const INVITES_PER_ADMIN_MAX: usize = 512;
 /// How many people may register by one invitation.
 pub const INVITE_USES_MAX: u32 = 10_000;
 /// Channels that one invitation leads into.
@@ -72,6 +85,8 @@ pub const RESETS_MAX: usize = 1_024;
 pub const NEWCOMER_CHANNELS_MAX: usize = 16;
 /// Things done by owners and admins that are remembered: the newest.
 pub const AUDIT_MAX: usize = 10_000;
+/// Channel moderation entries of one account with the member role: its share of [`AUDIT_MAX`].
+pub const AUDIT_PER_MEMBER_MAX: usize = 1_000;
 /// Things that an account keeps for its own devices.
 pub const PREFERENCES_MAX: usize = 256;
 /// What such a thing is called, in bytes.
@@ -84,6 +99,9 @@ pub const GROUP_MAX: usize = 16;
 pub const HIDDEN_MAX: usize = 16_384;
 /// Different emoji with which people react to one message.
 pub const REACTION_KINDS_MAX: usize = 20;
+/// An account with this many reactions on a message cannot add a new emoji to it: its share of
+/// [`REACTION_KINDS_MAX`]. It can still join the reactions of others.
+pub const REACTION_KINDS_PER_ACCOUNT_MAX: usize = 15;
 /// Reactions to one message.
 pub const REACTIONS_MAX: usize = 1_000;
 /// People whom one message mentions, beside everybody at once.
@@ -120,6 +138,8 @@ pub const SWEPT_REQUESTS_MAX: usize = 16;
 pub const SWEEP_EVERY: u64 = 8;
 /// The team's own emoji.
 pub const TEAM_EMOJI_MAX: usize = 1_000;
+/// Custom emoji that one account added: its share of [`TEAM_EMOJI_MAX`]. Owners are exempt.
+pub const EMOJI_PER_ACCOUNT_MAX: usize = 500;
 /// Items of the longest page.
 pub const PAGE_MAX: usize = 200;
 /// Items of a page when the reader asks for no number.
@@ -185,6 +205,7 @@ const _: () = assert!(
 const _: () = assert!(ACCOUNTS_MAX <= u32::MAX as usize, "a message names its author in 32 bits");
 const _: () =
     assert!(SWEPT_REQUESTS_MAX as u64 >= 2 * SWEEP_EVERY, "more is forgotten than entries bring");
+const _: () = assert!(MEMBERS_MAX <= TOMBSTONE_MEMBERS_MAX, "the newest tombstone is complete");
 const _: () = assert!(PAGE_DEFAULT <= PAGE_MAX, "the default page is allowed");
 const _: () =
     assert!(REQUEST_AHEAD_US_MAX < REQUEST_REMEMBERED_US, "ids are remembered for a while");

@@ -184,6 +184,14 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
         Some(value)
     }
 
+    /// Removes the entries whose value fails `keep`.
+    pub(crate) fn retain(&mut self, keep: impl Fn(&V) -> bool) {
+        let dropped = self.iter().filter(|(_, value)| !keep(value));
+        for key in dropped.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            self.remove(&key);
+        }
+    }
+
     pub(crate) fn pop_first(&mut self) -> Option<(K, V)> {
         let first = self.first()?.0.clone();
         let value = self.remove(&first)?;

@@ -50,6 +50,8 @@ pub(crate) enum Audience {
     MembersAnd(ConversationId, AccountId),
     /// All who may know that the channel exists.
     Onlookers(ConversationId),
+    /// The accounts that were members of the channel deleted at this index.
+    FormerMembers(u64),
     /// Every account that is not deleted.
     Everyone,
 }
@@ -207,6 +209,11 @@ pub enum Answer {
         /// So many of its bytes have come, from the first on.
         upto: u64,
     },
+    /// The channel was deleted.
+    ChannelDeleted {
+        /// The deleted channel.
+        conversation: ConversationId,
+    },
 }
 
 /// What subscribers hear of an entry. Its `index` is their cursor.
@@ -333,6 +340,15 @@ pub enum Event {
         /// The entry.
         index: u64,
     },
+    /// A channel was deleted, by an owner or because its last member left. The command has its name.
+    ChannelDeleted {
+        /// The entry.
+        index: u64,
+        /// The deleted channel.
+        conversation: ConversationId,
+        /// Whether only its members receive the event.
+        private: bool,
+    },
 }
 
 /// How membership changed.
@@ -362,6 +378,7 @@ impl Event {
             | Self::Reaction { index, .. }
             | Self::Pins { index, .. }
             | Self::Saved { index, .. }
+            | Self::ChannelDeleted { index, .. }
             | Self::Emoji { index } => index,
         }
     }
@@ -385,9 +402,11 @@ impl Event {
                 Audience::MembersAnd(conversation, account)
             }
             Self::Channel { conversation, .. } => Audience::Onlookers(conversation),
-            Self::AccountDeleted { .. } | Self::Person { .. } | Self::Emoji { .. } => {
-                Audience::Everyone
-            }
+            Self::ChannelDeleted { index, private: true, .. } => Audience::FormerMembers(index),
+            Self::ChannelDeleted { private: false, .. }
+            | Self::AccountDeleted { .. }
+            | Self::Person { .. }
+            | Self::Emoji { .. } => Audience::Everyone,
         }
     }
 
@@ -408,6 +427,7 @@ impl Event {
             | Self::Reaction { .. }
             | Self::Pins { .. }
             | Self::Saved { .. }
+            | Self::ChannelDeleted { .. }
             | Self::Emoji { .. } => None,
         }
     }

@@ -163,6 +163,18 @@ pub enum Rejection {
     EmojiExists,
     /// No more emoji fit the team.
     TooManyEmoji,
+    /// The account has created its share of channels.
+    ChannelQuota,
+    /// The account has added this user to its share of channels.
+    MembershipQuota,
+    /// The admin has their share of active invitations.
+    InviteQuota,
+    /// The account has added its share of custom emoji.
+    EmojiQuota,
+    /// The account has added its share of different reactions to the message.
+    ReactionQuota,
+    /// The account has no active password-reset link.
+    NoSuchReset,
 }
 
 /// The class of a refusal; the HTTP status follows from it.
@@ -339,6 +351,20 @@ impl Rejection {
             Self::NoSuchEmoji => (NotFound, "no_such_emoji", "look at the list of emoji"),
             Self::EmojiExists => (Conflict, "emoji_exists", "choose another name"),
             Self::TooManyEmoji => (Conflict, "too_many_emoji", "remove one that nobody uses"),
+            Self::ChannelQuota => (
+                Conflict,
+                "channel_quota",
+                "use an existing channel, or ask an owner to delete some of yours",
+            ),
+            Self::MembershipQuota => {
+                (Conflict, "membership_quota", "ask them to join, or ask someone else to add them")
+            }
+            Self::InviteQuota => (Conflict, "invite_quota", "revoke one of your invitations"),
+            Self::EmojiQuota => (Conflict, "emoji_quota", "remove one of your emoji"),
+            Self::ReactionQuota => (Conflict, "reaction_quota", "remove one of your reactions"),
+            Self::NoSuchReset => {
+                (NotFound, "no_such_reset", "if the link may have been misused, suspend the user")
+            }
         }
     }
 
@@ -361,7 +387,7 @@ impl Rejection {
             Self::OutOfOrder => "the request that this one must follow has not arrived".into(),
             Self::BadCredentials => "the name or the password is wrong".into(),
             Self::SessionEnded => "the session has ended".into(),
-            Self::NotAllowed => "this is for the owner and admins only".into(),
+            Self::NotAllowed => "your role does not allow this".into(),
             Self::NameInvalid => format!(
                 "a name is 1 to {} of a-z, 0-9, '.', '_' and '-', and starts with a letter or digit",
                 limits::NAME_BYTES_MAX
@@ -420,7 +446,7 @@ impl Rejection {
                 limits::ERASE_WITHIN_US_MAX / limits::DAY_US
             ),
             Self::AccountSuspended => "the account is suspended".into(),
-            Self::ResetUnknown => "the link is unknown, was used, or is too old".into(),
+            Self::ResetUnknown => "the link is unknown, used, expired or revoked".into(),
             Self::InviteInvalid => format!(
                 "an invitation is for 1 to {} people, into at most {} channels, and lasts {} seconds to {} days",
                 limits::INVITE_USES_MAX,
@@ -492,6 +518,27 @@ impl Rejection {
             Self::EmojiExists => "somebody else added an emoji of this name".into(),
             Self::TooManyEmoji => at_most(limits::TEAM_EMOJI_MAX, "emoji fit a team"),
             Self::GroupInvalid => format!("a group has 3 to {} people", limits::GROUP_MAX),
+            Self::ChannelQuota => format!(
+                "one account can create at most {} channels and group DMs",
+                limits::CHANNELS_PER_CREATOR_MAX
+            ),
+            Self::MembershipQuota => format!(
+                "one account can add the same user to at most {} channels and group DMs",
+                limits::MEMBERSHIPS_PER_ADDER_MAX
+            ),
+            Self::InviteQuota => format!(
+                "one admin can have at most {} active invitations",
+                limits::INVITES_PER_ADMIN_MAX
+            ),
+            Self::EmojiQuota => format!(
+                "one account can add at most {} custom emoji",
+                limits::EMOJI_PER_ACCOUNT_MAX
+            ),
+            Self::ReactionQuota => format!(
+                "one account can add at most {} different reactions to a message",
+                limits::REACTION_KINDS_PER_ACCOUNT_MAX
+            ),
+            Self::NoSuchReset => "the user has no active password-reset link".into(),
         }
     }
 }

@@ -227,6 +227,13 @@ impl Requests {
         }
     }
 
+    /// Whether a password change is among the remembered requests, or may be among those after `time_us` that were
+    /// dropped. A remembered change counts whatever its time, because the client chose that.
+    pub(crate) fn may_have_set_password_since(&self, time_us: u64) -> bool {
+        self.dropped.is_some_and(|dropped| dropped.time_us() >= time_us)
+            || self.remembered.values().any(|outcome| outcome.result == Ok(Answer::PasswordSet))
+    }
+
     /// How many outcomes are held.
     pub(crate) fn len(&self) -> usize {
         self.remembered.len()

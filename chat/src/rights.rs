@@ -7,6 +7,7 @@ use crate::{
     account::Role,
     conversation::{Conversation, Kind},
     id::{AccountId, ConversationId},
+    limits::ACCESS_LEVEL,
     rejection::Rejection,
     state::State,
 };
@@ -66,6 +67,8 @@ pub enum ChannelRight {
     RemoveMessage,
     /// Have whoever registers be in it from the start.
     TakeNewcomers,
+    /// Delete it with its messages and files.
+    Delete,
 }
 
 /// The people that have a right in a channel.
@@ -83,6 +86,10 @@ pub enum Who {
     RunnersAndAdmins,
     /// Admins and owners.
     Admins,
+    /// Owners.
+    Owners,
+    /// Owners who are members of the channel.
+    OwnersWhoAreMembers,
 }
 
 /// What members, admins and owners may do.
@@ -100,7 +107,7 @@ pub const TEAM: [(Right, [Reach; 3]); 10] = [
 ];
 
 /// Each right with its holders in a public channel and in a private one, which does not exist for outsiders.
-pub const CHANNEL: [(ChannelRight, [Who; 2]); 8] = [
+pub const CHANNEL: [(ChannelRight, [Who; 2]); 9] = [
     (ChannelRight::Read, [Who::Everyone, Who::Members]),
     (ChannelRight::Write, [Who::Members, Who::Members]),
     (ChannelRight::AddMember, [Who::Members, Who::Members]),
@@ -109,6 +116,7 @@ pub const CHANNEL: [(ChannelRight, [Who; 2]); 8] = [
     (ChannelRight::ShareRunning, [Who::RunnersAndAdmins, Who::Runners]),
     (ChannelRight::RemoveMessage, [Who::RunnersAndAdmins, Who::Runners]),
     (ChannelRight::TakeNewcomers, [Who::Admins, Who::Nobody]),
+    (ChannelRight::Delete, [Who::Owners, Who::OwnersWhoAreMembers]),
 ];
 
 /// What somebody of this role may do.
@@ -159,18 +167,49 @@ impl State {
         channel: ConversationId,
     ) -> Result<(), Rejection> {
         let conversation = self.conversations.get(&channel).ok_or(Rejection::NoSuchChannel)?;
-        let is_admin = self.accounts.get(by).is_some_and(|account| account.role >= Role::Admin);
+        let role = self.accounts.get(by).map_or(Role::Member, |account| account.role);
+        let (is_admin, is_owner) = (role >= Role::Admin, role == Role::Owner);
         let allowed = |holds: bool, why| if holds { Ok(()) } else { Err(why) };
         match conversation.who_may(right) {
             Who::Everyone => Ok(()),
             Who::Nobody => Err(Rejection::NotAllowed),
             Who::Members => allowed(conversation.members.contains_key(&by), Rejection::NotAMember),
-            Who::Runners => allowed(conversation.is_run_by(by), Rejection::NotRunner),
+            Who::Runners => allowed(self.is_moderator(conversation, by), Rejection::NotRunner),
             Who::RunnersAndAdmins => {
-                allowed(is_admin || conversation.is_run_by(by), Rejection::NotRunner)
+                allowed(is_admin || self.is_moderator(conversation, by), Rejection::NotRunner)
             }
             Who::Admins => allowed(is_admin, Rejection::NotAllowed),
+            Who::Owners => allowed(is_owner, Rejection::NotAllowed),
+            Who::OwnersWhoAreMembers => {
+                allowed(is_owner && conversation.members.contains_key(&by), Rejection::NotAllowed)
+            }
         }
+    }
+
+    /// A channel's moderators, including the member who has taken over from suspended ones.
+    pub(crate) fn moderators(&self, conversation: &Conversation) -> Vec<AccountId> {
+        let mut moderators = conversation.run_by();
+        moderators.extend(self.acting_moderator(conversation));
+        moderators
+    }
+
+    pub(crate) fn is_moderator(&self, conversation: &Conversation, account: AccountId) -> bool {
+        conversation.is_run_by(account)
+            || (conversation.members.contains_key(&account)
+                && self.acting_moderator(conversation) == Some(account))
+    }
+
+    /// The longest-standing active member, for as long as all regular moderators are suspended.
+    fn acting_moderator(&self, conversation: &Conversation) -> Option<AccountId> {
+        if self.level < ACCESS_LEVEL {
+            return None;
+        }
+        let regular = conversation.run_by();
+        if regular.is_empty() || regular.iter().any(|id| self.is_active(*id)) {
+            return None;
+        }
+        let active = conversation.members.iter().filter(|(id, _)| self.is_active(**id));
+        active.min_by_key(|(id, member)| (member.joined, **id)).map(|(id, _)| *id)
     }
 }
 

@@ -20,9 +20,11 @@ use crate::{
     map::Map,
     name::Name,
     outcome::Outcome,
+    quota::Quotas,
     request::RequestId,
     setting::Settings,
     team::Team,
+    tombstone::Tombstones,
 };
 
 /// What stands before the first entry.
@@ -60,6 +62,8 @@ pub struct State {
     pub(crate) team: Team,
     pub(crate) files: Files,
     pub(crate) faces: Faces,
+    pub(crate) quotas: Quotas,
+    pub(crate) tombstones: Tombstones,
 }
 
 impl State {
@@ -85,6 +89,8 @@ impl State {
             team: Team::default(),
             files: Files::default(),
             faces: Faces::default(),
+            quotas: Quotas::default(),
+            tombstones: Tombstones::default(),
         }
     }
 
@@ -170,6 +176,11 @@ impl State {
             self.erasure.died_by(entry.clock_us);
         }
         self.hash = hash::continued(self.hash, &(self.applied, outcome));
+    }
+
+    /// Whether the account is neither deleted nor suspended.
+    pub(crate) fn is_active(&self, id: AccountId) -> bool {
+        self.accounts.get(id).is_some_and(|account| !account.deleted && !account.suspended)
     }
 
     /// An account that holds one of this state's own references.

@@ -11,7 +11,7 @@ use crate::{
     command::{Keep, Status},
     files::FileLimits,
     id::{AccountId, ConversationId, InviteId, MessageId, TokenHash},
-    limits::{AUDIT_MAX, RESETS_MAX},
+    limits::{AUDIT_MAX, AUDIT_PER_MEMBER_MAX, RESETS_MAX},
     map::Map,
     setting::Setting,
 };
@@ -56,6 +56,9 @@ pub(crate) struct Kept {
     pub(crate) keep: Keep,
     /// All messages up to this `seq` are deleted.
     pub(crate) deleted_upto: u64,
+    /// Whether a shorter team retention overrides `keep`. Stored in its own checkpoint section.
+    #[serde(skip)]
+    pub(crate) is_capped: bool,
 }
 
 /// A one-time link to a new password. A used one is known until its end, for retries.
@@ -64,6 +67,10 @@ pub(crate) struct Link {
     pub(crate) account: AccountId,
     pub(crate) expires_us: u64,
     pub(crate) is_used: bool,
+    /// The account that created the link; unknown below [`ACCESS_LEVEL`](crate::limits::ACCESS_LEVEL). Stored in its
+    /// own checkpoint section.
+    #[serde(skip)]
+    pub(crate) issuer: Option<AccountId>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -153,6 +160,26 @@ pub enum Deed {
         /// The account that had added it.
         account: AccountId,
     },
+    /// A password-reset link was revoked.
+    ResetRevoked {
+        /// The account that the link was for.
+        account: AccountId,
+    },
+    /// An owner deleted a channel.
+    ChannelDeleted {
+        /// The deleted channel.
+        conversation: ConversationId,
+    },
+}
+
+impl Deed {
+    /// Whether a channel moderator can do this without being an admin.
+    pub(crate) const fn is_moderation(self) -> bool {
+        matches!(
+            self,
+            Self::ChannelSet { .. } | Self::MemberRemoved { .. } | Self::MessageRemoved { .. }
+        )
+    }
 }
 
 impl Team {
@@ -200,6 +227,18 @@ impl Team {
         self.drop_resets(account);
     }
 
+    /// Removes a deleted channel from the default channels, retention settings and invitations.
+    pub(crate) fn forget_channel(&mut self, id: ConversationId) {
+        self.for_newcomers.remove(&id);
+        self.kept.remove(&id);
+        let affected = self.invites.iter().filter(|(_, invite)| invite.channels.contains(&id));
+        for token in affected.map(|(token, _)| *token).collect::<Vec<_>>() {
+            if let Some(invite) = self.invites.get_mut(&token) {
+                invite.channels.retain(|channel| *channel != id);
+            }
+        }
+    }
+
     pub(crate) fn preferences_of(
         &self,
         account: AccountId,
@@ -226,10 +265,20 @@ impl Team {
         }
     }
 
-    pub(crate) fn note(&mut self, index: u64, audited: Audited) {
+    /// Appends to the audit log. Returns the entry that was evicted, if any.
+    pub(crate) fn note(&mut self, index: u64, audited: Audited) -> Option<Audited> {
         self.audit.insert(index, audited);
-        if self.audit.len() > AUDIT_MAX {
-            self.audit.pop_first();
+        if self.audit.len() > AUDIT_MAX { self.audit.pop_first().map(|(_, old)| old) } else { None }
+    }
+
+    /// Evicts a member's oldest moderation entry if they have used their share of the audit log.
+    pub(crate) fn trim_audit_of(&mut self, member: AccountId) {
+        let own = self.audit.iter().filter(|(_, it)| it.by == member && it.deed.is_moderation());
+        let mut indexes = own.map(|(index, _)| *index);
+        if let Some(oldest) = indexes.next()
+            && 1 + indexes.count() >= AUDIT_PER_MEMBER_MAX
+        {
+            self.audit.remove(&oldest);
         }
     }
 }

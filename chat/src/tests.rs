@@ -1,7 +1,10 @@
 //! What the chat promises, by room: transcripts for the rules as people meet them, properties for
 //! the laws, judged by a plain model, and one test per bound.
 
+mod access_kit;
+mod access_properties;
 mod bounds;
+mod channel_deletion;
 mod checkpoint;
 mod clocks;
 mod encoding;
@@ -15,8 +18,10 @@ mod model;
 mod parts;
 mod people;
 mod posts;
+mod quotas;
 mod requests;
 mod retention;
+mod revocation;
 mod sessions;
 mod talk;
 mod team;

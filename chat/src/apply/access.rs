@@ -15,7 +15,6 @@ use crate::{
     outcome::{Answer, Applied, Event},
     rejection::Rejection,
     request::{self, Admission, RequestId, Requests},
-    rights::Right,
     session::Session,
     state::State,
 };
@@ -117,8 +116,7 @@ impl State {
             (Some(invite), registration) => {
                 let invite = self.team.invite(&invite, time_us).ok_or(Rejection::InviteUnknown)?;
                 // An invitation is void once its maker may no longer invite.
-                let by = self.account_known(invite.by);
-                if by.deleted || by.suspended || self.may(invite.by, Right::Invite).is_err() {
+                if !self.can_invite(invite.by) {
                     return Err(Rejection::InviteUnknown);
                 }
                 if registration == Registration::Closed {

@@ -36,6 +36,7 @@ impl State {
         let changed = self.account_known_mut(account);
         changed.password_hash = password_hash.into();
         changed.password_generation = generation.wrapping_add(1);
+        self.revoke_reset_for(account);
         Ok((Answer::PasswordSet, None))
     }
 
@@ -60,10 +61,12 @@ impl State {
             self.tokens.remove(token);
         }
         self.team.forget(account);
+        self.revoke_links_by(account);
         self.forget_face(account);
         let mut wrote = deleted.wrote;
         for id in deleted.conversations.keys() {
             let member = self.conversation_known_mut(*id).part(account);
+            self.quotas.release_membership(account, *id);
             wrote.insert(*id, member.map_or_else(Wrote::default, |member| member.wrote));
         }
         for (id, wrote) in wrote.iter() {
@@ -71,6 +74,9 @@ impl State {
             if erase_messages {
                 self.conversation_known_mut(*id).delete_by(deleted.ordinal, *wrote);
             }
+        }
+        for id in deleted.conversations.keys() {
+            self.delete_if_abandoned(*id);
         }
         for file in self.files.uploads_of(account).collect::<Vec<_>>() {
             self.remove_file(entry, file);

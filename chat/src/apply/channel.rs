@@ -30,12 +30,14 @@ impl State {
         if self.channels.len() >= CHANNELS_MAX {
             return Err(Rejection::TooManyChannels);
         }
+        self.check_channel_quota(account)?;
         self.check_room(account)?;
 
         let id = ConversationId(entry.index);
         let channel = Channel::new(name.into(), topic.into(), private, entry.time_us);
         self.conversations.insert(id, Arc::new(Conversation::new(Kind::Channel(channel))));
         self.channels.insert(Name::new(name), id);
+        self.charge_channel(id, account);
         self.enter(entry, account, id);
         let event = Event::Channel { index: entry.index, conversation: id };
         Ok((Answer::ChannelCreated { conversation: id }, Some(event)))
@@ -43,7 +45,7 @@ impl State {
 
     pub(super) fn join(&mut self, entry: Entry, account: AccountId, name: &str) -> Done {
         let id = self.channel_seen(account, name)?;
-        let event = self.admit_member(entry, account, id)?;
+        let event = self.admit_member(entry, account, account, id)?;
         Ok((Answer::Joined { conversation: id }, event))
     }
 
@@ -58,7 +60,7 @@ impl State {
         self.conversation_of_member(account, id)?;
         let invited = self.accounts.id_of(user).ok_or(Rejection::NoSuchUser)?;
         self.check_lives(invited)?;
-        let event = self.admit_member(entry, invited, id)?;
+        let event = self.admit_member(entry, account, invited, id)?;
         Ok((Answer::Invited { conversation: id, account: invited }, event))
     }
 
@@ -83,6 +85,12 @@ impl State {
         }
         let was_listed = leaving.conversations.remove(&id).is_some();
         assert!(was_member == was_listed, "an account lists what it is in");
+        self.quotas.release_membership(account, id);
+        if was_member && self.delete_if_abandoned(id) {
+            self.tombstones.add_member(entry.index, account);
+            let index = entry.index;
+            return Some(Event::ChannelDeleted { index, conversation: id, private: true });
+        }
         if was_member && !self.conversation_known(id).is_readable() {
             self.remove_files_in(entry, id, None);
             self.erasure.died(entry.time_us);
@@ -99,6 +107,7 @@ impl State {
     fn admit_member(
         &mut self,
         entry: Entry,
+        adder: AccountId,
         account: AccountId,
         id: ConversationId,
     ) -> Result<Option<Event>, Rejection> {
@@ -112,8 +121,10 @@ impl State {
         if members.len() >= MEMBERS_MAX {
             return Err(Rejection::ChannelFull);
         }
+        self.check_membership_quota(adder, account)?;
         self.check_room(account)?;
         self.enter(entry, account, id);
+        self.charge_membership(adder, account, id);
         Ok(Some(Event::Member {
             index: entry.index,
             conversation: id,

@@ -52,6 +52,9 @@ impl State {
         if now.is_none() && self.faces.emoji_len() >= TEAM_EMOJI_MAX {
             return Err(Rejection::TooManyEmoji);
         }
+        if now.is_none() {
+            self.check_emoji_quota(account)?;
+        }
         let image = self.take_image(entry, account, file)?;
         self.faces.show_emoji(name, Some(Emoji { image, by: account }));
         Ok((Answer::SettingChanged, Some(Event::Emoji { index: entry.index })))

@@ -99,8 +99,13 @@ impl State {
         name: &str,
     ) -> Result<ConversationId, Rejection> {
         let other = self.accounts.id_of(name).ok_or(Rejection::NoSuchUser)?;
-        self.check_room(account)?;
-        self.check_room(other)?;
+        for person in [account, other] {
+            if let Err(full) = self.check_room(person)
+                && !self.has_direct_reserve(person)
+            {
+                return Err(full);
+            }
+        }
         let id = ConversationId(entry.index);
         let (low, high) = pair(account, other);
         self.conversations.insert(id, Arc::new(Conversation::new(Kind::Direct(low, high))));
@@ -157,6 +162,9 @@ impl State {
         } else if post.text.is_none() {
             (false, None)
         } else {
+            if self.account_known(account).hidden.len() >= HIDDEN_MAX {
+                self.purge_hidden(account);
+            }
             let hidden = &mut self.account_known_mut(account).hidden;
             if hidden.len() >= HIDDEN_MAX && !hidden.contains_key(&(id, seq)) {
                 return Err(Rejection::TooManyHidden);

@@ -7,10 +7,11 @@ use alloc::vec::Vec;
 use core::ops::Bound;
 
 use crate::{
+    account::Role,
     apply::Entry,
     command::{Keep, Tick},
-    id::ConversationId,
-    limits::{self, TICK_MESSAGES_MAX},
+    id::{AccountId, ConversationId},
+    limits::{self, ACCESS_LEVEL, TICK_MESSAGES_MAX},
     message::Post,
     outcome::{Answer, Applied, Event},
     rejection::Rejection,
@@ -22,11 +23,14 @@ impl State {
     /// How long messages of a conversation are kept, in microseconds; for ever without an answer.
     #[must_use]
     pub fn retention_us(&self, id: ConversationId) -> Option<u64> {
-        match self.team.kept.get(&id).map(|kept| kept.keep) {
-            Some(Keep::For { within_us }) => Some(within_us),
-            Some(Keep::Forever) => None,
-            Some(Keep::AsAll) | None => self.settings.retention_us,
-        }
+        let team_us = self.settings.retention_us;
+        let Some(kept) = self.team.kept.get(&id) else { return team_us };
+        let own_us = match kept.keep {
+            Keep::For { within_us } => Some(within_us),
+            Keep::Forever => None,
+            Keep::AsAll => team_us,
+        };
+        if kept.is_capped { own_us.into_iter().chain(team_us).min() } else { own_us }
     }
 
     /// Look at `count` conversations after the one called `after`: the first where messages have been kept for
@@ -78,8 +82,9 @@ impl State {
             }
         }
         if let Some(last) = old.last() {
-            let keep = self.team.kept.get(&id).map_or(Keep::AsAll, |kept| kept.keep);
-            self.team.kept.insert(id, Kept { keep, deleted_upto: last.seq });
+            self.team
+                .kept
+                .insert(id, Kept { deleted_upto: last.seq, ..self.channel_retention(id) });
         }
         if is_changed {
             self.erasure.died(entry.time_us);
@@ -90,16 +95,34 @@ impl State {
     }
 
     /// Say how long messages of one conversation are kept. What was deleted stays so.
-    pub(super) fn set_keep(&mut self, id: ConversationId, keep: Keep) -> Result<(), Rejection> {
+    ///
+    /// From [`ACCESS_LEVEL`] on, only an owner's value can exceed the team's retention. Repeating the current value
+    /// does not lower it, so saving an unchanged setting never deletes messages.
+    pub(super) fn set_keep(
+        &mut self,
+        by: AccountId,
+        id: ConversationId,
+        keep: Keep,
+    ) -> Result<(), Rejection> {
         if let Keep::For { within_us } = keep {
             limits::retention(within_us)?;
         }
-        let deleted_upto = self.team.kept.get(&id).map_or(0, |kept| kept.deleted_upto);
+        let before = self.channel_retention(id);
+        let deleted_upto = before.deleted_upto;
+        let is_capped = self.level >= ACCESS_LEVEL
+            && self.account_known(by).role != Role::Owner
+            && keep != Keep::AsAll
+            && (before.is_capped || keep != before.keep);
         if keep == Keep::AsAll && deleted_upto == 0 {
             self.team.kept.remove(&id);
         } else {
-            self.team.kept.insert(id, Kept { keep, deleted_upto });
+            self.team.kept.insert(id, Kept { keep, deleted_upto, is_capped });
         }
         Ok(())
+    }
+
+    fn channel_retention(&self, id: ConversationId) -> Kept {
+        let default = Kept { keep: Keep::AsAll, deleted_upto: 0, is_capped: false };
+        self.team.kept.get(&id).copied().unwrap_or(default)
     }
 }

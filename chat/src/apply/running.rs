@@ -7,7 +7,7 @@ use crate::{
     command::SetChannel,
     conversation::{Channel, Conversation, Kind},
     id::{AccountId, ConversationId, MessageId},
-    limits::{self, CHANNELS_MAX, GROUP_MAX, NEWCOMER_CHANNELS_MAX},
+    limits::{self, ACCESS_LEVEL, CHANNELS_MAX, GROUP_MAX, NEWCOMER_CHANNELS_MAX},
     name::Name,
     outcome::{Answer, Event},
     rejection::Rejection,
@@ -47,7 +47,7 @@ impl State {
             }
         }
         if let Some(keep) = change.keep {
-            self.set_keep(id, keep)?;
+            self.set_keep(by, id, keep)?;
         }
         self.carry_out(id, change, renamed.map(|name| &**name));
         self.audit_in(entry, by, id, Deed::ChannelSet { conversation: id });
@@ -100,6 +100,8 @@ impl State {
         if self.channels.len() >= CHANNELS_MAX {
             return Err(Rejection::TooManyChannels);
         }
+        self.check_channel_quota(by)?;
+        people.iter().try_for_each(|person| self.check_membership_quota(by, *person))?;
         people.iter().try_for_each(|person| self.check_room(*person))?;
         let mut name = format!("group-{}", entry.index);
         while self.channels.contains_key(name.as_bytes()) {
@@ -110,8 +112,10 @@ impl State {
         let channel = Channel::new(name, String::new(), true, entry.time_us);
         let channel = Channel { is_group: true, ..channel };
         self.conversations.insert(id, Arc::new(Conversation::new(Kind::Channel(channel))));
+        self.charge_channel(id, by);
         for person in people {
             self.enter(entry, person, id);
+            self.charge_membership(by, person, id);
         }
         let event = Event::Channel { index: entry.index, conversation: id };
         Ok((Answer::ChannelCreated { conversation: id }, Some(event)))
@@ -149,8 +153,11 @@ impl State {
         if !conversation.members.contains_key(&account) {
             return Err(Rejection::NotAMember);
         }
-        if conversation.is_run_by(account) == runs {
+        if self.is_moderator(conversation, account) == runs {
             return Ok((Answer::SettingChanged, None));
+        }
+        if self.level >= ACCESS_LEVEL {
+            return self.set_moderator(entry, id, account, runs);
         }
         let first = conversation.run_by().first().copied();
         let Some(channel) = self.channel_known_mut(id) else {
@@ -167,6 +174,33 @@ impl State {
             return Err(Rejection::LastRunner);
         } else {
             channel.runners.remove(&account);
+        }
+        let event = Event::Channel { index: entry.index, conversation: id };
+        Ok((Answer::SettingChanged, Some(event)))
+    }
+
+    /// Adds or removes a moderator. A member who took over from suspended moderators is named too, so that naming
+    /// someone else does not cost them the role. The last active moderator cannot be removed.
+    fn set_moderator(
+        &mut self,
+        entry: Entry,
+        id: ConversationId,
+        account: AccountId,
+        is_added: bool,
+    ) -> Done {
+        let mut moderators = self.moderators(self.conversation_known(id));
+        if is_added {
+            moderators.push(account);
+        } else {
+            moderators.retain(|other| *other != account);
+            if !moderators.iter().any(|other| self.is_active(*other)) {
+                return Err(Rejection::LastRunner);
+            }
+        }
+        let channel = self.channel_known_mut(id).ok_or(Rejection::NoSuchChannel)?;
+        channel.runners.remove(&account);
+        for moderator in moderators {
+            channel.runners.insert(moderator, ());
         }
         let event = Event::Channel { index: entry.index, conversation: id };
         Ok((Answer::SettingChanged, Some(event)))
@@ -196,7 +230,9 @@ impl State {
 
     /// What happens in a private channel stays there.
     fn audit_in(&mut self, entry: Entry, by: AccountId, id: ConversationId, deed: Deed) {
-        if matches!(&self.conversation_known(id).kind, Kind::Channel(channel) if !channel.private) {
+        // A private channel is already deleted here if its last member was removed.
+        let kind = self.conversations.get(&id).map(|conversation| &conversation.kind);
+        if matches!(kind, Some(Kind::Channel(channel)) if !channel.private) {
             self.audit(entry, by, deed);
         }
     }

@@ -151,6 +151,9 @@ impl State {
         self.check_reaction(emoji, given)?;
         let (id, post) = self.find_written(account, message)?;
         let who = self.account_known(account).ordinal;
+        if given {
+            self.check_reaction_quota(who, (id, post.seq), emoji)?;
+        }
         let reactions = &mut self.conversation_known_mut(id).extras.reactions;
         let is_changed = if given {
             reactions.give(post.seq, emoji, who)?

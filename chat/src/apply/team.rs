@@ -8,7 +8,9 @@ use crate::{
     command::{Reset, SetProfile, TeamAct},
     hash::{self, Tag},
     id::{AccountId, ConversationId, InviteId, SessionId, TokenHash},
-    limits::{self, INVITE_CHANNELS_MAX, INVITES_MAX, PREFERENCES_MAX, RESET_LIFETIME_US},
+    limits::{
+        self, ACCESS_LEVEL, INVITE_CHANNELS_MAX, INVITES_MAX, PREFERENCES_MAX, RESET_LIFETIME_US,
+    },
     outcome::{Answer, Applied, Event},
     rejection::Rejection,
     request::{Admission, RequestId},
@@ -48,6 +50,8 @@ impl State {
             }
             TeamAct::Set(setting) => self.set(entry, account, *setting),
             TeamAct::OpenGroup { users } => self.open_group(entry, account, users),
+            TeamAct::RevokeReset { user } => self.revoke_reset(entry, account, user),
+            TeamAct::DeleteChannel { channel } => self.delete_channel(entry, account, channel),
             TeamAct::KeepSession => {
                 let session = self.account_known_mut(account).sessions.get_mut(&session);
                 let session = session.ok_or(Rejection::SessionEnded)?;
@@ -93,13 +97,19 @@ impl State {
         self.may(by, Right::SetRole)?;
         let account = self.living(user)?;
         self.may_to(by, Right::SetRole, account)?;
-        if self.account_known(account).role == role {
+        let before = self.account_known(account).role;
+        if before == role {
             return Ok((Answer::SettingChanged, None));
         }
         if role != Role::Owner && self.accounts.is_last_owner(account) {
             return Err(Rejection::LastOwner);
         }
         self.accounts.set_standing(account, |account| account.role = role);
+        if role > before {
+            self.revoke_reset_for(account);
+        } else {
+            self.revoke_links_by(account);
+        }
         Ok(self.done_to(entry, by, account, Deed::RoleSet { account, role }))
     }
 
@@ -120,6 +130,9 @@ impl State {
         self.accounts.set_standing(account, |account| account.suspended = suspended);
         self.end_all_sessions(account);
         self.team.drop_resets(account);
+        if suspended {
+            self.revoke_links_by(account);
+        }
         Ok(self.done_to(entry, by, account, Deed::Suspended { account, suspended }))
     }
 
@@ -131,7 +144,8 @@ impl State {
             return Err(Rejection::AccountSuspended);
         }
         let expires_us = entry.time_us + RESET_LIFETIME_US;
-        let link = Link { account, expires_us, is_used: false };
+        let issuer = (self.level >= ACCESS_LEVEL).then_some(by);
+        let link = Link { account, expires_us, is_used: false, issuer };
         self.team.open_reset(token, link, entry.time_us);
         self.audit(entry, by, Deed::ResetOpened { account });
         Ok((Answer::ResetOpened { account, expires_us }, None))
@@ -189,6 +203,7 @@ impl State {
         if self.team.invites.len() >= INVITES_MAX {
             return Err(Rejection::TooManyInvites);
         }
+        self.check_invite_quota(by)?;
         let (id, expires_us) = (InviteId(entry.index), entry.time_us + lifetime_us);
         let invite = Invite { id, by, expires_us, uses, used: 0, channels };
         self.team.invites.insert(token, invite);
@@ -294,6 +309,13 @@ impl State {
     }
 
     pub(crate) fn audit(&mut self, entry: Entry, by: AccountId, deed: Deed) {
-        self.team.note(entry.index, Audited { by, time_us: entry.time_us, deed });
+        let is_member = self.account_known(by).role == Role::Member;
+        if self.level >= ACCESS_LEVEL && is_member && deed.is_moderation() {
+            self.team.trim_audit_of(by);
+        }
+        let evicted = self.team.note(entry.index, Audited { by, time_us: entry.time_us, deed });
+        if let Some(Audited { deed: Deed::ChannelDeleted { conversation }, .. }) = evicted {
+            self.tombstones.names.remove(&conversation);
+        }
     }
 }

@@ -165,13 +165,13 @@ impl State {
         self.conversations.push(id, Arc::new(talk)).ok()
     }
 
-    /// Are all hidden messages there, and by others than who has hidden them?
+    /// Are all hidden messages there, and by others than who has hidden them? Markers that point into a deleted
+    /// channel are allowed.
     pub(super) fn has_hidden_others(&self) -> bool {
         self.accounts.iter().all(|(_, account)| {
             account.hidden.keys().all(|(id, seq)| {
-                let posts = self.conversations.get(id).map(|talk| &talk.posts);
-                let post = posts.and_then(|posts| posts.get(*seq));
-                post.is_some_and(|post| post.author != account.ordinal)
+                let Some(talk) = self.conversations.get(id) else { return id.0 < self.applied() };
+                talk.posts.get(*seq).is_some_and(|post| post.author != account.ordinal)
             })
         })
     }

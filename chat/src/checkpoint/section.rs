@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     checkpoint::{
-        CheckpointError, Version, face, file,
+        CheckpointError, Version, access, face, file,
         input::{Fault, Input},
         output::{Output, Written},
         talk, team,
@@ -37,7 +37,7 @@ pub(crate) struct Section {
 pub(crate) type Items<'a> = Box<dyn Iterator<Item = Vec<u8>> + 'a>;
 
 /// All that this build knows, tags ascending.
-pub(super) const SECTIONS: &[Section] = &[
+pub(crate) const SECTIONS: &[Section] = &[
     team::INVITES,
     team::RESETS,
     team::PROFILES,
@@ -63,6 +63,12 @@ pub(super) const SECTIONS: &[Section] = &[
     file::ATTACHED,
     face::PICTURES,
     face::TEAM_EMOJI,
+    access::RESET_ISSUERS,
+    access::CAPPED_RETENTION,
+    access::CHANNEL_CREATORS,
+    access::MEMBER_ADDERS,
+    access::TOMBSTONE_NAMES,
+    access::TOMBSTONE_MEMBERS,
 ];
 
 /// How a section begins. Its items follow, each with its length.

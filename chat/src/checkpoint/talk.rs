@@ -109,7 +109,11 @@ pub(super) const SAVED: Section = Section {
     take: |state, bytes| {
         let ((account, message), id) = item::<((AccountId, MessageId), ConversationId)>(bytes)?;
         let is_living = state.accounts.get(account).is_some_and(|account| !account.deleted);
-        let is_sent = state.conversations.get(&id)?.posts.find(message).is_some();
+        let is_sent = match state.conversations.get(&id) {
+            Some(talk) => talk.posts.find(message).is_some(),
+            // The channel was deleted.
+            None => id.0 < message.0 && message.0 < state.applied(),
+        };
         (is_living && is_sent).then_some(())?;
         state.team.saved.push((account, message), id).ok()
     },

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     account::Role,
     id::{AccountId, ConversationId, InviteId, MessageId, TokenHash},
-    limits::TEAM_LEVEL,
+    limits::{ACCESS_LEVEL, TEAM_LEVEL},
     setting::Setting,
 };
 
@@ -92,6 +92,16 @@ pub enum TeamAct {
     },
     /// Change a setting of the whole chat.
     Set(Setting),
+    /// Revoke an account's unused password-reset link.
+    RevokeReset {
+        /// The account's name.
+        user: String,
+    },
+    /// Permanently delete a channel with its messages and files.
+    DeleteChannel {
+        /// The channel's name.
+        channel: String,
+    },
 }
 
 /// What is missing stays.
@@ -183,6 +193,7 @@ impl TeamAct {
             | Self::SetPreference { .. }
             | Self::OpenGroup { .. } => TEAM_LEVEL,
             Self::Set(setting) => setting.level(),
+            Self::RevokeReset { .. } | Self::DeleteChannel { .. } => ACCESS_LEVEL,
         }
     }
 

@@ -151,6 +151,7 @@ impl State {
             Audience::Onlookers(id) => {
                 self.conversations.get(&id).is_some_and(|channel| channel.is_seen_by(account))
             }
+            Audience::FormerMembers(index) => self.was_member_at_deletion(account, index),
             Audience::Everyone => {
                 self.accounts.get(account).is_some_and(|account| !account.deleted)
             }
@@ -170,6 +171,11 @@ impl State {
                 }
             }
             Audience::MembersAnd(..) | Audience::Onlookers(_) | Audience::Everyone => None,
+            Audience::FormerMembers(index) => {
+                let mut members = self.tombstones.members_at(index);
+                let only = members.next()?;
+                members.next().is_none().then_some([only; 2])
+            }
         }
     }
 
@@ -197,6 +203,19 @@ impl State {
         self.conversations
             .get(&conversation)
             .is_some_and(|conversation| matches!(conversation.kind, Kind::Channel(_)))
+    }
+
+    /// Whether the conversation exists. The id of a deleted channel is never reused.
+    #[must_use]
+    pub fn has_conversation(&self, conversation: ConversationId) -> bool {
+        self.conversations.contains_key(&conversation)
+    }
+
+    /// Whether `account` was a member of the channel that the entry at `index` deleted. Only recent deletions are
+    /// remembered: see [`TOMBSTONE_MEMBERS_MAX`](crate::limits::TOMBSTONE_MEMBERS_MAX).
+    #[must_use]
+    pub fn was_member_at_deletion(&self, account: AccountId, index: u64) -> bool {
+        self.tombstones.members.contains_key(&(index, account))
     }
 
     /// Is this account deleted?

@@ -185,7 +185,7 @@ impl State {
         let has_more = members.len() > limit;
         members.truncate(limit);
         let next = members.last().filter(|_| has_more).map(|(name, _)| (*name).to_owned());
-        let run_by = conversation.run_by();
+        let run_by = self.moderators(conversation);
         let view = |(_, id)| Some((self.account(id)?, run_by.contains(&id)));
         Ok(MemberPage { items: members.into_iter().filter_map(view).collect(), next })
     }
@@ -220,7 +220,7 @@ impl State {
                 created_us: channel.created_us,
                 members: conversation.members.len(),
                 joined: conversation.members.contains_key(&reader),
-                runs: conversation.is_run_by(reader),
+                runs: self.is_moderator(conversation, reader),
                 archived: channel.archived,
                 people: self.people_of_group(reader, id),
                 for_newcomers: self.team.for_newcomers.contains_key(&id),

@@ -56,6 +56,7 @@ impl State {
         self.may(reader, Right::Invite)?;
         let now_us = now_us.max(self.time_us());
         let open = self.team.invites.values().filter(|invite| invite.is_open(now_us));
+        let open = open.filter(|invite| self.can_invite(invite.by));
         let mut all: Vec<_> = open
             .map(|invite| InviteView {
                 id: invite.id,
@@ -76,6 +77,9 @@ impl State {
     }
 
     fn channel_name(&self, id: ConversationId) -> Option<String> {
+        if let Some(name) = self.tombstones.names.get(&id) {
+            return Some(name.as_str().into());
+        }
         self.label(AccountId::default(), id)?.strip_prefix('#').map(String::from)
     }
 
@@ -152,10 +156,11 @@ impl Deed {
             Self::RoleSet { account, .. }
             | Self::Suspended { account, .. }
             | Self::ResetOpened { account }
+            | Self::ResetRevoked { account }
             | Self::EmojiRemoved { account } => (Some(account), None),
-            Self::ChannelSet { conversation } | Self::MessageRemoved { conversation, .. } => {
-                (None, Some(conversation))
-            }
+            Self::ChannelSet { conversation }
+            | Self::ChannelDeleted { conversation }
+            | Self::MessageRemoved { conversation, .. } => (None, Some(conversation)),
             Self::MemberRemoved { conversation, account } => (Some(account), Some(conversation)),
             Self::InviteMade { .. }
             | Self::InviteRevoked { .. }

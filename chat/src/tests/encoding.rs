@@ -49,6 +49,7 @@ fn samples() -> Vec<(&'static str, Command)> {
     ];
     let later = later_actions().into_iter().chain(acts_in_team()).chain(acts_in_talk());
     let actions = actions.into_iter().chain(later).chain(acts_on_files()).chain(acts_on_faces());
+    let actions = actions.chain(acts_of_level_7());
     let mut samples = vec![
         (
             "register",
@@ -202,6 +203,13 @@ fn acts_on_faces() -> impl Iterator<Item = (&'static str, Action)> {
     acts.into_iter().map(|(name, act)| (name, Action::Face(act)))
 }
 
+fn acts_of_level_7() -> [(&'static str, Action); 2] {
+    [
+        ("revoke_reset", Action::Team(TeamAct::RevokeReset { user: "bob".into() })),
+        ("delete_channel", Action::Team(TeamAct::DeleteChannel { channel: "ops".into() })),
+    ]
+}
+
 fn piece(place: Place, bytes: &[u8]) -> Piece {
     let (account, session, file) = (AccountId(5), SessionId(200), FileId(300));
     Piece { account, session, file, place, bytes: Bytes(bytes.into()) }
@@ -226,8 +234,7 @@ fn version_1_is_frozen() {
 #[test]
 fn the_newest_level_is_that_of_the_newest_command() {
     let levels = samples().into_iter().map(|(_, command)| command.level());
-    // The newest level has no command yet.
-    assert_eq!(levels.max(), Some(NEWEST_LEVEL - 1));
+    assert_eq!(levels.max(), Some(NEWEST_LEVEL));
 }
 
 /// Logs and checkpoints of level 4 hold the time for which messages are kept as an `Option`.

@@ -20,8 +20,8 @@ use crate::{
     },
 };
 
-const NAMES: [&str; 6] = ["alice", "bob", "carol", "dave", "Bad Name", ""];
-const CHANNELS: [&str; 4] = ["general", "ops", "dev", "#"];
+pub(super) const NAMES: [&str; 6] = ["alice", "bob", "carol", "dave", "Bad Name", ""];
+pub(super) const CHANNELS: [&str; 4] = ["general", "ops", "dev", "#"];
 
 /// A command with the stamp that the leader gives it.
 pub(super) type Stamped = (u64, Command);
@@ -77,7 +77,7 @@ fn request() -> impl Strategy<Value = RequestId> {
     ]
 }
 
-fn command() -> impl Strategy<Value = Command> {
+pub(super) fn command() -> impl Strategy<Value = Command> {
     (request(), body()).prop_map(|(request, body)| Command::new(request, body))
 }
 

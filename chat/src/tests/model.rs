@@ -82,7 +82,7 @@ impl Model {
                     self.tokens.insert(*token_hash, (*account, session));
                 }
                 if let (Action::Team(act), false) = (action, repeated) {
-                    self.learn_team(act, answer);
+                    self.learn_team(*account, act, answer);
                 } else if !repeated {
                     self.learn_act((*account, *session), action, answer);
                 }
@@ -144,11 +144,12 @@ impl Model {
             | Answer::Changed { .. }
             | Answer::FileBegun { .. }
             | Answer::PieceAdded { .. }
+            | Answer::ChannelDeleted { .. }
             | Answer::TokenOpened { .. } => {}
         }
     }
 
-    fn learn_team(&mut self, act: &TeamAct, answer: Answer) {
+    fn learn_team(&mut self, by: AccountId, act: &TeamAct, answer: Answer) {
         let named = |name: &String| {
             let found = self.accounts.iter().find(|(_, (known, _))| name == known);
             *found.unwrap().0
@@ -164,6 +165,15 @@ impl Model {
             }
             (TeamAct::RemoveMessage { .. }, Answer::Deleted { id, .. }) => {
                 self.message(id).text = None;
+            }
+            (TeamAct::OpenGroup { users }, Answer::ChannelCreated { conversation }) => {
+                for member in users.iter().map(named).chain([by]).collect::<Vec<_>>() {
+                    self.join(conversation, member);
+                }
+            }
+            (TeamAct::DeleteChannel { .. }, Answer::ChannelDeleted { conversation }) => {
+                self.members.retain(|(id, _), _| *id != conversation);
+                self.messages.retain(|message| message.conversation != conversation);
             }
             _ => {}
         }

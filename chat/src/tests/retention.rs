@@ -15,7 +15,7 @@ fn keep(keep: Keep) -> Action {
 }
 
 /// What the leader's node does until nothing is due.
-fn tick_all(world: &mut World) -> usize {
+pub(super) fn tick_all(world: &mut World) -> usize {
     let mut ticks = 0;
     while let (Some(tick), _) = world.state.due(ConversationId(0), usize::MAX, world.clock_us) {
         let request = world.request();

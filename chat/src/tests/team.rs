@@ -38,19 +38,19 @@ pub(super) fn team() -> World {
     world
 }
 
-fn set_role(user: &str, role: Role) -> Action {
+pub(super) fn set_role(user: &str, role: Role) -> Action {
     Action::Team(TeamAct::SetRole { user: user.into(), role })
 }
 
-fn suspend(user: &str, suspended: bool) -> Action {
+pub(super) fn suspend(user: &str, suspended: bool) -> Action {
     Action::Team(TeamAct::Suspend { user: user.into(), suspended })
 }
 
-fn open_reset(user: &str, token_hash: TokenHash) -> Action {
+pub(super) fn open_reset(user: &str, token_hash: TokenHash) -> Action {
     Action::Team(TeamAct::OpenReset { user: user.into(), token_hash })
 }
 
-fn invite(token: u8, uses: u32, channels: &[&str]) -> Action {
+pub(super) fn invite(token: u8, uses: u32, channels: &[&str]) -> Action {
     Action::Team(TeamAct::MakeInvite {
         token_hash: [token; 32],
         uses,
@@ -67,23 +67,23 @@ fn archive(channel: &str) -> Action {
     change(channel, SetChannel { archived: Some(true), ..SetChannel::default() })
 }
 
-fn for_newcomers(channel: &str) -> Action {
+pub(super) fn for_newcomers(channel: &str) -> Action {
     change(channel, SetChannel { for_newcomers: Some(true), ..SetChannel::default() })
 }
 
-fn set_runner(channel: &str, user: &str, runs: bool) -> Action {
+pub(super) fn set_runner(channel: &str, user: &str, runs: bool) -> Action {
     Action::Team(TeamAct::SetRunner { channel: channel.into(), user: user.into(), runs })
 }
 
-fn remove_member(channel: &str, user: &str) -> Action {
+pub(super) fn remove_member(channel: &str, user: &str) -> Action {
     Action::Team(TeamAct::RemoveMember { channel: channel.into(), user: user.into() })
 }
 
-fn create_private(name: &str) -> Action {
+pub(super) fn create_private(name: &str) -> Action {
     Action::CreateChannel { name: name.into(), private: true, topic: String::new() }
 }
 
-fn register_by(world: &mut World, name: &str, invite: u8) -> Outcome {
+pub(super) fn register_by(world: &mut World, name: &str, invite: u8) -> Outcome {
     let (request, token) = (world.request(), world.token());
     world.register_as(request, name, Some([invite; 32]), token).outcome
 }
@@ -165,6 +165,7 @@ fn try_in_channel(
         ChannelRight::ShareRunning => set_runner("ops", "max", true),
         ChannelRight::RemoveMessage => Action::Team(TeamAct::RemoveMessage { message }),
         ChannelRight::TakeNewcomers => for_newcomers("ops"),
+        ChannelRight::Delete => Action::Team(TeamAct::DeleteChannel { channel: "ops".into() }),
     };
     world.act(who, action).outcome.map(drop)
 }
@@ -189,6 +190,8 @@ fn everyone_may_do_in_a_channel_what_the_table_says() {
                     Who::Runners => runs,
                     Who::RunnersAndAdmins => runs || is_admin,
                     Who::Admins => is_admin,
+                    Who::Owners => OWNERS.contains(&who),
+                    Who::OwnersWhoAreMembers => OWNERS.contains(&who) && is_member,
                 };
                 let (mut world, message) = channel(is_private);
                 // What one deletes, one has read.
@@ -317,7 +320,7 @@ fn a_repeated_invitation_or_reset_answers_to_the_new_token() {
     assert_eq!(world.state.reset_link(&[4; 32], 0), Some(account));
 }
 
-fn reset(account: AccountId, link: u8, token: u8) -> Body {
+pub(super) fn reset(account: AccountId, link: u8, token: u8) -> Body {
     let (link, token_hash) = ([link; 32], [token; 32]);
     Body::Reset(Reset { account, link, password_hash: PHC.into(), token_hash })
 }

@@ -243,6 +243,7 @@ impl Play {
             Event::Saved { account, .. } => format!("{} saved something", name(*account)),
             Event::Reaction { seq, .. } => format!("reaction to {seq}"),
             Event::Person { account, .. } => format!("{} is another", name(*account)),
+            Event::ChannelDeleted { conversation, .. } => format!("channel {conversation} deleted"),
             Event::Emoji { .. } => "the emoji are others".into(),
         };
         let heard: Vec<_> = state
@@ -379,6 +380,7 @@ fn tell_answer(answer: Answer) -> String {
         Answer::AccountDeleted { account } => format!("account {account} deleted"),
         Answer::TokenOpened { session, .. } => format!("token of session {session}"),
         Answer::Changed { id, .. } => format!("{id} changed"),
+        Answer::ChannelDeleted { conversation } => format!("channel {conversation} deleted"),
         Answer::SessionKept { .. } => "session kept".into(),
         Answer::InviteMade { invite, .. } => format!("invitation {invite}"),
         Answer::ResetOpened { account, .. } => format!("link for account {account}"),

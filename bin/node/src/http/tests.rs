@@ -2,6 +2,7 @@
 
 mod bounds;
 mod changes;
+mod channel_deletion;
 mod conformance;
 mod cursor;
 mod events;
@@ -18,6 +19,7 @@ mod paging;
 mod past;
 mod plain;
 mod retold;
+mod revocation;
 mod routes;
 mod scrape;
 mod search;

@@ -119,6 +119,20 @@ impl Call {
         self.act(caller, request, Action::Leave { channel: named(channel)? }).await.map(drop)
     }
 
+    /// Permanently deletes a channel with its messages and files.
+    ///
+    /// # Errors
+    /// The caller is not an owner, or cannot see the channel.
+    pub async fn delete_channel(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        channel: &str,
+    ) -> Result<(), Refusal> {
+        let act = TeamAct::DeleteChannel { channel: named(channel)? };
+        self.act_in_team(caller, request, act).await.map(drop)
+    }
+
     /// Makes someone a member.
     ///
     /// # Errors

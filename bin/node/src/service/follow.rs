@@ -57,6 +57,13 @@ pub enum Happened {
     },
     /// A channel was made, or changed.
     Channel(ChannelView),
+    /// A channel was deleted with its messages and files.
+    ChannelDeleted {
+        /// `#channel`. A new channel may take the name.
+        conversation: String,
+        /// The channel's id, which is never reused.
+        id: ConversationId,
+    },
     /// An account came, or changed.
     Person(AccountView),
     /// Messages were kept for long enough, and are deleted.
@@ -237,6 +244,12 @@ impl Following {
                 Found::Told(told) => told,
                 Found::Now(place) => Box::pin(self.now(live, place)).await?,
             };
+            if matches!(live.event, Event::ChannelDeleted { .. }) {
+                let left = self.call.peek(|state| left_by_deletion(state, reader, live));
+                all.extend(
+                    left.map(|what| (live.index, Told::Happened { what, is_for_all: false })),
+                );
+            }
             all.push((live.index, told));
         }
         Ok(all)
@@ -344,6 +357,7 @@ fn is_same_for_all(state: &State, live: &Live, place: Option<&Posted>) -> bool {
         Event::Member { .. } | Event::AccountDeleted { .. } => true,
         Event::Read { .. }
         | Event::Channel { .. }
+        | Event::ChannelDeleted { .. }
         | Event::Person { .. }
         | Event::Preference { .. }
         | Event::Saved { .. }
@@ -372,10 +386,13 @@ fn happened(
             Some(Happened::Read { conversation, upto, unread, mentions })
         }
         Event::Member { conversation, account, change, .. } => Some(Happened::Member {
-            conversation: state.label(reader, conversation)?,
+            conversation: state.label(reader, conversation).or_else(|| channel_left(live))?,
             user: state.name(account)?,
             change,
         }),
+        Event::ChannelDeleted { conversation: id, .. } => {
+            Some(Happened::ChannelDeleted { conversation: channel_left(live)?, id })
+        }
         Event::Channel { conversation, .. } => {
             let label = state.label(reader, conversation)?;
             state.channel(reader, label.strip_prefix('#')?).ok().map(Happened::Channel)
@@ -394,6 +411,28 @@ fn happened(
         Event::Emoji { .. } => emoji(state, live),
         Event::Preference { .. } | Event::Saved { .. } => own(live),
     }
+}
+
+/// The `#channel` that the event's command leaves or deletes. The state no longer has the name of a deleted channel.
+fn channel_left(live: &Live) -> Option<String> {
+    let command = live.command();
+    let (
+        _,
+        Action::Leave { channel }
+        | Action::Team(TeamAct::RemoveMember { channel, .. } | TeamAct::DeleteChannel { channel }),
+    ) = command.body().act()?
+    else {
+        return None;
+    };
+    Some(format!("#{channel}"))
+}
+
+/// The "member left" event that precedes a channel's deletion for each of its members, so that clients which ignore
+/// the deletion event still drop the channel from their list.
+fn left_by_deletion(state: &State, reader: AccountId, live: &Live) -> Option<Happened> {
+    state.was_member_at_deletion(reader, live.index).then_some(())?;
+    let (conversation, user) = (channel_left(live)?, state.name(reader)?);
+    Some(Happened::Member { conversation, user, change: Change::Left })
 }
 
 /// What somebody keeps for themselves.

@@ -164,22 +164,24 @@ impl Call {
         accepted: Result<Accepted, Refusal>,
     ) -> Result<Sent, Refusal> {
         let accepted = accepted.map_err(|refusal| explained(refusal, command.text()))?;
-        let Answer::Sent { conversation, seq, id, .. } = accepted.answer else {
+        let Answer::Sent { conversation, seq, id, time_us } = accepted.answer else {
             return Err(wrong_answer(&accepted));
         };
         // A repeated message may stand elsewhere in the log, and be edited or deleted by now.
-        let (place, message) = self
-            .peek(|state| {
-                let place = state.posted(author, conversation, seq)?;
-                let is_first = !accepted.repeated && place.body == Some(id.0);
-                let message = || state.view(author, &place, Some(&command));
-                Some((place, is_first.then(message).flatten()))
-            })
-            .ok_or(Rejection::NoSuchMessage)?;
-        let message = match message {
-            Some(message) => message,
-            None => Box::pin(self.shown(author, place)).await?,
+        let found = self.peek(|state| {
+            let place = state.posted(author, conversation, seq)?;
+            let is_first = !accepted.repeated && place.body == Some(id.0);
+            let message = || state.view(author, &place, Some(&command));
+            Some((place, is_first.then(message).flatten()))
+        });
+        let message = match found {
+            Some((_, Some(message))) => Some(message),
+            Some((place, None)) => Box::pin(self.messages(author, &[place])).await?.pop(),
+            None => None,
         };
+        // The send succeeded even if its channel has been deleted since.
+        let deleted = || self.peek(|state| deleted_message(state, &command, (id, seq, time_us)));
+        let message = message.or_else(deleted).ok_or(Rejection::NoSuchMessage)?;
         Ok(Sent { message, is_repeated: accepted.repeated })
     }
 
@@ -294,7 +296,7 @@ impl Call {
         let limit = page(limit)?;
         let page = self.look(|state| state.inbox(caller.account, after, limit))?;
         let places: Vec<Posted> = page.items.iter().filter_map(|item| item.last).collect();
-        let mut last = self.messages(caller.account, &places).await?.into_iter();
+        let mut last = self.messages(caller.account, &places).await?.into_iter().peekable();
         let items = page.items.into_iter().map(|item| Conversation {
             id: item.id,
             label: item.conversation,
@@ -302,7 +304,7 @@ impl Call {
             unread: item.unread,
             mentions: item.mentions,
             read_upto: item.read_upto,
-            last: item.last.and_then(|_| last.next()),
+            last: item.last.and_then(|place| last.next_if(|message| message.id == place.id)),
         });
         Ok((items.collect(), page.next))
     }
@@ -322,7 +324,8 @@ impl Call {
     }
 
     /// Messages by their places, as `reader` sees them: the texts come from the log and its history. A message
-    /// that was deleted and erased meanwhile is given as it is now, also in a look at an earlier state.
+    /// that was deleted and erased meanwhile is given as it is now, also in a look at an earlier state. Messages of a
+    /// channel that was deleted meanwhile are omitted.
     pub(super) async fn messages(
         &self,
         reader: AccountId,
@@ -342,13 +345,41 @@ impl Call {
             let place = if is_gone { now()? } else { *place };
             state.view(reader, &place, body)
         };
-        let found: Option<Vec<_>> = places.iter().map(view).collect();
+        let existing = places.iter().filter(|place| state.has_conversation(place.conversation));
+        let found: Option<Vec<_>> = existing.map(view).collect();
         drop(state);
         found.ok_or_else(|| {
             tracing::error!(?places, "the log holds no text for a message of the state");
             Refusal::unavailable("unavailable", "this node cannot read its log now")
         })
     }
+}
+
+/// The message that `command` sent to a channel that no longer exists, shown as deleted.
+fn deleted_message(
+    state: &State,
+    command: &Command,
+    (id, seq, time_us): (MessageId, u64, u64),
+) -> Option<MessageView> {
+    let (
+        author,
+        Action::Send { to, .. }
+        | Action::Talk(TalkAct::Post(Posting { to, .. }))
+        | Action::File(FileAct::Post { posting: Posting { to, .. }, .. }),
+    ) = command.body().act()?
+    else {
+        return None;
+    };
+    Some(MessageView {
+        id,
+        conversation: to.to_string(),
+        seq,
+        author: state.name(author)?,
+        author_name: state.display_name(author),
+        time_us,
+        content: None,
+        details: Box::default(),
+    })
 }
 
 /// Adds to a refusal which character of the text is refused, and where it stands.

@@ -156,7 +156,23 @@ impl Call {
         let Answer::ResetOpened { expires_us, .. } = accepted.answer else {
             return Err(wrong_answer(&accepted));
         };
+        // A retry gets its first outcome even if the link has been revoked since. Do not return a dead link.
+        self.peek(|state| state.reset_link(&token_hash, 0)).ok_or(Rejection::NoSuchReset)?;
         Ok(self.link("reset", token, expires_us))
+    }
+
+    /// Revokes an account's unused password-reset link.
+    ///
+    /// # Errors
+    /// The caller may not reset this account's password, or there is no active link.
+    pub async fn revoke_reset(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        name: &str,
+    ) -> Result<(), Refusal> {
+        let act = TeamAct::RevokeReset { user: known_user(name)? };
+        self.act_in_team(caller, request, act).await.map(drop)
     }
 
     /// Sets a new password by a one-time link, ends all sessions of the account, and opens one.

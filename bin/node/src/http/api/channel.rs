@@ -18,6 +18,7 @@ super::table! {
     post "/v1/channels" => create,
     get "/v1/channels/{name}" => one,
     patch "/v1/channels/{name}" => change,
+    delete "/v1/channels/{name}" => delete_channel,
     post "/v1/channels/{name}/join" => join,
     post "/v1/channels/{name}/leave" => leave,
     get "/v1/channels/{name}/members" => members,
@@ -88,7 +89,7 @@ async fn join(
     Ok(Json(call.join(caller, key.id, &name).await?.into()))
 }
 
-/// Be a member no longer.
+/// Leave a channel. A private channel is deleted when its last member leaves.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/channels/{name}/leave", tag = "channel",
     params(("name" = schema::Name, Path)),
@@ -151,6 +152,22 @@ async fn change(
     Body(asked): Body<wire::ChangeChannel>,
 ) -> Result<Json<wire::Channel>, Refusal> {
     Ok(Json(call.change_channel(caller, key.id, (&name, asked.into())).await?.into()))
+}
+
+/// Permanently delete a channel with its messages and files. Owners only; in a private channel, only as members.
+#[cfg_attr(test, utoipa::path(
+    delete, path = "/v1/channels/{name}", tag = "channel",
+    params(("name" = schema::Name, Path)),
+    responses((status = 204, description = "the channel is deleted, and its name is free")),
+))]
+async fn delete_channel(
+    call: Call,
+    caller: Caller,
+    key: Key,
+    Segment(name): Segment,
+) -> Result<StatusCode, Refusal> {
+    call.delete_channel(caller, key.id, &name).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Have somebody be a member no longer.

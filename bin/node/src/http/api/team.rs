@@ -19,6 +19,7 @@ super::table! {
     delete "/v1/admin/invites/{id}" => revoke,
     patch "/v1/admin/users/{name}" => change_user,
     post "/v1/admin/users/{name}/reset" => open_reset,
+    delete "/v1/admin/users/{name}/reset" => revoke_reset,
     get "/v1/admin/audit" => audit,
     get "/v1/admin/usage" => usage,
     post "/v1/reset" => reset,
@@ -101,6 +102,22 @@ async fn open_reset(
     Segment(name): Segment,
 ) -> Result<(StatusCode, Json<wire::Link>), Refusal> {
     Ok((StatusCode::CREATED, Json(call.open_reset(caller, key.id, &name).await?.into())))
+}
+
+/// Revoke an account's unused password-reset link.
+#[cfg_attr(test, utoipa::path(
+    delete, path = "/v1/admin/users/{name}/reset", tag = "admin",
+    params(("name" = schema::Name, Path)),
+    responses((status = 204, description = "the link is revoked")),
+))]
+async fn revoke_reset(
+    call: Call,
+    caller: Caller,
+    key: Key,
+    Segment(name): Segment,
+) -> Result<StatusCode, Refusal> {
+    call.revoke_reset(caller, key.id, &name).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Set a new password by a one-time link, and open a session. All others of the account end.

@@ -112,6 +112,16 @@ pub(super) enum ServerFrame {
     Member { cursor: String, conversation: String, user: String, change: &'static str },
     /// A channel was made, or changed.
     Channel { cursor: String, channel: Channel },
+    /// A channel was deleted with its messages and files. Its members first receive a `member` frame with the same
+    /// cursor, which reports that they left.
+    #[serde(rename = "channel_deleted")]
+    ChannelDeleted {
+        cursor: String,
+        conversation: String,
+        /// The channel's id. A new channel may take the name, but never the id.
+        #[cfg_attr(test, schema(value_type = DecimalId))]
+        id: String,
+    },
     /// An account came, or has another role, name to show or status, or was suspended or let in again.
     Person { cursor: String, person: UserItem },
     /// All messages up to this place were kept for long enough, and are deleted.
@@ -199,6 +209,9 @@ impl ServerFrame {
                 Self::Member { cursor, conversation, user, change }
             }
             Happened::Channel(channel) => Self::Channel { cursor, channel: channel.into() },
+            Happened::ChannelDeleted { conversation, id } => {
+                Self::ChannelDeleted { cursor, conversation, id: id.to_string() }
+            }
             Happened::Expired { conversation, upto } => {
                 Self::Expired { cursor, conversation, upto }
             }

@@ -68,11 +68,20 @@ impl Node {
         Self::on(bind(options).unwrap())
     }
 
+    /// A node whose fold applies the rules of the newest feature level.
+    pub(super) fn at_newest_level() -> Self {
+        Self::serve(bind(&options()).unwrap(), true)
+    }
+
     pub(super) fn on(listener: Listener) -> Self {
+        Self::serve(listener, false)
+    }
+
+    fn serve(listener: Listener, has_level: bool) -> Self {
         let address = listener.address();
         let limits = listener.options().limits;
         let (shutdown, stop) = watch::channel(false);
-        let (service, held) = super::service::start(&limits);
+        let (service, held) = super::service::start(&limits, has_level);
         let served = tokio::spawn(Box::new(listener).serve(service.clone(), stop));
         Self {
             service,

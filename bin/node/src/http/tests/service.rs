@@ -43,10 +43,11 @@ pub(super) struct Held {
     _dir: TempDir,
 }
 
-/// A service whose chat is empty.
-pub(super) fn start(limits: &Limits) -> (Service, Held) {
+/// A service whose chat is empty. With `has_level`, its log begins with a configuration of the newest feature level,
+/// so the fold applies that level's rules; otherwise the fold applies the rules of the first release.
+pub(super) fn start(limits: &Limits, has_level: bool) -> (Service, Held) {
     let dir = tempfile::tempdir().unwrap();
-    let log = open(&dir);
+    let log = open(&dir, has_level);
     let store = small_log::store(dir.path(), &log);
     let clock = Arc::new(Clock::start());
     let metrics = Metrics::new();
@@ -144,9 +145,14 @@ impl Drop for Held {
     }
 }
 
-fn open(dir: &TempDir) -> Log {
+fn open(dir: &TempDir, has_level: bool) -> Log {
     let mut log = small_log::create(dir.path(), small_log::options());
-    put(&mut log, Entry::new(1, TERM, EntryKind::NoOp, Bytes::new()));
+    let first = if has_level {
+        Entry::new(1, TERM, EntryKind::Config, leading().config.encode().into())
+    } else {
+        Entry::new(1, TERM, EntryKind::NoOp, Bytes::new())
+    };
+    put(&mut log, first);
     log
 }
 

@@ -10,8 +10,8 @@ use super::{
 };
 
 /// A node with its owner, whose token this is.
-async fn founded() -> (Node, String) {
-    let node = Node::start();
+pub(super) async fn founded() -> (Node, String) {
+    let node = Node::at_newest_level();
     let owner = json!({"name": "olga", "password": PASSWORD, "invite": OWNER_TOKEN});
     let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;
     let token = owner.json["token"].as_str().unwrap().to_owned();
@@ -20,11 +20,11 @@ async fn founded() -> (Node, String) {
     (node, token)
 }
 
-async fn patch(node: &Node, path: &str, token: &str, body: Value) -> Answer {
+pub(super) async fn patch(node: &Node, path: &str, token: &str, body: Value) -> Answer {
     node.call(Method::PATCH, path, Some(token), Some(body)).await
 }
 
-async fn register(node: &Node, name: &str, invite: &str) -> Answer {
+pub(super) async fn register(node: &Node, name: &str, invite: &str) -> Answer {
     let body = json!({"name": name, "password": PASSWORD, "invite": invite});
     node.call(Method::POST, "/v1/register", None, Some(body)).await
 }

@@ -116,7 +116,8 @@ pub(in crate::http) struct Audited {
     #[cfg_attr(test, schema(value_type = Name))]
     by: String,
     /// `role`, `suspend`, `readmit`, `reset`, `invite`, `revoke_invite`, `registration`, `erase_within`, `retention`,
-    /// `channel`, `remove_member` or `remove_message`.
+    /// `channel`, `remove_member`, `remove_message`, `file_limits`, `remove_emoji`, `revoke_reset` or `delete_channel`
+    /// (without `channel` for a private one).
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<Name>))]
@@ -360,6 +361,8 @@ impl From<AuditView> for Audited {
             Deed::Suspended { suspended: true, .. } => Self { act: "suspend", ..told },
             Deed::Suspended { suspended: false, .. } => Self { act: "readmit", ..told },
             Deed::ResetOpened { .. } => Self { act: "reset", ..told },
+            Deed::ResetRevoked { .. } => Self { act: "revoke_reset", ..told },
+            Deed::ChannelDeleted { .. } => Self { act: "delete_channel", ..told },
             Deed::InviteMade { invite } => {
                 Self { act: "invite", invite: Some(invite.to_string()), ..told }
             }

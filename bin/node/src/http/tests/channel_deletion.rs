@@ -1,0 +1,125 @@
+//! Channel deletion over HTTP and WebSockets.
+
+use reqwest::{Method, StatusCode};
+use serde_json::{Value, json};
+
+use super::{
+    fresh_key,
+    kit::{Answer, Node, Socket, hear, two},
+    team::founded,
+};
+
+async fn delete(node: &Node, token: &str, channel: &str) -> Answer {
+    node.call(Method::DELETE, &format!("/v1/channels/{channel}"), Some(token), None).await
+}
+
+async fn leave(node: &Node, token: &str, channel: &str) {
+    let path = format!("/v1/channels/{channel}/leave");
+    let left = node.call(Method::POST, &path, Some(token), None).await;
+    assert_eq!(left.status, StatusCode::NO_CONTENT);
+}
+
+/// Reads frames up to the next direct message, each as "type conversation user change".
+async fn frames_until_direct_message(socket: &mut Socket) -> Vec<String> {
+    let mut frames = Vec::new();
+    loop {
+        let frame = hear(socket).await;
+        if frame["message"]["conversation"].as_str().is_some_and(|to| to.starts_with('@')) {
+            return frames;
+        }
+        let fields = ["type", "conversation", "user", "change"].map(|key| frame[key].as_str());
+        frames.push(fields.into_iter().flatten().collect::<Vec<_>>().join(" "));
+    }
+}
+
+#[tokio::test]
+async fn an_owner_deletes_a_channel_and_nothing_of_it_can_be_read() {
+    let (node, olga) = founded().await;
+    let (ann, bob) = two(&node).await;
+    node.post("/v1/channels/general/invites", &olga, json!({"user": "ann"})).await;
+    let message = node.send(&ann, "#general", "hunter2").await;
+    node.call(Method::PUT, &format!("/v1/messages/{message}/saved"), Some(&ann), None).await;
+    let id = node.get("/v1/channels/general", &ann).await.json["id"].clone();
+    let before = node.service.applied_now();
+    let (mut of_member, _) = node.follow(&ann, None).await;
+    let (mut of_outsider, _) = node.follow(&bob, None).await;
+    let paths = [
+        "/v1/channels/general/messages",
+        "/v1/conversations",
+        "/v1/me/saved",
+        "/v1/search?q=hunter2",
+        &format!("/v1/messages/{message}"),
+    ];
+    for path in paths {
+        assert!(node.get(path, &ann).await.json.to_string().contains("hunter2"), "{path}");
+    }
+
+    assert_eq!(delete(&node, &ann, "general").await.code(), "not_allowed");
+    assert_eq!(delete(&node, &olga, "general").await.status, StatusCode::NO_CONTENT);
+    assert_eq!(delete(&node, &olga, "general").await.code(), "no_such_channel");
+    let cursor = (before + 2).to_string();
+    let left = json!({"type": "member", "cursor": cursor, "conversation": "#general", "user": "ann", "change": "left"});
+    let deleted =
+        json!({"type": "channel_deleted", "cursor": cursor, "conversation": "#general", "id": id});
+    assert_eq!([hear(&mut of_member).await, hear(&mut of_member).await], [left, deleted.clone()]);
+    assert_eq!(hear(&mut of_outsider).await, deleted);
+
+    let created = node.post("/v1/channels", &ann, json!({"name": "general"})).await;
+    assert_eq!(created.status, StatusCode::CREATED);
+    for path in paths {
+        let request = node.request(Method::GET, path).bearer_auth(&ann);
+        let earlier = Answer::of(request.header("Holdfast-At-Index", before)).await;
+        for answer in [node.get(path, &ann).await, earlier] {
+            assert!(!answer.status.is_server_error(), "{path}: {answer:?}");
+            assert!(!answer.json.to_string().contains("hunter2"), "{path}: {answer:?}");
+        }
+    }
+    let audited = &node.get("/v1/admin/audit", &olga).await.json["items"][0];
+    assert_eq!([&audited["act"], &audited["channel"]], ["delete_channel", "general"]);
+}
+
+#[tokio::test]
+async fn only_members_learn_that_a_private_channel_was_deleted() {
+    let (node, olga) = founded().await;
+    let (ann, bob) = two(&node).await;
+    let cursor = node.service.applied_now().to_string();
+    node.post("/v1/channels", &ann, json!({"name": "board", "private": true})).await;
+    node.post("/v1/channels/board/invites", &ann, json!({"user": "bob"})).await;
+    node.send(&ann, "#board", "secret").await;
+    assert_eq!(delete(&node, &olga, "board").await.code(), "no_such_channel");
+    leave(&node, &bob, "board").await;
+    leave(&node, &ann, "board").await;
+    node.send(&ann, "@bob", "end").await;
+    node.send(&ann, "@olga", "end").await;
+
+    // These subscribers resume from before the channel existed.
+    for (token, expected) in [
+        (&ann, &["member #board ann left", "channel_deleted #board"][..]),
+        (&bob, &["member #board bob left"]),
+        (&olga, &[]),
+    ] {
+        let (mut socket, _) = node.follow(token, Some(&cursor)).await;
+        assert_eq!(frames_until_direct_message(&mut socket).await, expected);
+    }
+    let created = node.post("/v1/channels", &olga, json!({"name": "board"})).await;
+    assert_eq!(created.status, StatusCode::CREATED);
+}
+
+#[tokio::test]
+async fn a_send_retried_after_its_channel_was_deleted_gets_its_first_outcome() {
+    let (node, olga) = founded().await;
+    let key = fresh_key();
+    let send = || {
+        let request = node.request(Method::POST, "/v1/messages").bearer_auth(&olga);
+        let body = json!({"to": "#general", "text": "hello"});
+        Answer::of(request.header("Idempotency-Key", &key).json(&body))
+    };
+    let first = send().await.json;
+    delete(&node, &olga, "general").await;
+    let retry = send().await;
+    assert!(retry.status.is_success(), "{retry:?}");
+    for key in ["id", "conversation", "seq", "author", "time"] {
+        assert_eq!(retry.json[key], first[key], "{key}");
+    }
+    assert_eq!((&retry.json["deleted"], &retry.json["text"]), (&json!(true), &Value::Null));
+}

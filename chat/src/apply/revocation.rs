@@ -1,0 +1,109 @@
+//! Revocation of invitations and password-reset links.
+//!
+//! From [`ACCESS_LEVEL`] on, a link is deleted as soon as the permission behind it is lost, so restoring the
+//! permission does not restore the link.
+
+use alloc::collections::BTreeMap;
+
+use crate::{
+    account::Role,
+    apply::{Done, Entry},
+    id::AccountId,
+    limits::{ACCESS_LEVEL, RESET_LIFETIME_US},
+    outcome::Answer,
+    rejection::Rejection,
+    rights::Right,
+    state::State,
+    team::{Deed, Link},
+};
+
+impl State {
+    pub(super) fn revoke_reset(&mut self, entry: Entry, by: AccountId, user: &str) -> Done {
+        self.may(by, Right::ResetPassword)?;
+        let account = self.living(user)?;
+        // Users may revoke a link to their own account, which an admin could not have created.
+        if account != by {
+            self.may_to(by, Right::ResetPassword, account)?;
+        }
+        let is_active = |link: &Link| {
+            link.account == account && !link.is_used && entry.time_us < link.expires_us
+        };
+        if !self.team.resets.values().any(is_active) {
+            return Err(Rejection::NoSuchReset);
+        }
+        self.team.drop_resets(account);
+        self.audit(entry, by, Deed::ResetRevoked { account });
+        Ok((Answer::SettingChanged, None))
+    }
+
+    /// Revokes the reset link for an account that was promoted or changed its password.
+    pub(super) fn revoke_reset_for(&mut self, account: AccountId) {
+        if self.level >= ACCESS_LEVEL {
+            self.team.drop_resets(account);
+        }
+    }
+
+    /// Revokes the links of an account that was demoted, suspended or deleted. Its invitations stay if it may still
+    /// invite. A used reset link stays, to answer retries.
+    pub(super) fn revoke_links_by(&mut self, issuer: AccountId) {
+        if self.level < ACCESS_LEVEL {
+            return;
+        }
+        self.team.resets.retain(|link| link.is_used || link.issuer != Some(issuer));
+        if !self.can_invite(issuer) {
+            self.team.invites.retain(|invite| invite.by != issuer);
+        }
+    }
+
+    /// Whether the account is active and has the permission to invite.
+    pub(crate) fn can_invite(&self, account: AccountId) -> bool {
+        self.is_active(account) && self.may(account, Right::Invite).is_ok()
+    }
+
+    /// Applies the rules above to links from before [`ACCESS_LEVEL`], using the audit log as their history.
+    pub(crate) fn revoke_stale_links(&mut self) {
+        // The last index at which each account lost the permission to invite.
+        let mut lost_at = BTreeMap::new();
+        for (index, audited) in self.team.audit.iter() {
+            if let Deed::RoleSet { account, role: Role::Member }
+            | Deed::Suspended { account, suspended: true } = audited.deed
+            {
+                lost_at.insert(account, *index);
+            }
+        }
+        let mut invites = self.team.invites.clone();
+        invites.retain(|invite| {
+            self.can_invite(invite.by) && lost_at.get(&invite.by).is_none_or(|at| *at < invite.id.0)
+        });
+        self.team.invites = invites;
+
+        for (token, link) in self.team.resets.clone().iter() {
+            if link.is_used || link.issuer.is_some() {
+                continue;
+            }
+            match self.issuer_if_valid(link) {
+                None => self.team.resets.remove(token),
+                issuer => self.team.resets.insert(*token, Link { issuer, ..*link }),
+            };
+        }
+    }
+
+    /// The issuer of an old reset link, if the state proves that nothing has invalidated the link since.
+    fn issuer_if_valid(&self, link: &Link) -> Option<AccountId> {
+        let opened = Deed::ResetOpened { account: link.account };
+        let newest_first = || self.team.audit.values().rev();
+        let created = newest_first().find(|audited| audited.deed == opened)?;
+        let affects_link = |deed| {
+            matches!(deed, Deed::RoleSet { account, .. } | Deed::Suspended { account, .. }
+                if account == created.by || account == link.account)
+        };
+        let mut since =
+            newest_first().map(|audited| audited.deed).take_while(|deed| *deed != opened);
+        let requests = &self.account_known(link.account).requests;
+        let is_valid = created.time_us + RESET_LIFETIME_US == link.expires_us
+            && self.is_active(created.by)
+            && !since.any(affects_link)
+            && !requests.may_have_set_password_since(created.time_us);
+        is_valid.then_some(created.by)
+    }
+}

@@ -1,0 +1,143 @@
+//! Properties of feature level 7, over random histories that cross the upgrade and often delete channels.
+
+use std::{collections::BTreeSet, string::String, vec, vec::Vec};
+
+use proptest::prelude::*;
+
+use crate::{
+    AccountId, Action, Body, Command, Concern, Keep, RequestId, Role, SessionId, SetChannel, State,
+    TeamAct,
+    checkpoint::section::SECTIONS,
+    limits::{ACCESS_LEVEL, FILES_LEVEL},
+    rights::Right,
+    tests::{
+        access_kit::{
+            add_member, assert_round_trip, delete_channel, leave, must, open_group, raise,
+        },
+        files::check_files,
+        kit::{OWNER_TOKEN, START_US, World, create, send},
+        laws::{CHANNELS, NAMES, command, everyone, start},
+        model::Model,
+        talk::check_extras,
+        team::{change, create_private, invite, open_reset, set_role, suspend},
+    },
+};
+
+/// The tag of the last checkpoint section that release 0.2.0 reads.
+const LAST_TAG_OF_LEVEL_6: u8 = 25;
+
+/// An owner, an admin and two members (accounts 1 to 4), with a public and a private channel.
+fn founding() -> Vec<Command> {
+    let mut world = World::new();
+    for (name, invite) in NAMES.into_iter().zip([Some(OWNER_TOKEN), None, None, None]) {
+        let (request, token) = (world.request_at(START_US - 1_000), world.token());
+        world.register_as(request, name, invite, token).outcome.unwrap();
+    }
+    world.clock_us -= 1_000;
+    must(&mut world, "alice", set_role("bob", Role::Admin));
+    must(&mut world, "bob", create("general"));
+    must(&mut world, "carol", create_private("ops"));
+    for user in ["alice", "carol"] {
+        must(&mut world, "bob", add_member("general", user));
+    }
+    world.log
+}
+
+fn access_command() -> impl Strategy<Value = Command> {
+    let channel = || prop::sample::select(&CHANNELS[..3]);
+    let user = || prop::sample::select(&NAMES[..4]);
+    let role = prop::sample::select(&[Role::Member, Role::Admin, Role::Owner][..]);
+    let keep = |channel| {
+        change(channel, SetChannel { keep: Some(Keep::Forever), ..SetChannel::default() })
+    };
+    let action = prop_oneof![
+        3 => channel().prop_map(delete_channel),
+        5 => channel().prop_map(leave),
+        2 => channel().prop_map(create),
+        4 => channel().prop_map(create_private),
+        5 => (channel(), user()).prop_map(|(channel, user)| add_member(channel, user)),
+        6 => channel().prop_map(|channel| send(&(String::from("#") + channel), "hi")),
+        2 => channel().prop_map(keep),
+        1 => [user(), user()].prop_map(open_group),
+        2 => (24..30_u8, channel()).prop_map(|(token, channel)| invite(token, 1, &[channel])),
+        3 => (user(), 24..30_u8).prop_map(|(user, token)| open_reset(user, [token; 32])),
+        1 => user().prop_map(|user| Action::Team(TeamAct::RevokeReset { user: user.into() })),
+        2 => (user(), role).prop_map(|(user, role)| set_role(user, role)),
+        1 => (user(), prop::bool::weighted(0.2)).prop_map(|(user, is_out)| suspend(user, is_out)),
+    ];
+    (1..5_u64, action, any::<u128>()).prop_map(|(who, action, random)| {
+        let body = Body::Act { account: AccountId(who), session: SessionId(who), action };
+        Command::new(RequestId::new(START_US / 1_000, random), body)
+    })
+}
+
+fn commands(max: usize) -> impl Strategy<Value = Vec<Command>> {
+    prop::collection::vec(prop_oneof![command(), access_command()], 0..max)
+}
+
+fn apply(state: &mut State, model: &mut Model, command: &Command) {
+    let (index, before) = (state.applied() + 1, state.clone());
+    let applied = state.apply(index, START_US, command);
+    model.learn(index, command, applied.outcome);
+    let live: BTreeSet<u64> = before.live().collect();
+    assert!(
+        state.live().all(|at| at == index || live.contains(&at)),
+        "deleted content stays deleted"
+    );
+    if let (Some(event), Concern::Only(woken)) =
+        (applied.event, state.concern(command, applied.event.as_ref()))
+    {
+        assert!(everyone(state).iter().all(|it| woken.contains(it) || !state.sees(*it, &event)));
+    }
+}
+
+fn check_invariants(state: &State) {
+    for (id, conversation) in state.conversations.iter() {
+        assert!(
+            !conversation.is_private_channel() || conversation.members.len() > 0,
+            "{id} is empty"
+        );
+        let is_active = |account: &AccountId| state.is_active(*account);
+        if state.is_channel(*id) && conversation.members.keys().any(is_active) {
+            assert!(state.moderators(conversation).iter().any(is_active), "{id} has no moderator");
+        }
+    }
+    for link in state.team.resets.values().filter(|link| !link.is_used) {
+        let issuer = link.issuer.unwrap();
+        assert!(state.is_active(issuer));
+        assert_eq!(state.may_to(issuer, Right::ResetPassword, link.account), Ok(()));
+    }
+    assert!(state.team.invites.values().all(|invite| state.can_invite(invite.by)));
+    check_files(state);
+    check_extras(state);
+    // Reading a checkpoint rebuilds the indexes and rejects dangling references.
+    assert_round_trip(state);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn invariants_hold_from_the_upgrade_on(old in commands(80), new in commands(120)) {
+        let (mut state, mut model) = (start().at_level(FILES_LEVEL), Model::default());
+        for command in founding().iter().chain(&old).filter(|it| it.level() <= FILES_LEVEL) {
+            apply(&mut state, &mut model, command);
+        }
+        let mut newer = SECTIONS.iter().filter(|section| section.tag > LAST_TAG_OF_LEVEL_6);
+        prop_assert!(newer.all(|it| (it.items)(&state).next().is_none()), "older nodes write the same");
+
+        raise(&mut state, ACCESS_LEVEL);
+        check_invariants(&state);
+        for command in &new {
+            apply(&mut state, &mut model, command);
+            check_invariants(&state);
+        }
+        model.check(&state);
+
+        // A restored cluster passes the level a second time.
+        let mut restored = state.clone().at_level(FILES_LEVEL);
+        raise(&mut restored, ACCESS_LEVEL);
+        state.skip(state.applied() + 1);
+        prop_assert_eq!(restored, state);
+    }
+}
