@@ -35,6 +35,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
+mod access;
 mod backup;
 mod budget;
 mod certificates;

@@ -92,7 +92,10 @@ impl Follow {
         let Some(new) = event.cursor.filter(|_| event.kind != EventKind::Resync) else {
             return true;
         };
-        let is_news = self.cursor.is_none_or(|known| known < new);
+        // A `channel_deleted` frame has the cursor of the `member` frame before it.
+        let may_share_cursor = event.kind == EventKind::Other;
+        let is_news =
+            self.cursor.is_none_or(|known| known < new || (known == new && may_share_cursor));
         self.cursor = self.cursor.max(Some(new));
         is_news
     }

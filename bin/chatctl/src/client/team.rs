@@ -97,6 +97,16 @@ impl Client {
         self.write(Method::POST, path, None, Key::Fresh).await?.json()
     }
 
+    /// Revokes a user's unused password-reset link.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn revoke_reset(&self, name: &str) -> Result<(), ClientError> {
+        let path = vec!["admin", "users", name, "reset"];
+        self.write(Method::DELETE, path, None, Key::Fresh).await?;
+        Ok(())
+    }
+
     /// Sets a new password by such a link, and signs in.
     ///
     /// # Errors
@@ -184,6 +194,15 @@ impl Client {
     pub async fn remove_member(&self, channel: &str, user: &str) -> Result<(), ClientError> {
         let path = vec!["channels", channel, "members", user];
         self.write(Method::DELETE, path, None, Key::Fresh).await?;
+        Ok(())
+    }
+
+    /// Permanently deletes a channel with its messages and files.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn delete_channel(&self, channel: &str) -> Result<(), ClientError> {
+        self.write(Method::DELETE, vec!["channels", channel], None, Key::Fresh).await?;
         Ok(())
     }
 

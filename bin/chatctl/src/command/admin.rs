@@ -41,8 +41,15 @@ pub(crate) enum AdminCommand {
         undo: bool,
     },
     /// Print a link by which somebody who forgot the password sets a new one, once, within a day
-    #[command(after_help = "Example:\n  chatctl admin reset-password bob")]
-    ResetPassword { user: Name },
+    #[command(
+        after_help = "Example:\n  chatctl admin reset-password bob\n  chatctl admin reset-password bob --revoke"
+    )]
+    ResetPassword {
+        user: Name,
+        /// Revoke the user's unused link instead
+        #[arg(long)]
+        revoke: bool,
+    },
     /// Show how much room files take, or say how large they may be, and how long they stay
     #[command(
         after_help = "Example:\n  chatctl admin files\n  chatctl admin files --each 50MiB --all 20GiB\n  chatctl admin files --retention 90d"
@@ -90,7 +97,10 @@ pub(super) async fn perform(app: &App, command: AdminCommand) -> Result<(), Clie
         AdminCommand::Usage => team::usage(app).await,
         AdminCommand::Role { user, role } => team::role(app, &user.0, role.as_str()).await,
         AdminCommand::Suspend { user, undo } => team::suspend(app, &user.0, undo).await,
-        AdminCommand::ResetPassword { user } => team::open_reset(app, &user.0).await,
+        AdminCommand::ResetPassword { user, revoke: false } => team::open_reset(app, &user.0).await,
+        AdminCommand::ResetPassword { user, revoke: true } => {
+            team::revoke_reset(app, &user.0).await
+        }
         AdminCommand::Audit { limit, after } => {
             team::audit(app, Cut { limit, after: after.map(|id| id.to_string()) }).await
         }

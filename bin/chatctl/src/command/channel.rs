@@ -1,10 +1,13 @@
 //! `channels`, and `channel` with its subcommands.
 
+use std::io::{self, IsTerminal};
+
 use clap::Subcommand;
 use serde_json::{Value, json};
 
 use super::{
     app::{App, Cut},
+    deletion::confirmed,
     settings::kept_for,
 };
 use crate::{
@@ -29,7 +32,7 @@ pub(crate) enum ChannelCommand {
     /// Join a channel
     #[command(after_help = "Example:\n  chatctl channel join general")]
     Join { name: ChannelName },
-    /// Leave a channel
+    /// Leave a channel; a private channel is deleted when its last member leaves
     #[command(after_help = "Example:\n  chatctl channel leave general")]
     Leave { name: ChannelName },
     /// Let somebody join a private channel
@@ -53,6 +56,14 @@ pub(crate) enum ChannelCommand {
         /// People write to it again
         #[arg(long)]
         undo: bool,
+    },
+    /// Permanently delete a channel with its messages and files (owners only)
+    #[command(after_help = "Example:\n  chatctl channel delete old-project")]
+    Delete {
+        name: ChannelName,
+        /// Do not ask for confirmation on a terminal
+        #[arg(long)]
+        yes: bool,
     },
     /// Say how long a channel keeps its messages: a time such as 30d, forever, or default
     #[command(
@@ -106,6 +117,7 @@ pub(super) async fn perform(app: &App, command: ChannelCommand) -> Result<(), Cl
         ChannelCommand::Retention { name, time } => {
             change(app, &name.0, json!({"retention": time.0})).await
         }
+        ChannelCommand::Delete { name, yes } => delete(app, &name.0, yes).await,
         ChannelCommand::Kick { name, user } => kick(app, &name.0, &user.0).await,
         ChannelCommand::Runner { name, user, undo } => runner(app, &name.0, &user.0, !undo).await,
         ChannelCommand::Members { name } => members(app, &name.0).await,
@@ -149,6 +161,20 @@ async fn join(app: &App, name: &str) -> Result<(), ClientError> {
 async fn leave(app: &App, name: &str) -> Result<(), ClientError> {
     app.client()?.leave(name).await?;
     app.output.done(&json!({"channel": name, "member": false}), &format!("left #{name}"))
+}
+
+async fn delete(app: &App, name: &str, yes: bool) -> Result<(), ClientError> {
+    let client = app.client()?;
+    if !yes && !app.no_input && io::stdin().is_terminal() {
+        app.output.note(&format!(
+            "This deletes #{name} with all its messages and files, for everyone. It cannot be undone."
+        ));
+        if !confirmed(name, '#')? {
+            return Err(ClientError::usage("the name does not match; nothing was deleted"));
+        }
+    }
+    client.delete_channel(name).await?;
+    app.output.done(&json!({"channel": name, "deleted": true}), &format!("deleted #{name}"))
 }
 
 async fn invite(app: &App, name: &str, user: &str) -> Result<(), ClientError> {

@@ -27,7 +27,7 @@ pub(super) async fn delete(app: &mut App, asked: &Asked) -> Result<(), ClientErr
     }
     let me = app.client()?.me().await?;
     app.output.note(&consequences(&me.name, me.unread, asked.erase_messages));
-    if !asked.yes && !confirmed(&me.name)? {
+    if !asked.yes && !confirmed(&me.name, '@')? {
         return Err(ClientError::usage("the name was not repeated; nothing was done"));
     }
     let password = password::obtain(app, &asked.password, &me.name, false)?;
@@ -65,14 +65,14 @@ fn consequences(name: &str, unread: u64, erase: bool) -> String {
 }
 
 /// Asks for the name, on the terminal that the answer comes from.
-fn confirmed(name: &str) -> Result<bool, ClientError> {
+pub(super) fn confirmed(name: &str, sigil: char) -> Result<bool, ClientError> {
     let wrong = |source| ClientError::Io { action: "asking".to_owned(), source };
     let mut err = io::stderr().lock();
     write!(err, "Type the name {} to go on: ", visible_line(name)).map_err(wrong)?;
     err.flush().map_err(wrong)?;
     let mut answer = String::new();
     io::Read::take(io::stdin().lock(), ANSWER_BYTES_MAX).read_line(&mut answer).map_err(wrong)?;
-    Ok(chat::plain::name(&answer, '@') == name)
+    Ok(chat::plain::name(&answer, sigil) == name)
 }
 
 /// After an unknown outcome, says how to find out: a deleted account has no session, so asking again would not

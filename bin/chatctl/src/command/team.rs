@@ -96,6 +96,12 @@ pub(super) async fn open_reset(app: &App, user: &str) -> Result<(), ClientError>
     Ok(())
 }
 
+pub(super) async fn revoke_reset(app: &App, user: &str) -> Result<(), ClientError> {
+    app.client()?.revoke_reset(user).await?;
+    let text = format!("revoked the password-reset link for {user}");
+    app.output.done(&serde_json::json!({"user": user, "revoked": true}), &text)
+}
+
 pub(super) async fn reset(
     app: &mut App,
     link: &str,
