@@ -113,6 +113,12 @@ async fn one_account_is_managed_from_two_screens() {
     on_three_nodes("manage").await;
 }
 
+/// An owner deletes a channel that others have open, its name is reused, and a last member leaves.
+#[tokio::test(flavor = "multi_thread")]
+async fn deleted_channels_disappear_from_open_clients() {
+    on_three_nodes("deletion").await;
+}
+
 /// The serving node and the leader are killed; everything arrives once, in one order for all.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_conversation_survives_its_nodes() {

@@ -2,6 +2,7 @@
 // (`view`). Views call it and are told when something is different; they hold no state of the chat.
 
 import { Api, ApiError, pause } from './api.js';
+import { dropIfReplaced, onChannelDeleted } from './deletion.js';
 import { Drafts } from './drafts.js';
 import { Fault } from './fault.js';
 import { Files } from './files.js';
@@ -303,6 +304,7 @@ export class App {
     }
     if (frame.type === 'sent') this.pump();
     if (frame.type === 'channel') this.channelTold(frame.channel);
+    if (frame.type === 'channel_deleted') onChannelDeleted(this, frame);
     if (frame.type === 'person') this.personTold(frame.person);
     if (frame.type === 'preference') this.kept.told(frame);
     if (frame.message) {
@@ -354,6 +356,8 @@ export class App {
     this.members_version += 1;
     const { me } = this.store;
     if (me && person.name === me.name) me.role = person.role;
+    // The user may have taken over as moderator of the open channel.
+    if (person.suspended && this.route.label?.startsWith('#')) this.histories.learnChannel(this.route.label);
   }
 
   memberChanged({ conversation, user, change }) {
@@ -521,6 +525,7 @@ export class App {
 
   joined(channel) {
     const label = `#${channel.name}`;
+    dropIfReplaced(this, label, channel.id);
     this.channels.set(label, channel);
     this.closed.delete(label);
     const one = this.store.setMember(label, true);

@@ -1,6 +1,7 @@
 // The messages of conversations, page by page, as they are looked at.
 
 import { pause } from './api.js';
+import { dropIfReplaced } from './deletion.js';
 import { reason, t } from './words.js';
 
 const PAGE = 50;
@@ -74,7 +75,10 @@ export class Histories {
 
   async learnChannel(label) {
     try {
-      this.app.channels.set(label, await this.app.api.get(`/v1/channels/${label.slice(1)}`));
+      const channel = await this.app.api.get(`/v1/channels/${label.slice(1)}`);
+      dropIfReplaced(this.app, label, channel.id);
+      this.app.channels.set(label, channel);
+      this.app.settle();
       this.app.tell();
     } catch (error) {
       if (error.code === 'no_such_channel') this.app.closed.set(label, t('talk.hidden'));

@@ -1,6 +1,7 @@
 // Loads the list of conversations: at the start, and again when the store has found it outdated.
 
 import { ApiError, isPassing } from './api.js';
+import { dropIfReplaced } from './deletion.js';
 
 /** Between two questions for the list: no fault of the page may keep a node busy. */
 const REFRESH_MS = 500;
@@ -48,6 +49,7 @@ export class Listing {
       do {
         const page = await app.api.get(`/v1/conversations?limit=200${after}`);
         if (store !== app.store) return;
+        for (const item of page.items) dropIfReplaced(app, item.conversation, item.id);
         items.push(...page.items);
         if (after === '' && page.next && !this.is_loaded) store.setConversations(items, asked);
         after = page.next ? `&after=${page.next}` : null;

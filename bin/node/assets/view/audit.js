@@ -53,6 +53,7 @@ export class AuditLog {
       registration: item.registration ? t(`rules.${item.registration}`) : '',
       time: kept(item.retention ?? item.erase_within),
     };
+    if (item.act === 'delete_channel' && !item.channel) return t('audit.delete_private_channel', values);
     return maybe(`audit.${item.act}`, values) ?? `${values.by}: ${item.act}`;
   }
 }

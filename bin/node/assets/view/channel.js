@@ -1,5 +1,6 @@
 // A channel's own dialog: its members, and for who runs it its name and topic, who leaves, and its end.
 
+import { deleteChannel, mayDelete, supportsDeletion } from '../deletion.js';
 import { h, iconButton, reconcile, say } from '../dom.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
@@ -35,7 +36,8 @@ class ChannelDialog {
       this.list,
       this.may_run && this.settings(),
       this.may_run && this.keeping(),
-      this.may_run && this.ending(),
+      this.may_run && supportsDeletion(app) && app.team.role !== 'owner' && h('small', { class: 'muted' }, t('keeping.capped')),
+      (this.may_run || mayDelete(app, label)) && h('div', { class: 'dialog-foot' }, this.may_run && this.ending(), mayDelete(app, label) && this.deleteButton()),
     );
     let version = app.members_version;
     const id = app.channels.get(label)?.id;
@@ -110,7 +112,16 @@ class ChannelDialog {
       const is_sure = is_archived || (await confirm({ title: t('channel.archive.ask', { name: visible(this.label) }), text: t('channel.archive.text'), act: t('channel.archive') }));
       if (is_sure) await this.act(async () => (await app.team.setChannel(this.label, { archived: !is_archived }), this.element.close()));
     };
-    return h('div', { class: 'dialog-foot' }, h('button', { type: 'button', class: is_archived ? '' : 'danger', 'data-testid': 'channel-archive', onclick: act }, t(key)));
+    return h('button', { type: 'button', 'data-testid': 'channel-archive', onclick: act }, t(key));
+  }
+
+  /** The button that deletes the channel after a confirmation. @returns {HTMLElement} */
+  deleteButton() {
+    const onclick = async () => {
+      const title = t('channel.delete.ask', { name: visible(this.label) });
+      if (await confirm({ title, text: t('channel.delete.text'), act: t('channel.delete') })) await this.act(() => deleteChannel(this.app, this.label));
+    };
+    return h('button', { type: 'button', class: 'danger', 'data-testid': 'channel-delete', onclick }, t('channel.delete'));
   }
 
   /** Does something, and says what went wrong. */

@@ -1,6 +1,7 @@
 // A conversation: its history, which loads as one scrolls, and where one writes. It opens where
 // reading stopped; `place` keeps that in sight.
 
+import { leavingDeletes, mayDelete } from '../deletion.js';
 import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
@@ -221,7 +222,7 @@ export class ConversationView {
     this.bell.classList.toggle('off', kept.isQuiet(one));
     show(this.rest, is_kept || (is_channel && one.is_member));
     show(this.pins, this.app.talk.can('pins') && one.is_member);
-    show(this.members, is_channel && one.is_member);
+    show(this.members, is_channel && (one.is_member || mayDelete(this.app, label)));
     show(this.leave, is_channel && one.is_member);
   }
 
@@ -360,6 +361,7 @@ export class ConversationView {
     const { label } = this;
     if (label === null) return;
     const title = t('leave.ask', { name: visible(this.app.called(label)) });
-    if (await confirm({ title, text: t('leave.text'), act: t('leave.act') })) await this.app.quit(label).catch((error) => this.app.toast(error));
+    const text = t(leavingDeletes(this.app, label) ? 'leave.last' : 'leave.text');
+    if (await confirm({ title, text, act: t('leave.act') })) await this.app.quit(label).catch((error) => this.app.toast(error));
   }
 }

@@ -56,6 +56,7 @@ pub(super) const ASSETS: &[(&str, &str, &[u8])] = assets! {
     "style.css": STYLE,
     "api.js": SCRIPT,
     "app.js": SCRIPT,
+    "deletion.js": SCRIPT,
     "dom.js": SCRIPT,
     "drafts.js": SCRIPT,
     "emoji.js": SCRIPT,

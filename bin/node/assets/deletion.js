@@ -1,0 +1,108 @@
+// Channel deletion. The name of a deleted channel can be reused, so everything cached under that name is dropped.
+
+import { visible } from './text.js';
+import { t } from './words.js';
+
+/** @typedef {import('./app.js').App} App */
+
+/** The feature level from which channels can be deleted. */
+const DELETION_LEVEL = 7;
+
+/**
+ * Whether every node supports channel deletion.
+ * @param {App} app
+ * @returns {boolean}
+ */
+export function supportsDeletion(app) {
+  return (app.pulse.cluster?.level ?? 0) >= DELETION_LEVEL;
+}
+
+/**
+ * Whether the signed-in user may delete the channel.
+ * @param {App} app
+ * @param {string} label
+ * @returns {boolean}
+ */
+export function mayDelete(app, label) {
+  return supportsDeletion(app) && app.team.role === 'owner' && app.channels.has(label);
+}
+
+/**
+ * Whether leaving would delete the channel, because the user is the last member of a private one.
+ * @param {App} app
+ * @param {string} label
+ * @returns {boolean}
+ */
+export function leavingDeletes(app, label) {
+  const channel = app.channels.get(label);
+  return supportsDeletion(app) && channel?.private === true && channel.members === 1;
+}
+
+/**
+ * Deletes the channel for everyone.
+ * @param {App} app
+ * @param {string} label
+ * @returns {Promise<void>}
+ */
+export async function deleteChannel(app, label) {
+  const id = cachedId(app, label);
+  await app.api.call('DELETE', `/v1/channels/${label.slice(1)}`);
+  onChannelDeleted(app, { conversation: label, id });
+}
+
+/**
+ * Handles a `channel_deleted` frame: drops the channel, and navigates away from it if it is open.
+ * @param {App} app
+ * @param {{conversation: string, id: string | undefined}} frame
+ */
+export function onChannelDeleted(app, { conversation: label, id }) {
+  // An HTTP response may already have brought a new channel with this name.
+  if ((cachedId(app, label) ?? id) !== id) return;
+  if (app.route.label === label) {
+    const is_group = Boolean(app.channels.get(label)?.people);
+    app.toast(t('channel.deleted', { name: visible(is_group ? app.called(label) : label) }));
+    for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+    app.go(null);
+    app.follow();
+  }
+  dropCache(app, label);
+  app.store.setMember(label, false);
+  app.tell();
+}
+
+/**
+ * Drops the cache if the name now belongs to another channel. This covers a deletion whose frame was missed.
+ * @param {App} app
+ * @param {string} label
+ * @param {string | undefined} id the id that a node reports for this name
+ */
+export function dropIfReplaced(app, label, id) {
+  if (id === undefined || (cachedId(app, label) ?? id) === id) return;
+  dropCache(app, label);
+  // The conversation list restores the membership, and an open conversation reloads its history.
+  app.store.is_dirty = true;
+  app.store.conversation(label).is_stale = true;
+  if (app.route.label === label) app.histories.learnChannel(label);
+}
+
+/**
+ * @param {App} app
+ * @param {string} label
+ * @returns {string | undefined}
+ */
+function cachedId(app, label) {
+  return app.store.conversations.get(label)?.id ?? app.channels.get(label)?.id;
+}
+
+/**
+ * @param {App} app
+ * @param {string} label
+ */
+function dropCache(app, label) {
+  for (const cache of [app.store.conversations, app.channels, app.closed]) cache.delete(label);
+  for (const [id, message] of app.talk.held) {
+    if (message?.conversation === label) app.talk.held.delete(id);
+  }
+  if (app.talk.thread?.label === label) app.talk.thread = null;
+  app.channels_version += 1;
+}
