@@ -91,3 +91,27 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} holds back log-ins that fail again and again'
+      - alert: HoldfastCertificateExpiresSoon
+        expr: >-
+          holdfast_certificate_expiry_timestamp_seconds{certificate="public"} - time() < 14 * 86400
+          or holdfast_certificate_expiry_timestamp_seconds{certificate!="public"} - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: the {{ $labels.certificate }} certificate expires soon; renew it'
+      - alert: HoldfastCertificateExpiring
+        expr: holdfast_certificate_expiry_timestamp_seconds - time() < 2 * 86400
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }}: the {{ $labels.certificate }} certificate has expired or does within two days'
+      - alert: HoldfastCertificateChainMissing
+        expr: holdfast_certificate_chain_complete == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} serves the public certificate without its chain; use fullchain.pem'
+      - alert: HoldfastCertificateUnusable
+        expr: holdfast_certificate_error == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot use a certificate file; `chatctl doctor` shows the reason'

@@ -1,5 +1,7 @@
 //! Certificates that are renewed under a running node.
 
+mod public;
+
 use std::{fs, path::Path};
 
 use reqwest::tls::TlsInfo;

@@ -21,7 +21,7 @@ const FLOORS: [&[&str]; 16] = [
     &["metrics"],
     &["peers"],
     &["alive", "backup", "durable", "genesis", "memory"],
-    &["allocator", "called", "clock", "config", "errors", "level"],
+    &["allocator", "called", "clock", "config", "errors", "level", "pem"],
 ];
 
 /// Every path in `root` that a source names, with groups taken apart: `a::{b, c::d}` is `a::b` and

@@ -5,13 +5,13 @@
 //! (`node-N.holdfast`) and its host; it serves and dials (both extended key usages). Keys are P-256,
 //! which every TLS client takes. A CA lasts ten years, a node's certificate one.
 
+mod chain;
 mod check;
 mod der;
 #[cfg(test)]
 mod tests;
 
 use std::{
-    fs,
     net::IpAddr,
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
@@ -28,6 +28,7 @@ use rustls_pki_types::{
     pem::{self, PemObject},
 };
 
+pub(crate) use self::chain::{ca_expiry, check_order, read_chain, summarize};
 use self::{
     check::check_at,
     der::{Certificate, PublicKey},
@@ -96,6 +97,16 @@ pub(crate) fn check_client_certificate(path: &Path, name: Option<&str>) -> Resul
     check::check_for_clients(path, name, seconds_since_1970(SystemTime::now()))
 }
 
+/// Checks that the node of this configuration would accept a newly issued certificate chain.
+///
+/// # Errors
+/// The chain does not lead to the node's CA.
+pub(crate) fn check_issued(config: &Config, chain_pem: &str) -> Result<(), NodeError> {
+    let chain = decode_certificates(&config.tls.cert, chain_pem.as_bytes())?;
+    let now_s = seconds_since_1970(SystemTime::now());
+    check::check_chain(config, read_certificates(&config.tls.ca)?, &chain, now_s)
+}
+
 impl Authority {
     /// A new authority, and its certificate and key to keep.
     pub(crate) fn create(cluster: ClusterId, name: &str) -> Result<(Self, Issued), NodeError> {
@@ -105,7 +116,15 @@ impl Authority {
     /// The authority that was kept.
     pub(crate) fn load(cert: &Path, key: &Path) -> Result<Self, NodeError> {
         let key_pair = read_key(key)?;
-        let params = parse(cert, &read_certificates(cert)?[0])?.as_issuer().ok_or_else(|| {
+        let certificates = chain::parse_all(cert, &read_certificates(cert)?)?;
+        let Some(own) = certificates.iter().find(|found| found.certifies(&key_pair)) else {
+            let problem = format!(
+                "it is not the key of the CA in {}: use the ca.key that was created with this cluster",
+                cert.display()
+            );
+            return Err(NodeError::Certificate { path: key.to_path_buf(), problem });
+        };
+        let params = own.as_issuer().ok_or_else(|| {
             let problem = "its name cannot be written into a certificate here: issue with the tool \
                            that made this authority";
             NodeError::Certificate { path: cert.to_path_buf(), problem: problem.to_owned() }
@@ -230,7 +249,7 @@ pub(crate) fn public_key(path: &Path) -> Result<PublicKey, NodeError> {
 }
 
 fn read_private_key(path: &Path) -> Result<PrivateKeyDer<'static>, NodeError> {
-    let pem = fs::read(path).map_err(NodeError::io("read", path))?;
+    let pem = crate::pem::read(path).map_err(NodeError::io("read", path))?;
     PrivateKeyDer::from_pem_slice(&pem).map_err(|error| NodeError::Certificate {
         path: path.to_path_buf(),
         problem: format!("it is no private key in PEM without a password: {error}"),
@@ -239,8 +258,11 @@ fn read_private_key(path: &Path) -> Result<PrivateKeyDer<'static>, NodeError> {
 
 /// Every certificate of a file, in their order; at least one.
 pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, NodeError> {
-    let pem = fs::read(path).map_err(NodeError::io("read", path))?;
-    let all = CertificateDer::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>();
+    decode_certificates(path, &crate::pem::read(path).map_err(NodeError::io("read", path))?)
+}
+
+fn decode_certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, NodeError> {
+    let all = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
     let all =
         all.and_then(|all| if all.is_empty() { Err(pem::Error::NoItemsFound) } else { Ok(all) });
     all.map_err(|error| NodeError::Certificate {

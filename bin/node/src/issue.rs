@@ -12,13 +12,14 @@ use crate::{
     NodeError,
     args::CertsCommand,
     certs::{
-        Authority, DAY_SECONDS, NodeCertificate, describe, parse, public_key, read_certificates,
-        seconds_since_1970, show_time,
+        Authority, DAY_SECONDS, NodeCertificate, check_issued, describe, parse, public_key,
+        read_certificates, read_chain, seconds_since_1970, show_time,
     },
     config::{CLUSTER_NODES_MAX, Config, HostPort, NODE_ID_MAX, TlsClient},
     durable::{self, Access},
     genesis::Genesis,
     init::{self, Layout, PlannedNode},
+    pem,
 };
 
 /// Run the command; the answer is for stdout.
@@ -51,7 +52,7 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     let dev = config.tls.client == TlsClient::Off && at.ip().is_some_and(|ip| ip.is_loopback());
     let public = config.cluster.public.clone();
     let planned = PlannedNode { dev, public, ..PlannedNode::public(node, at.clone()) };
-    let mut nodes = config.cluster.nodes;
+    let mut nodes = config.cluster.nodes.clone();
     for folder in layout.node_folders()? {
         let own = Config::read(&folder.join("node.toml"))?.own().clone();
         if nodes.iter().all(|known| known.id != own.id) {
@@ -63,6 +64,8 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
         return Err(NodeError::Usage(format!("a cluster has at most {CLUSTER_NODES_MAX} nodes")));
     }
     let authority = Authority::load(&layout.ca_cert(), &layout.ca_key())?;
+    let trial = authority.issue(genesis.cluster, config.node.id, &[])?;
+    trusted_chain(&layout, &config, &trial.cert_pem)?;
     let by = (genesis.cluster, &authority);
     init::write_node(&layout, &planned, &config.cluster.name, &nodes, by)?;
     let folder = folder.display();
@@ -78,12 +81,17 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
 fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
     let layout = Layout::new(dir);
     let authority = Authority::load(&layout.ca_cert(), &layout.ca_key())?;
-    let mut text = String::new();
+    // Every certificate is checked before the first file is replaced.
+    let mut renewed = Vec::new();
     for folder in node_folders(dir, only)? {
         let config = Config::read(&folder.join("node.toml"))?;
         let old = read(&config.tls.cert)?;
         let key = public_key(&config.tls.key)?;
         let pem = authority.certify(old.cluster, old.node, &old.hosts, &key)?;
+        renewed.push((trusted_chain(&layout, &config, &pem)?, config));
+    }
+    let mut text = String::new();
+    for (pem, config) in renewed {
         durable::replace_file(&config.tls.cert, pem.as_bytes(), Access::Public)?;
         let new = read(&config.tls.cert)?;
         let path = config.tls.cert.display();
@@ -91,6 +99,27 @@ fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
     }
     text.push_str("\nCopy each to its host, over the old one.\n");
     Ok(text)
+}
+
+/// Returns a chain for a new certificate that the node of `config` accepts: the certificate alone, or followed by
+/// the intermediates of the node's current one.
+fn trusted_chain(layout: &Layout, config: &Config, leaf_pem: &str) -> Result<String, NodeError> {
+    const END: &str = "-----END CERTIFICATE-----";
+    let current = pem::read(&config.tls.cert).unwrap_or_default();
+    let current = String::from_utf8_lossy(&current);
+    let intermediates = current.split_once(END).map_or("", |(_, rest)| rest.trim_start());
+    // A missing or unreadable CA file is reported as such.
+    read_certificates(&config.tls.ca)?;
+    let chains = [leaf_pem.to_owned(), format!("{leaf_pem}{intermediates}")];
+    chains.into_iter().find(|chain| check_issued(config, chain).is_ok()).ok_or_else(|| {
+        let problem = format!(
+            "node {} does not trust this CA, so nothing was written: use the CA of this cluster, or \
+             first add this one to {} on every node",
+            config.node.id,
+            config.tls.ca.display()
+        );
+        NodeError::Certificate { path: layout.ca_cert(), problem }
+    })
 }
 
 fn show(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
@@ -117,7 +146,7 @@ fn show(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
 }
 
 fn read(path: &Path) -> Result<NodeCertificate, NodeError> {
-    let certificates = read_certificates(path)?;
+    let certificates = read_chain(path)?;
     let certificate = parse(path, &certificates[0])?;
     describe(&certificate)
         .map_err(|problem| NodeError::Certificate { path: path.to_path_buf(), problem })

@@ -39,6 +39,7 @@ mod durable;
 mod error;
 mod errors;
 mod output;
+mod pem;
 mod program;
 #[cfg(test)]
 mod small_log;

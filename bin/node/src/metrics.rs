@@ -10,6 +10,7 @@
 //!   no name, text, token or address of anybody;
 //! - measuring takes no lock that is held while something waits, and fails nothing.
 
+mod certificates;
 mod clients;
 mod core;
 mod disk;
@@ -28,6 +29,7 @@ use prometheus_client::{
 
 use self::process::Process;
 pub(crate) use self::{
+    certificates::{Certificates, ChainSummary},
     clients::{Clients, InUse, Open},
     core::{Core, Waiting},
     disk::{Disk, TimedIo},
@@ -54,6 +56,8 @@ pub(crate) struct Metrics {
     pub(crate) fold: Folding,
     /// The client API.
     pub(crate) clients: Clients,
+    /// The certificates in use.
+    pub(crate) certificates: Certificates,
 }
 
 impl Metrics {
@@ -66,7 +70,17 @@ impl Metrics {
         let stands = Stands::register(&mut registry);
         let fold = Folding::register(&mut registry);
         let clients = Clients::register(&mut registry);
-        Self { registry: Arc::new(registry), process, disk, core, stands, fold, clients }
+        let certificates = Certificates::register(&mut registry);
+        Self {
+            registry: Arc::new(registry),
+            process,
+            certificates,
+            disk,
+            core,
+            stands,
+            fold,
+            clients,
+        }
     }
 
     /// All figures, in the text form of `OpenMetrics`.

@@ -3,6 +3,7 @@
 //! Reports are for people: nothing that is written or committed rests on them. Each report ends with what the
 //! sender's disk durably holds, which the other nodes remember (`driver/memory.rs`).
 
+pub(crate) mod certificate;
 mod core_status;
 mod judgement;
 mod scene;
@@ -166,6 +167,9 @@ pub struct ClusterView {
     /// leave those before in use. Absent when all is well.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub certificate_fault: Option<String>,
+    /// The public certificate of the node that answers. Absent when it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub public_certificate: Option<certificate::PublicCertificate>,
     /// The build of the web page that the node that answers has: an open page of another build is outdated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub page: Option<&'static str>,
@@ -432,6 +436,7 @@ impl Reports {
             times_stand: None,
             public: None,
             certificate_fault: None,
+            public_certificate: None,
             page: None,
         }
     }

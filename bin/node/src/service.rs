@@ -79,7 +79,7 @@ use crate::{
 pub use crate::{
     clock::TimesStand,
     fold::{Live, Missed},
-    peers::{ClusterView, NodeView},
+    peers::{ClusterView, NodeView, certificate::PublicCertificate},
 };
 
 /// The pause before a refused command is offered again, unless leadership changes earlier.

@@ -2,7 +2,7 @@
 //!
 //! With a CA given, only its certificates are accepted; without one, those of the system's roots.
 
-use std::{path::Path, sync::Arc};
+use std::{fs, path::Path, sync::Arc};
 
 use rustls::{ClientConfig, RootCertStore, crypto::ring};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
@@ -36,8 +36,11 @@ fn add_file(roots: &mut RootCertStore, path: &Path) -> Result<(), ClientError> {
             "give the cluster's ca.pem with --ca or as `ca` in the configuration",
         )
     };
-    let certificates: Vec<_> = CertificateDer::pem_file_iter(path)
-        .and_then(Iterator::collect::<Result<_, _>>)
+    let pem = fs::read(path).map_err(|error| wrong(error.to_string()))?;
+    // The PEM parser would skip a section that begins with a byte order mark.
+    let pem = String::from_utf8_lossy(&pem).replace('\u{feff}', "");
+    let certificates: Vec<_> = CertificateDer::pem_slice_iter(pem.as_bytes())
+        .collect::<Result<_, _>>()
         .map_err(|error| wrong(error.to_string()))?;
     if certificates.is_empty() {
         return Err(wrong("no certificate in it".to_owned()));

@@ -2,6 +2,7 @@
 //!
 //! Every endpoint is looked at from outside first, which needs no login; then what the cluster tells.
 
+mod certificates;
 mod times;
 
 use futures_util::future::join_all;
@@ -236,6 +237,9 @@ async fn inside(sheet: &mut Sheet<'_>) -> Result<(), ClientError> {
             sheet.tell(&login(app.user().unwrap_or_default(), me))?;
             sheet.tell(&versions(&state.status))?;
             for line in [disks(&state.status), times::times(&state.status)].into_iter().flatten() {
+                sheet.tell(&line)?;
+            }
+            for line in certificates::check(client, &state.status).await {
                 sheet.tell(&line)?;
             }
             sheet.tell(&quorum(&state))?;

@@ -14,7 +14,8 @@ use rustls::{
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use super::{
-    Certificate, NodeCertificate, describe, parse, read_certificates, read_private_key, show_time,
+    Certificate, NodeCertificate, describe, parse, read_certificates, read_chain, read_private_key,
+    show_time,
 };
 use crate::{NodeError, config::Config, genesis::Genesis};
 
@@ -25,7 +26,7 @@ pub(super) fn check_at(
 ) -> Result<NodeCertificate, NodeError> {
     let (ca_path, path) = (&config.tls.ca, &config.tls.cert);
     let authorities = read_certificates(ca_path)?;
-    let chain = read_certificates(path)?;
+    let chain = read_chain(path)?;
     let certificate = parse(path, &chain[0])?;
 
     check_authorities(ca_path, &authorities, now_s)?;
@@ -61,7 +62,7 @@ pub(super) fn check_for_clients(
     name: Option<&str>,
     now_s: i64,
 ) -> Result<(), NodeError> {
-    let chain = read_certificates(path)?;
+    let chain = read_chain(path)?;
     check_dates(path, &parse(path, &chain[0])?, now_s, "renew it where it comes from")?;
     let Some(name) = name else { return Ok(()) };
     let unusable =
@@ -113,7 +114,7 @@ fn check_dates(
 }
 
 /// Would peers take the node's certificate, whether it dials or is dialled?
-fn check_chain(
+pub(super) fn check_chain(
     config: &Config,
     authorities: Vec<CertificateDer<'static>>,
     chain: &[CertificateDer<'static>],

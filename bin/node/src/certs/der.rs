@@ -59,7 +59,11 @@ pub(crate) struct Certificate {
     /// Its extended key usage, if it has one, allows both.
     pub(super) serves_and_dials: bool,
     /// Its subject, still encoded.
-    subject: Vec<u8>,
+    pub(super) subject: Vec<u8>,
+    /// The subject of its issuer, still encoded.
+    pub(super) issuer: Vec<u8>,
+    /// The content of its `SubjectPublicKeyInfo`.
+    public_key: Vec<u8>,
     key_id: Option<Vec<u8>>,
 }
 
@@ -69,7 +73,7 @@ impl Certificate {
         let fields = values(signed)?;
         // Before them stand a serial number and, but in the first version, the version.
         let mut sequences = fields.iter().filter(|(tag, _)| *tag == SEQUENCE).map(|field| field.1);
-        let (_algorithm, _issuer) = (sequences.next()?, sequences.next()?);
+        let (_algorithm, issuer) = (sequences.next()?, sequences.next()?);
         let [from, until] = values(sequences.next()?)?[..] else { return None };
         let mut certificate = Self {
             not_before_s: seconds(from)?,
@@ -78,6 +82,8 @@ impl Certificate {
             hosts: Vec::new(),
             serves_and_dials: true,
             subject: sequences.next()?.to_vec(),
+            issuer: issuer.to_vec(),
+            public_key: sequences.next()?.to_vec(),
             key_id: None,
         };
         if let Some(&(EXTENSIONS, extensions)) = fields.last() {
@@ -89,6 +95,12 @@ impl Certificate {
             }
         }
         Some(certificate)
+    }
+
+    /// Returns whether this certificate is for the given key.
+    pub(super) fn certifies(&self, key: &impl PublicKeyData) -> bool {
+        let info = key.subject_public_key_info();
+        values(&info).is_some_and(|values| values == [(SEQUENCE, self.public_key.as_slice())])
     }
 
     fn extend(&mut self, id: &[u8], content: &[u8]) -> Option<()> {

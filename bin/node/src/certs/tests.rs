@@ -1,6 +1,6 @@
 //! A node starts with its own certificate of its own cluster, in its time, and with no other.
 
-use std::{sync::Arc, time::UNIX_EPOCH};
+use std::{fs, sync::Arc, time::UNIX_EPOCH};
 
 use super::*;
 use crate::{
@@ -293,6 +293,87 @@ fn a_damaged_certificate_is_read_or_refused() {
             }
         }
     }
+}
+
+#[test]
+fn a_foreign_ca_neither_renews_nor_issues() {
+    let (ours, theirs) = (Cluster::new(), Cluster::new());
+    let dir = || ours.layout.dir().to_path_buf();
+    let certificates = || [1, 2].map(|node| fs::read(ours.node(node).0.tls.cert).unwrap());
+    let before = certificates();
+    for (from, to, reason) in [
+        (theirs.layout.ca_key(), ours.layout.ca_key(), "ca.key: it is not the key of the CA in "),
+        (theirs.layout.ca_cert(), ours.layout.ca_cert(), "ca.pem: node 1 does not trust this CA"),
+    ] {
+        fs::copy(from, to).unwrap();
+        let at = HostPort::parse_or_port("c.example.org", 7410).unwrap();
+        let renew = CertsCommand::Renew { dir: dir(), node: None };
+        for attempt in [renew, CertsCommand::Issue { dir: dir(), node: 3, at }] {
+            let error = command(&attempt).unwrap_err();
+            assert!(error.to_string().contains(reason), "{error}");
+            assert_eq!(error.exit_code(), 2);
+        }
+        assert_eq!(certificates(), before);
+        assert!(!ours.layout.node(NodeId(3)).exists());
+    }
+
+    // A CA rotation: renewal works once every node trusts the new CA, and changes nothing before.
+    let new_ca = fs::read_to_string(theirs.layout.ca_cert()).unwrap();
+    for node in [1, 2] {
+        assert_eq!(certificates(), before);
+        let file = ours.node(node).0.tls.ca;
+        fs::write(&file, fs::read_to_string(&file).unwrap() + &new_ca).unwrap();
+        assert_eq!(command(&CertsCommand::Renew { dir: dir(), node: None }).is_ok(), node == 2);
+    }
+    let (config, genesis) = ours.node(1);
+    check_node_certificate(&config, Some(&genesis)).unwrap();
+}
+
+#[test]
+fn renewing_under_an_intermediate_keeps_the_chain() {
+    let cluster = Cluster::new();
+    let (config, genesis) = cluster.node(1);
+    let (root, root_pem) = authority("root", None);
+    let (intermediate, intermediate_pem) = authority("intermediate", Some(&root));
+    let issued = intermediate.issue(genesis.cluster, NodeId(1), &[]).unwrap();
+    fs::write(&config.tls.ca, root_pem).unwrap();
+    fs::write(&config.tls.cert, issued.cert_pem + &intermediate_pem).unwrap();
+    fs::write(&config.tls.key, issued.key_pem).unwrap();
+    fs::write(cluster.layout.ca_cert(), intermediate_pem).unwrap();
+    fs::write(cluster.layout.ca_key(), intermediate.issuer.key().serialize_pem()).unwrap();
+    command(&CertsCommand::Renew { dir: cluster.layout.dir().to_path_buf(), node: Some(1) })
+        .unwrap();
+    check_node_certificate(&config, Some(&genesis)).unwrap();
+}
+
+#[test]
+fn a_reversed_chain_is_reported_as_such() {
+    let cluster = Cluster::new();
+    let (mut config, genesis) = cluster.node(1);
+    let [ca, leaf] =
+        [&config.tls.ca, &config.tls.cert].map(|path| fs::read_to_string(path).unwrap());
+    config.tls.cert = cluster.keep("reversed.pem", &(ca + &leaf));
+    let reason = "the certificates are in the wrong order";
+    refused(&config, &genesis, &config.tls.cert, reason);
+    let error = check_client_certificate(&config.tls.cert, Some("a.example.org")).unwrap_err();
+    assert!(error.to_string().contains(reason), "{error}");
+}
+
+#[test]
+fn a_chain_is_complete_when_the_issuer_is_included_or_trusted() {
+    let cluster = Cluster::new();
+    let (config, genesis) = cluster.node(1);
+    let (root, root_pem) = authority("root", None);
+    let (intermediate, intermediate_pem) = authority("intermediate", Some(&root));
+    let leaf = intermediate.issue(genesis.cluster, NodeId(1), &[]).unwrap().cert_pem;
+    let is_complete = |parts: &[&str]| {
+        summarize(&cluster.keep("chain.pem", &parts.concat()), &config.tls.ca).unwrap().is_complete
+    };
+    assert!(is_complete(&[&leaf, &intermediate_pem]));
+    assert!(is_complete(&[&root_pem]), "self-signed");
+    assert!(is_complete(&[&fs::read_to_string(&config.tls.cert).unwrap()]), "from the cluster CA");
+    assert!(!is_complete(&[&leaf]));
+    assert!(!is_complete(&[&leaf, &root_pem]));
 }
 
 /// An authority that may have others under it.

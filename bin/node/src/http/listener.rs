@@ -56,7 +56,8 @@ impl Listener {
         if matches!(options.tls, Tls::Off) && !address.ip().is_loopback() {
             return Err(HttpError::PlainOutsideLoopback { address });
         }
-        let reload = Reload::new(&options.tls)?;
+        let public_name = options.public.as_ref().map(|public| public.at.host.as_str());
+        let reload = Reload::new(&options.tls, public_name)?;
         let listen = |address| move |source| HttpError::Listen { address, source };
         let socket = TcpListener::bind(address).map_err(listen(address))?;
         let address = socket.local_addr().map_err(listen(address))?;

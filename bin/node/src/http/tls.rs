@@ -1,7 +1,10 @@
 //! The listener's TLS identity: read once before the node starts, and read again on request without
 //! a restart. A failed reload leaves the identity in use as it is.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError},
+};
 
 use axum_server::tls_rustls::RustlsConfig;
 use rustls::{
@@ -11,7 +14,10 @@ use rustls::{
     server::{ClientHello, ParsedCertificate, ResolvesServerCert},
     sign::CertifiedKey,
 };
-use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject};
+use rustls_pki_types::{
+    CertificateDer, PrivateKeyDer, ServerName,
+    pem::{self, PemObject},
+};
 
 use super::error::HttpError;
 
@@ -27,8 +33,7 @@ pub enum Tls {
         /// Its private key.
         key: PathBuf,
     },
-    /// TLS under the first of them for the names that its certificate has, and under the second for who
-    /// reaches this very node, by its own name or IP address.
+    /// TLS under the public certificate (the first) or the node's own (the second), chosen by server name.
     ByName([Identity; 2]),
 }
 
@@ -44,7 +49,15 @@ pub struct Identity {
 /// Takes a renewed certificate up. It does nothing for a plain listener.
 #[derive(Clone, Debug)]
 pub struct Reload {
-    served: Option<(Vec<Identity>, RustlsConfig)>,
+    served: Option<Arc<Served>>,
+}
+
+/// The certificates of a TLS listener.
+#[derive(Debug)]
+struct Served {
+    identities: Vec<Identity>,
+    resolver: Mutex<ByName>,
+    config: RustlsConfig,
 }
 
 impl Reload {
@@ -53,36 +66,70 @@ impl Reload {
     /// # Errors
     /// The files do not hold a usable certificate and key; the old ones stay in use.
     pub fn reload(&self) -> Result<(), HttpError> {
-        if let Some((identities, config)) = &self.served {
-            config.reload_from_config(read(identities)?);
+        self.reload_where(|_| true)
+    }
+
+    /// Reloads one certificate file and its key, if the listener uses that file.
+    ///
+    /// # Errors
+    /// The files do not hold a usable certificate and key; the old ones stay in use.
+    pub fn reload_file(&self, cert: &Path) -> Result<(), HttpError> {
+        self.reload_where(|identity| identity.cert == cert)
+    }
+
+    fn reload_where(&self, is_selected: impl Fn(&Identity) -> bool) -> Result<(), HttpError> {
+        let Some(served) = &self.served else { return Ok(()) };
+        let mut current = served.resolver.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut resolver = current.clone();
+        for (identity, key) in served.identities.iter().zip(&mut resolver.keys) {
+            if is_selected(identity) {
+                *key = read_one(identity)?;
+            }
         }
+        served.config.reload_from_config(server_config(&served.identities, resolver.clone())?);
+        *current = resolver;
+        drop(current);
         Ok(())
     }
 
-    pub(super) fn new(tls: &Tls) -> Result<Self, HttpError> {
+    pub(super) fn new(tls: &Tls, public_name: Option<&str>) -> Result<Self, HttpError> {
         let identities = match tls {
             Tls::Off => return Ok(Self { served: None }),
             Tls::Files { cert, key } => vec![Identity { cert: cert.clone(), key: key.clone() }],
             Tls::ByName(identities) => identities.to_vec(),
         };
-        let config = RustlsConfig::from_config(read(&identities)?);
-        Ok(Self { served: Some((identities, config)) })
+        let keys = identities.iter().map(read_one).collect::<Result<_, _>>()?;
+        let resolver = ByName { keys, public_name: public_name.map(str::to_owned) };
+        let config = RustlsConfig::from_config(server_config(&identities, resolver.clone())?);
+        let served = Served { identities, resolver: Mutex::new(resolver), config };
+        Ok(Self { served: Some(Arc::new(served)) })
     }
 
     pub(super) fn config(&self) -> Option<RustlsConfig> {
-        self.served.as_ref().map(|(_, config)| config.clone())
+        self.served.as_ref().map(|served| served.config.clone())
     }
 }
 
-/// The first certificate for the names that it has, and the last one for everybody else.
-#[derive(Debug)]
-struct ByName(Vec<Arc<CertifiedKey>>);
+/// Selects a certificate by server name (SNI).
+#[derive(Clone, Debug)]
+struct ByName {
+    /// The public certificate, then the node's own; or a single one for all names.
+    keys: Vec<Arc<CertifiedKey>>,
+    /// The host of `cluster.public`.
+    public_name: Option<String>,
+}
 
 impl ResolvesServerCert for ByName {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let named =
-            self.0.iter().find(|key| hello.server_name().is_some_and(|name| has(key, name)));
-        named.or_else(|| self.0.last()).cloned()
+        let (public, own) = (self.keys.first()?, self.keys.last()?);
+        // A wildcard certificate also covers the node's own names, but chatctl trusts only the cluster CA there.
+        // The node's certificate also lists the public name, but browsers do not trust it.
+        let is_public = hello.server_name().is_some_and(|name| {
+            let is_public_name =
+                self.public_name.as_ref().is_some_and(|public| public.eq_ignore_ascii_case(name));
+            has(public, name) && (is_public_name || !has(own, name))
+        });
+        Some(Arc::clone(if is_public { public } else { own }))
     }
 }
 
@@ -95,15 +142,17 @@ fn has(key: &CertifiedKey, name: &str) -> bool {
         .is_some_and(|(own, name)| verify_server_name(&own, &name).is_ok())
 }
 
-fn read(identities: &[Identity]) -> Result<Arc<ServerConfig>, HttpError> {
-    let keys = identities.iter().map(read_one).collect::<Result<_, _>>()?;
+fn server_config(
+    identities: &[Identity],
+    resolver: ByName,
+) -> Result<Arc<ServerConfig>, HttpError> {
     let provider = Arc::new(default_provider());
     let path = || identities.first().map(|first| first.cert.clone()).unwrap_or_default();
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|source| HttpError::Certificate { path: path(), source })?
         .with_no_client_auth()
-        .with_cert_resolver(Arc::new(ByName(keys)));
+        .with_cert_resolver(Arc::new(resolver));
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(Arc::new(config))
 }
@@ -113,10 +162,13 @@ fn read_one(Identity { cert, key }: &Identity) -> Result<Arc<CertifiedKey>, Http
         let path = path.clone();
         move |source| HttpError::Pem { what, path, source }
     };
-    let chain = CertificateDer::pem_file_iter(cert)
-        .and_then(Iterator::collect::<Result<Vec<_>, _>>)
+    let read = |path| crate::pem::read(path).map_err(pem::Error::Io);
+    let chain = read(cert)
+        .and_then(|bytes| CertificateDer::pem_slice_iter(&bytes).collect::<Result<Vec<_>, _>>())
         .map_err(pem("a certificate", cert))?;
-    let secret = PrivateKeyDer::from_pem_file(key).map_err(pem("a private key", key))?;
+    let secret = read(key)
+        .and_then(|bytes| PrivateKeyDer::from_pem_slice(&bytes))
+        .map_err(pem("a private key", key))?;
     let certificate = |source| HttpError::Certificate { path: cert.clone(), source };
     if chain.is_empty() {
         return Err(certificate(rustls::Error::NoCertificatesPresented));

@@ -272,6 +272,7 @@ fn the_alerts_shipped_ask_for_what_is_measured() {
     let metrics = Metrics::new();
     metrics.core.sample(&status(), Waiting::default(), |_| None);
     metrics.stands.sample(&Standing { voters: vec![1], ..Standing::default() }, 1);
+    metrics.certificates.set_public(super::ChainSummary { expires_s: 1, is_complete: true });
     metrics.clients.answered("GET", "/v1/me", 503, Duration::ZERO);
     let dir = tempfile::tempdir().unwrap();
     let io = TimedIo::new(RealIo::new(dir.path()).unwrap(), metrics.disk.clone());

@@ -4,7 +4,6 @@
 //! before anybody hears it.
 
 use std::{
-    fs,
     net::SocketAddr,
     path::Path,
     sync::Arc,
@@ -237,7 +236,7 @@ fn remembered(data_dir: &Path) -> (Option<MemoryFile>, Memory) {
 
 /// The files that this node and its peers know each other by.
 pub(super) fn read_tls(config: &Config) -> Result<TlsOptions, NodeError> {
-    let read = |path: &Path| fs::read(path).map_err(NodeError::io("read", path));
+    let read = |path: &Path| crate::pem::read(path).map_err(NodeError::io("read", path));
     Ok(TlsOptions {
         ca_pem: read(&config.tls.ca)?,
         cert_pem: read(&config.tls.cert)?,

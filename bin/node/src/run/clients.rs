@@ -3,6 +3,7 @@
 use std::{fs, path::Path, time::Duration};
 
 use crate::{
+    certs,
     config::{Config, METRICS_TOKEN_BYTES_MAX, METRICS_TOKEN_BYTES_MIN, TlsClient},
     error::NodeError,
     genesis::token_hash,
@@ -11,6 +12,12 @@ use crate::{
 
 /// What `node.toml` says of it.
 pub(super) fn http_options(config: &Config) -> Result<http::Options, NodeError> {
+    // The listener would report a reversed chain as a key mismatch. It reports unreadable files itself.
+    if let TlsClient::Files { cert, .. } = &config.tls.client
+        && let Ok(chain) = certs::read_certificates(cert)
+    {
+        certs::check_order(cert, &chain)?;
+    }
     let tls = match &config.tls.client {
         TlsClient::Off => http::Tls::Off,
         TlsClient::Cluster => {

@@ -2,7 +2,9 @@
 //! level is read again as well.
 //!
 //! A file that cannot be used is reported in the log and in the node's status, and changes nothing. Existing
-//! connections are not touched.
+//! connections are not touched. A failed reload is retried until it succeeds, because its cause (file permissions,
+//! the date) can go away while the file stays the same. The node's certificate and the public one are reloaded
+//! independently.
 
 use std::{
     fs,
@@ -22,6 +24,7 @@ use crate::{
     errors::chain,
     genesis::Genesis,
     http,
+    metrics::ChainSummary,
     service::Service,
     telemetry,
 };
@@ -56,42 +59,74 @@ impl Reload {
 
     /// Takes certificates up that have been replaced.
     pub(super) fn look(&mut self, service: &Service) {
-        if self.files.have_changed() {
+        let has_failed = service.certificate_fault().is_some();
+        if self.files.have_changed() || (has_failed && self.files.are_settled()) {
             self.take_up(service);
         }
     }
 
     /// Says at the start what browsers will not like. It is no reason to serve nobody.
     pub(super) fn judge(&self, service: &Service) {
+        self.report_own(service);
+        self.report_public(service);
         if let Err(error) = self.for_clients() {
             let reason = chain(&error);
             tracing::warn!(reason, "clients will not trust this node");
+            service.metrics().certificates.set_error(true);
             *service.certificate_fault() = Some(reason);
         }
     }
 
     fn take_up(&self, service: &Service) {
-        let fault = match self.certificates() {
-            Ok(()) => {
-                tracing::info!("certificates read again");
-                None
-            }
-            Err(error) => {
-                let reason = chain(&error);
-                tracing::warn!(reason, "the certificates in use stay");
-                Some(reason)
-            }
-        };
-        *service.certificate_fault() = fault;
+        let own = self.reload_own().inspect(|()| self.report_own(service));
+        let public = self.reload_public().inspect(|()| self.report_public(service));
+        let reasons: Vec<String> =
+            [own, public].into_iter().filter_map(Result::err).map(|error| chain(&error)).collect();
+        let fault = (!reasons.is_empty()).then(|| reasons.join("; "));
+        service.metrics().certificates.set_error(fault.is_some());
+        let previous = std::mem::replace(&mut *service.certificate_fault(), fault.clone());
+        match &fault {
+            None => tracing::info!("certificates read again"),
+            // A retry that fails for the same reason is not logged again.
+            Some(_) if fault == previous => {}
+            Some(reason) => tracing::warn!(reason, "the certificates in use stay"),
+        }
     }
 
-    fn certificates(&self) -> Result<(), NodeError> {
+    fn reload_own(&self) -> Result<(), NodeError> {
         let genesis = Genesis::load(&self.config.node.data_dir)?;
         certs::check_node_certificate(&self.config, genesis.as_ref())?;
-        self.for_clients()?;
         // What clients are served with goes first: it may still be refused.
-        self.clients.reload()?;
+        self.clients.reload_file(&self.config.tls.cert)?;
         Ok(self.transport.set_tls(&boot::read_tls(&self.config)?)?)
+    }
+
+    fn reload_public(&self) -> Result<(), NodeError> {
+        let TlsClient::Files { cert, .. } = &self.config.tls.client else { return Ok(()) };
+        self.for_clients()?;
+        Ok(self.clients.reload_file(cert)?)
+    }
+
+    /// Publishes the expiry of the node's certificate and of its CA, which were just loaded.
+    fn report_own(&self, service: &Service) {
+        let (cert, ca) = (&self.config.tls.cert, &self.config.tls.ca);
+        if let Ok(ChainSummary { expires_s, .. }) = certs::summarize(cert, ca) {
+            service.metrics().certificates.set_own(expires_s, certs::ca_expiry(cert, ca));
+        }
+    }
+
+    /// Publishes the state of the public certificate, which was just loaded.
+    fn report_public(&self, service: &Service) {
+        let TlsClient::Files { cert, .. } = &self.config.tls.client else { return };
+        let Ok(summary) = certs::summarize(cert, &self.config.tls.ca) else { return };
+        let metrics = &service.metrics().certificates;
+        if !summary.is_complete && metrics.public() != Some(summary) {
+            tracing::warn!(
+                path = %cert.display(),
+                "the public certificate's chain is missing: append its issuer's certificate, or use fullchain.pem"
+            );
+        }
+        metrics.set_public(summary);
     }
 
     /// Is the certificate from elsewhere good, if there is one?
@@ -142,6 +177,11 @@ impl Files {
             self.used.clone_from(&self.seen);
         }
         have_changed
+    }
+
+    /// Returns whether the last check found no change in progress.
+    fn are_settled(&self) -> bool {
+        self.seen == self.used
     }
 
     /// Those that are there now are in use.

@@ -5,7 +5,10 @@ use std::sync::{MutexGuard, PoisonError};
 use election::Index;
 
 use super::{Call, Parts, Refusal, Service, refusal::Kind};
-use crate::{driver::damage, peers::ClusterView};
+use crate::{
+    driver::damage,
+    peers::{ClusterView, certificate::PublicCertificate},
+};
 
 impl Service {
     /// The cluster as this node sees it.
@@ -16,6 +19,10 @@ impl Service {
             times_stand: self.inner.clock.times_stand(),
             public: self.inner.public.clone(),
             certificate_fault: self.certificate_fault().clone(),
+            public_certificate: self.metrics().certificates.public().and_then(|chain| {
+                let expires = crate::clock::utc::to_the_second(chain.expires_s)?;
+                Some(PublicCertificate { expires, chain_complete: chain.is_complete })
+            }),
             ..self.inner.reports.picture(&self.inner.cluster_name, &core)
         }
     }

@@ -1,0 +1,94 @@
+//! Checks each node's public certificate and its last certificate reload. The probes cannot see the public
+//! certificate: chatctl connects by a node's own name, which gets the node's own certificate.
+
+use futures_util::future::join_all;
+use jiff::Timestamp;
+use serde_json::Value;
+
+use super::{Line, SECONDS_PER_DAY, Verdict};
+use crate::{Client, ClusterStatus, Endpoint};
+
+/// A public certificate with fewer days left is reported. ACME clients renew before that.
+const EXPIRY_DAYS_WARN: i64 = 14;
+
+struct PublicCertificate {
+    expires: Timestamp,
+    chain_complete: bool,
+}
+
+impl PublicCertificate {
+    fn parse(value: &Value) -> Option<Self> {
+        let expires = value["expires"].as_str()?.parse().ok()?;
+        Some(Self { expires, chain_complete: value["chain_complete"].as_bool()? })
+    }
+}
+
+/// Asks every reachable node, since each has its own files.
+pub(super) async fn check(client: &Client, status: &ClusterStatus) -> Vec<Line> {
+    let nodes = status.nodes.iter().filter(|node| node.reachable).map(async |node| {
+        let endpoint: Endpoint = node.client.as_deref()?.parse().ok()?;
+        let status = client.only(&endpoint).cluster().await.ok()?;
+        Some(lines(&format!("node {}", node.id), &status, Timestamp::now()))
+    });
+    join_all(nodes).await.into_iter().flatten().flatten().collect()
+}
+
+fn lines(subject: &str, status: &ClusterStatus, now: Timestamp) -> Vec<Line> {
+    let line = |check, verdict, detail: &str| Line::new(check, subject, verdict, detail.to_owned());
+    let mut lines = Vec::new();
+    let public = status.more.get("public_certificate");
+    if let Some(public) = public.and_then(PublicCertificate::parse) {
+        let days = public.expires.duration_since(now).as_secs().div_euclid(SECONDS_PER_DAY);
+        let renew = "renew it and replace the files in tls.client; the node reloads them";
+        let expiry = format!("the public certificate expires in {days} days");
+        lines.push(if days < 0 {
+            let detail = format!("the public certificate expired at {}", public.expires);
+            line("public", Verdict::Fail, &detail).mend(renew)
+        } else if days < EXPIRY_DAYS_WARN {
+            line("public", Verdict::Warn, &expiry).mend(renew)
+        } else {
+            line("public", Verdict::Pass, &expiry)
+        });
+        if !public.chain_complete {
+            let detail =
+                "the public certificate is served without its chain, so some clients reject it";
+            let fix = "use fullchain.pem, or append the issuer's certificate to the file";
+            lines.push(line("chain", Verdict::Warn, detail).mend(fix));
+        }
+    }
+    if let Some(error) = status.more.get("certificate_fault").and_then(Value::as_str) {
+        let fix = "correct the file; the node retries every 5 s";
+        lines.push(line("reload", Verdict::Warn, error).mend(fix));
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::SignedDuration;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn expiry_warns_below_fourteen_days_and_fails_once_expired() {
+        let now = Timestamp::UNIX_EPOCH;
+        let verdict = |seconds| {
+            let expires = now + SignedDuration::from_secs(seconds);
+            let public = json!({"expires": expires.to_string(), "chain_complete": true});
+            let status = json!({"cluster": "x", "public_certificate": public});
+            let lines = lines("node 1", &serde_json::from_value(status).unwrap(), now);
+            assert_eq!(lines.len(), 1);
+            lines[0].verdict
+        };
+        let limit = EXPIRY_DAYS_WARN * SECONDS_PER_DAY;
+        let expected = [Verdict::Pass, Verdict::Warn, Verdict::Warn, Verdict::Fail];
+        assert_eq!([limit, limit - 1, 0, -1].map(verdict), expected);
+    }
+
+    #[test]
+    fn a_node_without_a_public_certificate_adds_no_line() {
+        let status = serde_json::from_value(json!({"cluster": "x"})).unwrap();
+        assert!(lines("node 1", &status, Timestamp::UNIX_EPOCH).is_empty());
+    }
+}
