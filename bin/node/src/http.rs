@@ -44,7 +44,7 @@ use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
 use axum::{
     Router,
     body::HttpBody as _,
-    extract::{MatchedPath, Request, State},
+    extract::{ConnectInfo, MatchedPath, Request, State},
     http::{HeaderName, HeaderValue, Method, header},
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
@@ -63,7 +63,7 @@ pub(crate) use waiting::serve as serve_waiting;
 
 use crate::{
     config::{ClientUrl, Limits, size},
-    service::{Call, Gateway, GatewayError, Service, budget::Places},
+    service::{Call, Gateway, GatewayError, Service, budget::Places, shares::InFlight},
 };
 
 const INDEX: HeaderName = HeaderName::from_static("holdfast-index");
@@ -319,14 +319,15 @@ fn age_since((begun, age_ms): (Instant, u64)) -> u64 {
 
 /// What a request holds while it is answered, and what its head said.
 struct Begun {
-    place: tokio::sync::OwnedSemaphorePermit,
+    place: (tokio::sync::OwnedSemaphorePermit, Option<InFlight>),
     key: Option<HeaderValue>,
     patience: Option<Duration>,
 }
 
 fn begin(api: &Api, request: &mut Request) -> Result<Begun, Refusal> {
     request::check_count(request.headers(), size(api.limits.headers))?;
-    let place = api.service.room(weight(request, size(api.limits.body_bytes)))?;
+    let bytes = weight(request, size(api.limits.body_bytes));
+    let place = (api.service.room(bytes)?, charge(api, request, bytes)?);
     let patience = request::patience(request.headers())?;
     if matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS) {
         return Ok(Begun { place, key: None, patience });
@@ -334,6 +335,15 @@ fn begin(api: &Api, request: &mut Request) -> Result<Begun, Refusal> {
     let key = request::Key::of(request.headers(), &api.service)?;
     request.extensions_mut().insert(key);
     Ok(Begun { place, key: HeaderValue::from_str(&key.id.to_string()).ok(), patience })
+}
+
+/// Charges a request to the share of its account or address. Health checks and metrics are free.
+fn charge(api: &Api, request: &Request, bytes: usize) -> Result<Option<InFlight>, Refusal> {
+    let from = request.extensions().get::<ConnectInfo<SocketAddr>>();
+    let Some(ConnectInfo(from)) = from.filter(|_| bytes > 0) else { return Ok(None) };
+    // The route reports a malformed header.
+    let token = auth::bearer(request.headers()).ok().flatten();
+    Ok(Some(api.service.charge_request(token, from.ip(), bytes)?))
 }
 
 /// What a request counts for among the bytes in flight. Health checks and metrics count nothing, so that they are

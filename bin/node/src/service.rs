@@ -35,6 +35,7 @@ mod retention;
 mod search;
 mod session;
 mod setting;
+pub(crate) mod shares;
 mod standing;
 mod submit;
 mod talk;
@@ -128,6 +129,7 @@ struct Shared {
     throttle: throttle::Throttle,
     room: budget::Room,
     rates: budget::Rates,
+    shares: shares::AccountShares,
     backups: budget::Places,
     uploads: budget::Places,
     uploaders: budget::Shares<chat::AccountId>,
@@ -135,7 +137,7 @@ struct Shared {
     searches: search::Searches,
     index: TextIndex,
     /// The right to look at an earlier state: one call at a time has it.
-    past_turn: Arc<Semaphore>,
+    past_turn: shares::FairLock,
     /// Held while the log is told that a session is in use.
     keep_turn: Arc<Semaphore>,
     certificate_fault: Mutex<Option<String>>,
@@ -150,13 +152,14 @@ impl Service {
             throttle: throttle::Throttle::new(limits, parts.metrics.clients.clone()),
             room: budget::Room::new(size(limits.in_flight_bytes)),
             rates: budget::Rates::new(limits.requests_per_s),
+            shares: shares::AccountShares::new(limits),
             backups: budget::Places::new(BACKUPS_MAX),
             uploads: budget::Places::new(UPLOADS_MAX),
             uploaders: budget::Shares::new(UPLOADS_OF_ONE_MAX),
             pace: pace::Pace::default(),
             searches: search::Searches::new(),
             index: TextIndex::default(),
-            past_turn: Arc::new(Semaphore::new(1)),
+            past_turn: shares::FairLock::default(),
             keep_turn: Arc::new(Semaphore::new(1)),
             certificate_fault: Mutex::default(),
         };

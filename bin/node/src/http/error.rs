@@ -112,6 +112,7 @@ pub(super) const OWN_CODES: &[(&str, u16)] = &[
     ("encoding_unknown", 415),
     ("range_invalid", 416),
     ("too_fast", 429),
+    ("share_exceeded", 429),
     ("too_many_headers", 431),
     ("behind", 503),
     ("busy", 503),

@@ -26,7 +26,7 @@ use axum::{
     extract::{Request, State},
     response::Response,
 };
-use chat::{RequestId, plain};
+use chat::{AccountId, RequestId, plain};
 use chores::{Chore, chores};
 use frame::{ClientFrame, Hello, Named, Send, ServerFrame};
 use futures_util::{FutureExt as _, Stream, StreamExt as _, stream::FuturesUnordered};
@@ -52,7 +52,7 @@ use super::{
 use crate::{
     config::size,
     genesis::token_hash,
-    service::{Call, Caller, Draft, Following, Live, Missed, Told},
+    service::{Call, Caller, Draft, Following, Live, Missed, Told, budget::Share},
 };
 
 /// The client at the other end, and where the subscription begins.
@@ -61,6 +61,7 @@ struct Greeting {
     after: Option<u64>,
     /// The client wants to be told how the cluster does.
     cluster: bool,
+    slot: Share<AccountId>,
 }
 
 /// The frames, for the description of the API.
@@ -97,7 +98,13 @@ pub(super) async fn upgrade(
         None => None,
         Some(token) => {
             let caller = api.call().caller(token).await?;
-            Some(Greeting { caller, after: query.after.map(|id| id.0), cluster: query.cluster })
+            let slot = api.service.websocket_slot(caller)?;
+            Some(Greeting {
+                caller,
+                after: query.after.map(|id| id.0),
+                cluster: query.cluster,
+                slot,
+            })
         }
     };
     let config = WebSocketConfig::default()
@@ -144,13 +151,16 @@ async fn begin<'a>(
         Some(greeting) => greeting,
         None => greet(api, socket).await?,
     };
-    let Greeting { caller, after, cluster } = greeting;
+    let Greeting { caller, after, cluster, slot } = greeting;
     let call = api.call();
     let following = call.follow(caller, after).await.map_err(Refusal::from)?;
     socket.feed(&ServerFrame::Ready { cursor: following.cursor().to_string() }).await?;
     socket.flush().await?;
     let echoes = Echoes::default();
-    Ok((Connection { api, call, caller, following, echoes }, api.pictures.watch(cluster)))
+    Ok((
+        Connection { api, call, caller, following, echoes, _slot: slot },
+        api.pictures.watch(cluster),
+    ))
 }
 
 async fn greet(api: &Api, socket: &mut Socket) -> Result<Greeting, End> {
@@ -165,7 +175,8 @@ async fn greet(api: &Api, socket: &mut Socket) -> Result<Greeting, End> {
         hello.await.map_err(|_elapsed| Refusal::unauthenticated("no `hello` came in time"))??;
     let caller = api.call().caller(token_hash(plain::word(&token))).await;
     let caller = caller.map_err(Refusal::from)?;
-    Ok(Greeting { caller, after: after.map(|id| id.0), cluster })
+    let slot = api.service.websocket_slot(caller).map_err(Refusal::from)?;
+    Ok(Greeting { caller, after: after.map(|id| id.0), cluster, slot })
 }
 
 /// One WebSocket at work.
@@ -175,6 +186,8 @@ struct Connection<'a> {
     caller: Caller,
     following: Following,
     echoes: Echoes,
+    /// Counts the socket against the account's share.
+    _slot: Share<AccountId>,
 }
 
 impl Connection<'_> {
@@ -307,14 +320,16 @@ impl Connection<'_> {
         text: &[u8],
     ) -> Result<impl Future<Output = Result<Answer, End>> + use<>, Refusal> {
         let ClientFrame::Send(asked) = parse(text)?;
-        let place = self.api.service.room(text.len().max(limits::REQUEST_BYTES_MIN))?;
+        let bytes = text.len().max(limits::REQUEST_BYTES_MIN);
+        let share = self.api.service.charge_account(self.caller.account, bytes)?;
+        let place = self.api.service.room(bytes)?;
         self.api.service.count(self.caller)?;
         let Send { request_id, message } = asked.split();
         let request = RequestId::parse(&request_id)?;
         let call = self.call.until(Instant::now() + self.api.request_timeout);
         let sending = call.send(self.caller, request, &Draft::from(message));
         Ok(sending.map(move |sent| {
-            drop(place);
+            drop((place, share));
             Answer::of(request, sent.map_err(Refusal::from))
         }))
     }

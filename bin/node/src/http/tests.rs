@@ -25,6 +25,7 @@ mod scrape;
 mod search;
 mod service;
 mod settings;
+mod shares;
 mod slow;
 mod talk;
 mod team;

@@ -62,10 +62,11 @@ pub(crate) struct Shares<K: Ord> {
     held: Arc<Mutex<BTreeMap<K, usize>>>,
 }
 
-/// One place of a key, until it is dropped.
+/// The places that a key has taken at once, until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Share<K: Ord> {
     key: K,
+    count: usize,
     shares: Shares<K>,
 }
 
@@ -76,14 +77,26 @@ impl<K: Ord + Copy> Shares<K> {
 
     /// A place for this key; none when it has all of its own.
     pub(crate) fn take(&self, key: K) -> Option<Share<K>> {
+        self.take_many(key, 1)
+    }
+
+    /// Takes `count` places for this key. A key that holds none may exceed its limit, so that no single request is
+    /// too large for ever.
+    pub(crate) fn take_many(&self, key: K, count: usize) -> Option<Share<K>> {
+        assert!(count > 0, "a share holds at least one place");
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        let count = held.get(&key).copied().unwrap_or(0);
-        if count >= self.count_max {
+        let before = held.get(&key).copied().unwrap_or(0);
+        if before > 0 && before.saturating_add(count) > self.count_max {
             return None;
         }
-        held.insert(key, count + 1);
+        held.insert(key, before + count);
         drop(held);
-        Some(Share { key, shares: self.clone() })
+        Some(Share { key, count, shares: self.clone() })
+    }
+
+    /// Returns the limit for each key.
+    pub(crate) const fn limit(&self) -> usize {
+        self.count_max
     }
 }
 
@@ -91,7 +104,7 @@ impl<K: Ord> Drop for Share<K> {
     fn drop(&mut self) {
         let mut held = self.shares.held.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(count) = held.get_mut(&self.key) {
-            *count -= 1;
+            *count -= self.count;
             if *count == 0 {
                 held.remove(&self.key);
             }

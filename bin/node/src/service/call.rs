@@ -149,7 +149,7 @@ impl Call {
         }
         let caller = self.counted(token).await?;
         let Freshness::At(index) = freshness else { return Ok((caller, self.clone())) };
-        let past = self.at(index).await?;
+        let past = self.at(caller.account, index).await?;
         if past.peek(|state| state.account(caller.account).is_none()) {
             let message = format!("you had no account at index {index}");
             return Err(Refusal::not_found(message, "ask for a later index"));

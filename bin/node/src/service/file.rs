@@ -3,13 +3,14 @@
 use std::{ops::Range, sync::Arc, vec};
 
 use chat::{
-    Action, Answer, Body, Command, FileAct, FileId, FileSource, FileUsage, FileView, LargeFile,
-    NewFile, Picture, Place, Rejection, RequestId, SetFileLimits, State,
+    AccountId, Action, Answer, Body, Command, FileAct, FileId, FileSource, FileUsage, FileView,
+    LargeFile, NewFile, Picture, Place, Rejection, RequestId, SetFileLimits, State,
     limits::{self, PIECE_BYTES_MAX},
 };
 
 use super::{
     Call, Caller, Refusal,
+    budget::Share,
     call::{command_of, page, wrong_answer},
     refusal::Kind,
     upload::piece_of,
@@ -36,6 +37,7 @@ pub struct Download {
     /// Bytes to leave out of the next piece, and how many are to come after them.
     skip: usize,
     left: u64,
+    _slot: Share<AccountId>,
 }
 
 impl Call {
@@ -115,7 +117,9 @@ impl Call {
         pieces.truncate(place(range.end.div_ceil(full)));
         pieces.drain(..place(range.start / full).min(pieces.len()));
         Ok(Download {
-            call: self.clone(),
+            // A slow download must not hold the earlier state, of which a node has only one.
+            call: self.service.call(self.deadline),
+            _slot: self.service.download_slot(caller)?,
             pieces: pieces.into_iter(),
             skip: place(range.start % full),
             left: range.end - range.start,

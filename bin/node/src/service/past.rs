@@ -1,11 +1,11 @@
 //! The state as it was behind an earlier entry: the newest checkpoint before it, and the log from there on.
 
-use std::{borrow::Cow, sync::Arc};
+use std::borrow::Cow;
 
 use chat::{AccountId, Posted, State};
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::timeout_at;
 
-use super::{Call, ReadError, Service};
+use super::{Call, ReadError, Service, shares::FairGuard};
 use crate::{
     fold::fold_into,
     history::{Start, StateError, Store},
@@ -16,7 +16,7 @@ use crate::{
 #[derive(Debug)]
 pub(super) struct EarlierState {
     pub(super) state: State,
-    _turn: OwnedSemaphorePermit,
+    _turn: FairGuard,
 }
 
 /// Bytes of entries read from the log at once.
@@ -24,13 +24,13 @@ const READ_BYTES: usize = 1 << 20;
 
 impl Call {
     /// This call, which looks at the state behind the entry at `index`. This fails when both checkpoints are later
-    /// than that, while another call looks at an earlier state, and when this node does not get there in time or
+    /// than that, when its turn does not come in time, and when this node does not get there in time or
     /// cannot read its log.
-    pub(super) async fn at(&self, index: u64) -> Result<Self, ReadError> {
+    pub(super) async fn at(&self, reader: AccountId, index: u64) -> Result<Self, ReadError> {
         let Service { inner, shared } = &self.service;
         self.service.applied(index, self.deadline).await?;
-        let turn = Arc::clone(&shared.past_turn).try_acquire_owned();
-        let turn = turn.map_err(|_taken| ReadError::Busy)?;
+        let turn = timeout_at(self.deadline, shared.past_turn.lock(reader)).await;
+        let turn = turn.map_err(|_elapsed| ReadError::Busy)?;
         let (store, genesis) = (inner.store.clone(), inner.genesis);
         let made = tokio::task::spawn_blocking(move || {
             let state = state_at(&store, index, genesis)?;

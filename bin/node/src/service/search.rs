@@ -9,12 +9,17 @@ use std::{collections::VecDeque, io, path::PathBuf, sync::Arc};
 use chat::{MessageId, MessageView, Passed, Walk};
 use replication::Room;
 use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
     task::spawn_blocking,
     time::{Instant, timeout_at},
 };
 
-use super::{Call, Caller, ReadError, Refusal, Service, budget::Places, call::page, refusal::Kind};
+use super::{
+    Call, Caller, ReadError, Refusal, Service,
+    budget::Places,
+    call::page,
+    refusal::Kind,
+    shares::{FairGuard, FairLock},
+};
 use crate::{
     errors::chain,
     fold::texts_at,
@@ -22,10 +27,8 @@ use crate::{
     search::{Filters, Hints, IndexThread, Mistake, Query, Sources, Words, excerpt},
 };
 
-/// Searches that read at once: one, so that the other half of a small machine serves everybody else.
-const READING_MAX: usize = 1;
 /// Searches that wait for their turns.
-const WAITING_MAX: usize = 64;
+pub(super) const WAITING_MAX: usize = 64;
 /// One search passes so many of the reader's messages, and a step more: the next one goes on there.
 const PASSED_MAX: usize = 1 << 19;
 /// Entries of the log that are passed in the first step: often that is enough.
@@ -69,12 +72,13 @@ pub struct Found {
 #[derive(Debug)]
 pub(super) struct Searches {
     line: Places,
-    turns: Arc<Semaphore>,
+    /// One search reads at a time, so that the other half of a small machine serves everybody else.
+    turns: FairLock,
 }
 
 impl Searches {
     pub(super) fn new() -> Self {
-        Self { line: Places::new(WAITING_MAX), turns: Arc::new(Semaphore::new(READING_MAX)) }
+        Self { line: Places::new(WAITING_MAX), turns: FairLock::default() }
     }
 }
 
@@ -166,6 +170,12 @@ impl Hunt {
 }
 
 impl Service {
+    /// Keeps every search waiting until the result is dropped.
+    #[cfg(test)]
+    pub(crate) async fn pause_searches(&self) -> impl Sized + use<> {
+        self.shared.searches.turns.lock(chat::AccountId(0)).await
+    }
+
     /// Have an index of all texts made in the data directory, of a log that this number tells from others.
     pub(crate) fn start_index(&self, data_dir: PathBuf, log: u128) -> io::Result<IndexThread> {
         let core = self.inner.core.clone();
@@ -198,6 +208,7 @@ impl Call {
     ) -> Result<(Vec<Found>, Option<MessageId>), Refusal> {
         let limit = page(asked.limit)?;
         let Query { words, wanted } = asked.query()?;
+        let _slot = self.service.search_slot(caller)?;
         let line = &self.service.shared.searches.line;
         let _place = line
             .take()
@@ -216,7 +227,7 @@ impl Call {
             history: self.service.inner.history.clone(),
         };
         loop {
-            let turn = self.turn().await?;
+            let turn = self.turn(caller).await?;
             let step = spawn_blocking(move || {
                 let is_over = hunt.step();
                 drop(turn);
@@ -232,10 +243,10 @@ impl Call {
     }
 
     /// The right to read for a search, for a moment.
-    async fn turn(&self) -> Result<OwnedSemaphorePermit, Refusal> {
-        let turns = Arc::clone(&self.service.shared.searches.turns);
-        let turn = timeout_at(self.deadline, turns.acquire_owned()).await;
-        let turn = turn.ok().and_then(Result::ok).filter(|_| Instant::now() < self.deadline);
+    async fn turn(&self, caller: Caller) -> Result<FairGuard, Refusal> {
+        let turns = &self.service.shared.searches.turns;
+        let turn = timeout_at(self.deadline, turns.lock(caller.account)).await;
+        let turn = turn.ok().filter(|_| Instant::now() < self.deadline);
         let hint = "look for less: in one conversation (`in:`), or in a shorter time (`after:`)";
         turn.ok_or_else(|| Refusal {
             hint: hint.to_owned(),

@@ -16,8 +16,15 @@ use std::{
 
 use chat::TokenHash;
 
-use super::Refusal;
-use crate::{config::Limits, genesis::token_hash, metrics::Clients};
+use super::{
+    Refusal,
+    budget::{Share, Shares},
+};
+use crate::{
+    config::{Limits, size},
+    genesis::token_hash,
+    metrics::Clients,
+};
 
 /// Names, and addresses, whose failed log-ins are remembered.
 const KEYS_MAX: usize = 4096;
@@ -30,6 +37,10 @@ const WINDOW: Duration = Duration::from_secs(60);
 pub(super) struct Throttle {
     names: Arc<Budgets<Name>>,
     addresses: Arc<Budgets<IpAddr>>,
+    /// Attempts in progress. An address gets half of the password hashing queue and a signed-in account a quarter,
+    /// also when no attempt fails.
+    address_slots: Shares<IpAddr>,
+    account_slots: Shares<Name>,
     metrics: Clients,
 }
 
@@ -49,6 +60,8 @@ pub(super) struct Attempt {
     name: Option<Name>,
     address: Option<IpAddr>,
     is_wrong: bool,
+    address_slot: Option<Share<IpAddr>>,
+    account_slot: Option<Share<Name>>,
 }
 
 /// So many attempts a minute for each key.
@@ -62,7 +75,10 @@ struct Budgets<K> {
 
 impl Throttle {
     pub(super) fn new(bounds: &Limits, metrics: Clients) -> Self {
+        let hashes = size(bounds.password_hashes + bounds.password_queue);
         Self {
+            address_slots: Shares::new(hashes.div_ceil(2)),
+            account_slots: Shares::new(hashes.div_ceil(4)),
             names: Arc::new(Budgets::new(bounds.failed_logins_per_name)),
             addresses: Arc::new(Budgets::new(bounds.failed_logins_per_address)),
             metrics,
@@ -100,10 +116,27 @@ impl Throttle {
             self.names.take(name, now).map_err(refuse)?;
         }
         // From here on a dropped attempt gives the name's budget back.
-        let mut attempt = Attempt { throttle: self.clone(), name, address: None, is_wrong: false };
+        let mut attempt = Attempt {
+            throttle: self.clone(),
+            name,
+            address: None,
+            is_wrong: false,
+            address_slot: None,
+            account_slot: None,
+        };
         if let Some(address) = address {
             self.addresses.take(address, now).map_err(refuse)?;
             attempt.address = Some(address);
+            let slot = self.address_slots.take(address).ok_or_else(|| {
+                Refusal::too_fast("too many logins from this address are in progress")
+            })?;
+            attempt.address_slot = Some(slot);
+        }
+        if let Some(name @ Name::Session(_)) = name {
+            let slot = self.account_slots.take(name).ok_or_else(|| {
+                Refusal::too_fast("too many password checks of this account are in progress")
+            })?;
+            attempt.account_slot = Some(slot);
         }
         Ok(attempt)
     }
@@ -261,6 +294,19 @@ mod tests {
         throttle.attempt_at(Some(stranger("ann")), Some(host(2)), start).unwrap_err();
         drop(under_way);
         drop(throttle.attempt_at(Some(stranger("ann")), Some(host(2)), start).unwrap());
+    }
+
+    #[test]
+    fn one_client_cannot_fill_the_password_queue() {
+        let throttle = throttle(0, 0);
+        let mut logins: Vec<_> = (0..33).map(|_| throttle.registration(host(1)).unwrap()).collect();
+        assert_eq!(throttle.attempt("ann", host(1)).unwrap_err().code, "too_fast");
+        let _checks: Vec<_> = (0..17).map(|_| throttle.attempt_again("ann").unwrap()).collect();
+        assert_eq!(throttle.attempt_again("ann").unwrap_err().code, "too_fast");
+        drop(throttle.attempt("bob", host(2)).unwrap());
+        drop(throttle.attempt_again("bob").unwrap());
+        logins.pop();
+        drop(throttle.attempt("ann", host(1)).unwrap());
     }
 
     #[test]
