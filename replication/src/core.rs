@@ -25,6 +25,7 @@ mod alone;
 mod binding;
 mod commit;
 mod due;
+mod fence;
 mod follower;
 mod forward;
 mod handover;

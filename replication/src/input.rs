@@ -150,6 +150,13 @@ pub enum Input {
     },
     /// The nodes that this node could now prove to be off, each with the kind of proof.
     Proves(Vec<(NodeId, Proof)>),
+    /// Fence commands between this node and a peer are killed after `timeout`, so the two can take turns.
+    FenceTimeout {
+        /// The peer.
+        peer: NodeId,
+        /// The longer of the two nodes' timeouts.
+        timeout: Micros,
+    },
     /// The answer to [`Effect::Prove`](crate::Effect::Prove): the node is off, or was after it was asked about.
     Off(NodeId),
     /// The command that was run about this node proves nothing.

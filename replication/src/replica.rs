@@ -20,6 +20,8 @@ pub struct Replica {
     /// Whether this node may stand, as the election was told last.
     electable: bool,
     patient: bool,
+    /// The time of the last batch of inputs.
+    last_run: Micros,
 }
 
 impl Replica {
@@ -39,7 +41,8 @@ impl Replica {
         };
         let core = Core::new(now, boot);
         let election = Election::new(me, hard_state, core.electorate.clone(), timing, seed);
-        Self { core, election, started: false, electable: false, patient: false }
+        let last_run = now.monotonic;
+        Self { core, election, started: false, electable: false, patient: false, last_run }
     }
 
     /// Take one input; append what is to be done about it to `effects`, in order.
@@ -60,6 +63,7 @@ impl Replica {
         inputs: impl IntoIterator<Item = Input>,
         effects: &mut Effects,
     ) {
+        self.detect_pause(now);
         if !self.started && !self.core.halted {
             self.start(now, effects);
         }
@@ -125,6 +129,18 @@ impl Replica {
         self.core.am_named() || self.core.binding.is_joining()
     }
 
+    /// Detects that this process ran much later than its deadline: it was stopped, swapped out or migrated.
+    fn detect_pause(&mut self, now: Now) {
+        let last_run = std::mem::replace(&mut self.last_run, now.monotonic);
+        let threshold = self.core.pause_threshold();
+        if self.started && now.monotonic.since(last_run) > threshold {
+            let overdue = now.monotonic.since(self.deadline().max(last_run));
+            if overdue > threshold {
+                self.core.note_pause(now, overdue);
+            }
+        }
+    }
+
     fn start(&mut self, now: Now, effects: &mut Effects) {
         self.started = true;
         if self.core.halt_if_too_old(effects) {
@@ -172,6 +188,7 @@ impl Replica {
             Input::Leave => self.core.leave(now),
             Input::Drain { node, undo } => self.core.drain(now, node, undo, effects),
             Input::Proves(proves) => self.core.set_proves(proves),
+            Input::FenceTimeout { peer, timeout } => self.core.set_fence_timeout(peer, timeout),
             Input::Off(node) => self.core.on_off(node),
             Input::Unproven(node) => self.core.on_unproven(now, node, effects),
             Input::Pace { rtt, fsync } => {

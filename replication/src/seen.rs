@@ -61,6 +61,8 @@ pub struct Memory {
     pub committed: EntryId,
     /// How far the median of the cluster's clocks was ahead of this host's, in seconds.
     pub clock_ahead_s: i64,
+    /// The last trusted time at which the node ran, in microseconds since 1970; 0 if unknown.
+    pub last_ran_us: u64,
     disks: BTreeMap<VoterId, Seen>,
 }
 
@@ -111,6 +113,10 @@ impl Memory {
         let bytes = postcard::to_extend(&memory, vec![FORMAT]);
         // Builds that do not know the clock skip it.
         let bytes = bytes.and_then(|bytes| postcard::to_extend(&self.clock_ahead_s, bytes));
+        let bytes = bytes.and_then(|bytes| match self.last_ran_us {
+            0 => Ok(bytes),
+            time_us => postcard::to_extend(&time_us, bytes),
+        });
         bytes.expect("plain structs always encode into memory")
     }
 
@@ -124,9 +130,11 @@ impl Memory {
             let store = StoreId(u128::from_be_bytes(store));
             (VoterId { node: NodeId(node), store }, seen.into())
         };
+        let (clock_ahead_s, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         Some(Self {
             committed: EntryId { term: Term(term), index: Index(index) },
-            clock_ahead_s: postcard::from_bytes(rest).unwrap_or_default(),
+            clock_ahead_s,
+            last_ran_us: postcard::from_bytes(rest).unwrap_or_default(),
             disks: disks.into_iter().take(DISKS_MAX).map(disk).collect(),
         })
     }
@@ -210,6 +218,9 @@ mod tests {
         assert_eq!((memory.disks.len(), memory.of(disk(0))), (DISKS_MAX, None));
         let bytes = memory.encode();
         assert_eq!(Memory::decode(&bytes), Some(memory.clone()));
+        let with_time = Memory { last_ran_us: 1 << 50, ..memory.clone() };
+        assert!(with_time.encode().starts_with(&bytes), "release 0.2.0 ignores the suffix");
+        assert_eq!(Memory::decode(&with_time.encode()), Some(with_time));
         let older = &bytes[..bytes.len() - 1];
         let without_clock = Memory { clock_ahead_s: 0, ..memory };
         assert_eq!(Memory::decode(older), Some(without_clock), "as it was written before");

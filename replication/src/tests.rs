@@ -9,6 +9,7 @@ mod churn;
 mod cluster;
 mod disk;
 mod effects;
+mod fencing;
 mod genesis;
 mod handover;
 mod joining;

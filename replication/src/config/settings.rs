@@ -14,6 +14,9 @@ pub const SPAN_MAX: Micros = Micros::from_millis(3_600_000);
 /// The most copies that can be asked for. One node alone never has more than one.
 pub const MIN_COPIES_MAX: u8 = 2;
 
+/// A delay of fewer heartbeats than this mistakes ordinary jitter for a failure.
+const DELAY_HEARTBEATS_MIN: u64 = 4;
+
 /// Settings that stand in the log, so that all nodes go by the same.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Settings {
@@ -53,6 +56,13 @@ impl Default for Settings {
 }
 
 impl Settings {
+    /// The shortest `dead_after` or `solo_after` that this heartbeat interval supports. The limit applies to new
+    /// values only: [`Self::check`] accepts shorter ones, because logs may hold them.
+    #[must_use]
+    pub const fn min_delay(heartbeat: Micros) -> Micros {
+        Micros(heartbeat.0.saturating_mul(DELAY_HEARTBEATS_MIN))
+    }
+
     /// The settings, with one set anew.
     #[must_use]
     pub const fn with(mut self, setting: Setting) -> Self {

@@ -12,17 +12,10 @@
 
 use std::collections::BTreeMap;
 
-use election::{Electorate, Index, Micros, NodeId};
+use election::{Electorate, Index, NodeId};
 
-use super::{Core, word::Word};
+use super::{Core, fence::FenceSchedule, word::Word};
 use crate::{Effect, Effects, Mode, Now, Proof};
-
-/// A follower has the other voter switched off this much later than a leader does: when the two are parted, only
-/// one is to go.
-const COMMANDS_LATER: Micros = Micros::from_millis(2_000);
-
-/// After a command that proved nothing, the next one is run this much later.
-const COMMAND_RESTS: Micros = Micros::from_millis(5_000);
 
 #[derive(Debug, Default)]
 pub(crate) struct Alone {
@@ -30,7 +23,7 @@ pub(crate) struct Alone {
     /// The fenced configuration under which this process may go on alone; 0 is none.
     right: Index,
     pub(super) asked: Option<Asked>,
-    rests_until: Micros,
+    pub(super) schedule: FenceSchedule,
     pub(super) word: Word,
 }
 
@@ -139,13 +132,14 @@ impl Core {
     /// The command proves nothing.
     pub(crate) fn on_unproven(&mut self, now: Now, node: NodeId, effects: &mut Effects) {
         if self.alone.asked.is_some_and(|asked| asked.node == node && !asked.is_off) {
-            self.alone.rests_until = now.monotonic.plus(COMMAND_RESTS);
+            self.note_fence_failure(now, node);
             self.ask_about(None, effects);
         }
     }
 
     /// Ask whether the other one is off when it is silent, and stop asking when it no longer matters.
     pub(crate) fn ask_for_proof(&mut self, now: Now, effects: &mut Effects) {
+        self.update_fence_schedule(now);
         let wanted = self.to_prove(now);
         if wanted.map(|(node, _)| node) != self.alone.asked.map(|asked| asked.node) {
             self.ask_about(wanted, effects);
@@ -170,16 +164,16 @@ impl Core {
             return self.may_relieve(now).then_some((other, None));
         }
         let by = *self.alone.proves.get(&other)?;
-        let solo_after = self.log.config().settings.solo_after;
-        let patience = match by {
-            Proof::Lock => self.timing.election_timeout,
-            Proof::Command if self.lead.is_some() => solo_after,
-            Proof::Command => solo_after.plus(COMMANDS_LATER),
+        let silence = now.monotonic.since(self.heard(other));
+        let is_wanted = match by {
+            Proof::Lock => silence >= self.timing.election_timeout,
+            Proof::Command => {
+                silence >= self.log.config().settings.solo_after
+                    && !self.said_goodbye(other)
+                    && (self.alone.asked.is_some() || self.may_start_fence(now, other))
+            }
         };
-        let rests = by == Proof::Command
-            && (now.monotonic < self.alone.rests_until || self.said_goodbye(other));
-        let is_silent = now.monotonic.since(self.heard(other)) >= patience;
-        (is_silent && !rests && self.is_fit_alone(now)).then_some((other, Some(by)))
+        (is_wanted && self.is_fit_alone(now)).then_some((other, Some(by)))
     }
 
     /// Could this node serve without any other?

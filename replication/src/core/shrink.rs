@@ -13,6 +13,7 @@
 //!   where one more loss would stop the cluster: five go on as five while four are there;
 //! - a voter that is left out stays known, disk and all: it becomes a learner when it is linked, and a voter when
 //!   it keeps up;
+//! - with `min_copies 2`, three voters never shrink to a pair;
 //! - nobody shrinks towards a node that is to stop as well: when all stop, the configuration stays.
 
 use std::collections::BTreeMap;
@@ -62,7 +63,9 @@ impl Core {
     pub(crate) fn absence(&self, now: Now, node: NodeId) -> Micros {
         let heard = self.heard(node);
         let progress = self.lead.as_ref().and_then(|lead| lead.peers.get(&node));
-        now.monotonic.since(progress.map_or(heard, |progress| heard.min(progress.keeps_up.1)))
+        let since = progress.map_or(heard, |progress| heard.min(progress.keeps_up.1));
+        // This node's own pause is not the peer's silence.
+        now.monotonic.since(since.max(self.recently_resumed(now).unwrap_or_default()))
     }
 
     /// Did the node answer this leader just now?
@@ -134,8 +137,15 @@ impl Core {
         let serves = self.electorate.commits(|voter| staying.contains(&voter));
         self.electorate.contains(node)
             && config.settings.auto_shrink
-            && !staying.is_empty()
+            && staying.len() >= self.voters_needed_to_serve()
             && !serves
+    }
+
+    /// The fewest running voters that automatic shrinking can leave in service. With `min_copies 2` it stops at
+    /// three voters, because any two of three can serve, while a pair depends on two particular nodes.
+    fn voters_needed_to_serve(&self) -> usize {
+        let config = self.log.config();
+        if config.mode == Mode::Majority { usize::from(config.settings.min_copies) } else { 1 }
     }
 
     /// If nobody else goes on, or could say so, this process, which is to stop, need not wait.
@@ -334,6 +344,10 @@ impl Core {
     /// The voter that is silent longest, if one more loss would stop the cluster.
     fn to_leave_out(&self, now: Now) -> Option<NodeId> {
         let voters = self.electorate.voters();
+        // One voter fewer must still tolerate a failure, unless a single copy is enough.
+        if self.voters_needed_to_serve() > 1 && voters.len() <= 3 {
+            return None;
+        }
         let waits = self.is_kept_waiting(now);
         let span =
             if waits { self.timing.quorum_silence } else { self.log.config().settings.dead_after };
