@@ -2,13 +2,14 @@
 //! `node restore` makes a new cluster of it.
 //!
 //! ```text
-//! | HFBACKUP | version u32 | head | state | state | ... | entry | entry | ... | end |
+//! | HFBACKUP | version u32 | head | settings | state | state | ... | entry | entry | ... | end |
 //!
 //! a record:  | length u32 | CRC-32 u32 | kind u8 | body, length bytes |
 //!   1 head   | index u64 | term u64 | log time u64, us | number of entries u64 | the cluster's name |
 //!   2 state  | the next bytes of the state in the encoding of checkpoints, without anybody logged in |
 //!   3 entry  | index u64 | term u64 | entry checksum u32 | kind u8 | payload |
 //!   4 end    | SHA-256 of every byte before this record |
+//!   5 settings | the cluster settings, encoded as in a genesis |  optional; written from feature level 7 on
 //! ```
 //!
 //! Numbers are little-endian. A CRC covers the offset of its record in the file (u64), length, kind and body.
@@ -39,6 +40,7 @@ const HEAD: u8 = 1;
 const STATE: u8 = 2;
 const ENTRY: u8 = 3;
 const END: u8 = 4;
+const SETTINGS: u8 = 5;
 
 /// What a backup holds.
 #[derive(Clone, Debug, Eq, PartialEq)]

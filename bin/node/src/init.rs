@@ -126,6 +126,8 @@ pub(crate) struct Restored<'a> {
     pub(crate) name: &'static str,
     /// The digest by which the genesis names the backup.
     pub(crate) digest: [u8; 32],
+    /// The cluster settings to start with, in place of the defaults.
+    pub(crate) settings: Option<Settings>,
 }
 
 /// Make the directory of a new cluster; the answer is the owner's sign-up token.
@@ -158,7 +160,7 @@ fn found(
     let cluster = ClusterId(random_u128());
     let authority = make_authority(layout, cluster, &plan.name)?;
     let listed: Vec<ClusterNode> = plan.nodes.iter().map(PlannedNode::listed).collect();
-    let genesis = genesis(cluster, plan, owner_token, restored.map(|restored| restored.digest));
+    let genesis = genesis(cluster, plan, owner_token, restored);
     for node in &plan.nodes {
         write_node(layout, node, &plan.name, &listed, (cluster, &authority))?;
         let data = layout.data(node.id);
@@ -357,7 +359,7 @@ fn genesis(
     cluster: ClusterId,
     plan: &Plan,
     owner_token: &str,
-    backup: Option<[u8; 32]>,
+    restored: Option<&Restored<'_>>,
 ) -> Genesis {
     let voter = |planned: &PlannedNode| GenesisNode {
         node: planned.id,
@@ -371,8 +373,8 @@ fn genesis(
         joined: false,
         nodes: plan.nodes.iter().map(voter).collect(),
         owner_token_hash: token_hash(owner_token),
-        backup,
-        settings: settings(plan),
+        backup: restored.map(|restored| restored.digest),
+        settings: restored.and_then(|restored| restored.settings).unwrap_or_else(|| settings(plan)),
         registration: plan.registration,
     }
 }

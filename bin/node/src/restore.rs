@@ -12,7 +12,7 @@
 use std::path::Path;
 
 use election::NodeId;
-use replication::CheckpointHead;
+use replication::{CheckpointHead, Settings, Timing};
 use wal::{Archive, Entry};
 
 use crate::{
@@ -34,7 +34,7 @@ const LOT_BYTES: usize = 1 << 20;
 
 /// Run `node restore`; the answer is for stdout.
 pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
-    let Contents { head, digest, .. } = Contents::of(&args.file)?;
+    let Contents { head, settings, digest, .. } = Contents::of(&args.file)?;
     let name = args.name.as_ref().unwrap_or(&head.cluster_name).clone();
     if !is_cluster_name(&name) {
         return Err(NodeError::Usage(format!(
@@ -51,12 +51,13 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     // The backup says who may register.
     let plan = Plan { name, nodes, registration: chat::Registration::Open };
     let layout = Layout::new(&args.dir);
-    let restored = Restored { file: &args.file, name: BACKUP_FILE, digest };
+    let (settings, notices) = adapt_settings(settings, plan.nodes.len());
+    let restored = Restored { file: &args.file, name: BACKUP_FILE, digest, settings };
     init::restore(&layout, &plan, &restored)?;
     let (dir, entries) = (args.dir.display(), head.entries);
     Ok(format!(
         "Made cluster \"{}\" of {} node{} in {dir}, with all up to entry {} of the old one ({entries} \
-         texts and pieces of files).\n\n{}\
+         texts and pieces of files).\n\n{notices}{}\
          Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\n{}",
         plan.name,
         plan.nodes.len(),
@@ -65,6 +66,39 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
         init::how_to_start(&args.dir, &plan),
         init::about_the_ca(&args.dir),
     ))
+}
+
+/// Adapts a backup's cluster settings to a new cluster of `nodes` nodes. Returns them with a notice for each change.
+fn adapt_settings(settings: Option<Settings>, nodes: usize) -> (Option<Settings>, String) {
+    let Some(mut settings) = settings else {
+        let notice = "This backup has no cluster settings, so the defaults apply, with min_copies 1. \
+                      Check them with `chatctl cluster settings`.\n\n";
+        return (None, notice.to_owned());
+    };
+    let mut notices = String::new();
+    if usize::from(settings.min_copies) > nodes {
+        notices.push_str(&format!(
+            "min_copies was {copies} and is now 1, because a single node would refuse every write. After adding \
+             nodes, run `chatctl cluster set min_copies {copies}`.\n\n",
+            copies = settings.min_copies
+        ));
+        settings.min_copies = 1;
+    }
+    let (defaults, least) = (Settings::default(), Settings::min_delay(Timing::default().heartbeat));
+    for (name, delay, default) in [
+        ("dead_after", &mut settings.dead_after, defaults.dead_after),
+        ("solo_after", &mut settings.solo_after, defaults.solo_after),
+    ] {
+        if *delay < least {
+            notices.push_str(&format!(
+                "{name} was {} ms, which is too short for the default heartbeat, and is now {} ms.\n\n",
+                delay.0 / 1_000,
+                default.0 / 1_000
+            ));
+            *delay = default;
+        }
+    }
+    (Some(settings), notices)
 }
 
 /// At a start, before the state is read: make checkpoint and history of the backup that this cluster begins
@@ -134,4 +168,27 @@ fn fill(archive: &Archive, contents: &Contents, path: &Path) -> Result<(), NodeE
     }
     let problem = "it changed while it was read".to_owned();
     Err(FileError::Damaged { path: path.to_path_buf(), problem }.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use election::Micros;
+
+    use super::*;
+
+    #[test]
+    fn settings_change_only_where_the_new_cluster_cannot_use_them() {
+        let stored =
+            Settings { min_copies: 2, dead_after: Micros::from_millis(200), ..Settings::default() };
+        assert_eq!(adapt_settings(Some(stored), 2), (Some(stored), String::new()));
+        let (single, notice) = adapt_settings(Some(stored), 1);
+        assert_eq!(single, Some(Settings { min_copies: 1, ..stored }));
+        assert!(notice.starts_with("min_copies was 2 and is now 1"), "{notice}");
+
+        let hasty = Settings { dead_after: Micros::from_millis(1), ..Settings::default() };
+        let (adapted, notice) = adapt_settings(Some(hasty), 3);
+        assert_eq!(adapted, Some(Settings::default()));
+        assert!(notice.starts_with("dead_after was 1 ms"), "{notice}");
+        assert!(adapt_settings(None, 3).1.contains("no cluster settings"));
+    }
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use chat::CheckpointError;
-use replication::{CheckpointHead, TERM_MAX};
+use replication::{CheckpointHead, Settings, TERM_MAX};
 use wal::{CheckpointId, IndexSet};
 
 use super::{BackupError, Head, Reader};
@@ -21,6 +21,8 @@ const READ_BYTES: usize = 1 << 20;
 #[derive(Debug)]
 pub(crate) struct Contents {
     pub(crate) head: Head,
+    /// The cluster settings, if the backup has them.
+    pub(crate) settings: Option<Settings>,
     /// The checkpoint that every node of a new cluster begins with.
     pub(crate) id: CheckpointId,
     /// The entries that belong to the checkpoint.
@@ -97,6 +99,6 @@ impl Contents {
             bytes,
             checksum: checksum.finalize(),
         };
-        Ok(Self { head, id, live, digest })
+        Ok(Self { head, settings: reader.settings(), id, live, digest })
     }
 }

@@ -5,12 +5,13 @@
 use std::io::{self, Read};
 
 use bytes::Bytes;
+use replication::{Settings, SettingsV1};
 use sha2::{Digest, Sha256};
 use wal::{Entry, EntryKind};
 
 use super::{
     BACKUP_VERSION, BackupError, END, ENTRY, HEAD, Head, MAGIC, RECORD_BYTES_MAX,
-    RECORD_HEAD_BYTES, STATE, record_crc,
+    RECORD_HEAD_BYTES, SETTINGS, STATE, record_crc,
 };
 
 /// A backup that is being read: first the state, then the entries.
@@ -26,6 +27,7 @@ pub struct Reader<R> {
     last: u64,
     left: u64,
     head: Head,
+    settings: Option<Settings>,
 }
 
 #[derive(Debug)]
@@ -43,8 +45,16 @@ impl<R: Read> Reader<R> {
     pub fn open(input: R) -> Result<Self, BackupError> {
         let next = Record { offset: 0, kind: 0, body: Bytes::new() };
         let head = Head { index: 0, term: 0, time_us: 0, entries: 0, cluster_name: String::new() };
-        let mut reader =
-            Self { input, digest: Sha256::new(), offset: 0, next, last: 0, left: 0, head };
+        let mut reader = Self {
+            input,
+            digest: Sha256::new(),
+            offset: 0,
+            next,
+            last: 0,
+            left: 0,
+            head,
+            settings: None,
+        };
         let magic = match reader.take(MAGIC.len()) {
             Err(BackupError::Cut { .. }) => return Err(BackupError::Foreign),
             magic => magic?,
@@ -66,7 +76,18 @@ impl<R: Read> Reader<R> {
         reader.head = reader.next.head().ok_or_else(|| reader.damaged("no head follows"))?;
         reader.left = reader.head.entries;
         reader.advance()?;
+        if reader.next.kind == SETTINGS {
+            let settings = reader.next.settings();
+            reader.settings =
+                Some(settings.ok_or_else(|| reader.damaged("the cluster settings are invalid"))?);
+            reader.advance()?;
+        }
         Ok(reader)
+    }
+
+    /// The cluster settings. Backups taken below feature level 7 have none.
+    pub const fn settings(&self) -> Option<Settings> {
+        self.settings
     }
 
     /// What the backup holds.
@@ -179,6 +200,11 @@ impl Record {
             entries: u64::from_le_bytes(entries),
             cluster_name: str::from_utf8(name).ok()?.to_owned(),
         })
+    }
+
+    fn settings(&self) -> Option<Settings> {
+        let settings = Settings::from(postcard::from_bytes::<SettingsV1>(&self.body).ok()?);
+        settings.check().is_ok().then_some(settings)
     }
 
     fn entry(&self) -> Option<Entry> {

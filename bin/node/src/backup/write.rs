@@ -1,11 +1,12 @@
 //! Writing a backup, into memory that the caller empties.
 
+use replication::{Settings, SettingsV1};
 use sha2::{Digest, Sha256};
 use wal::Entry;
 
 use super::{
-    BACKUP_VERSION, END, ENTRY, HEAD, Head, MAGIC, RECORD_BYTES_MAX, RECORD_HEAD_BYTES, STATE,
-    record_crc,
+    BACKUP_VERSION, END, ENTRY, HEAD, Head, MAGIC, RECORD_BYTES_MAX, RECORD_HEAD_BYTES, SETTINGS,
+    STATE, record_crc,
 };
 
 /// A backup that is being written. Each call adds its bytes to `out`.
@@ -28,6 +29,13 @@ impl Writer {
         let numbers = [index, term, time_us, entries].map(|number| number.to_le_bytes());
         writer.record(HEAD, &[numbers.as_flattened(), cluster_name.as_bytes()], out);
         writer
+    }
+
+    /// Writes the cluster settings. They must directly follow the head.
+    #[expect(clippy::missing_panics_doc, reason = "plain structs always encode into memory")]
+    pub fn settings(&mut self, settings: Settings, out: &mut Vec<u8>) {
+        let body = postcard::to_allocvec(&SettingsV1::from(settings));
+        self.record(SETTINGS, &[&body.expect("plain structs always encode into memory")], out);
     }
 
     /// The next bytes of the state.

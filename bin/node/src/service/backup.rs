@@ -1,7 +1,7 @@
 //! The whole chat as it is at one moment, for a backup that takes its time.
 
 use bytes::Bytes;
-use chat::Role;
+use chat::{Role, limits::ACCESS_LEVEL};
 use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking};
 
 use super::{Call, Caller, ReadError, Refusal, Service};
@@ -18,6 +18,7 @@ const PIECE_BYTES: usize = 256 * 1024;
 #[derive(Debug)]
 pub(crate) struct Backup {
     head: Head,
+    settings: Option<replication::Settings>,
     state: chat::State,
     texts: Texts,
     _place: OwnedSemaphorePermit,
@@ -68,7 +69,10 @@ impl Service {
             entries: texts.left(),
             cluster_name: self.inner.cluster_name.clone(),
         };
-        Ok(Backup { head, state: state.without_sessions(), texts, _place: place })
+        // Until every node is upgraded, the previous release must be able to restore the backup.
+        let core = self.inner.core.borrow().clone();
+        let settings = (core.level >= ACCESS_LEVEL).then_some(core.config.settings);
+        Ok(Backup { head, settings, state: state.without_sessions(), texts, _place: place })
     }
 }
 
@@ -86,7 +90,7 @@ impl Backup {
         self,
         mut send: impl FnMut(Bytes) -> Result<(), E>,
     ) -> Result<(), BackupFailed<E>> {
-        let Self { head, state, mut texts, _place } = self;
+        let Self { head, settings, state, mut texts, _place } = self;
         let mut out = Vec::with_capacity(2 * PIECE_BYTES);
         let mut send = |out: &mut Vec<u8>, bytes_min: usize| {
             if out.len() < bytes_min {
@@ -96,6 +100,9 @@ impl Backup {
             send(piece.into()).map_err(BackupFailed::NotTaken)
         };
         let mut writer = Writer::begin(&head, &mut out);
+        if let Some(settings) = settings {
+            writer.settings(settings, &mut out);
+        }
         state.write_checkpoint(&mut |piece: &[u8]| {
             writer.state(piece, &mut out);
             send(&mut out, PIECE_BYTES)
