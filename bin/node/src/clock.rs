@@ -7,8 +7,10 @@
 //! - clients are told the median of the cluster's clocks as soon as a leader has said it: what this host
 //!   shows alone may be wrong;
 //! - they are told no time below log time, unless that is far ahead of the clocks and the fold takes
-//!   request ids that right clocks make.
+//!   request ids that right clocks make;
+//! - a jump of more than seven days is not trusted until it is confirmed (`clock/gap.rs`).
 
+mod gap;
 pub(crate) mod utc;
 
 use std::{
@@ -23,6 +25,9 @@ use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
 #[cfg(test)]
 use utoipa::ToSchema;
+
+pub use self::gap::ClockGap;
+use self::gap::GapDetector;
 
 /// Among fewer clocks than this, one that is wrong cannot be told from the others.
 const CLOCKS_MIN: usize = 3;
@@ -49,6 +54,22 @@ struct Known {
     floor_us: Option<u64>,
     /// Since when log time is far ahead of the clocks, by these.
     stands_since_us: Option<u64>,
+    voters: usize,
+    /// The cluster has other nodes, whether they vote or not.
+    has_peers: bool,
+    gap: GapDetector,
+}
+
+/// The clocks at one moment, in microseconds since 1970.
+struct Readings {
+    /// The cluster's median, or this host's clock while that is unknown.
+    cluster_us: u64,
+    /// This node's contribution to the leader's timestamps.
+    stamp_us: u64,
+    /// The time that is checked for a gap.
+    unconfirmed_us: u64,
+    /// During a gap in a cluster with other nodes: the time that replaces all of the above.
+    continued_us: Option<u64>,
 }
 
 /// Log time is ahead of the cluster's clocks: the times of new messages stand until these have caught up.
@@ -71,15 +92,15 @@ impl Clock {
     pub(crate) fn now(&self) -> Now {
         let monotonic = Micros(whole_micros(self.start.elapsed()));
         let mut known = self.known();
-        let wall = known.wall.read(steady(), Micros(host_us()));
-        let median = known.median_ahead_us.filter(|_| known.is_shrunk).map(known_us);
-        Now { monotonic, wall: median.flatten().map_or(wall, Micros) }
+        let readings = known.read();
+        Now { monotonic, wall: Micros(readings.continued_us.unwrap_or(readings.stamp_us)) }
     }
 
     /// Note how many voters there are, and how many are wanted. When one or two are left of three, their clocks
     /// say nothing about each other.
     pub(crate) fn vote(&self, voters: usize, wanted: usize) {
-        self.known().is_shrunk = voters < CLOCKS_MIN && wanted >= CLOCKS_MIN;
+        let mut known = self.known();
+        (known.voters, known.is_shrunk) = (voters, voters < CLOCKS_MIN && wanted >= CLOCKS_MIN);
     }
 
     /// How far the median of the cluster's clocks is ahead of this host's, for the next start; seconds. A clock
@@ -122,9 +143,11 @@ impl Clock {
     pub(crate) fn heard_median(&self, median_us: u64) {
         let mut known = self.known();
         if !known.is_shrunk || known.median_ahead_us.is_none() {
-            known.is_remembered = false;
-            known.median_ahead_us = Some(i128::from(median_us) - i128::from(steady().0));
+            known.set_median(median_us);
         }
+        // A leader publishes no median while it has a gap itself.
+        let clock_us = known.read().unconfirmed_us;
+        known.gap.close_if_agreed(clock_us, median_us);
     }
 
     /// The cluster's clock, or this host's while that is not known: microseconds since 1970.
@@ -202,8 +225,25 @@ impl Known {
     }
 
     fn right_us(&mut self) -> u64 {
-        let wall = self.wall.read(steady(), Micros(host_us()));
-        self.median_ahead_us.and_then(known_us).unwrap_or(wall.0)
+        let readings = self.read();
+        readings.continued_us.unwrap_or(readings.cluster_us)
+    }
+
+    /// Reads the clocks and checks them for a gap.
+    fn read(&mut self) -> Readings {
+        let host_us = self.wall.read(steady(), Micros(host_us())).0;
+        let cluster_us = self.median_ahead_us.and_then(known_us).unwrap_or(host_us);
+        let stamp_us = if self.is_shrunk { cluster_us } else { host_us };
+        // No other clock outvotes that of a sole voter.
+        let unconfirmed_us = if self.voters == 1 { stamp_us } else { cluster_us };
+        let continued_us = self.gap.check(Instant::now(), unconfirmed_us);
+        let continued_us = continued_us.filter(|_| self.has_peers);
+        Readings { cluster_us, stamp_us, unconfirmed_us, continued_us }
+    }
+
+    fn set_median(&mut self, median_us: u64) {
+        self.is_remembered = false;
+        self.median_ahead_us = Some(i128::from(median_us) - i128::from(steady().0));
     }
 
     /// Is log time further ahead than clocks differ?

@@ -70,6 +70,8 @@ pub struct Cluster {
     pub nodes: Vec<ClusterNode>,
     /// What switches off the node whose number it is given, for the last two.
     pub fence: Option<String>,
+    /// The time after which the fence command is killed. If it is set, the last two nodes take turns to fence.
+    pub fence_timeout_ms: Option<u64>,
     /// The one address of the team: its name leads to all nodes.
     pub public: Option<ClientUrl>,
 }

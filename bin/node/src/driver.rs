@@ -16,6 +16,7 @@
 
 pub(crate) mod damage;
 mod error;
+pub(crate) mod fence;
 pub(crate) mod fetch;
 mod history;
 pub(crate) mod line;
@@ -244,6 +245,7 @@ impl Driver {
                     self.ask_for_goal();
                     self.report();
                     let clock_ahead_s = self.parts.clock.median_ahead_s();
+                    self.parts.remembered.keep_time(self.parts.clock.trusted_us());
                     self.parts.remembered.keep(self.parts.replica.seen(), clock_ahead_s);
                     self.load.look(self.view.commit);
                     self.notices.look(self.load.is_steady());
@@ -466,6 +468,7 @@ impl Driver {
             Effect::Config(config) => {
                 self.connect(&config);
                 self.parts.clock.vote(config.voters.len(), config.target_size.into());
+                self.parts.clock.set_has_peers(!config.names_one_node());
                 self.view.config = Arc::new(config);
             }
             Effect::Prove(node) => self.parts.proofs.ask(node),

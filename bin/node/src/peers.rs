@@ -5,6 +5,7 @@
 
 pub(crate) mod certificate;
 mod core_status;
+pub(crate) mod failover;
 mod judgement;
 mod scene;
 pub(crate) mod standing;
@@ -24,8 +25,15 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub(crate) use self::{core_status::CoreStatus, judgement::Judgement, scene::Votes};
-use self::{judgement::judge, standing::Standing};
-use crate::{clock::TimesStand, level};
+use self::{
+    failover::{FailoverReport, FenceStatus},
+    judgement::judge,
+    standing::Standing,
+};
+use crate::{
+    clock::{ClockGap, TimesStand},
+    level,
+};
 
 /// How many of the newest marked indexes a node keeps, to compare states with the others.
 pub(crate) const MARKS_MAX: usize = 32;
@@ -74,6 +82,9 @@ struct Later {
     /// How much its disk has beyond the reserve, in units of [`SPARE_BYTES`]. It follows what is apart.
     #[serde(skip)]
     spare: Option<u64>,
+    /// Sent since release 0.3.0, after `spare`.
+    #[serde(skip)]
+    failover: Option<FailoverReport>,
 }
 
 /// How much room its disk has for the log.
@@ -91,6 +102,8 @@ pub(crate) struct Aside {
     pub(crate) clock_us: Option<u64>,
     /// What the sender's disk durably holds.
     pub(crate) disk: Option<Seen>,
+    /// The sender's clock, even if it has an unconfirmed gap, in microseconds since 1970.
+    pub(crate) own_clock_us: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
@@ -114,6 +127,8 @@ pub(crate) struct Reports {
 #[derive(Debug, Default)]
 struct Heard {
     voter: Option<VoterId>,
+    /// When the current link came up.
+    linked: Option<Instant>,
     report: Option<(Report, Instant)>,
     /// When the node reported last, even if the link was lost since.
     last: Option<Instant>,
@@ -147,6 +162,12 @@ pub struct ClusterView {
     /// The smallest sets of nodes that bring chat back when they are started. Empty while it is served, and
     /// while those who are there can go on by themselves.
     pub needs: Vec<Vec<u64>>,
+    /// Voters that run with an empty or foreign data directory. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lost_disks: Vec<u64>,
+    /// Chat is down and a lost disk is needed to elect a leader: see `node recover`. Absent otherwise.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub needs_recovery: bool,
     /// On so many disks an acknowledged write is, at least.
     pub copies: usize,
     /// Which losses are survived, or what to do while nothing is served, in one sentence.
@@ -218,6 +239,12 @@ pub struct NodeView {
     pub disk: Option<String>,
     /// Its public address.
     pub client: String,
+    /// The state of its fence command. Absent if it has none, is unreachable, or is older than 0.3.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fence: Option<FenceStatus>,
+    /// An unconfirmed jump of its clock. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clock_gap: Option<ClockGap>,
 }
 
 impl Report {
@@ -280,7 +307,8 @@ impl Report {
     pub(crate) fn encode(&self, aside: Aside) -> Bytes {
         let whole = postcard::to_allocvec(&(self, &self.later, aside.clock_us)).and_then(|bytes| {
             let bytes = aside.disk.unwrap_or_default().append_to(bytes);
-            postcard::to_extend(&(&self.later.apart, self.later.spare), bytes)
+            let bytes = postcard::to_extend(&(&self.later.apart, self.later.spare), bytes)?;
+            postcard::to_extend(&(&self.later.failover, aside.own_clock_us), bytes)
         });
         // Plain numbers and a short text always encode.
         whole.unwrap_or_default().into()
@@ -295,9 +323,11 @@ impl Report {
         let (disk, rest) = Seen::read_from(rest).unzip();
         let apart = rest.and_then(|rest| postcard::take_from_bytes(rest).ok());
         let (apart, rest) = apart.unwrap_or_default();
-        let spare = postcard::take_from_bytes(rest).ok().and_then(|(spare, _newer)| spare);
-        let later = Later { apart, spare, ..later };
-        Some((Self { later, ..report }, Aside { clock_us, disk }))
+        let (spare, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let ((failover, own_clock_us), _newer) =
+            postcard::take_from_bytes(rest).unwrap_or_default();
+        let later = Later { apart, spare, failover, ..later };
+        Some((Self { later, ..report }, Aside { clock_us, disk, own_clock_us }))
     }
 }
 
@@ -322,7 +352,9 @@ impl Reports {
 
     /// A peer connected under this identity.
     pub(crate) fn connected(&self, voter: VoterId) {
-        self.nodes().entry(voter.node).or_default().voter = Some(voter);
+        let mut nodes = self.nodes();
+        let heard = nodes.entry(voter.node).or_default();
+        (heard.voter, heard.linked) = (Some(voter), Some(Instant::now()));
     }
 
     /// The link to a peer was lost: it is not reachable until it reports again.
@@ -424,6 +456,8 @@ impl Reports {
             ready_in_s,
             serves,
             needs,
+            lost_disks: scene.lost_disks.clone(),
+            needs_recovery: standing.needs_recovery,
             copies,
             summary,
             nodes: members()
@@ -479,6 +513,7 @@ fn node_view(member: &Member, report: Option<&Report>, (term, commit): (Term, u6
         Some(ReportedRole::Learner) => "learner",
     };
     let applied = report.map_or(0, |report| report.applied);
+    let failover = report.and_then(|report| report.later.failover.as_ref());
     NodeView {
         id: member.node.0,
         role,
@@ -502,6 +537,8 @@ fn node_view(member: &Member, report: Option<&Report>, (term, commit): (Term, u6
         hash_index: applied,
         disk: member.store.map(|store| format!("{:032x}", store.0)),
         client: member.client.clone(),
+        fence: failover.and_then(|failover| failover.fence.clone()),
+        clock_gap: failover.and_then(|failover| failover.clock_gap.clone()),
     }
 }
 
@@ -523,73 +560,4 @@ fn reported(nodes: &BTreeMap<NodeId, Heard>, is_such: impl Fn(&Report) -> bool) 
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn report() -> Report {
-        Report {
-            role: ReportedRole::Leader,
-            term: 7,
-            leader: Some(1),
-            commit: 300,
-            applied: 299,
-            durable: 300,
-            hash: 5,
-            version: "0.1.0".to_owned(),
-            draining: false,
-            level: 1,
-            faulty: 0,
-            mark: (256, 9),
-            later: Later::default(),
-        }
-    }
-
-    #[test]
-    fn each_build_reads_as_much_of_a_report_as_it_knows() {
-        let low = Report {
-            later: Later { room: Some(ReportedRoom::Low), ..Later::default() },
-            ..report()
-        };
-        let aside = Aside { clock_us: Some(7), disk: Some(Seen::default()) };
-        let low = low.sparing(40 * SPARE_BYTES + 7);
-        let newer = [&low.encode(aside)[..], &[1, 2, 3]].concat();
-        assert_eq!(Report::decode(&low.encode(aside)), Some((low.clone(), aside)));
-        assert_eq!(
-            Report::decode(&newer),
-            Some((low.clone(), aside)),
-            "more than is known is left out"
-        );
-        let before = low.encode(aside);
-        let older = Report { later: Later { spare: None, ..low.later.clone() }, ..low.clone() };
-        assert_eq!(Report::decode(&before[..before.len() - 2]), Some((older, aside)));
-        // This is what the first release sends, and how it reads today's report.
-        let first = postcard::to_allocvec(&report()).unwrap();
-        assert_eq!(
-            Report::decode(&first),
-            Some((report(), Aside::default())),
-            "less than is known is enough"
-        );
-        assert!(low.encode(aside).starts_with(&first));
-        assert_eq!(Report::decode(&first[..first.len() - 1]), None);
-    }
-
-    #[test]
-    fn a_node_without_room_for_a_file_is_found_while_it_is_there() {
-        let reports = Reports::new(NodeId(1));
-        let member = |node| Member {
-            node: NodeId(node),
-            store: None,
-            peer: String::new(),
-            client: String::new(),
-        };
-        let voters = vec![member(1), member(2)];
-        let config = ClusterConfig::genesis(voters, replication::Settings::default());
-        reports.own(report().sparing(1 << 30));
-        assert_eq!(reports.lacks_room_for(1 << 20, &config), None, "what is not known may be");
-        reports.heard(NodeId(2), &report().sparing(SPARE_BYTES).encode(Aside::default()));
-        assert_eq!(reports.lacks_room_for(1 << 20, &config), None);
-        assert_eq!(reports.lacks_room_for(SPARE_BYTES, &config), Some(NodeId(2)));
-        reports.lost(NodeId(2));
-        assert_eq!(reports.lacks_room_for(SPARE_BYTES, &config), None);
-    }
-}
+mod tests;

@@ -16,6 +16,7 @@ mod port;
 mod promise;
 mod refill;
 mod reload;
+mod resume;
 mod scrub;
 mod signals;
 
@@ -50,6 +51,7 @@ use crate::{
     config::{ClientUrl, Config, size},
     driver::{
         CoreError, Driver, Durability, PEER_EVENTS_MAX, Parts, Request,
+        fence::Fencer,
         fetch::{Fetched, Fetches},
         line::Line,
         memory::Remembered,
@@ -213,7 +215,7 @@ impl Node {
         let clock = Arc::new(Clock::start());
         let metrics = Metrics::new();
         let boot = boot::open(config, &clock, &metrics.disk)?;
-        clock.remember_median(boot.memory.1.clock_ahead_s);
+        resume::restore_clock(&clock, &boot);
         let listener = http::bind(&http_options(config)?)?;
         let others = gateways(config)?;
         let (events_in, events) = mpsc::channel(PEER_EVENTS_MAX);
@@ -270,6 +272,7 @@ impl Core {
     ) -> Result<Self, NodeError> {
         let fold = Arc::new(Fold::new(&boot.start, Arc::clone(&clock), metrics.fold.clone()));
         let reports = Arc::new(Reports::new(boot.me.node));
+        let fencer = Fencer::new(config);
         let store = Store { archive: boot.archive, reader: boot.log.reader() };
         let (requests, requests_in) = mpsc::channel(size(config.limits.queued_requests));
         let (view, view_out) = watch::channel(CoreStatus::of(&boot.replica));
@@ -297,7 +300,7 @@ impl Core {
             peer_events,
             requests: requests_in,
             remembered: Remembered::new(boot.memory),
-            proofs: Proofs::new(config),
+            proofs: Proofs::new(config, fencer.clone()),
             fold: Arc::clone(&fold),
             turn: Arc::clone(&turn),
             history: history.clone(),
@@ -317,6 +320,7 @@ impl Core {
             core: view_out.clone(),
             reports,
             clock,
+            fencer,
             me: boot.me.node,
             admission: join::admission(config),
             cluster_name: config.cluster.name.clone(),

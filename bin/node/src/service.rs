@@ -21,6 +21,7 @@ mod call;
 mod change;
 mod channel;
 mod face;
+mod failover;
 mod file;
 pub(crate) mod follow;
 mod gateway;
@@ -70,7 +71,7 @@ use self::{age::Age, change::ChangeError, read::ReadError, submit::SubmitError};
 use crate::{
     clock::Clock,
     config::{Limits, size},
-    driver::Request,
+    driver::{Request, fence::Fencer},
     fold::Fold,
     history::{History, Store},
     metrics::{InUse, Metrics},
@@ -78,9 +79,13 @@ use crate::{
     search::TextIndex,
 };
 pub use crate::{
-    clock::TimesStand,
+    clock::{ClockGap, TimesStand},
     fold::{Live, Missed},
-    peers::{ClusterView, NodeView, certificate::PublicCertificate},
+    peers::{
+        ClusterView, NodeView,
+        certificate::PublicCertificate,
+        failover::{FenceDrill, FenceFailure, FenceStatus},
+    },
 };
 
 /// The pause before a refused command is offered again, unless leadership changes earlier.
@@ -109,6 +114,8 @@ pub(crate) struct Parts {
     pub(crate) core: watch::Receiver<CoreStatus>,
     pub(crate) reports: Arc<Reports>,
     pub(crate) clock: Arc<Clock>,
+    /// Runs `[cluster] fence`, if that is set.
+    pub(crate) fencer: Option<Arc<Fencer>>,
     pub(crate) me: NodeId,
     /// The command that admits this node to the cluster.
     pub(crate) admission: String,

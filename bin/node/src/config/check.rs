@@ -170,7 +170,24 @@ fn cluster(source: &Source<'_>, raw: &RawConfig, folder: &Path) -> Result<Cluste
         })
     });
     let (fence, public) = (fence.transpose()?, public.transpose()?);
-    Ok(Cluster { name: name.get_ref().clone(), nodes, fence, public })
+    let fence_timeout_ms = fence_timeout_ms(source, raw.cluster.fence_timeout_ms.as_ref())?;
+    Ok(Cluster { name: name.get_ref().clone(), nodes, fence, fence_timeout_ms, public })
+}
+
+fn fence_timeout_ms(
+    source: &Source<'_>,
+    written: Option<&At<u64>>,
+) -> Result<Option<u64>, ConfigError> {
+    const MIN: u64 = 100;
+    const MAX: u64 = 600_000;
+    match written {
+        Some(written) if !(MIN..=MAX).contains(written.get_ref()) => {
+            let problem = format!("{} is out of bounds", written.get_ref());
+            let allowed = format!("{MIN} to {MAX} milliseconds");
+            Err(source.at(written, "cluster.fence_timeout_ms", problem, &allowed))
+        }
+        written => Ok(written.map(|written| *written.get_ref())),
+    }
 }
 
 fn cluster_node(

@@ -41,6 +41,7 @@ pub(super) struct RawCluster {
     pub(super) name: At<String>,
     pub(super) nodes: At<Vec<RawClusterNode>>,
     pub(super) fence: Option<At<String>>,
+    pub(super) fence_timeout_ms: Option<At<u64>>,
     pub(super) public: Option<At<String>>,
 }
 

@@ -20,9 +20,15 @@ const PACE_EVERY: u32 = 20;
 impl Driver {
     /// Take a peer's report.
     pub(super) fn on_report(&mut self, from: VoterId, bytes: &[u8]) {
-        let Some(Aside { clock_us, disk }) = self.parts.reports.heard(from.node, bytes) else {
-            return;
-        };
+        let Some(aside) = self.parts.reports.heard(from.node, bytes) else { return };
+        let Aside { clock_us, disk, own_clock_us } = aside;
+        let timeout_ms = self.parts.reports.fence_timeout_ms(from.node);
+        if let Some(input) = self.parts.proofs.peer_timeout(from.node, timeout_ms) {
+            self.give(input);
+        }
+        if let Some(peer_us) = own_clock_us {
+            self.parts.clock.heard_peer(peer_us);
+        }
         if let Some(clock_us) = clock_us.filter(|_| self.view.leader == Some(from.node)) {
             self.parts.clock.heard_median(clock_us);
         }
@@ -34,9 +40,7 @@ impl Driver {
     pub(super) fn report(&mut self) {
         let status = self.parts.replica.status();
         let clock_us = self.parts.replica.clock_us(self.parts.clock.now());
-        if let Some(clock_us) = clock_us {
-            self.parts.clock.heard_median(clock_us);
-        }
+        let clock_us = clock_us.filter(|median_us| self.parts.clock.own_median(*median_us));
         self.parts.clock.look();
         self.sample(&status);
         self.measure(&status);
@@ -47,7 +51,8 @@ impl Driver {
         let report = Report::of(&self.view, (status.durable, status.draining), folded, mark)
             .lacking(damage::count(&status.faulty))
             .sparing(self.parts.metrics.disk.free.get().saturating_sub(self.parts.reserve_bytes))
-            .knowing(votes, apart);
+            .knowing(votes, apart)
+            .with_failover(self.parts.proofs.report(), self.parts.clock.gap());
         self.unreported += 1;
         if self.unreported >= REPORT_ANYWAY || self.parts.reports.is_news(&report) {
             self.unreported = 0;
@@ -57,7 +62,9 @@ impl Driver {
     }
 
     fn spread(&self, report: Report, clock_us: Option<u64>) {
-        let bytes = report.encode(Aside { clock_us, disk: Some(self.parts.replica.seen()) });
+        let disk = Some(self.parts.replica.seen());
+        let own_clock_us = Some(self.parts.clock.unconfirmed_us());
+        let bytes = report.encode(Aside { clock_us, disk, own_clock_us });
         for member in self.parts.reports.audience() {
             self.parts.transport.send(member, Lane::Control, Packet::Report(bytes.clone()));
         }

@@ -17,6 +17,8 @@ use crate::memory::MemoryFile;
 /// The file is written at most once in this many report intervals, so what other nodes hear of it may be that old.
 const WRITE_EVERY: u32 = 4;
 const CLOCKS_DIFFER_S: u64 = 2;
+/// An idle node stores the time at this interval.
+const STORE_TIME_EVERY_US: u64 = 600_000_000;
 /// After this time, messages that were sent have left the process.
 const LAST_WORDS: Duration = Duration::from_millis(50);
 
@@ -29,6 +31,8 @@ pub(crate) struct Remembered {
     is_news: bool,
     /// Report intervals since the file was last written.
     unwritten: u32,
+    /// The value of `memory.last_ran_us` that last caused a write.
+    stored_time_us: u64,
 }
 
 /// The thread that writes the file, one state at a time.
@@ -41,7 +45,7 @@ struct Writer {
 impl Remembered {
     pub(crate) fn new((file, memory): (Option<MemoryFile>, Memory)) -> Self {
         let writer = file.and_then(|file| Writer::start(file).map_err(complain).ok());
-        Self { memory, writer, is_news: false, unwritten: 0 }
+        Self { memory, writer, is_news: false, unwritten: 0, stored_time_us: 0 }
     }
 
     /// The message that greets a peer: what its disk held when this node last heard of it.
@@ -51,6 +55,14 @@ impl Remembered {
 
     pub(super) fn hear(&mut self, from: VoterId, seen: Seen) {
         self.is_news |= self.memory.hear(from, seen);
+    }
+
+    /// Records that the node runs at this time. It is stored with the next write.
+    pub(super) fn keep_time(&mut self, time_us: u64) {
+        self.memory.last_ran_us = time_us;
+        if time_us.abs_diff(self.stored_time_us) >= STORE_TIME_EVERY_US {
+            (self.stored_time_us, self.is_news) = (time_us, true);
+        }
     }
 
     /// A report interval has passed: remember what this disk holds now.

@@ -7,22 +7,20 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
-    process::Stdio,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
-use election::{NodeId, VoterId};
+use election::{Micros, NodeId, VoterId};
 use futures_util::FutureExt as _;
 use replication::{Input, Proof};
-use tokio::{process::Command, sync::mpsc, task::JoinHandle, time::timeout};
+use tokio::{sync::mpsc, task::JoinHandle};
 
-use crate::{alive::Watched, config::Config};
+use super::fence::Fencer;
+use crate::{alive::Watched, config::Config, peers::failover::FailoverReport};
 
 /// How often a lock is tried: it comes free some milliseconds after its process was killed.
 const TRY_EVERY: Duration = Duration::from_millis(10);
-/// A command that has not answered after this time has proved nothing, and is ended.
-const COMMAND_MAX: Duration = Duration::from_secs(60);
 /// Answers that wait for the driver: one question is open at a time.
 const ANSWERS_MAX: usize = 1;
 
@@ -31,7 +29,10 @@ const ANSWERS_MAX: usize = 1;
 pub(crate) struct Proofs {
     /// Data directories of nodes on this machine.
     directories: BTreeMap<NodeId, PathBuf>,
-    command: Option<String>,
+    fencer: Option<Arc<Fencer>>,
+    heartbeat_ms: u64,
+    /// The fence timeout that the core was last given for each peer.
+    timeouts_ms: BTreeMap<NodeId, u64>,
     watched: BTreeMap<NodeId, Arc<Watched>>,
     /// The nodes that were linked once.
     met: BTreeSet<NodeId>,
@@ -46,6 +47,13 @@ struct Asked {
     held: Option<Arc<Held>>,
 }
 
+impl Drop for Asked {
+    /// Cancels the task, which kills a running fence command.
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
 /// A lock that is tried and held for as long as it is wanted.
 #[derive(Debug)]
 struct Held {
@@ -54,12 +62,14 @@ struct Held {
 }
 
 impl Proofs {
-    pub(crate) fn new(config: &Config) -> Self {
+    pub(crate) fn new(config: &Config, fencer: Option<Arc<Fencer>>) -> Self {
         let nodes = config.cluster.nodes.iter().filter(|node| node.id != config.node.id);
         let (answers, answered) = mpsc::channel(ANSWERS_MAX);
         Self {
             directories: nodes.filter_map(|node| Some((node.id, node.data_dir.clone()?))).collect(),
-            command: config.cluster.fence.clone(),
+            fencer,
+            heartbeat_ms: config.timing.heartbeat_ms,
+            timeouts_ms: BTreeMap::new(),
             watched: BTreeMap::new(),
             met: BTreeSet::new(),
             asked: None,
@@ -96,31 +106,49 @@ impl Proofs {
             }
         }
         let proof = |node: &NodeId| {
-            let by_command = self.command.as_ref().map(|_| Proof::Command);
+            let by_command = self.fencer.as_ref().map(|_| Proof::Command);
             let by = self.watched.get(node).map(|_| Proof::Lock).or(by_command);
             by.map(|by| (*node, by))
         };
         Input::Proves(self.met.iter().filter_map(proof).collect())
     }
 
+    /// Takes the fence timeout from a peer's report. Returns an input for the core if the pair's timeout changed.
+    pub(super) fn peer_timeout(&mut self, peer: NodeId, reported_ms: Option<u64>) -> Option<Input> {
+        let own_ms = self.fencer.as_ref()?.timeout_ms()?;
+        let timeout_ms = own_ms.max(reported_ms.unwrap_or(0));
+        let has_changed = self.timeouts_ms.insert(peer, timeout_ms) != Some(timeout_ms);
+        let timeout = Micros(timeout_ms.saturating_mul(1_000));
+        has_changed.then_some(Input::FenceTimeout { peer, timeout })
+    }
+
+    /// This node's failover settings and fence results, for its peers.
+    pub(super) fn report(&self) -> FailoverReport {
+        FailoverReport {
+            heartbeat_ms: self.heartbeat_ms,
+            fence: self.fencer.as_ref().map(|fencer| fencer.status()),
+            locks: self.watched.keys().map(|node| node.0).collect(),
+            clock_gap: None,
+        }
+    }
+
     /// Find out whether this node is off, and keep it off; none: let go.
     pub(super) fn ask(&mut self, node: Option<NodeId>) {
-        if let Some(Asked { task, held }) = self.asked.take() {
-            task.abort();
-            held.inspect(|held| held.let_go());
+        if let Some(held) = self.asked.take().and_then(|mut asked| asked.held.take()) {
+            held.let_go();
         }
         // An answer to an older question may wait in the channel, so this question gets a new one.
         (self.answers, self.answered) = mpsc::channel(ANSWERS_MAX);
         let Some(node) = node else { return };
         let answers = self.answers.clone();
-        self.asked = match (self.watched.get(&node), &self.command) {
+        self.asked = match (self.watched.get(&node), &self.fencer) {
             (Some(lock), _) => {
                 let held = Arc::new(Held { lock: Arc::clone(lock), is_wanted: Mutex::new(true) });
                 let task = tokio::spawn(Arc::clone(&held).watch(node, answers).boxed());
                 Some(Asked { task, held: Some(held) })
             }
-            (None, Some(command)) => {
-                let task = tokio::spawn(switch_off(command.clone(), node, answers).boxed());
+            (None, Some(fencer)) => {
+                let task = tokio::spawn(switch_off(Arc::clone(fencer), node, answers).boxed());
                 Some(Asked { task, held: None })
             }
             (None, None) => None,
@@ -152,26 +180,7 @@ impl Held {
 }
 
 /// Exit code 0 is the proof.
-async fn switch_off(command: String, node: NodeId, answers: mpsc::Sender<Input>) {
-    tracing::warn!(%node, command, "the other node is silent: having it switched off");
-    let mut shell = Command::new("/bin/sh");
-    shell.arg("-c").arg(format!("{command} \"$1\"")).arg("sh").arg(node.to_string());
-    shell.stdin(Stdio::null()).kill_on_drop(true);
-    let is_off = match timeout(COMMAND_MAX, shell.status()).await {
-        Ok(Ok(status)) if status.success() => true,
-        Ok(Ok(status)) => {
-            tracing::error!(%node, %status, "cluster.fence did not switch the other node off");
-            false
-        }
-        Ok(Err(error)) => {
-            tracing::error!(%node, %error, "cluster.fence cannot be run");
-            false
-        }
-        Err(_late) => {
-            tracing::error!(%node, seconds = COMMAND_MAX.as_secs(), "cluster.fence did not answer");
-            false
-        }
-    };
-    let answer = if is_off { Input::Off(node) } else { Input::Unproven(node) };
+async fn switch_off(fencer: Arc<Fencer>, node: NodeId, answers: mpsc::Sender<Input>) {
+    let answer = if fencer.fence(node).await { Input::Off(node) } else { Input::Unproven(node) };
     drop(answers.send(answer).await);
 }

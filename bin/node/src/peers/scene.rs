@@ -11,7 +11,9 @@ use replication::{Role, Status};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    CoreStatus, Heard, ReportedRoom, Reports, reported,
+    CoreStatus, Heard, ReportedRoom, Reports,
+    failover::failed_fences,
+    is_other, reported,
     standing::{GONE_MS, SILENT_MS, Scene, Voting},
 };
 
@@ -92,7 +94,9 @@ impl Reports {
         let told = |node: &NodeId| nodes.get(node).and_then(Heard::votes);
         let newest = nodes.values().filter_map(Heard::votes).max_by_key(|it| it.0.voting.at);
         let newest = newest.map_or_else(own, |it| it.0.voting.clone());
-        let is_voter = newest.voters.contains(&self.me.0);
+        let lost_disks = self.lost_disks(nodes, view, &newest);
+        let is_lost = lost_disks.iter().any(|(node, _)| *node == self.me.0);
+        let is_voter = newest.voters.contains(&self.me.0) && !is_lost;
         // A node without a vote may have been away, and hear of its leader only in a moment.
         let leader = view.leader.or_else(|| leader_of(nodes).filter(|_| !is_voter));
         let mut scene = Scene {
@@ -115,6 +119,9 @@ impl Reports {
                 .collect(),
             down: Vec::new(),
             is_told: true,
+            lost_disks: lost_disks.iter().map(|(node, _)| *node).collect(),
+            best_copy: None,
+            failed_fences: failed_fences(nodes, &view.config),
         };
         match leader.map(|leader| (leader, told(&leader))) {
             Some((leader, Some((Votes { voting, lead: Some(lead), alone }, age_ms)))) => {
@@ -137,9 +144,36 @@ impl Reports {
                 scene.silent_ms = self.silences(nodes, &scene.voting, GONE_MS);
             }
         }
+        // Reports from a node's new disk say nothing about the voter, which is the old disk.
+        for (node, silent_ms) in lost_disks {
+            let known_ms = scene.silent_ms.entry(node).or_default();
+            *known_ms = silent_ms.max(*known_ms);
+        }
+        scene.best_copy = best_copy(nodes, &scene.lost_disks);
         scene.down = self.down(nodes, view, &scene);
-        scene.is_told = !view.is_guest || scene.leader.is_some();
+        scene.is_told = !view.is_guest || scene.leader.is_some() || is_lost;
         scene
+    }
+
+    /// The voters that run with another disk than the one that votes, each with a lower bound of the time for which
+    /// that disk has been silent.
+    fn lost_disks(
+        &self,
+        nodes: &BTreeMap<NodeId, Heard>,
+        view: &CoreStatus,
+        voting: &Voting,
+    ) -> Vec<(u64, u64)> {
+        let joiners = self.joiners(&view.config);
+        let silence = |node: u64| {
+            if node == self.me.0 {
+                // A guest knows only the genesis: the voters are known once a peer has reported them.
+                return (view.is_guest && voting.at > (0, 0)).then(|| ms_since(self.began));
+            }
+            let heard = nodes.get(&NodeId(node))?;
+            let is_other = is_other(view.config.member(NodeId(node))?, heard.voter?.store);
+            heard.linked.filter(|_| is_other && joiners.contains(&node)).map(ms_since)
+        };
+        voting.voters.iter().filter_map(|node| Some((*node, GONE_MS + silence(*node)?))).collect()
     }
 
     /// The voters that were not heard for some time, and for how long.
@@ -178,6 +212,16 @@ impl Heard {
         let (report, when) = self.report.as_ref()?;
         Some((report.later.votes.as_ref()?, ms_since(*when)))
     }
+}
+
+/// The reachable node that has the most committed entries on its disk.
+fn best_copy(nodes: &BTreeMap<NodeId, Heard>, lost_disks: &[u64]) -> Option<u64> {
+    let intact = nodes.iter().filter(|(node, _)| !lost_disks.contains(&node.0));
+    let copies = intact.filter_map(|(node, heard)| {
+        let (report, _) = heard.report.as_ref()?;
+        Some(((report.commit, report.durable), node.0))
+    });
+    copies.max().map(|(_, node)| node)
 }
 
 /// The node that says of itself that it leads, in the newest term.

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use replication::{ClusterConfig, Mode};
 use serde::{Deserialize, Serialize};
 
-use super::words;
+use super::{failover::FailedFence, words};
 
 /// A voter that is silent for so long may be off: it is normally heard every 50 ms.
 pub(super) const SILENT_MS: u64 = 200;
@@ -67,6 +67,12 @@ pub(super) struct Scene {
     pub(super) down: Vec<u64>,
     /// This node is in the cluster, or hears from it: otherwise the others may serve without its knowing.
     pub(super) is_told: bool,
+    /// The voters that run with another disk than the one that votes. They count as silent.
+    pub(super) lost_disks: Vec<u64>,
+    /// The reachable node with the most data.
+    pub(super) best_copy: Option<u64>,
+    /// Fence commands whose last run failed.
+    pub(super) failed_fences: Vec<FailedFence>,
 }
 
 /// The cluster now.
@@ -82,6 +88,8 @@ pub(crate) struct Standing {
     pub(crate) ready_in_s: Option<u64>,
     /// The smallest sets of nodes that bring chat back when they are started.
     pub(crate) needs: Vec<Vec<u64>>,
+    /// No leader can be elected without a disk that is lost.
+    pub(crate) needs_recovery: bool,
     /// The whole standing in words.
     pub(crate) summary: String,
 }
@@ -135,8 +143,16 @@ impl Scene {
             survives: self.survived(),
             ready_in_s: None,
             needs: self.needs(),
+            needs_recovery: false,
             summary: String::new(),
         };
+        // Starting a node does not bring its lost disk back.
+        let is_intact = |set: &Vec<u64>| !set.iter().any(|node| self.lost_disks.contains(node));
+        if standing.needs.iter().any(is_intact) {
+            standing.needs.retain(is_intact);
+        } else {
+            standing.needs_recovery = !standing.needs.is_empty();
+        }
         standing.ready_in_s = self.ready_in_s(&standing);
         standing.summary = words::summary(&standing, self);
         standing
@@ -195,7 +211,7 @@ impl Scene {
                 // In a pair, only the leader can go on alone: the other voter would need both votes.
                 VotingMode::Pair => self.voting.auto_shrink && self.is_settled && *node == leader,
                 VotingMode::Armed { survivor } => self.is_settled && *node == survivor,
-                VotingMode::Fenced => self.alone.contains(node),
+                VotingMode::Fenced => self.alone.contains(node) && !self.cannot_fence(*node),
                 VotingMode::Majority | VotingMode::Solo => false,
             };
             may && !self.full.contains(node) && !self.unfit.contains(node)
@@ -204,11 +220,19 @@ impl Scene {
         lost.map(|node| vec![*node]).collect()
     }
 
+    /// Whether this voter of a pair depends on a fence command that failed against the other one.
+    fn cannot_fence(&self, voter: u64) -> bool {
+        let mut failures = self.failed_fences.iter().filter(|failed| !failed.has_lock);
+        failures.any(|failed| failed.by == voter && Some(failed.node) == self.other(voter))
+    }
+
     /// In how many seconds the next loss is survived: silent voters are left out one by one, if enough others are
     /// there.
     fn ready_in_s(&self, standing: &Standing) -> Option<u64> {
         let is_bare = standing.serves && standing.survives.is_empty();
-        let shrinks = self.voting.auto_shrink && self.voting.mode == VotingMode::Majority;
+        let is_smallest = self.voting.min_copies > 1 && self.voting.voters.len() <= 3;
+        let shrinks =
+            self.voting.auto_shrink && self.voting.mode == VotingMode::Majority && !is_smallest;
         let silent = self.voting.voters.iter().map(|node| self.silence(*node));
         let last = silent.filter(|ms| *ms >= SILENT_MS).min()?;
         let due = self.voting.dead_after_ms;

@@ -1,9 +1,44 @@
 //! How the cluster stands, in one sentence.
 
-use super::standing::{SILENT_MS, Scene, Standing};
+use super::{
+    failover::FailedFence,
+    standing::{SILENT_MS, Scene, Standing},
+};
 
 /// Which losses are survived now, or what to do when nothing is served.
 pub(super) fn summary(standing: &Standing, scene: &Scene) -> String {
+    let mut text = availability(standing, scene);
+    for FailedFence { by, node, error, .. } in &scene.failed_fences {
+        text.push_str(&format!(
+            "; the fence command of node {by} failed against node {node} ({error})"
+        ));
+    }
+    text
+}
+
+/// The recovery instructions for a cluster that cannot elect a leader without a lost disk.
+fn recovery(scene: &Scene) -> String {
+    let lost = nodes(&scene.lost_disks, "and");
+    let stopped = scene.down.iter().copied().filter(|node| !scene.lost_disks.contains(node));
+    let stopped: Vec<u64> = stopped.collect();
+    let start = if stopped.is_empty() {
+        String::new()
+    } else {
+        format!("start {}, which may have newer data; if chat stays down, ", nodes(&stopped, "and"))
+    };
+    let best =
+        scene.best_copy.map_or_else(|| "another node".to_owned(), |node| format!("node {node}"));
+    format!(
+        "chat is down: the disk of {lost} is lost, and no leader can be elected without it. Put the original data \
+         directory back if it still exists. Otherwise {start}stop all nodes and run \
+         `node recover --force --config node.toml` on {best}"
+    )
+}
+
+fn availability(standing: &Standing, scene: &Scene) -> String {
+    if standing.needs_recovery {
+        return recovery(scene);
+    }
     if !standing.needs.is_empty() {
         let more = if scene.waits() { "; if it runs, it is paused or cut off" } else { "" };
         return format!("chat is down: start {}{more}", ways(&standing.needs));

@@ -56,7 +56,7 @@ pub(super) async fn fetch(config: &Config, signals: &mut Signals) -> Result<bool
     let certificate = certs::check_node_certificate(config, None)?;
     let waiting: Arc<str> = format!(
         "node {} waits for an answer of node {}: its data directory is empty, so it joins a cluster \
-         that runs",
+         that runs. If its disk is lost, start the other nodes: their status names the next step",
         config.node.id,
         others(config).map(|(node, _)| node.to_string()).collect::<Vec<_>>().join(" or "),
     )

@@ -154,6 +154,8 @@ impl Call {
                 ));
             }
         }
+        self.must_be(caller, Role::Admin).await?;
+        settings.iter().try_for_each(|setting| self.service.check_against_heartbeat(*setting))?;
         let mut index = None;
         for setting in settings {
             index = Some(self.change_cluster(caller, Change::Set(*setting)).await?);

@@ -1,11 +1,13 @@
-//! Has messages and files deleted that were kept for long enough. The leader's node looks for them; the fold judges by
-//! log time.
+//! Retention: the leader finds expired messages and files, and proposes their deletion.
+//!
+//! Expiry is measured by the cluster's clock, never by a log time that is ahead of it. Nothing is deleted while the
+//! clock has an unconfirmed gap.
 
 use std::time::Duration;
 
 use chat::{
     Body, Command, ConversationId,
-    limits::{FILES_LEVEL, TEAM_LEVEL},
+    limits::{ACCESS_LEVEL, FILES_LEVEL, TEAM_LEVEL},
 };
 use tokio::{
     sync::watch,
@@ -50,11 +52,15 @@ impl Service {
         if !leads || level < TEAM_LEVEL {
             return false;
         }
-        let now_us = self.clock_us();
+        let Some(now_us) = self.inner.clock.retention_us() else { return false };
         let (due, next) = self.inner.fold.state().due(*after, CONVERSATIONS_MAX, now_us);
         *after = next;
         if let Some(tick) = due {
             return self.delete(Body::Tick(tick)).await;
+        }
+        // Below this level the fold selects the expired files by log time.
+        if level < ACCESS_LEVEL && self.inner.clock.times_stand().is_some() {
+            return false;
         }
         let files = || self.inner.fold.state().files_due(now_us);
         match Some(level).filter(|level| *level >= FILES_LEVEL).and_then(|_| files()) {

@@ -48,7 +48,10 @@ impl Service {
         let core = core.borrow();
         let has_namesake = core.config.member(*me).is_some();
         core.is_guest.then(|| {
-            if has_namesake {
+            if let Some(down) = &core.down {
+                // Admitting a node takes a leader.
+                format!("node {me} cannot be admitted while {down}")
+            } else if has_namesake {
                 format!(
                     "node {me} waits to be admitted: the cluster knows it with another disk; if that one \
                      is lost: `chatctl cluster replace {me}`"

@@ -53,6 +53,7 @@ fn service_of(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
         core: watch::channel(view).1,
         reports: Arc::new(Reports::new(NodeId(1))),
         clock,
+        fencer: None,
         me: NodeId(1),
         admission: "chatctl cluster add 1".to_owned(),
         cluster_name: "team".to_owned(),

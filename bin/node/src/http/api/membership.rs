@@ -9,7 +9,7 @@ use replication::{Change, Member, Setting};
 
 use super::super::{
     error::Refusal,
-    request::{Body, Key, Segment},
+    request::{Body, Key, Params, Segment},
     wire,
 };
 use crate::{
@@ -24,7 +24,10 @@ super::table! {
     post "/v1/admin/cluster/nodes/{node}/drain" => drain,
     delete "/v1/admin/cluster/nodes/{node}/drain" => undrain,
     post "/v1/admin/cluster/transfer" => transfer,
+    get "/v1/admin/cluster/settings" => cluster_settings,
     post "/v1/admin/cluster/settings" => set,
+    post "/v1/admin/cluster/nodes/{node}/fence" => fence,
+    post "/v1/admin/cluster/confirm-time" => confirm_time,
 }
 
 /// Admit a node: it learns what there is, and becomes a voter by itself when it has caught up.
@@ -102,6 +105,58 @@ async fn transfer(
     Body(asked): Body<wire::Transfer>,
 ) -> Result<Json<wire::Changed>, Refusal> {
     change(&call, caller, Change::Transfer(asked.to.map(NodeId))).await
+}
+
+/// The cluster's failover settings.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/admin/cluster/settings", tag = "admin",
+    responses((status = 200, description = "the settings", body = wire::ClusterSettings)),
+))]
+async fn cluster_settings(
+    call: Call,
+    caller: Caller,
+    _: Params<wire::Nothing>,
+) -> Result<Json<wire::ClusterSettings>, Refusal> {
+    let (settings, min_delay_ms) = call.cluster_settings(caller).await?;
+    Ok(Json(wire::ClusterSettings {
+        auto_shrink: settings.auto_shrink,
+        dead_after_ms: settings.dead_after.0 / 1_000,
+        solo_after_ms: settings.solo_after.0 / 1_000,
+        min_copies: settings.min_copies,
+        min_delay_ms,
+    }))
+}
+
+/// Start a fence drill: the node that receives this request runs its fence command against the named node, which
+/// switches that node off. The result appears in `GET /v1/cluster`, in `fence.drill` of the receiving node.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/admin/cluster/nodes/{node}/fence", tag = "admin",
+    params(("node" = u64, Path, description = "the node to switch off")),
+    responses((status = 202, description = "the command was started", body = wire::DrillStarted)),
+))]
+async fn fence(
+    call: Call,
+    caller: Caller,
+    key: Key,
+    Segment(node): Segment,
+) -> Result<(StatusCode, Json<wire::DrillStarted>), Refusal> {
+    let (by, drill) = call.start_fence_drill(caller, number(&node)?, key.id).await?;
+    Ok((StatusCode::ACCEPTED, Json(wire::DrillStarted { by: by.0, drill })))
+}
+
+/// Confirm the clock of the node that receives this request, after a gap of more than seven days. Retention then
+/// resumes by that clock. Owners only.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/admin/cluster/confirm-time", tag = "admin",
+    responses((status = 200, description = "the node trusts its clock", body = wire::TimeConfirmed)),
+))]
+async fn confirm_time(
+    call: Call,
+    caller: Caller,
+    _: Key,
+) -> Result<Json<wire::TimeConfirmed>, Refusal> {
+    let (node, confirmed, time_us) = call.confirm_time(caller).await?;
+    Ok(Json(wire::TimeConfirmed { node: node.0, confirmed, time: wire::rfc3339(time_us) }))
 }
 
 /// Set what the cluster does by itself when nodes fall silent.

@@ -79,6 +79,7 @@ pub(super) fn start(limits: &Limits, has_level: bool) -> (Service, Held) {
         core: seen,
         reports: Arc::clone(&reports),
         clock,
+        fencer: None,
         me: NodeId(1),
         admission: "chatctl cluster add 1".to_owned(),
         cluster_name: "team".to_owned(),

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 #[cfg(test)]
-use super::super::schema::DecimalId;
+use super::super::schema::{DecimalId, Time};
 
 /// The query of a state's hash.
 #[derive(Deserialize)]
@@ -71,6 +71,45 @@ pub(in crate::http) struct SetCluster {
     pub(in crate::http) solo_after_ms: Option<u64>,
     /// On how many disks an acknowledged write is at least, 1 or 2: with 2 a lone node takes none.
     pub(in crate::http) min_copies: Option<u8>,
+}
+
+/// `GET /v1/admin/cluster/settings`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ToSchema))]
+pub(in crate::http) struct ClusterSettings {
+    /// Whether unresponsive nodes are removed from the voter set.
+    pub(in crate::http) auto_shrink: bool,
+    /// A voter that does not respond for this long is removed from the voter set.
+    pub(in crate::http) dead_after_ms: u64,
+    /// One of the last two voters continues alone, or fences the other, after this long without a response.
+    pub(in crate::http) solo_after_ms: u64,
+    /// The minimum number of disks that hold an acknowledged write.
+    pub(in crate::http) min_copies: u8,
+    /// The smallest new value of `dead_after_ms` and `solo_after_ms`: four heartbeats of the slowest node.
+    pub(in crate::http) min_delay_ms: u64,
+}
+
+/// `POST /v1/admin/cluster/nodes/{node}/fence`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ToSchema))]
+pub(in crate::http) struct DrillStarted {
+    /// The node that runs the command.
+    pub(in crate::http) by: u64,
+    /// The drill's number on that node.
+    pub(in crate::http) drill: u64,
+}
+
+/// `POST /v1/admin/cluster/confirm-time`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ToSchema))]
+pub(in crate::http) struct TimeConfirmed {
+    /// The node that received the request.
+    pub(in crate::http) node: u64,
+    /// False if its clock had no unconfirmed gap.
+    pub(in crate::http) confirmed: bool,
+    /// Its time now.
+    #[cfg_attr(test, schema(value_type = Time))]
+    pub(in crate::http) time: String,
 }
 
 /// A change of the cluster.

@@ -28,6 +28,9 @@ fn majority(voters: u64, silent_ms: &[(u64, u64)]) -> Scene {
         apart: Vec::new(),
         down: Vec::new(),
         is_told: true,
+        lost_disks: Vec::new(),
+        best_copy: None,
+        failed_fences: Vec::new(),
     }
 }
 

@@ -1,0 +1,74 @@
+//! The encoding of reports, and queries over them.
+
+use super::*;
+
+fn report() -> Report {
+    Report {
+        role: ReportedRole::Leader,
+        term: 7,
+        leader: Some(1),
+        commit: 300,
+        applied: 299,
+        durable: 300,
+        hash: 5,
+        version: "0.1.0".to_owned(),
+        draining: false,
+        level: 1,
+        faulty: 0,
+        mark: (256, 9),
+        later: Later::default(),
+    }
+}
+
+#[test]
+fn each_build_reads_as_much_of_a_report_as_it_knows() {
+    let low =
+        Report { later: Later { room: Some(ReportedRoom::Low), ..Later::default() }, ..report() };
+    let aside = Aside { clock_us: Some(7), disk: Some(Seen::default()), own_clock_us: None };
+    let low = low.sparing(40 * SPARE_BYTES + 7);
+    let newer = [&low.encode(aside)[..], &[1, 2, 3]].concat();
+    assert_eq!(Report::decode(&low.encode(aside)), Some((low.clone(), aside)));
+    assert_eq!(
+        Report::decode(&newer),
+        Some((low.clone(), aside)),
+        "more than is known is left out"
+    );
+    let before = low.encode(aside);
+    let older = Report { later: Later { spare: None, ..low.later.clone() }, ..low.clone() };
+    // Two bytes for the free space, and one each for the absent failover report and clock.
+    assert_eq!(Report::decode(&before[..before.len() - 4]), Some((older, aside)));
+    assert_eq!(Report::decode(&before[..before.len() - 2]), Some((low.clone(), aside)), "0.2.0");
+    let newest = low.clone().with_failover(FailoverReport::default(), None);
+    let timed = Aside { own_clock_us: Some(9), ..aside };
+    assert!(newest.encode(timed).starts_with(&before[..before.len() - 2]));
+    assert_eq!(Report::decode(&newest.encode(timed)), Some((newest, timed)));
+    // This is what the first release sends, and how it reads today's report.
+    let first = postcard::to_allocvec(&report()).unwrap();
+    assert_eq!(
+        Report::decode(&first),
+        Some((report(), Aside::default())),
+        "less than is known is enough"
+    );
+    assert!(low.encode(aside).starts_with(&first));
+    assert_eq!(Report::decode(&first[..first.len() - 1]), None);
+}
+
+#[test]
+fn a_node_without_room_for_a_file_is_found_while_it_is_there() {
+    let reports = Reports::new(NodeId(1));
+    let member = |node| Member {
+        node: NodeId(node),
+        store: None,
+        peer: String::new(),
+        client: String::new(),
+    };
+    let voters = vec![member(1), member(2)];
+    let config = ClusterConfig::genesis(voters, replication::Settings::default());
+    reports.own(report().sparing(1 << 30));
+    assert_eq!(reports.lacks_room_for(1 << 20, &config), None, "what is not known may be");
+    reports.heard(NodeId(2), &report().sparing(SPARE_BYTES).encode(Aside::default()));
+    assert_eq!(reports.lacks_room_for(1 << 20, &config), None);
+    assert_eq!(reports.lacks_room_for(SPARE_BYTES, &config), Some(NodeId(2)));
+    reports.lost(NodeId(2));
+    assert_eq!(reports.lacks_room_for(SPARE_BYTES, &config), None);
+}
