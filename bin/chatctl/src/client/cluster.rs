@@ -73,6 +73,41 @@ impl Client {
         self.change(Method::POST, &["settings"], Some(settings)).await
     }
 
+    /// Returns the cluster settings, as `GET /v1/admin/cluster/settings` does.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn cluster_settings(&self) -> Result<Value, ClientError> {
+        self.get(vec!["admin", "cluster", "settings"], Vec::new()).await
+    }
+
+    /// Has the answering node run its fence command against `node`. Returns the answering node's id and the
+    /// drill's number; the result appears in [`Client::cluster`]. Use [`Client::only`] to choose the node.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn start_fence_drill(&self, node: u64) -> Result<(u64, u64), ClientError> {
+        #[derive(Deserialize)]
+        struct Started {
+            by: u64,
+            drill: u64,
+        }
+        let node = node.to_string();
+        let path = vec!["admin", "cluster", "nodes", &node, "fence"];
+        let started: Started = self.write(Method::POST, path, None, Key::Fresh).await?.json()?;
+        Ok((started.by, started.drill))
+    }
+
+    /// Confirms the answering node's clock after a gap. Returns the object of
+    /// `POST /v1/admin/cluster/confirm-time`.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn confirm_time(&self) -> Result<Value, ClientError> {
+        let path = vec!["admin", "cluster", "confirm-time"];
+        self.write(Method::POST, path, None, Key::Fresh).await?.json()
+    }
+
     /// Has a node lead no more until it is started again, or undoes that.
     ///
     /// # Errors

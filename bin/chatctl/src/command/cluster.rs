@@ -1,5 +1,6 @@
 //! `cluster` with its subcommands, and `cluster status`: the nodes, the leader, and which losses are survived now, by name.
 
+pub(super) mod failover;
 pub(super) mod state;
 
 use std::time::Duration;
@@ -114,6 +115,28 @@ Example:
         /// Its value
         value: String,
     },
+    /// Show the settings that `cluster set` changes
+    #[command(after_help = "Example:\n  chatctl cluster settings")]
+    Settings,
+    /// Test fencing: another node runs its fence command, which switches this node off
+    #[command(
+        after_help = "Example:\n  chatctl cluster fence 3 --yes\n  chatctl cluster fence 3 --from 1 --yes\n\nExit code 0 when the node was switched off, 1 when the command failed. Start the node again afterwards."
+    )]
+    Fence {
+        /// The node to switch off
+        node: u64,
+        /// The node that runs its fence command [default: one whose command failed, else the leader, else any]
+        #[arg(long, value_name = "NODE")]
+        from: Option<u64>,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Confirm a node's clock after a gap of more than 7 days, so that retention resumes (owners only)
+    #[command(
+        after_help = "Example:\n  chatctl cluster confirm-time\n\nCheck the time in `chatctl cluster status` first: messages that have expired by it are deleted permanently."
+    )]
+    ConfirmTime,
 }
 
 /// A setting of the cluster.
@@ -157,6 +180,9 @@ pub(super) async fn perform(app: &App, command: ClusterCommand) -> Result<(), Cl
         ClusterCommand::Transfer { node } => membership::transfer(app, node).await,
         ClusterCommand::Drain { node, undo } => membership::drain(app, node, undo).await,
         ClusterCommand::Set { key, value } => membership::set(app, key, &value).await,
+        ClusterCommand::Settings => failover::settings(app).await,
+        ClusterCommand::Fence { node, from, yes } => failover::fence(app, node, from, yes).await,
+        ClusterCommand::ConfirmTime => failover::confirm_time(app).await,
     }
 }
 
@@ -268,13 +294,29 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
     }
     let joiners = status.more.get("joiners").and_then(Value::as_array);
     let joiners = joiners.into_iter().flatten().filter_map(Value::as_u64);
-    remarks.extend(joiners.map(|id| {
+    remarks.extend(joiners.map(|id| joiner_remark(status, id)));
+    remarks.extend(status.nodes.iter().filter_map(|node| {
+        Some(format!("{}; {}", failover::clock_gap(node)?, failover::CLOCK_GAP_FIX))
+    }));
+    remarks
+}
+
+/// The next step for a node that waits to be admitted. Admission needs a leader.
+fn joiner_remark(status: &ClusterStatus, id: u64) -> String {
+    let is_member = status.nodes.iter().any(|node| node.id == id);
+    if state::outage(status, &[]).is_some() {
+        let what = if is_member { "has an empty data directory" } else { "is new" };
+        format!("node {id} {what}, and cannot be admitted while chat is down")
+    } else if is_member {
+        format!(
+            "node {id} has an empty data directory; if its disk is lost: chatctl cluster replace {id}"
+        )
+    } else {
         format!(
             "node {id} waits to be admitted, by the command in its log: \
              chatctl cluster add {id} --peer HOST:PORT --client URL"
         )
-    }));
-    remarks
+    }
 }
 
 fn flag(node: &NodeStatus, name: &str) -> bool {

@@ -3,6 +3,7 @@
 //! Every endpoint is looked at from outside first, which needs no login; then what the cluster tells.
 
 mod certificates;
+mod failover;
 mod times;
 
 use futures_util::future::join_all;
@@ -242,11 +243,14 @@ async fn inside(sheet: &mut Sheet<'_>) -> Result<(), ClientError> {
             for line in certificates::check(client, &state.status).await {
                 sheet.tell(&line)?;
             }
+            failover::check_nodes(&state.status).iter().try_for_each(|line| sheet.tell(line))?;
             sheet.tell(&quorum(&state))?;
             if state.outage().is_some() {
                 return Ok(());
             }
             // Only owners and admins are told the settings, and can change them.
+            let delays = client.cluster_settings().await.map(|all| failover::check_delays(&all));
+            delays.iter().flatten().try_for_each(|line| sheet.tell(line))?;
             let notice =
                 client.settings_as::<ToldSettings>().await.ok().and_then(|told| told.notice);
             notice.map_or(Ok(()), |notice| sheet.tell(&joining(notice)))

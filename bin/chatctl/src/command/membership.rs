@@ -224,7 +224,7 @@ pub(super) fn part(node: &NodeStatus) -> &str {
 }
 
 /// Asks for the node's number, on the terminal that the answer comes from; a script is not asked.
-fn confirm(app: &App, node: u64, yes: bool, text: &str) -> Result<(), ClientError> {
+pub(super) fn confirm(app: &App, node: u64, yes: bool, text: &str) -> Result<(), ClientError> {
     app.output.note(&visible_line(text));
     if yes || app.no_input || !io::stdin().is_terminal() {
         return Ok(());

@@ -132,7 +132,9 @@ pub(super) fn outage(status: &ClusterStatus, cut_off: &[u64]) -> Option<Outage> 
     let missing: Vec<u64> = missing.collect();
     let here = voters.len() - missing.len();
     if let Some(what) = summary(status).filter(|_| cut_off.is_empty()) {
-        let mend = if is_down(status) {
+        let mend = if status.more.contains_key("needs_recovery") {
+            "`node recover` without --force shows what a disk holds and what may be missing"
+        } else if is_down(status) {
             "chat goes on by itself then, and nothing that was acknowledged is lost"
         } else {
             "look again in a moment"

@@ -1,0 +1,211 @@
+//! `cluster settings`, `cluster fence` and `cluster confirm-time`.
+
+use std::{
+    io::{self, IsTerminal},
+    time::Duration,
+};
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use super::super::{app::App, membership};
+use crate::{
+    Client, ClientError, ClusterStatus, Endpoint, Finding, NodeStatus, output::visible_line,
+};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// A node kills its fence command after this time if `fence_timeout_ms` is not set.
+const DEFAULT_FENCE_TIMEOUT_MS: u64 = 60_000;
+
+/// The advice for a clock gap.
+pub(in crate::command) const CLOCK_GAP_FIX: &str = "if that time is wrong, correct the clock; if it is right, \
+    start another node, run `chatctl cluster confirm-time` as an owner, or wait 24 hours";
+
+/// The `fence` object of a node in the cluster status.
+#[derive(Debug, Deserialize)]
+pub(in crate::command) struct Fence {
+    pub(in crate::command) timeout_ms: Option<u64>,
+    pub(in crate::command) failures: Vec<FenceFailure>,
+    drill: Option<Drill>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(in crate::command) struct FenceFailure {
+    pub(in crate::command) node: u64,
+    pub(in crate::command) error: String,
+}
+
+#[derive(Debug, Deserialize)]
+struct Drill {
+    number: u64,
+    done: bool,
+    error: Option<String>,
+}
+
+impl Fence {
+    pub(in crate::command) fn of(node: &NodeStatus) -> Option<Self> {
+        Self::deserialize(node.more.get("fence")?).ok()
+    }
+}
+
+/// Describes a node's unconfirmed clock gap, if it has one.
+pub(in crate::command) fn clock_gap(node: &NodeStatus) -> Option<String> {
+    let gap = node.more.get("clock_gap")?;
+    let time = |key| gap.get(key)?.as_str().map(visible_line);
+    let (id, from, to) = (node.id, time("from")?, time("to")?);
+    Some(format!("the clock of node {id} jumped from {from} to {to}: retention is paused"))
+}
+
+pub(super) async fn settings(app: &App) -> Result<(), ClientError> {
+    let settings = app.client()?.cluster_settings().await?;
+    let number = |key: &str| settings.get(key).and_then(Value::as_u64).unwrap_or_default();
+    let duration = |key: &str| match number(key) {
+        ms if ms.is_multiple_of(1_000) => format!("{}s", ms / 1_000),
+        ms => format!("{ms}ms"),
+    };
+    let shrinks = settings.get("auto_shrink") == Some(&Value::Bool(true));
+    let text = format!(
+        "auto_shrink  {}\ndead_after   {}\nsolo_after   {}\nmin_copies   {}",
+        if shrinks { "on" } else { "off" },
+        duration("dead_after_ms"),
+        duration("solo_after_ms"),
+        number("min_copies"),
+    );
+    app.output.item(&settings, &text)
+}
+
+pub(super) async fn confirm_time(app: &App) -> Result<(), ClientError> {
+    let client = app.client()?;
+    let status = client.cluster().await?;
+    let with_gap = status.nodes.iter().filter(|node| clock_gap(node).is_some());
+    let mut clients: Vec<Client> = with_gap.map(|node| connect(client, &status, node)).collect();
+    if clients.is_empty() {
+        clients.push(client.clone());
+    }
+    for client in clients {
+        let result = client.confirm_time().await?;
+        let node = result.get("node").and_then(Value::as_u64).unwrap_or_default();
+        let time = visible_line(result.get("time").and_then(Value::as_str).unwrap_or_default());
+        let text = if result.get("confirmed") == Some(&Value::Bool(true)) {
+            format!("node {node} now trusts its clock ({time}): retention resumes")
+        } else {
+            format!("node {node} has no clock gap to confirm")
+        };
+        app.output.done(&result, &text)?;
+    }
+    Ok(())
+}
+
+pub(super) async fn fence(
+    app: &App,
+    node: u64,
+    from: Option<u64>,
+    yes: bool,
+) -> Result<(), ClientError> {
+    if !yes && (app.no_input || !io::stdin().is_terminal()) {
+        let message = format!("a fence drill switches node {node} off");
+        return Err(ClientError::usage_hint(message, "add --yes to confirm"));
+    }
+    let client = app.client()?;
+    let status = client.cluster().await?;
+    let runner = choose_runner(&status, node, from)?;
+    membership::confirm(app, node, yes, &drill_warning(&status, node, runner.id))?;
+    let client = connect(client, &status, runner);
+    let (by, number) = client.start_fence_drill(node).await?;
+    let timeout_ms = Fence::of(runner).and_then(|fence| fence.timeout_ms);
+    let limit = Duration::from_millis(timeout_ms.unwrap_or(DEFAULT_FENCE_TIMEOUT_MS)) + app.timeout;
+    let failed = |finding, message, hint: String| {
+        Err(ClientError::Found { finding, message, hint: Some(hint) })
+    };
+    match drill_result(&client, (by, number), limit).await? {
+        Some(Drill { error: None, .. }) => app.output.done(
+            &json!({"change": "fence", "node": node, "by": by}),
+            &format!("node {by} switched node {node} off: start it again"),
+        ),
+        Some(Drill { error: Some(error), .. }) => failed(
+            Finding::Unhealthy,
+            format!("the fence command of node {by} failed against node {node} ({error})"),
+            format!(
+                "the log of node {by} has the command's output; fix the command and repeat the drill"
+            ),
+        ),
+        None => failed(
+            Finding::Undecided,
+            format!("node {by} reported no result of the fence drill"),
+            format!("check `chatctl cluster status` and the log of node {by}"),
+        ),
+    }
+}
+
+/// Polls the cluster status until the drill has ended. Returns none after `limit`.
+async fn drill_result(
+    client: &Client,
+    (by, number): (u64, u64),
+    limit: Duration,
+) -> Result<Option<Drill>, ClientError> {
+    let deadline = Instant::now() + limit;
+    while Instant::now() < deadline {
+        sleep(POLL_INTERVAL).await;
+        let status = match client.cluster().await {
+            Ok(status) => status,
+            Err(ClientError::Unavailable { .. } | ClientError::Unknown { .. }) => continue,
+            Err(error) => return Err(error),
+        };
+        let runner = status.nodes.iter().find(|node| node.id == by);
+        let drill = runner.and_then(Fence::of).and_then(|fence| fence.drill);
+        if let Some(drill) = drill.filter(|drill| drill.number == number && drill.done) {
+            return Ok(Some(drill));
+        }
+    }
+    Ok(None)
+}
+
+/// Chooses the node that runs its fence command. A node whose command failed goes first, so that repeating a drill
+/// clears the failure.
+fn choose_runner(
+    status: &ClusterStatus,
+    target: u64,
+    from: Option<u64>,
+) -> Result<&NodeStatus, ClientError> {
+    let others = status.nodes.iter().filter(|node| node.id != target && node.reachable);
+    let candidates = others.filter(|node| from.is_none_or(|from| from == node.id));
+    let priority = |node: &&NodeStatus| {
+        let fence = Fence::of(node);
+        let has_failed =
+            fence.iter().flat_map(|fence| &fence.failures).any(|failure| failure.node == target);
+        (fence.is_some(), has_failed, status.leader == Some(node.id))
+    };
+    candidates.max_by_key(priority).ok_or_else(|| ClientError::Found {
+        finding: Finding::Unhealthy,
+        message: match from {
+            Some(from) => format!(
+                "node {from} cannot fence node {target}: it must be another, reachable node"
+            ),
+            None => format!("no other node is reachable to fence node {target}"),
+        },
+        hint: Some("`chatctl cluster status` lists the nodes".to_owned()),
+    })
+}
+
+fn drill_warning(status: &ClusterStatus, target: u64, runner: u64) -> String {
+    let text = format!("Fence drill: node {runner} will switch node {target} off.");
+    let is_serving = |node: &NodeStatus| {
+        node.id == target && node.reachable && membership::part(node) == "voter"
+    };
+    let is_tolerated = status.survives.iter().any(|set| set.contains(&target));
+    if status.nodes.iter().any(is_serving) && !is_tolerated {
+        return format!("{text} Chat may be down until you start it again!");
+    }
+    text
+}
+
+/// Returns a client for one particular node. If no other node is reachable, the configured endpoints lead to it,
+/// even where its advertised address does not.
+fn connect(client: &Client, status: &ClusterStatus, node: &NodeStatus) -> Client {
+    let has_others = status.nodes.iter().any(|other| other.id != node.id && other.reachable);
+    let endpoint = node.client.as_deref().and_then(|url| url.parse::<Endpoint>().ok());
+    endpoint
+        .filter(|_| has_others)
+        .map_or_else(|| client.clone(), |endpoint| client.only(&endpoint))
+}
