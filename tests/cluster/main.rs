@@ -15,6 +15,10 @@
 //! - `dev`: the text of `node dev` leads through the loss of two nodes
 //! - `failed_disk`: a write or sync that fails ends its node in words, and costs nobody a message
 //! - `failover`: what clients wait for when nodes are killed or stopped
+//! - `fencing`: fence commands take turns, are killed as a group, and are tested by a drill
+//! - `clock_gaps`: a clock that jumps by months deletes nothing until it is confirmed
+//! - `lost_disk`: status names the command that works when a voter returns with an empty directory
+//! - `settings`: cluster settings are shown, validated and restored; `min_copies 2` keeps three voters
 //! - `files`: files come whole, go with backups and checkpoints, and are erased
 //! - `full_disk`: no room refuses writes alone, and is got over without a hand
 //! - `gateway`: a tiny protocol of its own does without HTTP
@@ -40,6 +44,8 @@ mod backup;
 mod budget;
 mod certificates;
 mod chatctl;
+mod cli;
+mod clock_gaps;
 mod clocks;
 mod copies;
 mod crashes;
@@ -47,10 +53,12 @@ mod damage;
 mod dev;
 mod failed_disk;
 mod failover;
+mod fencing;
 mod files;
 mod full_disk;
 mod gateway;
 mod history;
+mod lost_disk;
 mod membership;
 mod metrics;
 mod namespaces;
@@ -60,6 +68,7 @@ mod reads;
 mod recover;
 mod refusals;
 mod released;
+mod settings;
 mod stopping;
 mod stream;
 mod survivors;

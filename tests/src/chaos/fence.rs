@@ -11,6 +11,8 @@ use tokio::time::sleep;
 
 use crate::cluster::{Cluster, Programs};
 
+/// The nodes' `fence_timeout_ms`: killing a process takes far less.
+const TIMEOUT_MS: u64 = 1_000;
 /// Looks at a process that was killed.
 const LOOKS_MAX: usize = 500;
 const LOOK: Duration = Duration::from_millis(10);
@@ -18,10 +20,11 @@ const LOOK: Duration = Duration::from_millis(10);
 /// Have the nodes of a cluster switch each other off by this program.
 pub(super) fn install(cluster: &Cluster, programs: Programs) {
     let command = format!("{} fence {}", programs.node, cluster.dir().display());
+    let section = format!("[cluster]\nfence = \"{command}\"\nfence_timeout_ms = {TIMEOUT_MS}\n");
     for id in cluster.ids() {
         let file = cluster.node_dir(id).join("node.toml");
         let text = fs::read_to_string(&file).expect("a configuration");
-        let with = text.replace("[cluster]\n", &format!("[cluster]\nfence = \"{command}\"\n"));
+        let with = text.replace("[cluster]\n", &section);
         assert_ne!(text, with, "it says in which cluster it is");
         fs::write(&file, with).expect("a configuration can be rewritten");
     }

@@ -1,0 +1,228 @@
+//! Fence commands on real processes: timeouts, cancellation, failures in the status, and the drill.
+//!
+//! The commands are shell scripts that touch only the files and node processes of their own test.
+
+use std::{
+    fs,
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+
+use chatctl::Client;
+use serde_json::json;
+use tests::cluster::{Cluster, eventually};
+use tokio::time::sleep;
+
+use crate::{
+    PROGRAMS,
+    cli::{Cli, send, status_where, summary},
+    crashes::talk_in,
+};
+
+/// Starts a grandchild of the node that would run for a minute, and records its process id.
+const HANG: &str = "sleep 60 & echo $! > child.new; mv child.new child; wait";
+
+struct Fenced {
+    cluster: Cluster,
+    owner: Client,
+}
+
+impl Fenced {
+    /// Starts a cluster in which every node's fence command is a script that fails.
+    async fn start(nodes: usize, timeout_ms: Option<u64>) -> Self {
+        let mut cluster = Cluster::init(PROGRAMS, nodes);
+        for id in cluster.ids() {
+            let dir = cluster.node_dir(id);
+            let timeout =
+                timeout_ms.map_or_else(String::new, |ms| format!("fence_timeout_ms = {ms}\n"));
+            let section =
+                format!("[cluster]\nfence = \"sh {}/fence.sh\"\n{timeout}", dir.display());
+            let config = fs::read_to_string(dir.join("node.toml")).unwrap();
+            fs::write(dir.join("node.toml"), config.replace("[cluster]\n", &section)).unwrap();
+            fs::write(dir.join("fence.sh"), "exit 1").unwrap();
+        }
+        cluster.spawn_all().await;
+        let owner = talk_in(&cluster).await;
+        status_where(&owner, "any loss is tolerated", |status| status.survives.len() == nodes)
+            .await;
+        Self { cluster, owner }
+    }
+
+    /// Replaces a node's fence script. It runs in that node's directory.
+    fn set_script(&self, id: u64, script: &str) {
+        let text = format!("cd {} || exit 1\n{script}\n", self.cluster.node_dir(id).display());
+        fs::write(self.file(id, "fence.new"), text).unwrap();
+        fs::rename(self.file(id, "fence.new"), self.file(id, "fence.sh")).unwrap();
+    }
+
+    fn file(&self, id: u64, name: &str) -> PathBuf {
+        self.cluster.node_dir(id).join(name)
+    }
+
+    async fn leader_and_follower(&self) -> (u64, u64) {
+        let leader = self.cluster.leader(&self.owner).await;
+        (leader, 3 - leader)
+    }
+
+    fn client(&self, id: u64) -> Client {
+        self.cluster.client_with(&[id], self.owner.token())
+    }
+
+    /// Waits until the script [`HANG`] runs on a node, and returns the id of its child process.
+    async fn hanging_child(&self, id: u64) -> String {
+        eventually("the fence command runs", async || self.file(id, "child").exists()).await;
+        fs::read_to_string(self.file(id, "child")).unwrap().trim().to_owned()
+    }
+}
+
+async fn wait_until_killed(pid: &str) {
+    // A zombie has an empty command line.
+    let is_gone = || fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default().is_empty();
+    eventually("the command's child process is killed", async || is_gone()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cancelled_command_is_killed_with_its_children() {
+    let pair = Fenced::start(2, None).await;
+    let (leader, follower) = pair.leader_and_follower().await;
+    pair.set_script(leader, HANG);
+    pair.cluster.pause(follower);
+    let child = pair.hanging_child(leader).await;
+    pair.cluster.resume(follower);
+    wait_until_killed(&child).await;
+    send(&pair.owner, "both are running").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_does_not_outlive_its_node() {
+    let mut pair = Fenced::start(2, None).await;
+    let (leader, follower) = pair.leader_and_follower().await;
+    pair.set_script(leader, HANG);
+    pair.cluster.kill(follower);
+    let child = pair.hanging_child(leader).await;
+    pair.cluster.kill(leader);
+    wait_until_killed(&child).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_is_killed_at_its_timeout_even_while_its_node_is_paused() {
+    let mut pair = Fenced::start(2, Some(2_000)).await;
+    let (leader, follower) = pair.leader_and_follower().await;
+    pair.set_script(leader, HANG);
+    pair.cluster.kill(follower);
+    wait_until_killed(&pair.hanging_child(leader).await).await;
+    let failure = format!("the fence command of node {leader} failed against node {follower}");
+    status_where(&pair.client(leader), "the timeout is reported", |status| {
+        summary(status).contains(&failure)
+    })
+    .await;
+
+    fs::remove_file(pair.file(leader, "child")).unwrap();
+    let retry = pair.hanging_child(leader).await;
+    pair.cluster.pause(leader);
+    wait_until_killed(&retry).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_follower_waits_out_the_leaders_timeout() {
+    let mut pair = Fenced::start(2, Some(4_000)).await;
+    let (leader, follower) = pair.leader_and_follower().await;
+    pair.set_script(follower, "touch ran");
+    send(&pair.client(follower), "the leader is alive").await;
+    let killed = Instant::now();
+    pair.cluster.kill(leader);
+    eventually("the follower fences", async || pair.file(follower, "ran").exists()).await;
+    assert!(killed.elapsed() > Duration::from_secs(4), "{:?}", killed.elapsed());
+    send(&pair.client(follower), "the follower took over").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_paused_follower_does_not_fence_the_leader() {
+    let pair = Fenced::start(2, None).await;
+    let (_, follower) = pair.leader_and_follower().await;
+    pair.cluster.pause(follower);
+    sleep(Duration::from_secs(3)).await;
+    pair.cluster.resume(follower);
+    send(&pair.client(follower), "awake again").await;
+    let log = pair.cluster.said(follower);
+    assert!(!log.contains("having it switched off"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_command_is_reported_until_a_drill_passes() {
+    let mut pair = Fenced::start(2, None).await;
+    let (leader, follower) = pair.leader_and_follower().await;
+    let cli = Cli::logged_in(&pair.cluster, "owner");
+    let doctor = cli.expect(0, &["doctor"]);
+    assert!(
+        doctor.lines().any(|line| line.starts_with("WARN") && line.contains("fence_timeout_ms")),
+        "{doctor}"
+    );
+
+    let target = follower.to_string();
+    let drill = ["cluster", "fence", &target, "--yes"];
+    assert!(cli.expect(1, &drill).contains("(exit status 1)"));
+    let status = status_where(&pair.client(follower), "the failure is known to both", |status| {
+        status.survives == [[leader]]
+    })
+    .await;
+    assert!(
+        summary(&status).ends_with(&format!("against node {follower} (exit status 1)")),
+        "{status:?}"
+    );
+    let doctor = cli.expect(1, &["doctor"]);
+    assert!(doctor.lines().any(|line| line.starts_with("FAIL  fence")), "{doctor}");
+
+    pair.set_script(leader, "exit 0");
+    assert!(cli.expect(1, &drill).contains("the node kept running"));
+
+    pair.set_script(leader, &format!("kill -9 {}", pair.cluster.pid(follower)));
+    cli.expect(0, &drill);
+    assert_eq!(pair.cluster.ended(follower).await, None, "it was killed by a signal");
+    pair.set_script(leader, "exit 0");
+    send(&pair.client(leader), "the leader continues").await;
+    pair.set_script(leader, "exit 1");
+    pair.cluster.spawn(follower);
+    status_where(&pair.owner, "both losses are tolerated again", |status| {
+        status.survives.len() == 2
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_drill_needs_permission_and_runs_once() {
+    let trio = Fenced::start(3, Some(20_000)).await;
+    trio.set_script(1, "echo $1 >> runs; until [ -e finish ]; do sleep 0.1; done; exit 1");
+    let code = |result: Result<_, _>| match result {
+        Err(chatctl::ClientError::Refused { code, .. }) => code,
+        other => panic!("{other:?}"),
+    };
+    let member = trio.cluster.client(&[1]);
+    member.register("bob", tests::cluster::PASSWORD, None).await.unwrap();
+    assert_eq!(code(member.start_fence_drill(2).await), "not_allowed");
+    assert_eq!(code(trio.client(1).start_fence_drill(1).await), "fence_self");
+    assert_eq!(code(trio.client(1).start_fence_drill(9).await), "not_member");
+    assert!(
+        Cli::logged_in(&trio.cluster, "owner")
+            .expect(2, &["cluster", "fence", "2"])
+            .contains("--yes")
+    );
+
+    let (url, key) =
+        (format!("{}/v1/admin/cluster/nodes/2/fence", trio.cluster.url(1)), uuid::Uuid::now_v7());
+    for _retry in 0..2 {
+        let request = trio.cluster.http().post(&url).bearer_auth(trio.owner.token().unwrap());
+        let response = request.header("Idempotency-Key", key.to_string()).send().await.unwrap();
+        assert_eq!(
+            response.json::<serde_json::Value>().await.unwrap(),
+            json!({"by": 1, "drill": 1})
+        );
+    }
+    assert_eq!(code(trio.client(1).start_fence_drill(3).await), "fence_running");
+    fs::write(trio.file(1, "finish"), "").unwrap();
+    status_where(&trio.client(3), "the result spreads", |status| {
+        summary(status).contains("exit status 1")
+    })
+    .await;
+    assert_eq!(fs::read_to_string(trio.file(1, "runs")).unwrap(), "2\n");
+}
