@@ -9,6 +9,7 @@ mod checkpoint;
 mod clocks;
 mod encoding;
 mod erasure;
+mod expiry;
 mod faces;
 mod files;
 mod kit;

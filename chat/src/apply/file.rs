@@ -194,7 +194,7 @@ impl State {
     /// Remove files that have been there for long enough. Their messages stay.
     pub(super) fn file_tick(&mut self, entry: Entry, tick: FileTick) -> Applied {
         let old: Vec<FileId> =
-            self.files.old(entry.time_us, tick.upto).take(TICK_FILES_MAX).collect();
+            self.files.old(self.expiry_time_us(entry), tick.upto).take(TICK_FILES_MAX).collect();
         for file in old {
             self.remove_file(entry, file);
         }

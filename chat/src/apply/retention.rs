@@ -1,7 +1,7 @@
 //! Deleting what has been kept for as long as it was to be.
 //!
-//! The leader's node looks for what is due and proposes a [`Tick`]; the fold judges it by log time, so that no
-//! clock deletes anything too early.
+//! The leader's node looks for what is due and proposes a [`Tick`]; the fold checks it against the entry's
+//! time, so that no single clock deletes anything too early.
 
 use alloc::vec::Vec;
 use core::ops::Bound;
@@ -70,10 +70,16 @@ impl State {
         posts.take_while(is_old).collect()
     }
 
+    /// The time against which a tick checks expiry. From [`ACCESS_LEVEL`] on it is the leader's timestamp, because
+    /// log time stays ahead of the clocks once they were wrong.
+    pub(super) const fn expiry_time_us(&self, entry: Entry) -> u64 {
+        if self.level >= ACCESS_LEVEL { entry.clock_us } else { entry.time_us }
+    }
+
     /// Delete as an author does, so that all counts stay right.
     pub(super) fn tick(&mut self, entry: Entry, tick: &Tick) -> Applied {
         let Tick { conversation: id, upto } = *tick;
-        let old = self.old(id, entry.time_us, upto);
+        let old = self.old(id, self.expiry_time_us(entry), upto);
         let mut is_changed = false;
         for post in &old {
             if let Some(author) = self.accounts.author(post.author) {

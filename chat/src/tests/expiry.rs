@@ -1,0 +1,44 @@
+//! Retention while log time is ahead of the clocks.
+
+use crate::{
+    Action, Body, FileAct, FileTick, KeepFiles, SetFileLimits, Setting, TeamAct, Tick,
+    limits::{ACCESS_LEVEL, DAY_US},
+    tests::{
+        files::{bring, whole},
+        kit::{OWNER_TOKEN, World, create},
+    },
+};
+
+/// Whether a message and a file, kept for 10 days, survive ticks after the clocks were 20 days ahead for a moment.
+fn survivors(level: u16, days_passed: u64) -> (bool, bool) {
+    let mut world = World::new();
+    world.state.pass_level(1, level);
+    let (request, token) = (world.request(), world.token());
+    world.register_as(request, "owner", Some(OWNER_TOKEN), token).outcome.unwrap();
+    world.act("owner", create("ops")).outcome.unwrap();
+    let within_us = 10 * DAY_US;
+    let limits = SetFileLimits { keep: Some(KeepFiles::For { within_us }), ..Default::default() };
+    world.act("owner", Action::File(FileAct::SetLimits(limits))).outcome.unwrap();
+    world.act("owner", Action::Team(TeamAct::Set(Setting::KeepFor { within_us }))).outcome.unwrap();
+    let file = whole(&mut world, "owner", 1);
+    world.act("owner", bring("#ops", "text", &[file])).outcome.unwrap();
+
+    world.clock_us += 20 * DAY_US;
+    world.send("owner", "#ops", "from the future").unwrap();
+    world.clock_us -= (20 - days_passed) * DAY_US;
+
+    let request = world.request();
+    world.apply(request, Body::FileTick(FileTick { upto: file })).outcome.unwrap();
+    let has_file = world.state.files.get(file).is_some();
+    let conversation = world.state.channel(world.id("owner"), "ops").unwrap().id;
+    let request = world.request();
+    let expired = world.apply(request, Body::Tick(Tick { conversation, upto: 1 })).event;
+    (expired.is_none(), has_file)
+}
+
+#[test]
+fn ticks_go_by_the_clocks_from_level_7_on() {
+    assert_eq!(survivors(ACCESS_LEVEL, 1), (true, true));
+    assert_eq!(survivors(ACCESS_LEVEL, 11), (false, false));
+    assert_eq!(survivors(ACCESS_LEVEL - 1, 1), (false, false), "old logs replay as before");
+}
