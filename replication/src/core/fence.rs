@@ -32,6 +32,9 @@ const RETRY_DELAY: Micros = Micros::from_millis(5_000);
 /// The time that the transport needs to restore a link that timed out during a pause.
 const RECONNECT: Micros = Micros::from_millis(1_000);
 
+/// Messages that arrive within this time after a pause may have been queued during it.
+const BACKLOG: Micros = Micros::from_millis(300);
+
 /// A node that misses its own deadline by more than this many heartbeats was paused.
 const PAUSE_HEARTBEATS: u64 = 2;
 
@@ -72,10 +75,11 @@ impl Core {
         schedule.grace_until = schedule.grace_until.max(now.monotonic.plus(grace));
     }
 
-    /// The end of this node's last pause, during the grace period after it.
-    pub(super) fn recently_resumed(&self, now: Now) -> Option<Micros> {
-        let schedule = &self.alone.schedule;
-        (now.monotonic < schedule.grace_until).then_some(schedule.resumed_at)
+    /// The end of this node's last pause, while that pause may explain the peer's silence.
+    pub(super) fn recently_resumed(&self, now: Now, peer: NodeId) -> Option<Micros> {
+        let FenceSchedule { resumed_at, grace_until, .. } = self.alone.schedule;
+        let is_reconnected = || self.spoke(peer) > Some(resumed_at.plus(BACKLOG));
+        (now.monotonic < grace_until && !is_reconnected()).then_some(resumed_at)
     }
 
     /// Updates the schedule. Called once for each batch of inputs.
@@ -107,7 +111,7 @@ impl Core {
         };
         is_due
             && now.monotonic >= self.alone.schedule.retry_at
-            && self.recently_resumed(now).is_none()
+            && self.recently_resumed(now, other).is_none()
     }
 
     fn delay_without_timeout(&self) -> Micros {

@@ -65,7 +65,7 @@ impl Core {
         let progress = self.lead.as_ref().and_then(|lead| lead.peers.get(&node));
         let since = progress.map_or(heard, |progress| heard.min(progress.keeps_up.1));
         // This node's own pause is not the peer's silence.
-        now.monotonic.since(since.max(self.recently_resumed(now).unwrap_or_default()))
+        now.monotonic.since(since.max(self.recently_resumed(now, node).unwrap_or_default()))
     }
 
     /// Did the node answer this leader just now?

@@ -138,6 +138,17 @@ fn a_peer_that_died_during_the_pause_is_fenced_later() {
 }
 
 #[test]
+fn a_pause_does_not_delay_a_failover_once_the_peer_was_heard_again() {
+    let (mut cluster, leader, follower) = fenced_pair(10, None);
+    disable_fence(&mut cluster, follower);
+    pause(&mut cluster, leader, millis(3_000));
+    cluster.heal();
+    cluster.run_for(millis(500));
+    cluster.kill(follower, false);
+    cluster.serves_within(millis(900));
+}
+
+#[test]
 fn a_paused_follower_keeps_to_its_own_turns() {
     let (mut cluster, leader, follower) = fenced_pair(5, Some(3_000));
     disable_fence(&mut cluster, leader);

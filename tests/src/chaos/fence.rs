@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use crate::cluster::{Cluster, Programs};
 
 /// The nodes' `fence_timeout_ms`: killing a process takes far less.
-const TIMEOUT_MS: u64 = 1_000;
+pub(super) const TIMEOUT_MS: u64 = 1_000;
 /// Looks at a process that was killed.
 const LOOKS_MAX: usize = 500;
 const LOOK: Duration = Duration::from_millis(10);

@@ -27,9 +27,8 @@ use super::{
 /// A loss that status called survived is survived by then, for the clients of every node. The time in which
 /// the machine itself stands still does not count.
 const SERVED_WITHIN: Duration = Duration::from_millis(1_500);
-/// So much later than a leader a follower has the other one switched off: a parted pair must not do that to
-/// both.
-const COMMAND_TAKES: Duration = Duration::from_secs(2);
+/// The follower starts its fence command this much later than the leader would: the fence timeout plus a margin.
+const COMMAND_TAKES: Duration = Duration::from_millis(super::fence::TIMEOUT_MS + 2_000);
 /// A client that is not served by then has no quorum.
 const READY_WITHIN: Duration = Duration::from_secs(3);
 /// What is not served by then is not waited for.
