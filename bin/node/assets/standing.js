@@ -30,7 +30,8 @@ export function standsHow(cluster) {
 }
 
 /** Which nodes bring chat back. */
-export function toStart({ needs }) {
+export function toStart({ needs, needs_recovery: needsRecovery, lost_disks: lostDisks }) {
+  if (needsRecovery) return t('down.recover', { nodes: nodes(lostDisks) });
   return t('down.start', { nodes: needs.map((set) => nodes(set)).join(t('survives.or')) });
 }
 
@@ -76,6 +77,12 @@ export function remarks(cluster) {
     if (faulty > 0) add('damaged', t('remark.damaged', { id, n: faulty }));
   }
   for (const node of cluster.joiners ?? []) {
+    // Admitting a node takes a leader.
+    if (cluster.serves === false) break;
+    if (cluster.nodes.some(({ id }) => id === node)) {
+      found.push({ node, kind: 'joiner', text: t('remark.empty', { id: node }), command: `chatctl cluster replace ${node}` });
+      continue;
+    }
     const command = `chatctl cluster add ${node} --peer HOST:PORT --client URL`;
     found.push({ node, kind: 'joiner', text: t('remark.joiner', { id: node }), command });
   }

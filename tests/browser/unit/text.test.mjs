@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { isServed, remarks, standing, standsHow, survives } from "../../../bin/node/assets/standing.js";
+import { isServed, remarks, standing, standsHow, survives, toStart } from "../../../bin/node/assets/standing.js";
 import { harmless, initials, tints, TINTS, visible } from "../../../bin/node/assets/text.js";
 
 test("tags make the flag of a region, and are shown by their number where they hide words", () => {
@@ -65,6 +65,13 @@ test("what one may do something about is told node by node", () => {
   assert.equal(drained.command, "chatctl cluster drain 1 --undo");
   const [joiner] = remarks({ nodes: [], joiners: [7] });
   assert.match(joiner.command, /^chatctl cluster add 7 --peer/);
+});
+
+test("a lost disk gets advice that works", () => {
+  const cluster = { nodes: [{ id: 2, part: "voter" }], joiners: [2], needs: [[2]], lost_disks: [2] };
+  assert.equal(remarks({ ...cluster, serves: true })[0].command, "chatctl cluster replace 2");
+  assert.deepEqual(remarks({ ...cluster, serves: false }), []);
+  assert.match(toStart({ ...cluster, needs_recovery: true }), /the disk of node 2 is lost/);
 });
 
 test("times that stand still are explained, with their end", () => {

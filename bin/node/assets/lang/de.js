@@ -488,6 +488,7 @@ export const DE = {
   'nodes.one': 'Knoten {id}',
   'nodes.and': 'Knoten {first} und {last}',
   'nodes.or': 'Knoten {first} oder {last}',
+  'down.recover': 'der Chat ist nicht verfügbar: Der Datenträger von {nodes} ist ausgefallen. „chatctl cluster status“ zeigt die Schritte zur Wiederherstellung',
   'down.start': 'der Chat steht: Starte {nodes}',
 
   'remark.away': 'Knoten {id} soll lernen und ist nicht da: Starte ihn.',
@@ -495,6 +496,7 @@ export const DE = {
   'remark.learns': { one: 'Knoten {id} lernt, {n} Eintrag zurück: Er stimmt von selbst mit, sobald er aufgeholt hat.', other: 'Knoten {id} lernt, {n} Einträge zurück: Er stimmt von selbst mit, sobald er aufgeholt hat.' },
   'remark.drained': 'Knoten {id} leitet nicht mehr, bis er neu startet oder es anders gesagt bekommt:',
   'remark.damaged': { one: 'Knoten {id} kann {n} Eintrag seines Logs nicht lesen: Die anderen geben ihn zurück.', other: 'Knoten {id} kann {n} Einträge seines Logs nicht lesen: Die anderen geben sie zurück.' },
+  'remark.empty': 'Knoten {id} hat ein leeres Datenverzeichnis. Falls sein Datenträger ausgefallen ist, führe aus:',
   'remark.joiner': 'Knoten {id} wartet auf Aufnahme, durch den Befehl in seinem Log:',
 
   // Fehler, nach ihren Codes; `{said}` ist, was der Knoten dazu sagt, auf Englisch.

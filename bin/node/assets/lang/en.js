@@ -488,6 +488,7 @@ export const EN = {
   'nodes.one': 'node {id}',
   'nodes.and': 'nodes {first} and {last}',
   'nodes.or': 'nodes {first} or {last}',
+  'down.recover': 'chat is down: the disk of {nodes} is lost. “chatctl cluster status” shows how to recover',
   'down.start': 'chat is down: start {nodes}',
 
   'remark.away': 'Node {id} is to learn, and is not there: start it.',
@@ -495,6 +496,7 @@ export const EN = {
   'remark.learns': { one: 'Node {id} learns, {n} entry behind: it votes by itself when it has caught up.', other: 'Node {id} learns, {n} entries behind: it votes by itself when it has caught up.' },
   'remark.drained': 'Node {id} leads no more, until it is restarted or told otherwise:',
   'remark.damaged': { one: 'Node {id} cannot read {n} entry of its log: the others give it back.', other: 'Node {id} cannot read {n} entries of its log: the others give them back.' },
+  'remark.empty': 'Node {id} has an empty data directory. If its disk is lost, run:',
   'remark.joiner': 'Node {id} waits to be admitted, by the command in its log:',
 
   // Errors, by their codes; `{said}` is what the node says of this one.
