@@ -17,7 +17,7 @@ pub(super) fn old_team() -> World {
     world
 }
 
-/// The same team at [`ACCESS_LEVEL`].
+/// [`old_team`] after the upgrade to [`ACCESS_LEVEL`].
 pub(super) fn new_team() -> World {
     let mut world = old_team();
     raise(&mut world.state, ACCESS_LEVEL);
