@@ -46,6 +46,7 @@ async fn every_frame_means_the_same_to_the_client_library() {
     owner.mark_read(&general, sent.seq).await.unwrap();
     bob.delete_account(PASSWORD, false).await.unwrap();
     ear.hear_until("account").await;
+    owner.delete_channel("random").await.unwrap();
     owner.add_emoji("ship", picture(&cluster, &owner).await).await.unwrap();
     owner.set_preference("quiet", "22:00-07:00").await.unwrap();
     owner.change_channel("general", json!({"retention": 5})).await.unwrap();
@@ -135,7 +136,8 @@ impl Ear {
 }
 
 /// What is for pages alone: to the library it is any other frame, of which it takes the cursor.
-const NOT_KNOWN: [&str; 7] = ["alive", "emoji", "expired", "person", "pins", "preference", "saved"];
+const NOT_KNOWN: [&str; 8] =
+    ["alive", "channel_deleted", "emoji", "expired", "person", "pins", "preference", "saved"];
 
 fn means_the_same(name: &str, frame: &Value) {
     let event: Event = read(name, frame);
@@ -145,6 +147,7 @@ fn means_the_same(name: &str, frame: &Value) {
     let not_read: &[&str] = match name {
         "account" => &["deleted"],
         "alive" => &["type", "next_ms"],
+        "channel_deleted" => &["type", "conversation", "id"],
         "emoji" => &["type", "name", "file", "by"],
         "expired" => &["type", "conversation", "upto"],
         "person" => &["type", "person"],
