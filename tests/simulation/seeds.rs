@@ -43,6 +43,7 @@ const SOMETIMES: &[&str] = &[
     "a message was deleted for everyone",
     "a message was deleted for one",
     "an account was deleted",
+    "a channel was deleted",
     "account_deleted",
     "message_deleted",
     "a file was begun",

@@ -279,6 +279,9 @@ fn change(accepted: Accepted) -> Option<&'static str> {
     if let Answer::Edited { .. } = answer {
         return Some("a message was edited");
     }
+    if let Answer::ChannelDeleted { .. } = answer {
+        return Some("a channel was deleted");
+    }
     matches!(answer, Answer::AccountDeleted { .. }).then_some("an account was deleted")
 }
 

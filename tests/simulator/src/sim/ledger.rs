@@ -178,6 +178,11 @@ impl Ledger {
         if let Answer::Deleted { id, only_for_me: false, .. } = answer {
             self.gone.insert(id);
         }
+        if let Answer::ChannelDeleted { conversation } = answer {
+            let sent = self.sent().filter(|(id, ..)| *id == conversation);
+            let messages: Vec<_> = sent.map(|(_, _, index, _)| MessageId(index)).collect();
+            self.gone.extend(messages);
+        }
         if let Action::DeleteAccount { erase_messages: true, .. } = action {
             let own = self.authors.iter().filter(|(_, author)| *author == account);
             self.gone.extend(own.map(|(id, _)| *id));

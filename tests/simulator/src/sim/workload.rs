@@ -5,6 +5,7 @@
 //! their order must survive every retry. Each answer is checked against the ledger, which holds the
 //! one effect that each request had when it was first folded.
 
+mod channels;
 pub(super) mod uploads;
 
 use std::collections::BTreeMap;
@@ -33,6 +34,8 @@ const INTERVAL_US: (u64, u64) = (25_000, 45_000);
 const UNDER_WAY_MAX: usize = 40;
 /// The channel that everyone joins.
 pub(super) const LOBBY: &str = "lobby";
+/// The token with which the first client registers as the owner.
+pub(super) const OWNER_TOKEN: [u8; 32] = [0xaa; 32];
 
 /// What a client does, or what happens to it.
 #[derive(Clone, Debug)]
@@ -113,6 +116,8 @@ struct Client {
     spare_session: Option<SessionId>,
     last_send: Option<RequestId>,
     upload: Option<Upload>,
+    /// The channel, other than the lobby, that it last tried to create or join.
+    channel: Option<String>,
     sends: u64,
     next_operation: u64,
     under_way: BTreeMap<u64, Operation>,
@@ -166,6 +171,7 @@ impl Workload {
             spare_session: None,
             last_send: None,
             upload: None,
+            channel: None,
             sends: 0,
             next_operation: 0,
             under_way: BTreeMap::new(),
@@ -427,12 +433,7 @@ impl Workload {
                 self.send(client, Target::user(&format!("user-{peer}")), request)
             }
             13 => Action::Mark { to: Target::channel(LOBBY), upto: self.rng.below(1_000) },
-            14 => {
-                let name = format!("room-{}", self.rng.below(8));
-                Action::CreateChannel { name, private: self.rng.chance(300), topic: String::new() }
-            }
-            15 => Action::Join { channel: format!("room-{}", self.rng.below(8)) },
-            16 => Action::Leave { channel: format!("room-{}", self.rng.below(8)) },
+            14..=16 => self.draw_channel_action(client),
             17 => match self.clients[client].spare_session.take() {
                 Some(spare) => Action::Logout { session: spare },
                 None => {
@@ -489,7 +490,7 @@ impl Workload {
         Register {
             name,
             password_hash: "$argon2id$simulated".into(),
-            invite: None,
+            invite: (client == 0).then_some(OWNER_TOKEN),
             token_hash: token_hash(&mut self.rng),
         }
     }

@@ -228,7 +228,10 @@ impl Start {
             }
         }
         let (at, head) = (EntryId::default(), CheckpointHead::default());
-        let state = State::new(Genesis::default());
+        let state = State::new(Genesis {
+            owner_token_hash: Some(crate::sim::workload::OWNER_TOKEN),
+            ..Genesis::default()
+        });
         failed.map_or(Ok(Self { at, state, head }), |error| Err(error.into()))
     }
 
