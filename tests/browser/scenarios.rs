@@ -7,6 +7,7 @@ use tests::{
     browser::{can_name, can_play, play, unit_tests},
     cluster::Cluster,
     mark::MUST_RUN,
+    nginx::Nginx,
 };
 
 use crate::PROGRAMS;
@@ -66,6 +67,29 @@ async fn more_is_done_with_messages_than_writing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn files_go_with_messages() {
     on_three_nodes("files").await;
+}
+
+/// Attachments, thumbnails, avatars and custom emoji arrive without their GPS position, and upright.
+#[tokio::test(flavor = "multi_thread")]
+async fn images_are_uploaded_without_location_data() {
+    if can_play().await {
+        let mut cluster = Cluster::start(PROGRAMS, 1).await;
+        play(&mut cluster, "location", Value::Null).await;
+    }
+}
+
+/// With nginx's default body limit no chunk is refused. With a lower limit, chunks shrink until they fit.
+#[tokio::test(flavor = "multi_thread")]
+async fn large_files_are_uploaded_through_nginx() {
+    if !can_play().await {
+        return;
+    }
+    let mut cluster = Cluster::start(PROGRAMS, 1).await;
+    let proxies = ["", "client_max_body_size 100k;", "client_max_body_size 1k;"];
+    let proxies = proxies.map(|directives| Nginx::start(&cluster, directives));
+    let [Some(default), Some(strict), Some(tiny)] = &proxies else { return };
+    let urls = json!({"default": default.url(), "strict": strict.url(), "tiny": tiny.url()});
+    play(&mut cluster, "nginx", urls).await;
 }
 
 /// Texts are found from anywhere, and opened at their place, while the serving node dies.

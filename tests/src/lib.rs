@@ -20,6 +20,8 @@ pub mod line;
 pub mod mark;
 pub mod mutation;
 pub mod needs;
+#[cfg(feature = "processes")]
+pub mod nginx;
 pub mod small_disk;
 pub mod trace;
 

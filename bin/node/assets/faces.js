@@ -2,6 +2,7 @@
 //
 // What always holds: an emoji of the team goes before one of the same name that everybody has.
 
+import { withoutLocation } from './location.js';
 import { small } from './picture.js';
 
 /** A picture of somebody is a square; it is shown at half of that at most, for screens with fine dots. */
@@ -102,6 +103,6 @@ export class Faces {
   /** Takes it to the nodes, which refuse what is no small picture. @param {Blob} blob @returns {Promise<string>} its id */
   async bring(blob) {
     const headers = { 'Content-Type': blob.type || 'application/octet-stream' };
-    return (await this.app.api.call('POST', '/v1/files', blob, { headers })).id;
+    return (await this.app.api.call('POST', '/v1/files', await withoutLocation(blob), { headers })).id;
   }
 }

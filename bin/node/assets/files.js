@@ -6,6 +6,7 @@
 // - Of the pictures that are shown so many are kept; an address that a picture has here leads nowhere else.
 
 import { ApiError } from './api.js';
+import { withoutLocation } from './location.js';
 import { look } from './picture.js';
 
 /** Nodes of this feature level take files. */
@@ -14,7 +15,10 @@ const LEVEL = 6;
 export const FILES_MAX = 10;
 /** As much as four entries of the log hold, and so at each doubling and halving. */
 const PIECE_BYTES = 240 << 10;
-const PIECE_BYTES_MAX = PIECE_BYTES << 4;
+/** 960 KiB: by default, nginx refuses request bodies over 1 MiB. */
+const PIECE_BYTES_MAX = PIECE_BYTES << 2;
+/** If a proxy refuses even this size, the upload fails. */
+const PIECE_BYTES_MIN = PIECE_BYTES >> 4;
 /** A piece that took less time is followed by a larger one; one that took more than the second, by a smaller. */
 const QUICK_MS = 400;
 const SLOW_MS = 4_000;
@@ -47,6 +51,8 @@ export class Files {
     /** @type {Upload[]} */
     this.uploads = [];
     this.count = 0;
+    /** The largest chunk to try. It is halved whenever a proxy answers 413. */
+    this.chunk_bytes_max = PIECE_BYTES_MAX;
     /** Small pictures by their paths, those shown last at the end. @type {Map<string, Promise<string>>} */
     this.held = new Map();
   }
@@ -95,6 +101,8 @@ export class Files {
   /** @param {Upload} upload */
   async begin(upload) {
     if (upload.file) return;
+    upload.blob = await withoutLocation(upload.blob);
+    upload.bytes = upload.blob.size;
     const { width, height, preview } = await look(upload.blob);
     if (preview) upload.preview = URL.createObjectURL(preview);
     const about = { filename: upload.name, filetype: upload.type, width, height };
@@ -113,12 +121,15 @@ export class Files {
     const path = `/v1/files/${upload.file.id}`;
     let size = PIECE_BYTES;
     while (upload.sent < upload.bytes) {
+      size = Math.min(size, this.chunk_bytes_max);
       const piece = upload.blob.slice(upload.sent, upload.sent + size);
       const begun = performance.now();
       const headers = { 'upload-offset': String(upload.sent), 'Content-Type': 'application/offset+octet-stream' };
       const answer = await this.ask(upload, 'PATCH', path, piece, headers).catch((error) => {
+        const can_halve = error.status === 413 && piece.size > PIECE_BYTES_MIN;
+        if (can_halve) this.chunk_bytes_max = Math.min(this.chunk_bytes_max, Math.max(piece.size >> 1, PIECE_BYTES_MIN));
         // A try that broke may have brought something.
-        if (error.code !== 'file_gap') throw error;
+        else if (error.code !== 'file_gap') throw error;
         return this.ask(upload, 'HEAD', path);
       });
       upload.sent = Number(answer.headers.get('upload-offset'));

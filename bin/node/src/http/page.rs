@@ -68,6 +68,7 @@ pub(super) const ASSETS: &[(&str, &str, &[u8])] = assets! {
     "histories.js": SCRIPT,
     "kept.js": SCRIPT,
     "listing.js": SCRIPT,
+    "location.js": SCRIPT,
     "lang/de.js": SCRIPT,
     "lang/en.js": SCRIPT,
     "main.js": SCRIPT,

@@ -1,0 +1,98 @@
+//! A real nginx on loopback, as a reverse proxy in front of node 1.
+
+use std::{
+    fs::{self, File},
+    process::{Child, Command},
+    thread,
+    time::{Duration, Instant},
+};
+
+use tempfile::TempDir;
+
+use crate::{
+    cluster::{Cluster, free_ports},
+    leash,
+    needs::{leave_out, program},
+};
+
+/// The time that nginx may take to start.
+const START_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// A running nginx. It is killed when this is dropped, and when the test process dies.
+#[derive(Debug)]
+pub struct Nginx {
+    child: Child,
+    url: String,
+    _directory: TempDir,
+}
+
+impl Nginx {
+    /// Starts nginx with the proxy settings of `docs/files.md`, these extra `directives`, and its defaults for
+    /// everything else. Returns `None`, and reports the test as left out, if nginx is not installed.
+    ///
+    /// # Panics
+    /// When nginx does not start.
+    #[must_use]
+    pub fn start(cluster: &Cluster, directives: &str) -> Option<Self> {
+        let programs = program("nginx", "nginx")
+            .and_then(|nginx| Ok((nginx, program("setpriv", "util-linux")?)));
+        let (nginx, setpriv) =
+            programs.map_err(|missing| leave_out("uploads through nginx", &missing)).ok()?;
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let path = |name: &str| directory.path().join(name);
+        let port = free_ports(1)[0] + 1;
+        let (keys, upstream) = (cluster.node_dir(1), cluster.url(1));
+        let keys = keys.display();
+        let config = format!(
+            "daemon off; master_process off; pid nginx.pid;
+            events {{}}
+            http {{
+                access_log off;
+                client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi;
+                uwsgi_temp_path uwsgi; scgi_temp_path scgi;
+                server {{
+                    listen 127.0.0.1:{port} ssl;
+                    ssl_certificate {keys}/node.pem;
+                    ssl_certificate_key {keys}/node.key;
+                    {directives}
+                    location / {{
+                        proxy_pass {upstream};
+                        proxy_http_version 1.1;
+                        proxy_set_header Host $http_host;
+                        proxy_set_header Upgrade $http_upgrade;
+                        proxy_set_header Connection $http_connection;
+                    }}
+                }}
+            }}"
+        );
+        fs::write(path("nginx.conf"), config).expect("the configuration can be written");
+        let mut command = Command::new(setpriv);
+        command.args(["--pdeathsig", "KILL"]).arg(nginx);
+        command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(directory.path());
+        command.stderr(File::create(path("stderr")).expect("a log file"));
+        let mut child = leash::start(command).expect("nginx can be started");
+        let deadline = Instant::now() + START_TIME_MAX;
+        // nginx writes its pid file after it has bound its port.
+        while !path("nginx.pid").exists() {
+            let is_running = child.try_wait().is_ok_and(|status| status.is_none());
+            let log = fs::read_to_string(path("stderr")).unwrap_or_default();
+            assert!(is_running && Instant::now() < deadline, "nginx did not start: {log}");
+            thread::sleep(Duration::from_millis(10));
+        }
+        Some(Self { child, url: format!("https://127.0.0.1:{port}"), _directory: directory })
+    }
+
+    /// The URL at which clients reach the proxy.
+    #[must_use]
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+}
+
+impl Drop for Nginx {
+    fn drop(&mut self) {
+        // It may have exited already.
+        drop(self.child.kill());
+        drop(self.child.wait());
+    }
+}
