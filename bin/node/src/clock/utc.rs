@@ -1,5 +1,12 @@
 //! Times in UTC as people and RFC 3339 have them.
 
+use std::borrow::Cow;
+
+use jiff::{
+    Timestamp,
+    fmt::{rfc2822, temporal::Pieces},
+};
+
 /// The last second that is shown: in every time zone its year still has four digits.
 const LAST_S: i64 = 253_402_207_200;
 const DAY_S: i64 = 86_400;
@@ -73,55 +80,33 @@ pub(crate) fn rfc3339(time_us: u64) -> String {
     text
 }
 
-/// A time as people and programs write it by RFC 3339, in any zone; none before 1970, and none for what is no
-/// time.
+/// Parses an RFC 3339 time with any offset into microseconds since 1970. Returns `None` for an invalid time and for
+/// one before 1970.
 pub(crate) fn from_rfc3339(text: &str) -> Option<u64> {
-    let (date, rest) = text.split_at_checked(10)?;
-    let (clock, rest) = rest.split_at_checked(9)?;
-    let number = |text: &str, from: usize, to: usize| -> Option<i64> {
-        let digits = text.get(from..to)?;
-        digits.bytes().all(|byte| byte.is_ascii_digit()).then(|| digits.parse().ok()).flatten()
-    };
-    let has = |text: &str, marks: [(usize, u8); 2]| {
-        marks.iter().all(|(at, mark)| text.as_bytes().get(*at) == Some(mark))
-    };
-    if !has(date, [(4, b'-'), (7, b'-')]) || !has(clock, [(3, b':'), (6, b':')]) {
-        return None;
-    }
-    let (year, month, day) = (number(date, 0, 4)?, number(date, 5, 7)?, number(date, 8, 10)?);
-    let time = (number(clock, 1, 3)?, number(clock, 4, 6)?, number(clock, 7, 9)?);
-    let zone = rest.find(['Z', 'z', '+', '-'])?;
-    let (fraction, zone) = rest.split_at(zone);
-    let micros: String = match fraction.strip_prefix('.') {
-        Some(digits) if !digits.is_empty() => {
-            digits.chars().chain("000000".chars()).take(6).collect()
-        }
-        None if fraction.is_empty() => "0".to_owned(),
-        Some(_) | None => return None,
-    };
-    let ahead_s = match zone {
-        "Z" | "z" => 0,
-        _ if zone.len() == 6 && zone.as_bytes().get(3) == Some(&b':') => {
-            let seconds = number(zone, 1, 3)? * 3_600 + number(zone, 4, 6)? * 60;
-            if zone.starts_with('-') { -seconds } else { seconds }
-        }
-        _ => return None,
-    };
-    // Years that begin with March, as above.
-    let (year_of_march, months) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let leap_days = year_of_march / 4 - year_of_march / 100 + year_of_march / 400;
-    let days = 365 * year_of_march + leap_days + (153 * months + 2) / 5 + day - 1 - DAYS_TO_1970;
-    let seconds = days * DAY_S + time.0 * 3_600 + time.1 * 60 + time.2;
-    // What no calendar and no clock shows comes back as something else.
-    let shown = day_and_time(seconds)?;
-    let is_time = shown == (date.to_owned(), clock.get(1..)?.to_owned());
-    let seconds = u64::try_from(seconds - ahead_s).ok().filter(|_| is_time)?;
-    Some(seconds * 1_000_000 + micros.parse::<u64>().ok()?)
+    let text = without_excess_digits(text);
+    let pieces = Pieces::parse(&*text).ok()?;
+    // jiff accepts offsets up to 25:59:59, RFC 3339 up to 23:59.
+    let offset = pieces.to_numeric_offset().filter(|it| i64::from(it.seconds()).abs() < DAY_S)?;
+    let time = offset.to_timestamp(pieces.date().to_datetime(pieces.time()?)).ok()?;
+    u64::try_from(time.as_nanosecond().div_euclid(1_000)).ok()
+}
+
+/// Truncates the fraction of a second to nanoseconds: RFC 3339 allows any number of digits, jiff nine.
+fn without_excess_digits(text: &str) -> Cow<'_, str> {
+    let Some((whole, rest)) = text.split_once('.') else { return text.into() };
+    let (digits, offset) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
+    format!("{whole}.{digits:.9}{offset}").into()
+}
+
+/// Formats a time for an HTTP header, as in RFC 9110.
+pub(crate) fn http_date(time_us: u64) -> Option<String> {
+    let time = Timestamp::from_microsecond(i64::try_from(time_us).ok()?).ok()?;
+    rfc2822::DateTimePrinter::new().timestamp_to_rfc9110_string(&time).ok()
 }
 
 #[cfg(test)]
 mod tests {
-    use jiff::{Timestamp, fmt::temporal::DateTimePrinter};
+    use jiff::fmt::temporal::DateTimePrinter;
     use proptest::prelude::*;
 
     use super::*;
@@ -179,6 +164,36 @@ mod tests {
             "\u{e4}026-12-24T10:00:00Z",
         ] {
             assert_eq!(from_rfc3339(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn out_of_range_fields_are_rejected() {
+        for time in [
+            "12:00:00+99:99",
+            "12:00:00+24:00",
+            "12:00:00-24:00",
+            "12:00:00+01:60",
+            "12:00:00.+5Z",
+            "12:00:00.123456xyzZ",
+            "24:00:00Z",
+        ] {
+            assert_eq!(from_rfc3339(&format!("2026-01-31T{time}")), None, "{time}");
+        }
+        assert_eq!(from_rfc3339("2026-02-30T12:00:00Z"), None);
+        assert_eq!(from_rfc3339("1969-12-31T23:59:59.9999999Z"), None);
+    }
+
+    #[test]
+    fn every_form_of_rfc_3339_is_accepted() {
+        for (text, time_us) in [
+            ("1970-01-01t00:00:01z", 1_000_000),
+            ("1970-01-01 00:00:01-00:00", 1_000_000),
+            ("1970-01-01T23:59:00+23:59", 0),
+            ("1970-01-01T00:00:00.123456789999Z", 123_456),
+            ("1970-01-01T00:00:60Z", 59_000_000),
+        ] {
+            assert_eq!(from_rfc3339(text), Some(time_us), "{text}");
         }
     }
 
