@@ -13,6 +13,7 @@
 
 mod client;
 mod error;
+mod file_contents;
 mod types;
 
 mod args;

@@ -2,7 +2,7 @@
 //!
 //! What always holds: after a break a file goes on behind what has come, either way.
 
-use std::{fs::File, io::BufReader, os::unix::fs::FileExt};
+use std::fs::File;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use chat::limits::PIECE_BYTES_MAX;
@@ -17,11 +17,14 @@ use super::{
 };
 use crate::{
     ClientError,
+    file_contents::FileContents,
     types::{Attachment, FileRoom, Message},
 };
 
 /// Bytes that go out at once, as many as whole entries of the log hold: a slow line brings them within one attempt.
-const PIECE_BYTES: u64 = 4 * PIECE_BYTES_MAX as u64;
+const PIECE_BYTES: usize = 4 * PIECE_BYTES_MAX;
+/// Chunks are halved down to this size while a proxy answers 413.
+const PIECE_BYTES_MIN: usize = PIECE_BYTES / 16;
 /// Pieces in a row that may fail before the upload is given up.
 const FAILURES_MAX: usize = 5;
 
@@ -39,6 +42,8 @@ impl Client {
     /// Brings a file to the cluster, where a message can take it along within a day. Under the same `request_id` it is
     /// the same file, and goes on. `sent` hears how many bytes are there.
     ///
+    /// The file, which may be a pipe, is read into memory before the upload starts.
+    ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn upload(
@@ -46,13 +51,25 @@ impl Client {
         file: &File,
         (name, kind): (&str, &str),
         request_id: Uuid,
-        mut sent: impl FnMut(u64),
+        sent: impl FnMut(u64),
     ) -> Result<Attachment, ClientError> {
         let reading = |source| ClientError::Io { action: format!("reading {name}"), source };
-        let size = file.metadata().map_err(reading)?.len();
+        let contents = FileContents::read(file).map_err(reading)?;
+        self.upload_contents(&contents, (name, kind), request_id, sent).await
+    }
+
+    /// Uploads a file that has been read already; otherwise like [`upload`](Self::upload).
+    pub(crate) async fn upload_contents(
+        &self,
+        contents: &FileContents,
+        (name, kind): (&str, &str),
+        request_id: Uuid,
+        mut sent: impl FnMut(u64),
+    ) -> Result<Attachment, ClientError> {
+        let size = contents.size();
         let headers = vec![
             ("upload-length", size.to_string()),
-            ("upload-metadata", metadata(file, (name, kind))),
+            ("upload-metadata", metadata(contents.bytes().unwrap_or_default(), (name, kind))),
         ];
         let body = Body::Bytes { bytes: Vec::new(), headers };
         let call = Call {
@@ -63,17 +80,27 @@ impl Client {
             key: Key::Given(request_id),
             anonymous: false,
         };
+        // The node refuses a file that was too large to be read, and names the team's limit.
         let answer = self.call(&call).await?;
+        let bytes = contents.bytes().ok_or_else(|| {
+            ClientError::usage(format!("{name} is too large for this version of the client"))
+        })?;
         let begun: Attachment = answer.json()?;
         let id = begun.id.to_string();
         let (mut there, mut failures) = (offset(&answer).unwrap_or(0), 0);
+        let mut chunk_bytes = PIECE_BYTES;
         while there < size {
-            let mut piece = vec![0; usize::try_from(PIECE_BYTES.min(size - there)).unwrap_or(0)];
-            file.read_exact_at(&mut piece, there).map_err(reading)?;
-            there = match self.piece(&id, there, piece).await {
+            let rest = &bytes[usize::try_from(there).unwrap_or(bytes.len())..];
+            let chunk = &rest[..chunk_bytes.min(rest.len())];
+            there = match self.piece(&id, there, chunk.to_vec()).await {
                 Ok(upto) => {
                     failures = 0;
                     upto
+                }
+                // A proxy limits the size of request bodies.
+                Err(ClientError::Refused { status: 413, .. }) if chunk.len() > PIECE_BYTES_MIN => {
+                    chunk_bytes = (chunk.len() / 2).max(PIECE_BYTES_MIN);
+                    there
                 }
                 Err(error) => {
                     // Part of a piece whose answer was lost is there.
@@ -176,8 +203,8 @@ impl FileBytes {
 }
 
 /// What the nodes are told of a file: the page keeps room for a picture whose size it knows.
-fn metadata(file: &File, (name, kind): (&str, &str)) -> String {
-    let size = kind.starts_with("image/").then(|| imagesize::reader_size(BufReader::new(file)));
+fn metadata(bytes: &[u8], (name, kind): (&str, &str)) -> String {
+    let size = kind.starts_with("image/").then(|| imagesize::blob_size(bytes));
     let size = size.and_then(Result::ok).map(|size| (size.width, size.height));
     let mut about = vec![("filename", name.to_owned()), ("filetype", kind.to_owned())];
     if let Some((width, height)) = size {
@@ -211,18 +238,11 @@ fn file_name(disposition: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{Seek as _, Write as _};
-
     use super::*;
 
     #[test]
     fn the_nodes_are_told_how_large_a_picture_is() {
-        let told = |bytes: &[u8], kind| {
-            let mut file = tempfile::tempfile().unwrap();
-            file.write_all(bytes).unwrap();
-            file.rewind().unwrap();
-            metadata(&file, ("a", kind))
-        };
+        let told = |bytes: &[u8], kind| metadata(bytes, ("a", kind));
         let picture = b"GIF89a\x05\x00\x03\x00\x00\x00\x00;";
         let plain = told(b"no picture", "image/gif");
         assert_eq!(plain, "filename YQ==,filetype aW1hZ2UvZ2lm");

@@ -3,6 +3,7 @@
 use std::{
     fs::{self, File, OpenOptions},
     io::{self, Write},
+    os::unix::fs::FileTypeExt as _,
     path::{Path, PathBuf},
 };
 
@@ -16,6 +17,7 @@ use crate::{
     Attachment, Client, ClientError, FileBytes,
     args::{KeepTime, size},
     client::given,
+    file_contents::FileContents,
     output::visible_line,
     types::FileRoom,
 };
@@ -62,20 +64,33 @@ pub(super) async fn upload(
         let end = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
         let kind = TYPES.iter().find(|(known, _)| *known == end);
         let kind = kind.map_or("application/octet-stream", |(_, kind)| *kind);
-        let progress = progress(app, &name, file.metadata().map_or(0, |data| data.len()));
+        let contents = FileContents::read(file).map_err(|source| read_error(path, source))?;
+        if contents.has_location() {
+            let path = visible_line(&path.display().to_string());
+            app.output.note(&format!(
+                "warning: {path} contains a GPS position, and is uploaded unchanged \
+                 (`exiftool '-gps*=' FILE` removes it)"
+            ));
+        }
+        let progress = progress(app, &name, contents.size());
         let id = Client::file_request_id(message, number);
-        let sent =
-            app.client()?.upload(file, (&name, kind), id, |sent| progress.set_position(sent));
+        let report = |sent| progress.set_position(sent);
+        let sent = app.client()?.upload_contents(&contents, (&name, kind), id, report);
         files.push(sent.await.map_err(|error| about(path, error))?.id);
         progress.finish_and_clear();
     }
     Ok(files)
 }
 
+fn read_error(path: &Path, source: io::Error) -> ClientError {
+    ClientError::Io { action: format!("reading {}", path.display()), source }
+}
+
 fn open(path: &Path) -> Result<File, ClientError> {
-    let failed = |source| ClientError::Io { action: format!("reading {}", path.display()), source };
+    let failed = |source| read_error(path, source);
     let file = File::open(path).map_err(failed)?;
-    if file.metadata().map_err(failed)?.is_file() {
+    let kind = file.metadata().map_err(failed)?.file_type();
+    if kind.is_file() || kind.is_fifo() {
         return Ok(file);
     }
     Err(ClientError::usage_hint(
