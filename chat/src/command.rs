@@ -317,7 +317,11 @@ impl Command {
     pub(crate) const fn has_content(&self) -> bool {
         let is_of_file = matches!(
             self.body(),
-            Body::Piece(_) | Body::Act { action: Action::File(FileAct::Begin(_)), .. }
+            Body::Piece(_)
+                | Body::Act {
+                    action: Action::File(FileAct::Begin(_) | FileAct::SetMetadata { .. }),
+                    ..
+                }
         );
         is_of_file || self.text().is_some()
     }

@@ -75,6 +75,8 @@ pub(crate) struct File {
     pub(crate) pieces: Vec<u64>,
     /// The message that brings it: its conversation, and its place there.
     pub(crate) place: Option<(ConversationId, u64)>,
+    /// The uploader's opaque metadata; empty once the file is sent.
+    pub(crate) metadata: String,
 }
 
 /// A small picture of a file.

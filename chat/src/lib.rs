@@ -77,7 +77,8 @@ pub use outcome::{Accepted, Answer, Applied, Change, Concern, Event, Outcome};
 pub use query::{
     AccountPage, AccountView, AuditView, Census, ChannelPage, ChannelView, Content, DELETED_USER,
     Details, EmojiView, FileSource, FileUsage, FileView, History, InboxItem, InboxPage, InviteView,
-    LargeFile, MemberPage, MessageView, Passed, Posted, SessionView, Usage, Walk, Wanted, Window,
+    LargeFile, MemberPage, MessageView, Passed, Posted, SessionView, UploadView, Usage, Walk,
+    Wanted, Window,
 };
 pub use rejection::{Kind, Rejection};
 pub use request::RequestId;

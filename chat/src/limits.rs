@@ -43,6 +43,8 @@ pub const PIECE_BYTES_MAX: usize = 60 << 10;
 pub const PIECE_COMMAND_BYTES_MAX: usize = PIECE_BYTES_MAX + 128;
 /// Bytes of a file's name, in UTF-8: as many as file systems take.
 pub const FILE_NAME_BYTES_MAX: usize = 255;
+/// Bytes of the metadata that a client stores with an upload.
+pub const UPLOAD_METADATA_BYTES_MAX: usize = 4 << 10;
 /// Bytes of a file's type.
 pub const FILE_KIND_BYTES_MAX: usize = 127;
 
@@ -302,6 +304,16 @@ pub fn file(NewFile { name, kind, size, .. }: &NewFile) -> Result<(), Rejection>
         && !matches!(name.as_str(), "." | "..");
     let is_size = size.is_none_or(|(width, height)| width > 0 && height > 0);
     if is_name && is_file_kind(kind) && is_size { Ok(()) } else { Err(Rejection::FileInvalid) }
+}
+
+/// Validates the metadata of an upload: printable ASCII, and not empty.
+///
+/// # Errors
+/// [`Rejection::FileInvalid`].
+pub fn upload_metadata(text: &str) -> Result<(), Rejection> {
+    let is_valid = (1..=UPLOAD_METADATA_BYTES_MAX).contains(&text.len())
+        && text.bytes().all(|byte| byte.is_ascii_graphic() || matches!(byte, b' ' | b'\t'));
+    if is_valid { Ok(()) } else { Err(Rejection::FileInvalid) }
 }
 
 /// Is this a type as in MIME, without parameters?

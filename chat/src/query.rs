@@ -8,8 +8,10 @@ pub(crate) mod face;
 pub(crate) mod file;
 pub(crate) mod history;
 pub(crate) mod inbox;
+pub(crate) mod point_in_time;
 pub(crate) mod talk;
 pub(crate) mod team;
+pub(crate) mod upload;
 pub(crate) mod walk;
 
 pub use access::SessionView;
@@ -21,4 +23,5 @@ pub use history::{Content, DELETED_USER, History, MessageView, Posted, Window};
 pub use inbox::{InboxItem, InboxPage};
 pub use talk::Details;
 pub use team::{AuditView, InviteView};
+pub use upload::UploadView;
 pub use walk::{Passed, Walk, Wanted};

@@ -1,6 +1,6 @@
 //! Files: begun, brought piece by piece, sent with a message, and removed with it.
 
-use alloc::vec::Vec;
+use alloc::{string::String, vec::Vec};
 
 use crate::{
     apply::{Done, Entry, talk::Calls},
@@ -32,6 +32,12 @@ impl State {
             }
             FileAct::Post { posting, files } => self.post_files(entry, account, posting, files),
             FileAct::SetLimits(change) => self.set_file_limits(entry, account, change),
+            FileAct::SetMetadata { file, metadata } => {
+                limits::upload_metadata(metadata)?;
+                self.upload(account, *file).ok_or(Rejection::NoSuchFile)?;
+                self.files.change(*file, |file| file.metadata.clone_from(metadata));
+                Ok((Answer::SettingChanged, None))
+            }
         }
     }
 
@@ -50,6 +56,7 @@ impl State {
             received: 0,
             pieces: Vec::new(),
             place: None,
+            metadata: String::new(),
         };
         let is_new = self.files.add(id, file);
         assert!(is_new, "no two entries have one index");
@@ -172,7 +179,10 @@ impl State {
         if let Answer::Sent { conversation, seq, .. } = sent.0 {
             for (at, file) in (0..).zip(files) {
                 self.conversation_known_mut(conversation).extras.files.insert((seq, at), *file);
-                self.files.change(*file, |file| file.place = Some((conversation, seq)));
+                self.files.change(*file, |file| {
+                    file.place = Some((conversation, seq));
+                    file.metadata = String::new();
+                });
             }
         }
         let (is_answer, everyone) = (reply_to.is_some(), *everyone);

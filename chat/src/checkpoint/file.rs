@@ -1,6 +1,6 @@
 //! What feature level 6 brought to the state, as sections.
 
-use alloc::{sync::Arc, vec::Vec};
+use alloc::{string::String, sync::Arc, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
@@ -78,8 +78,20 @@ pub(super) const FILES: Section = Section {
             && preview.is_none_or(is_preview);
         is_fair.then_some(())?;
         let NewFile { name, kind, bytes, size } = about;
-        let (received, pieces, place) = (0, Vec::new(), None);
-        let file = File { by, name, kind, bytes, size, begun_us, preview, received, pieces, place };
+        let (received, pieces, place, metadata) = (0, Vec::new(), None, String::new());
+        let file = File {
+            by,
+            name,
+            kind,
+            bytes,
+            size,
+            begun_us,
+            preview,
+            received,
+            pieces,
+            place,
+            metadata,
+        };
         state.files.add(id, file).then_some(())
     },
 };
@@ -146,6 +158,22 @@ pub(super) const ATTACHED: Section = Section {
                 state.files.change(file, |file| file.place = Some((id, seq)));
             }
         }
+        Some(())
+    },
+};
+
+/// The metadata of uploads, from feature level 7 on.
+pub(super) const UPLOAD_METADATA: Section = Section {
+    tag: 32,
+    items: |state| {
+        let described = state.files.iter().filter(|(_, file)| !file.metadata.is_empty());
+        all(described.map(|(id, file)| (id, &file.metadata)))
+    },
+    take: |state, bytes| {
+        let (id, metadata) = item::<(FileId, String)>(bytes)?;
+        limits::upload_metadata(&metadata).ok()?;
+        state.files.get(id).filter(|file| file.place.is_none())?;
+        state.files.change(id, |file| file.metadata = metadata);
         Some(())
     },
 };

@@ -69,6 +69,7 @@ pub(crate) const SECTIONS: &[Section] = &[
     access::MEMBER_ADDERS,
     access::TOMBSTONE_NAMES,
     access::TOMBSTONE_MEMBERS,
+    file::UPLOAD_METADATA,
 ];
 
 /// How a section begins. Its items follow, each with its length.

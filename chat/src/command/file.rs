@@ -11,7 +11,7 @@ use serde::{
 use crate::{
     command::Posting,
     id::{AccountId, FileId, SessionId},
-    limits::FILES_LEVEL,
+    limits::{ACCESS_LEVEL, FILES_LEVEL},
 };
 
 /// One act of it, in a session. Later kinds are appended.
@@ -33,6 +33,13 @@ pub enum FileAct {
     },
     /// Say how large files may be, and for how long they are kept.
     SetLimits(SetFileLimits),
+    /// Store a client's metadata with an upload, until the file is sent.
+    SetMetadata {
+        /// The upload.
+        file: FileId,
+        /// Opaque text that the uploader can read back.
+        metadata: String,
+    },
 }
 
 /// A file as its sender describes it.
@@ -126,6 +133,7 @@ impl FileAct {
             Self::Begin(_) | Self::Drop { .. } | Self::Post { .. } | Self::SetLimits(_) => {
                 FILES_LEVEL
             }
+            Self::SetMetadata { .. } => ACCESS_LEVEL,
         }
     }
 

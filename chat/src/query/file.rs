@@ -125,6 +125,14 @@ impl State {
         (files.collect(), gone)
     }
 
+    /// Returns whether file retention has deleted an attachment of this message.
+    #[must_use]
+    pub fn has_expired_files(&self, at: &Posted) -> bool {
+        self.conversations.get(&at.conversation).is_some_and(|conversation| {
+            conversation.extras.files_of(at.seq).any(|id| self.files.get(id).is_none())
+        })
+    }
+
     /// How much room files take.
     #[must_use]
     pub const fn file_usage(&self) -> FileUsage {

@@ -110,6 +110,19 @@ impl State {
         })
     }
 
+    /// Moves a walk that was started at the earlier `index` to this state: it passes the messages that existed then,
+    /// with their current bodies. The walk must not have taken a step.
+    #[must_use]
+    pub fn refreshed(&self, mut walk: Walk, reader: AccountId, index: u64) -> Walk {
+        let readable = walk.unopened.iter().map(|(id, _)| *id).filter(|id| self.reads(reader, *id));
+        let current =
+            readable.filter_map(|id| Some((id, Arc::clone(self.conversations.get(&id)?))));
+        walk.unopened = current.collect();
+        walk.before.0 = walk.before.0.min(index + 1);
+        walk.hidden = self.account_known(reader).hidden.clone();
+        walk
+    }
+
     /// Where a message is that was passed, if its reader can still read it.
     #[must_use]
     pub fn place_of(&self, reader: AccountId, passed: &Passed) -> Option<Posted> {

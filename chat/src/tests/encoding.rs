@@ -189,6 +189,10 @@ fn acts_on_files() -> impl Iterator<Item = (&'static str, Action)> {
         ("drop_file", FileAct::Drop { file: FileId(300) }),
         ("post_files", FileAct::Post { posting, files: vec![FileId(300), FileId(301)] }),
         ("set_file_limits", FileAct::SetLimits(limits)),
+        (
+            "set_upload_metadata",
+            FileAct::SetMetadata { file: FileId(300), metadata: "a YQ==".into() },
+        ),
     ];
     acts.into_iter().map(|(name, act)| (name, Action::File(act)))
 }

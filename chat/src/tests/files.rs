@@ -32,6 +32,7 @@ pub(super) fn acts_on_files() -> impl Strategy<Value = Action> {
     let acts = prop_oneof![
         4 => (0..3_u64).prop_map(|bytes| FileAct::Begin(about("a", bytes))),
         1 => file().prop_map(|file| FileAct::Drop { file }),
+        1 => file().prop_map(|file| FileAct::SetMetadata { file, metadata: "a YQ==".into() }),
         6 => posts,
     ];
     acts.prop_map(Action::File)
@@ -63,7 +64,7 @@ pub(super) fn check_files(state: &State) {
             None => uploads += 1,
             Some((talk, seq)) => {
                 let talk = state.conversation_known(talk);
-                assert!(file.is_whole() && talk.is_readable());
+                assert!(file.is_whole() && talk.is_readable() && file.metadata.is_empty());
                 assert!(talk.posts.get(seq).unwrap().text.is_some());
                 assert!(talk.extras.files_of(seq).any(|known| known == id));
             }
@@ -425,4 +426,24 @@ fn sections_of_files_are_frozen() {
     let small = world.state.without_files();
     assert_eq!(read(&written(&small), 1_000).as_ref(), Ok(&small));
     assert_eq!(small.live().count(), 1);
+}
+
+#[test]
+fn upload_metadata_is_private_survives_a_checkpoint_and_ends_with_sending() {
+    let mut world = people();
+    let (file, alice) = (whole(&mut world, "alice", 5), world.id("alice"));
+    let set =
+        |metadata: &str| Action::File(FileAct::SetMetadata { file, metadata: metadata.into() });
+    let longest = "k".repeat(crate::limits::UPLOAD_METADATA_BYTES_MAX);
+    for invalid in ["", "a\nb", &format!("{longest}k")] {
+        assert_eq!(world.act("alice", set(invalid)).outcome, Err(Rejection::FileInvalid));
+    }
+    assert_eq!(world.act("bob", set("a")).outcome, Err(Rejection::NoSuchFile));
+    world.act("alice", set(&longest)).outcome.unwrap();
+    assert_eq!(world.state.upload(alice, file).unwrap().metadata, longest);
+    assert_eq!(world.state.upload(world.id("bob"), file), None);
+    assert_eq!(read(&written(&world.state), 99).as_ref(), Ok(&world.state));
+    sent(world.act("alice", bring("#ops", "", &[file])));
+    assert_eq!(world.act("alice", set("a")).outcome, Err(Rejection::NoSuchFile));
+    check_files(&world.state);
 }

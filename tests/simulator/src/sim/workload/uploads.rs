@@ -59,6 +59,7 @@ pub(in crate::sim) const fn done(body: &Body) -> Option<&'static str> {
             FileAct::Drop { .. } => "a file was given up",
             FileAct::Post { .. } => "a message brought a file",
             FileAct::SetLimits(_) => "files have other bounds",
+            FileAct::SetMetadata { .. } => "an upload got metadata",
         }),
         Body::Act { .. }
         | Body::Register(_)
