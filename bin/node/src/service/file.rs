@@ -4,7 +4,7 @@ use std::{ops::Range, sync::Arc, vec};
 
 use chat::{
     AccountId, Action, Answer, Body, Command, FileAct, FileId, FileSource, FileUsage, FileView,
-    LargeFile, NewFile, Picture, Place, Rejection, RequestId, SetFileLimits, State,
+    LargeFile, NewFile, Picture, Place, Rejection, RequestId, SetFileLimits, State, UploadView,
     limits::{self, PIECE_BYTES_MAX},
 };
 
@@ -32,6 +32,8 @@ pub struct FileStanding {
 #[derive(Debug)]
 pub struct Download {
     call: Call,
+    caller: Caller,
+    file: FileId,
     /// The entries with the pieces that are to come.
     pieces: vec::IntoIter<u64>,
     /// Bytes to leave out of the next piece, and how many are to come after them.
@@ -92,9 +94,63 @@ impl Call {
     /// # Errors
     /// There is none such, as far as the caller may know.
     pub fn file(&self, caller: Caller, file: FileId) -> Result<FileStanding, Refusal> {
-        let FileSource { view, received, .. } =
-            self.look(|state| state.file(caller.account, file))?;
+        let FileSource { view, received, .. } = self.source(caller, file)?;
         Ok(FileStanding { about: view, received })
+    }
+
+    /// Looks up a file under the current permissions. A point-in-time read also requires that the caller could read
+    /// it at that index.
+    fn source(&self, caller: Caller, file: FileId) -> Result<FileSource, Rejection> {
+        let source = self.look(|state| state.file(caller.account, file))?;
+        if self.past.is_none() {
+            return Ok(source);
+        }
+        self.service.inner.fold.state().file(caller.account, file)
+    }
+
+    /// Returns a value that changes whenever the bytes of a file do.
+    ///
+    /// File ids are log indexes, which a restored cluster uses again for other files. The request id of the last
+    /// piece is random, and is the same on every node and in every backup that has that piece.
+    ///
+    /// # Errors
+    /// There is no such file, or this node cannot read its log.
+    pub async fn file_version(&self, caller: Caller, file: FileId) -> Result<u128, Refusal> {
+        let source = self.source(caller, file)?;
+        let Some(&last) = source.pieces.last() else { return Ok(0) };
+        let command = self.service.commands(vec![last]).await?.remove(&last);
+        Ok(u128::from_be_bytes(command.ok_or(Rejection::NoSuchFile)?.request().bytes()))
+    }
+
+    /// Returns the expiry and the metadata of a file that the caller has uploaded and not sent yet.
+    #[must_use]
+    pub fn unsent_file(&self, caller: Caller, file: FileId) -> Option<UploadView> {
+        self.service.inner.fold.state().upload(caller.account, file)
+    }
+
+    /// Stores a client's metadata with an upload. Does nothing if it has some already or has been sent, and until all
+    /// nodes have been upgraded.
+    ///
+    /// # Errors
+    /// The metadata is too long, or the write fails.
+    pub async fn set_upload_metadata(
+        &self,
+        caller: Caller,
+        file: FileId,
+        metadata: String,
+    ) -> Result<(), Refusal> {
+        let is_missing = self.unsent_file(caller, file).is_some_and(|it| it.metadata.is_empty());
+        if !is_missing || self.service.inner.core.borrow().level < limits::ACCESS_LEVEL {
+            return Ok(());
+        }
+        let action = Action::File(FileAct::SetMetadata { file, metadata });
+        self.act(caller, self.service.request_id()?, action).await.map(drop)
+    }
+
+    /// Returns the team's maximum file size in bytes, as this node knows it.
+    #[must_use]
+    pub fn file_bytes_max(&self) -> u64 {
+        self.peek(State::file_usage).limits.file_bytes
     }
 
     /// Reads some bytes of a whole file.
@@ -107,7 +163,7 @@ impl Call {
         file: FileId,
         range: Range<u64>,
     ) -> Result<Download, Refusal> {
-        let source = self.look(|state| state.file(caller.account, file))?;
+        let source = self.source(caller, file)?;
         if source.received < source.view.bytes {
             return Err(Rejection::FileNotWhole.into());
         }
@@ -120,6 +176,8 @@ impl Call {
             // A slow download must not hold the earlier state, of which a node has only one.
             call: self.service.call(self.deadline),
             _slot: self.service.download_slot(caller)?,
+            caller,
+            file,
             pieces: pieces.into_iter(),
             skip: place(range.start % full),
             left: range.end - range.start,
@@ -135,7 +193,7 @@ impl Call {
         caller: Caller,
         file: FileId,
     ) -> Result<(Picture, Vec<u8>), Refusal> {
-        let source = self.look(|state| state.file(caller.account, file))?;
+        let source = self.source(caller, file)?;
         let (Some(picture), Some(index)) = (source.view.preview, source.preview) else {
             return Err(Refusal::not_found("the file has no preview", "ask for the file"));
         };
@@ -227,17 +285,30 @@ impl Download {
     /// The next bytes; none at the end.
     ///
     /// # Errors
-    /// The file was deleted meanwhile, or this node cannot read its log.
+    /// The caller has lost access to the file meanwhile, or this node cannot read its log.
     pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Refusal> {
         let next: Vec<u64> = self.pieces.by_ref().take(READ_PIECES).collect();
         if self.left == 0 || next.is_empty() {
             return Ok(None);
         }
+        self.check_access()?;
         let mut bytes = self.call.pieces(&next).await?.concat();
         bytes.drain(..self.skip.min(bytes.len()));
         bytes.truncate(usize::try_from(self.left).unwrap_or(usize::MAX));
         self.skip = 0;
         self.left -= bytes.len() as u64;
         Ok(Some(bytes))
+    }
+
+    /// The client sets the pace of a download, so it can outlast the session or the permission.
+    fn check_access(&self) -> Result<(), Rejection> {
+        let Caller { account, session } = self.caller;
+        let now_us = self.call.service.clock_us();
+        self.call.peek(|state| {
+            if !state.is_session(account, session, now_us) {
+                return Err(Rejection::SessionEnded);
+            }
+            state.file(account, self.file).map(drop)
+        })
     }
 }

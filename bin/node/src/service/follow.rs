@@ -324,7 +324,9 @@ fn told<T>(
     }
     let is_for_all = is_same_for_all(state, live, place.as_ref());
     let is_as_sent = place.is_some_and(|it| it.author == reader && it.body == Some(live.index));
+    // A cached frame still names the files that have expired since it was rendered.
     if (is_for_all || is_as_sent)
+        && !place.is_some_and(|place| state.has_expired_files(&place))
         && let Some(known) = known(live.index)
     {
         return Found::Told(Told::Known(known));

@@ -1,8 +1,8 @@
 //! The state as it was behind an earlier entry: the newest checkpoint before it, and the log from there on.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, sync::Arc};
 
-use chat::{AccountId, Posted, State};
+use chat::{AccountId, MessageId, Posted, Rejection, State, Walk, Wanted};
 use tokio::time::timeout_at;
 
 use super::{Call, ReadError, Service, shares::FairGuard};
@@ -23,17 +23,20 @@ pub(super) struct EarlierState {
 const READ_BYTES: usize = 1 << 20;
 
 impl Call {
-    /// This call, which looks at the state behind the entry at `index`. This fails when both checkpoints are later
-    /// than that, when its turn does not come in time, and when this node does not get there in time or
-    /// cannot read its log.
+    /// Returns this call with the state as of `index`, restricted to what `reader` may still see. This fails when
+    /// both checkpoints are later than that, when its turn does not come in time, and when this node does not reach
+    /// the index in time or cannot read its log.
     pub(super) async fn at(&self, reader: AccountId, index: u64) -> Result<Self, ReadError> {
         let Service { inner, shared } = &self.service;
         self.service.applied(index, self.deadline).await?;
         let turn = timeout_at(self.deadline, shared.past_turn.lock(reader)).await;
         let turn = turn.map_err(|_elapsed| ReadError::Busy)?;
-        let (store, genesis) = (inner.store.clone(), inner.genesis);
+        let (store, genesis, fold) = (inner.store.clone(), inner.genesis, Arc::clone(&inner.fold));
         let made = tokio::task::spawn_blocking(move || {
             let state = state_at(&store, index, genesis)?;
+            // A clone shares its memory with the original, and does not hold the fold's lock.
+            let current = State::clone(&fold.state());
+            let state = state.map(|state| state.restricted(reader, &current));
             Ok::<_, StateError>(state.map(|state| EarlierState { state, _turn: turn }))
         });
         let failed = |error: &dyn std::fmt::Display| ReadError::Log(error.to_string());
@@ -41,23 +44,37 @@ impl Call {
         Ok(self.looking_at(past.ok_or(ReadError::Gone { index })?))
     }
 
-    /// Messages that were found in an earlier state, with the texts that they have now: none for a message that
-    /// was deleted since or that the reader may no longer read.
+    /// Points messages at their current bodies. A message that is deleted, or that the reader may no longer read,
+    /// gets none. This also covers the retry of a write, whose remembered outcome names a message.
     pub(super) fn with_texts_of_now<'a>(
         &self,
         reader: AccountId,
         places: &'a [Posted],
     ) -> Cow<'a, [Posted]> {
-        if self.past.is_none() {
+        let state = self.service.inner.fold.state();
+        let mut runs = places.chunk_by(|one, next| one.conversation == next.conversation);
+        if self.past.is_none() && runs.all(|run| state.reads(reader, run[0].conversation)) {
             return places.into();
         }
-        let state = self.service.inner.fold.state();
         let now = |place: &Posted| {
             let (id, seq) = (place.conversation, place.seq);
             let now = state.posted(reader, id, seq).filter(|_| state.reads(reader, id));
             Posted { body: now.and_then(|now| now.body), ..*place }
         };
         places.iter().map(now).collect()
+    }
+
+    /// Starts the scan of a search. A point-in-time search scans the current bodies of the messages that existed at
+    /// its index: with the earlier bodies, its pagination would reveal whether a deleted text matches.
+    pub(super) fn scan(
+        &self,
+        reader: AccountId,
+        wanted: &Wanted,
+        before: Option<MessageId>,
+    ) -> Result<Walk, Rejection> {
+        let walk = self.look(|state| state.walk(reader, wanted, before))?;
+        let Some(past) = &self.past else { return Ok(walk) };
+        Ok(self.service.inner.fold.state().refreshed(walk, reader, past.state.applied()))
     }
 }
 

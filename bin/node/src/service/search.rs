@@ -213,7 +213,7 @@ impl Call {
         let _place = line
             .take()
             .ok_or_else(|| Refusal::unavailable("busy", "too many searches wait on this node"))?;
-        let walk = self.look(|state| state.walk(caller.account, &wanted, asked.next))?;
+        let walk = self.scan(caller.account, &wanted, asked.next)?;
         let mut hunt = Hunt {
             walk,
             hints: self.service.shared.index.hints(&words),

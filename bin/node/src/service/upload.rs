@@ -79,6 +79,12 @@ impl Call {
 }
 
 impl Upload {
+    /// The size that the file will have.
+    #[must_use]
+    pub const fn size(&self) -> u64 {
+        self.bytes
+    }
+
     /// So much of the file has come.
     #[must_use]
     pub const fn received(&self) -> u64 {

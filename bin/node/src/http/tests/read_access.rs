@@ -1,0 +1,442 @@
+//! Every read route, after every way of losing access, at every consistency level.
+//!
+//! The team's content is made of marker strings. After a loss, each response must contain exactly the markers that it
+//! contained before, minus those that the reader has lost.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use futures_util::future::join_all;
+use reqwest::{Method, StatusCode};
+use serde_json::{Value, json};
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
+
+use super::{
+    super::{api, openapi},
+    files::upload,
+    fresh_key,
+    kit::{self, Answer, Node, OWNER_TOKEN, PASSWORD},
+};
+
+const TEXT: &str = "secret-channel-text";
+const FILE_NAME: &str = "secret-file-name";
+const FILE_BYTES: &str = "secret-file-bytes";
+const THUMBNAIL: &str = "secret-thumbnail";
+const TOPIC: &str = "secret-topic";
+const CHANNEL: &str = "secret-board";
+const DIRECT_TEXT: &str = "secret-direct-text";
+const DISPLAY_NAME: &str = "secret-display-name";
+const AVATAR: &str = "secret-avatar";
+const MARKERS: [&str; 9] =
+    [TEXT, FILE_NAME, FILE_BYTES, THUMBNAIL, TOPIC, CHANNEL, DIRECT_TEXT, DISPLAY_NAME, AVATAR];
+
+/// The permission that a route needs.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Needs {
+    Nothing,
+    Session,
+    Admin,
+    /// An administrative record, which may name content that its reader cannot open in the chat.
+    Record,
+    Channel,
+    Attachment,
+    Avatar,
+}
+
+/// Every read route: its pattern, a query that exercises it, and the permission that it needs.
+const ROUTES: &[(&str, &str, Needs)] = &[
+    ("/healthz", "", Needs::Nothing),
+    ("/readyz", "", Needs::Nothing),
+    ("/v1/openapi.json", "", Needs::Nothing),
+    ("/metrics", "", Needs::Session),
+    ("/v1/admin/audit", "", Needs::Record),
+    ("/v1/admin/backup", "", Needs::Record),
+    ("/v1/admin/files", "", Needs::Admin),
+    ("/v1/admin/invites", "", Needs::Admin),
+    ("/v1/admin/settings", "", Needs::Admin),
+    ("/v1/admin/usage", "", Needs::Admin),
+    ("/v1/channels", "", Needs::Session),
+    ("/v1/channels/{name}", "", Needs::Channel),
+    ("/v1/channels/{name}/members", "", Needs::Channel),
+    ("/v1/channels/{name}/messages", "", Needs::Channel),
+    ("/v1/channels/{name}/messages", "?thread=1", Needs::Channel),
+    ("/v1/channels/{name}/pins", "", Needs::Channel),
+    ("/v1/cluster", "", Needs::Session),
+    ("/v1/cluster/hash", "?index=1", Needs::Session),
+    ("/v1/conversations", "", Needs::Session),
+    ("/v1/direct/{user}/messages", "", Needs::Session),
+    ("/v1/direct/{user}/pins", "", Needs::Session),
+    ("/v1/emoji", "", Needs::Session),
+    ("/v1/events", "", Needs::Session),
+    ("/v1/files/{id}", "", Needs::Attachment),
+    ("/v1/files/{id}", "", Needs::Avatar),
+    ("/v1/files/{id}/preview", "", Needs::Attachment),
+    ("/v1/me", "", Needs::Session),
+    ("/v1/me/preferences", "", Needs::Session),
+    ("/v1/me/saved", "", Needs::Session),
+    ("/v1/me/sessions", "", Needs::Session),
+    ("/v1/messages/{id}", "", Needs::Channel),
+    ("/v1/search", "?q=secret", Needs::Session),
+    ("/v1/users", "", Needs::Session),
+];
+
+/// A way in which Bob loses access. Ann owns the team, and Cat wrote the content.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Loss {
+    DeletedForSelf,
+    DeletedByAuthor,
+    DeletedByModerator,
+    Kicked,
+    Left,
+    PrivateChannelDeleted,
+    PublicChannelDeleted,
+    MessageRetention,
+    FileRetention,
+    AuthorDeleted,
+    Suspended,
+    SignedOut,
+    ReaderDeleted,
+    Demoted,
+}
+
+impl Loss {
+    const ALL: [Self; 14] = [
+        Self::DeletedForSelf,
+        Self::DeletedByAuthor,
+        Self::DeletedByModerator,
+        Self::Kicked,
+        Self::Left,
+        Self::PrivateChannelDeleted,
+        Self::PublicChannelDeleted,
+        Self::MessageRetention,
+        Self::FileRetention,
+        Self::AuthorDeleted,
+        Self::Suspended,
+        Self::SignedOut,
+        Self::ReaderDeleted,
+        Self::Demoted,
+    ];
+
+    /// The markers that Bob may no longer see.
+    fn hidden(self) -> Vec<&'static str> {
+        let message = [TEXT, FILE_NAME, FILE_BYTES, THUMBNAIL];
+        match self {
+            Self::DeletedForSelf | Self::DeletedByAuthor => [&message[..], &[DIRECT_TEXT]].concat(),
+            Self::DeletedByModerator | Self::MessageRetention => message.to_vec(),
+            Self::Kicked
+            | Self::Left
+            | Self::PrivateChannelDeleted
+            | Self::PublicChannelDeleted => [&message[..], &[TOPIC, CHANNEL]].concat(),
+            Self::FileRetention => vec![FILE_NAME, FILE_BYTES, THUMBNAIL],
+            Self::AuthorDeleted => [&message[..], &[DIRECT_TEXT, DISPLAY_NAME, AVATAR]].concat(),
+            Self::Suspended | Self::SignedOut | Self::ReaderDeleted => MARKERS.to_vec(),
+            Self::Demoted => Vec::new(),
+        }
+    }
+
+    /// The status that a route with this need returns after the loss.
+    fn status(self, needs: Needs) -> StatusCode {
+        let hides = |marker| self.hidden().contains(&marker);
+        match needs {
+            Needs::Nothing => StatusCode::OK,
+            _ if self.hidden() == MARKERS => StatusCode::UNAUTHORIZED,
+            Needs::Admin | Needs::Record if self == Self::Demoted => StatusCode::FORBIDDEN,
+            Needs::Channel if hides(CHANNEL) => StatusCode::NOT_FOUND,
+            Needs::Attachment if hides(FILE_BYTES) => StatusCode::NOT_FOUND,
+            Needs::Avatar if hides(AVATAR) => StatusCode::NOT_FOUND,
+            Needs::Session
+            | Needs::Admin
+            | Needs::Record
+            | Needs::Channel
+            | Needs::Attachment
+            | Needs::Avatar => StatusCode::OK,
+        }
+    }
+
+    /// Returns whether the content still exists for others, and so belongs in a backup.
+    const fn keeps_content(self) -> bool {
+        matches!(self, Self::DeletedForSelf | Self::Kicked | Self::Left)
+    }
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Mode {
+    Plain,
+    Stale,
+    MinIndex,
+    AtIndex,
+}
+
+/// The result of one read.
+#[derive(Debug)]
+struct Reading {
+    description: String,
+    needs: Needs,
+    status: StatusCode,
+    markers: BTreeSet<&'static str>,
+}
+
+struct Team {
+    node: Node,
+    ann: String,
+    bob: String,
+    cat: String,
+    message: String,
+    direct_message: String,
+    file: String,
+    avatar: String,
+    /// An index at which Bob could read everything.
+    index: u64,
+}
+
+impl Team {
+    async fn start(is_private: bool) -> Self {
+        let node = Node::at_newest_level();
+        let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
+        let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;
+        let ann = owner.json["token"].as_str().unwrap().to_owned();
+        let (bob, cat) = (node.register("bob").await, node.register("cat").await);
+        let write =
+            async |token: &str, request: &str, body| write(&node, token, request, body).await;
+        let id = |json: Value| json["id"].as_str().unwrap().to_owned();
+        write(&ann, "PATCH /v1/admin/users/bob", json!({"role": "owner"})).await;
+        let channel = json!({"name": CHANNEL, "topic": TOPIC, "private": is_private});
+        write(&ann, "POST /v1/channels", channel).await;
+        for user in ["bob", "cat"] {
+            write(&ann, &format!("POST /v1/channels/{CHANNEL}/invites"), json!({"user": user}))
+                .await;
+        }
+        let avatar = id(upload(&node, &cat, "me.png", AVATAR.into()).await.json);
+        write(&cat, "PUT /v1/me/picture", json!({"file": avatar})).await;
+        write(&cat, "PATCH /v1/me", json!({"display_name": DISPLAY_NAME})).await;
+        let file = id(upload(&node, &cat, FILE_NAME, FILE_BYTES.into()).await.json);
+        let thumbnail = node.request(Method::PUT, &format!("/v1/files/{file}/preview"));
+        Answer::of(thumbnail.bearer_auth(&cat).header("content-type", "image/png").body(THUMBNAIL))
+            .await;
+        let message = json!({"to": format!("#{CHANNEL}"), "text": TEXT, "files": [file]});
+        let message = id(write(&cat, "POST /v1/messages", message).await);
+        let direct_message = node.send(&cat, "@bob", DIRECT_TEXT).await;
+        for id in [&message, &direct_message] {
+            write(&bob, &format!("PUT /v1/messages/{id}/pin"), Value::Null).await;
+            write(&bob, &format!("PUT /v1/messages/{id}/saved"), Value::Null).await;
+        }
+        let index = node.service.applied_now();
+        Self { node, ann, bob, cat, message, direct_message, file, avatar, index }
+    }
+
+    async fn apply(&self, loss: Loss) {
+        let Self { node, ann, bob, cat, message, direct_message, .. } = self;
+        let write =
+            async |token: &str, request: &str, body| write(node, token, request, body).await;
+        let (channel, bob_as_user) = (format!("/v1/channels/{CHANNEL}"), "/v1/admin/users/bob");
+        let deletion = json!({"password": PASSWORD, "erase_messages": true});
+        let (token, request, body) = match loss {
+            Loss::DeletedForSelf | Loss::DeletedByAuthor => {
+                let token = if loss == Loss::DeletedForSelf { bob } else { cat };
+                write(token, &format!("DELETE /v1/messages/{direct_message}"), Value::Null).await;
+                (token, format!("DELETE /v1/messages/{message}"), Value::Null)
+            }
+            Loss::DeletedByModerator => {
+                (ann, format!("POST /v1/messages/{message}/remove"), Value::Null)
+            }
+            Loss::Kicked => (ann, format!("DELETE {channel}/members/bob"), Value::Null),
+            Loss::Left => (bob, format!("POST {channel}/leave"), Value::Null),
+            Loss::PrivateChannelDeleted | Loss::PublicChannelDeleted => {
+                (ann, format!("DELETE {channel}"), Value::Null)
+            }
+            Loss::MessageRetention => (ann, format!("PATCH {channel}"), json!({"retention": 5})),
+            Loss::FileRetention => (ann, "PATCH /v1/admin/files".into(), json!({"retention": 5})),
+            Loss::AuthorDeleted => (cat, "DELETE /v1/me".into(), deletion),
+            Loss::Suspended => (ann, format!("PATCH {bob_as_user}"), json!({"suspended": true})),
+            Loss::SignedOut => (bob, "POST /v1/logout".into(), Value::Null),
+            Loss::ReaderDeleted => (bob, "DELETE /v1/me".into(), deletion),
+            Loss::Demoted => (ann, format!("PATCH {bob_as_user}"), json!({"role": "member"})),
+        };
+        write(token, &request, body).await;
+        if matches!(loss, Loss::MessageRetention | Loss::FileRetention) {
+            let (_stop, stopped) = watch::channel(false);
+            tokio::spawn(node.service.clone().delete_expired(stopped));
+            let expired = async {
+                while node.get(&format!("/v1/files/{}", self.file), cat).await.status.is_success() {
+                    sleep(Duration::from_millis(100)).await;
+                }
+            };
+            timeout(Duration::from_secs(120), expired).await.unwrap();
+        }
+    }
+
+    /// Reads every route as Bob, in every mode that the route takes.
+    async fn read_all(&self, document: &Value) -> Vec<Reading> {
+        let mut readings = Vec::new();
+        for &(pattern, query, needs) in ROUTES {
+            let id = match needs {
+                Needs::Attachment => &self.file,
+                Needs::Avatar => &self.avatar,
+                Needs::Nothing | Needs::Session | Needs::Admin | Needs::Record | Needs::Channel => {
+                    &self.message
+                }
+            };
+            let path = pattern.replace("{name}", CHANNEL).replace("{user}", "cat");
+            let path = path.replace("{id}", id) + query;
+            let parameters = document["paths"][pattern]["get"]["parameters"].as_array().unwrap();
+            let takes_stale = parameters.iter().any(|it| it["name"] == "consistency");
+            for mode in [Mode::Plain, Mode::Stale, Mode::MinIndex, Mode::AtIndex] {
+                let (status, body) = match (pattern, mode) {
+                    ("/v1/events", Mode::Plain) => self.replay().await,
+                    ("/v1/events", _) => continue,
+                    (_, Mode::Stale) if !takes_stale => continue,
+                    _ => self.read(Method::GET, &path, mode).await,
+                };
+                if matches!(needs, Needs::Attachment | Needs::Avatar) {
+                    assert_eq!(self.read(Method::HEAD, &path, mode).await.0, status, "HEAD {path}");
+                }
+                let markers = MARKERS.into_iter().filter(|marker| body.contains(marker)).collect();
+                readings.push(Reading {
+                    description: format!("{path} {mode:?}"),
+                    needs,
+                    status,
+                    markers,
+                });
+            }
+        }
+        readings
+    }
+
+    async fn read(&self, method: Method, path: &str, mode: Mode) -> (StatusCode, String) {
+        let separator = if path.contains('?') { '&' } else { '?' };
+        let stale = format!("{path}{separator}consistency=stale");
+        // The node may still be finishing the previous backup.
+        for _ in 0..600 {
+            let request = |path| self.node.request(method.clone(), path).bearer_auth(&self.bob);
+            let request = match mode {
+                Mode::Plain => request(path),
+                Mode::Stale => request(&stale),
+                Mode::MinIndex => request(path).header("Holdfast-Min-Index", self.index),
+                Mode::AtIndex => request(path).header("Holdfast-At-Index", self.index),
+            };
+            let response = request.send().await.unwrap();
+            if !matches!(response.status().as_u16(), 429 | 503) {
+                return (response.status(), response.text().await.unwrap());
+            }
+            sleep(Duration::from_millis(100)).await;
+        }
+        panic!("{path} stays unavailable");
+    }
+
+    /// Replays all events on a WebSocket.
+    async fn replay(&self) -> (StatusCode, String) {
+        let mut socket = self.node.connect().await;
+        kit::say(&mut socket, &kit::hello(&self.bob, Some("0"))).await;
+        let first = kit::hear(&mut socket).await;
+        if first["type"] != "ready" {
+            assert_eq!(first["error"]["code"], "session_ended", "{first}");
+            return (StatusCode::UNAUTHORIZED, String::new());
+        }
+        let last = self.node.send(&self.ann, "@bob", "end of the replay").await;
+        let mut frames = String::new();
+        loop {
+            let frame = kit::hear(&mut socket).await;
+            if frame["message"]["id"] == last {
+                return (StatusCode::OK, frames);
+            }
+            // The notices that Bob is out of a channel have to name it.
+            if frame["type"] != "member" && frame["type"] != "channel_deleted" {
+                frames.push_str(&frame.to_string());
+            }
+        }
+    }
+}
+
+/// Sends `METHOD PATH`, with a body unless that is null, and expects success.
+async fn write(node: &Node, token: &str, request: &str, body: Value) -> Value {
+    let (method, path) = request.split_once(' ').unwrap();
+    let body = Some(body).filter(|body| !body.is_null());
+    let response = node.call(method.parse().unwrap(), path, Some(token), body).await;
+    assert!(response.status.is_success(), "{request}: {}", response.json);
+    response.json
+}
+
+/// Returns a line for each read that is wrong after the loss.
+async fn violations(loss: Loss, document: &Value) -> Vec<String> {
+    let team = Team::start(loss != Loss::PublicChannelDeleted).await;
+    let before = team.read_all(document).await;
+    for reading in &before {
+        assert_eq!(reading.status, StatusCode::OK, "{reading:?}");
+    }
+    let in_chat = before.iter().filter(|reading| reading.needs != Needs::Record);
+    let seen: BTreeSet<_> = in_chat.flat_map(|reading| reading.markers.clone()).collect();
+    assert_eq!(seen, BTreeSet::from(MARKERS), "every marker is visible at first");
+    team.apply(loss).await;
+    let after = team.read_all(document).await;
+    let check = |(before, after): (Reading, Reading)| {
+        let status = loss.status(after.needs);
+        let mut expected = before.markers;
+        expected.retain(|marker| status.is_success() && !loss.hidden().contains(marker));
+        let has_right_markers = if after.needs == Needs::Record && status.is_success() {
+            let is_erased = |marker: &&str| *marker != CHANNEL && loss.hidden().contains(marker);
+            loss.keeps_content() || !after.markers.iter().any(is_erased)
+        } else {
+            // The author's display name and the channel's name are shown with a message, and go with it.
+            let is_incidental = |marker: &&str| [DISPLAY_NAME, CHANNEL].contains(marker);
+            after.markers.is_subset(&expected)
+                && expected.difference(&after.markers).all(is_incidental)
+        };
+        let is_right = after.status == status && has_right_markers;
+        (!is_right).then(|| {
+            let Reading { description, status: got, markers, .. } = after;
+            format!(
+                "{loss:?}, {description}: expected {status} {expected:?}, got {got} {markers:?}"
+            )
+        })
+    };
+    before.into_iter().zip(after).filter_map(check).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_read_outlives_its_permission() {
+    let served = api::rows().filter(|(method, _)| *method == "get").map(|(_, path)| path);
+    let covered: BTreeSet<_> = ROUTES.iter().map(|(pattern, ..)| *pattern).collect();
+    assert_eq!(covered, served.collect(), "every read route must be in ROUTES");
+    let document = openapi::document();
+    let mut found = Vec::new();
+    // A few at a time, so that the waits for retention overlap.
+    for losses in Loss::ALL.chunks(5) {
+        found.extend(
+            join_all(losses.iter().map(|loss| violations(*loss, &document))).await.concat(),
+        );
+    }
+    assert!(found.is_empty(), "{}", found.join("\n"));
+}
+
+#[tokio::test]
+async fn a_retried_write_does_not_show_a_message_after_a_kick() {
+    let team = Team::start(true).await;
+    let (key, path) = (fresh_key(), format!("/v1/messages/{}", team.message));
+    let react = || {
+        let request = team.node.request(Method::PUT, &format!("{path}/reactions/%F0%9F%91%8D"));
+        Answer::of(request.bearer_auth(&team.bob).header("Idempotency-Key", &key))
+    };
+    assert_eq!(react().await.json["text"], TEXT);
+    team.apply(Loss::Kicked).await;
+    write(&team.node, &team.cat, &format!("PATCH {path}"), json!({"text": "news"})).await;
+    let retried = react().await;
+    assert_eq!((retried.status, &retried.json["text"]), (StatusCode::OK, &Value::Null));
+}
+
+#[tokio::test]
+async fn the_pagination_of_an_earlier_search_does_not_reveal_a_deleted_text() {
+    let team = Team::start(true).await;
+    let search = async |word: &str| {
+        let path = format!("/v1/search?q={word}&limit=1");
+        team.read(Method::GET, &path, Mode::AtIndex).await.1
+    };
+    team.node.send(&team.cat, "@bob", "later").await;
+    let nothing = search("absent").await;
+    assert_ne!(search("direct").await, nothing);
+    assert_eq!(search("later").await, nothing);
+    let path = format!("DELETE /v1/messages/{}", team.direct_message);
+    write(&team.node, &team.cat, &path, Value::Null).await;
+    assert_eq!(search("direct").await, nothing);
+}
