@@ -34,6 +34,7 @@
 //! - `survivors`: two of three are lost and the last one goes on; who kills the wrong one is told whom to start
 //! - `team`: people are invited, promoted and suspended while machines are upgraded and die
 //! - `upgrade`: one node after the other starts again with the next build
+//! - `uploads`: files go up and down with curl, `tus-js-client` and `chatctl`, also behind nginx
 //! - `wal_tools`: a log is shown, checked and mended once its node has stopped
 //! - `namespaces`: five hosts of their own, partitioned and healed
 
@@ -74,6 +75,7 @@ mod stream;
 mod survivors;
 mod team;
 mod upgrade;
+mod uploads;
 mod wal_tools;
 
 use std::{path::Path, process::Command};

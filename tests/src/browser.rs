@@ -150,6 +150,17 @@ async fn tools() -> Result<Tools, Missing> {
     Ok(Tools { node, chromium })
 }
 
+/// Returns a command that runs a script of `tests/browser` with Node, after installing the npm packages.
+///
+/// # Errors
+/// Node or npm is missing, or the packages cannot be installed.
+pub async fn node_script(path: &str) -> Result<Command, Missing> {
+    let mut command = script(&program("node", "nodejs")?);
+    packages().await?;
+    command.arg(path);
+    Ok(command)
+}
+
 /// Have the packages that the lock file names, and no others.
 async fn packages() -> Result<(), Missing> {
     let wanted = Path::new(FOLDER).join("package-lock.json");

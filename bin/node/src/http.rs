@@ -46,7 +46,7 @@ use axum::{
     body::HttpBody as _,
     extract::{ConnectInfo, MatchedPath, Request, State},
     http::{HeaderName, HeaderValue, Method, header},
-    middleware::{Next, from_fn_with_state},
+    middleware::{Next, from_fn, from_fn_with_state},
     response::{IntoResponse, Response},
 };
 use chat::TokenHash;
@@ -251,7 +251,7 @@ impl Api {
 }
 
 fn router(api: Api) -> Router {
-    api::routes()
+    let routes = api::routes()
         .fallback(async || {
             Refusal::not_found("there is no such path", "compare it with the API of this version")
         })
@@ -259,7 +259,9 @@ fn router(api: Api) -> Router {
         .layer(from_fn_with_state(api.clone(), frame))
         .layer(from_fn_with_state(api.clone(), origin::guard))
         .layer(from_fn_with_state(api.clone(), measure))
-        .with_state(api)
+        .with_state(api);
+    // The layers of a router run after routing, which is too late to override the method.
+    Router::new().fallback_service(routes).layer(from_fn(tus::middleware))
 }
 
 /// The outermost layer counts each answer under the pattern of its route, never under its path.

@@ -14,7 +14,7 @@ mod excerpt;
 mod folded;
 mod index;
 mod part;
-mod query;
+pub(crate) mod query;
 mod terms;
 
 pub(crate) use self::{

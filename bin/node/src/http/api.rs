@@ -24,7 +24,10 @@ use super::{Api, events, openapi, page, scrape};
 #[cfg(test)]
 use super::{
     error::ErrorBody,
-    schema::{DecimalId, EraseWithin, Glob, Limit, Name, Seq},
+    schema::{
+        DecimalId, EraseWithin, FileBytes, Glob, Limit, Name, NodeNumber, PreferenceKey,
+        SearchText, Seq, UploadMetadata,
+    },
 };
 
 /// The routes of one file.
@@ -104,7 +107,20 @@ pub(super) fn routes() -> Router<Api> {
 #[cfg(test)]
 pub(super) fn described() -> Description {
     #[derive(OpenApi)]
-    #[openapi(components(schemas(ErrorBody, DecimalId, EraseWithin, Glob, Limit, Name, Seq)))]
+    #[openapi(components(schemas(
+        ErrorBody,
+        DecimalId,
+        EraseWithin,
+        FileBytes,
+        Glob,
+        Limit,
+        Name,
+        NodeNumber,
+        PreferenceKey,
+        SearchText,
+        Seq,
+        UploadMetadata
+    )))]
     struct Shared;
 
     TABLES.iter().fold(Shared::openapi(), |all, table| all.merge_from((table.describe)()))

@@ -4,18 +4,25 @@
 use chat::{
     RequestId,
     limits::{
-        DISPLAY_NAME_BYTES_MAX, EMOJI_BYTES_MAX, ERASE_WITHIN_US_MAX, ERASE_WITHIN_US_MIN,
-        GLOB_BYTES_MAX, NAME_BYTES_MAX, PAGE_DEFAULT, PAGE_MAX, PASSWORD_CHARS_MAX,
-        PASSWORD_CHARS_MIN, SECOND_US, STATUS_BYTES_MAX, TEXT_BYTES_MAX, TOPIC_BYTES_MAX,
+        ALL_FILES_BYTES_MAX, DISPLAY_NAME_BYTES_MAX, EMOJI_BYTES_MAX, ERASE_WITHIN_US_MAX,
+        ERASE_WITHIN_US_MIN, FILE_BYTES_MAX, FILES_PER_MESSAGE_MAX, GLOB_BYTES_MAX, GROUP_MAX,
+        INVITE_CHANNELS_MAX, INVITE_LIFETIME_US_MAX, INVITE_LIFETIME_US_MIN, INVITE_USES_MAX,
+        NAME_BYTES_MAX, PAGE_DEFAULT, PAGE_MAX, PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN,
+        PIECE_BYTES_MAX, PREFERENCE_BYTES_MAX, PREFERENCE_KEY_BYTES_MAX, RETENTION_US_MAX,
+        RETENTION_US_MIN, SECOND_US, STATUS_BYTES_MAX, TEXT_BYTES_MAX, TOPIC_BYTES_MAX,
+        UPLOAD_METADATA_BYTES_MAX,
     },
 };
+use replication::{MIN_COPIES_MAX, SPAN_MAX};
 use utoipa::{
     PartialSchema, ToSchema,
     openapi::{
-        KnownFormat, ObjectBuilder, RefOr, SchemaFormat, Type,
+        ArrayBuilder, KnownFormat, ObjectBuilder, Ref, RefOr, SchemaFormat, Type,
         schema::{Schema, SchemaType},
     },
 };
+
+use crate::{config::NODE_ID_MAX, search::query::QUERY_BYTES_MAX};
 
 const UUID_7: &str =
     "^[0-9A-Fa-f]{8}-[0-9A-Fa-f]{4}-7[0-9A-Fa-f]{3}-[89ABab][0-9A-Fa-f]{3}-[0-9A-Fa-f]{12}$";
@@ -95,9 +102,45 @@ schemas! {
     /// Seconds that the text of a deleted message may stay in a file.
     EraseWithin => number(ERASE_WITHIN_US_MIN / SECOND_US, ERASE_WITHIN_US_MAX / SECOND_US),
     /// How long messages are kept: seconds, `forever`, or `default` for what holds everywhere.
-    Retention => text(1, usize::MAX)
+    /// The range also applies to seconds that are given as a string.
+    Retention => number(RETENTION_US_MIN / SECOND_US, RETENTION_US_MAX / SECOND_US)
+        .schema_type(SchemaType::from_iter([Type::String, Type::Integer]))
         .pattern(Some("^([0-9]+|forever|default)$"))
         .examples(["2592000", "forever"]),
+    /// The size of a file in bytes. The team's own limit may be lower.
+    FileBytes => number(0, FILE_BYTES_MAX),
+    /// The total size of all files in bytes.
+    AllFilesBytes => number(0, ALL_FILES_BYTES_MAX),
+    /// Comma-separated pairs of a key and a base64 value, as in tus 1.0.
+    UploadMetadata => text(0, UPLOAD_METADATA_BYTES_MAX).examples(["filename cGxhbi5wZGY="]),
+    /// A PNG, JPEG, GIF, WebP or AVIF image. The length counts bytes.
+    Thumbnail => text(1, PIECE_BYTES_MAX)
+        .format(Some(SchemaFormat::KnownFormat(KnownFormat::Binary))),
+    /// The id of a node.
+    NodeNumber => number(1, NODE_ID_MAX),
+    /// The id of a node's data directory, as the cluster status shows it.
+    DiskId => text(32, 32).pattern(Some("^[0-9A-Fa-f]{32}$")),
+    /// A timeout in the cluster settings, in milliseconds. The effective minimum depends on the node's heartbeat:
+    /// it is `min_delay_ms` of `GET /v1/admin/cluster/settings`.
+    ClusterTimeout => number(1, SPAN_MAX.0 / 1_000),
+    /// The number of disks that hold every acknowledged write.
+    MinCopies => number(1, MIN_COPIES_MAX.into()),
+    /// The number of people who can register with one invitation.
+    InviteUses => number(1, INVITE_USES_MAX.into()),
+    /// The lifetime of an invitation in seconds.
+    InviteLifetime => number(INVITE_LIFETIME_US_MIN / SECOND_US, INVITE_LIFETIME_US_MAX / SECOND_US),
+    /// The channels that an invitation adds its users to.
+    InviteChannels => list::<Name>(0, INVITE_CHANNELS_MAX),
+    /// The members of a group conversation other than the caller.
+    GroupMembers => list::<Name>(2, GROUP_MAX - 1),
+    /// The ids of a message's attachments.
+    Attachments => list::<DecimalId>(0, FILES_PER_MESSAGE_MAX),
+    /// The name of a preference.
+    PreferenceKey => text(1, PREFERENCE_KEY_BYTES_MAX).pattern(Some("^[A-Za-z0-9._:-]+$")),
+    /// The value of a preference: one line, or empty to remove it. The length counts bytes of UTF-8.
+    PreferenceValue => text(0, PREFERENCE_BYTES_MAX),
+    /// A search query. The length counts bytes of UTF-8.
+    SearchText => text(0, QUERY_BYTES_MAX),
     /// Items of a page.
     Limit => number(1, PAGE_MAX as u64).default(Some(PAGE_DEFAULT.into())),
 }
@@ -108,6 +151,12 @@ fn text(min: usize, max: usize) -> ObjectBuilder {
         .schema_type(SchemaType::Type(Type::String))
         .min_length((min > 0).then_some(min))
         .max_length((max < usize::MAX).then_some(max))
+}
+
+/// An array with a limited number of items.
+fn list<Item: ToSchema>(min: usize, max: usize) -> ArrayBuilder {
+    let items = ArrayBuilder::new().items(Ref::from_schema_name(Item::name()));
+    items.min_items((min > 0).then_some(min)).max_items(Some(max))
 }
 
 /// A whole number within bounds.

@@ -5,6 +5,7 @@ mod changes;
 mod channel_deletion;
 mod conformance;
 mod cursor;
+mod downloads;
 mod events;
 mod faces;
 mod files;
@@ -18,9 +19,11 @@ mod page;
 mod paging;
 mod past;
 mod plain;
+mod read_access;
 mod retold;
 mod revocation;
 mod routes;
+mod schema_limits;
 mod scrape;
 mod search;
 mod service;
@@ -29,6 +32,7 @@ mod shares;
 mod slow;
 mod talk;
 mod team;
+mod tus;
 
 /// A fresh key of a write.
 fn fresh_key() -> String {

@@ -3,20 +3,29 @@
 
 use std::collections::BTreeMap;
 
-use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use axum::{
+    extract::Request,
+    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header},
+    middleware::Next,
+    response::{IntoResponse as _, Response},
+};
 use base64::{
     Engine as _, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
 };
 use chat::{NewFile, limits, plain};
 
-use super::error::Refusal;
+use super::{error::Refusal, request::is_encoded};
 
 pub(super) const RESUMABLE: HeaderName = HeaderName::from_static("tus-resumable");
 pub(super) const VERSION_HEADER: HeaderName = HeaderName::from_static("tus-version");
 pub(super) const LENGTH: HeaderName = HeaderName::from_static("upload-length");
 pub(super) const OFFSET: HeaderName = HeaderName::from_static("upload-offset");
 pub(super) const METADATA: HeaderName = HeaderName::from_static("upload-metadata");
+pub(super) const EXPIRES: HeaderName = HeaderName::from_static("upload-expires");
+const EXTENSION: HeaderName = HeaderName::from_static("tus-extension");
+const MAX_SIZE: HeaderName = HeaderName::from_static("tus-max-size");
+const METHOD_OVERRIDE: HeaderName = HeaderName::from_static("x-http-method-override");
 /// The version of the protocol.
 pub(super) const VERSION: HeaderValue = HeaderValue::from_static("1.0.0");
 
@@ -25,11 +34,80 @@ pub(super) const ANY_KIND: &str = "application/octet-stream";
 /// What a file is called whose sender does not say.
 const ANY_NAME: &str = "file";
 
+/// The metadata keys that describe a file. The value of any other key may be binary.
+const TEXT_KEYS: [&str; 6] = ["filename", "name", "filetype", "type", "width", "height"];
+
 /// Padding or none: people make it with tools of many kinds.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &alphabet::STANDARD,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
+
+/// The extensions that this node implements.
+const EXTENSIONS: &str = "creation,creation-with-upload,expiration,termination";
+/// The content type of a chunk.
+const CHUNK_TYPE: &str = "application/offset+octet-stream";
+/// Headers of upload protocols and extensions that this node does not implement. Ignoring one would store an empty or
+/// partial file and report success.
+const UNSUPPORTED: [(&str, &str); 5] = [
+    ("upload-concat", "parallel uploads (the tus extension `concatenation`)"),
+    (
+        "upload-defer-length",
+        "uploads of unknown length (the tus extension `creation-defer-length`)",
+    ),
+    ("upload-complete", "the IETF draft for resumable uploads"),
+    ("upload-incomplete", "the IETF draft for resumable uploads"),
+    ("content-range", "uploads with `Content-Range`"),
+];
+
+/// Middleware in front of the router. On the upload paths it applies `X-HTTP-Method-Override`, and adds
+/// `Tus-Resumable` to every response, errors included.
+pub(super) async fn middleware(mut request: Request, next: Next) -> Response {
+    if !is_upload_path(request.uri().path()) {
+        return next.run(request).await;
+    }
+    let actual = request.method().clone();
+    let method = request.headers().get(METHOD_OVERRIDE).map(HeaderValue::as_bytes);
+    let mut response = match method.map_or_else(|| Ok(actual.clone()), Method::from_bytes) {
+        Ok(method) => {
+            let drops_body = method == Method::HEAD && actual != Method::HEAD;
+            *request.method_mut() = method;
+            let mut response = next.run(request).await;
+            if drops_body {
+                // The client would wait for the body that the length announces.
+                response.headers_mut().insert(header::CONTENT_LENGTH, 0.into());
+            }
+            response
+        }
+        Err(_invalid) => {
+            Refusal::malformed("`X-HTTP-Method-Override` must name an HTTP method").into_response()
+        }
+    };
+    response.headers_mut().insert(RESUMABLE, VERSION);
+    response
+}
+
+/// Returns whether this is `/v1/files` or `/v1/files/{id}`.
+fn is_upload_path(path: &str) -> bool {
+    path.strip_prefix("/v1/files").is_some_and(|rest| {
+        rest.is_empty() || rest.strip_prefix('/').is_some_and(|id| !id.contains('/'))
+    })
+}
+
+/// The response to `OPTIONS`.
+pub(super) fn capabilities(file_bytes_max: u64) -> Response {
+    let headers = [
+        (VERSION_HEADER, VERSION),
+        (EXTENSION, HeaderValue::from_static(EXTENSIONS)),
+        (MAX_SIZE, file_bytes_max.into()),
+    ];
+    (StatusCode::NO_CONTENT, headers).into_response()
+}
+
+/// Returns whether the client declares that it speaks tus. Other clients may use the same headers, under laxer rules.
+pub(super) fn is_declared(headers: &HeaderMap) -> bool {
+    headers.contains_key(RESUMABLE)
+}
 
 /// Checks that the client speaks this version, if it speaks the protocol.
 pub(super) fn check_version(headers: &HeaderMap) -> Result<(), Refusal> {
@@ -42,6 +120,77 @@ pub(super) fn check_version(headers: &HeaderMap) -> Result<(), Refusal> {
         "this node takes uploads by tus 1.0.0",
         "send `Tus-Resumable: 1.0.0`",
     ))
+}
+
+/// Rejects a request whose body is not the plain bytes of a file or chunk.
+pub(super) fn check_upload(headers: &HeaderMap) -> Result<(), Refusal> {
+    check_version(headers)?;
+    if let Some((_, feature)) = UNSUPPORTED.iter().find(|(name, _)| headers.contains_key(*name)) {
+        return Err(Refusal::new(
+            StatusCode::BAD_REQUEST,
+            "upload_unsupported",
+            format!("this node does not support {feature}"),
+            "use tus 1.0 with `Upload-Length`, and send the chunks one after another",
+        ));
+    }
+    if has_type(headers, "multipart/form-data") {
+        return Err(wrong_type(
+            "the request body must be the file itself, not a multipart form",
+            "with curl, use `--data-binary @FILE` instead of `-F`",
+        ));
+    }
+    if is_encoded(headers) { Err(Refusal::encoded()) } else { Ok(()) }
+}
+
+/// Requires the content type of a chunk from a client that speaks tus.
+pub(super) fn check_chunk_type(headers: &HeaderMap) -> Result<(), Refusal> {
+    if !is_declared(headers) || has_type(headers, CHUNK_TYPE) {
+        return Ok(());
+    }
+    Err(wrong_type(
+        "a tus chunk has the wrong content type",
+        "send `Content-Type: application/offset+octet-stream`",
+    ))
+}
+
+/// Returns the size of the file that a `POST` creates. `body_bytes` is the length of its body, if that is known.
+pub(super) fn file_size(headers: &HeaderMap, body_bytes: Option<u64>) -> Result<u64, Refusal> {
+    if number(headers, &OFFSET)?.is_some_and(|offset| offset > 0) {
+        return Err(Refusal::malformed("a new upload starts at offset 0: continue one with PATCH"));
+    }
+    if let Some(length) = number(headers, &LENGTH)? {
+        return Ok(length);
+    }
+    // Such a body is not the whole file.
+    if has_type(headers, CHUNK_TYPE) || is_declared(headers) && body_bytes == Some(0) {
+        return Err(Refusal::malformed("a tus upload needs `Upload-Length`"));
+    }
+    body_bytes.ok_or_else(|| {
+        Refusal::malformed("`Upload-Length` or `Content-Length` says how long the file is")
+    })
+}
+
+/// Returns the `Upload-Metadata` that `HEAD` must repeat to a client that speaks tus.
+pub(super) fn verbatim_metadata(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
+    let text = headers.get(METADATA).and_then(|value| value.to_str().ok());
+    let Some(text) = text.filter(|text| is_declared(headers) && !text.is_empty()) else {
+        return Ok(None);
+    };
+    limits::upload_metadata(text).map_err(|_too_long| {
+        let bytes_max = limits::UPLOAD_METADATA_BYTES_MAX;
+        Refusal::malformed(format!("`Upload-Metadata` is longer than {bytes_max} bytes"))
+    })?;
+    Ok(Some(text.to_owned()))
+}
+
+fn has_type(headers: &HeaderMap, expected: &str) -> bool {
+    let given = headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes);
+    let essence = given.and_then(|given| given.split(|byte| *byte == b';').next());
+    essence.is_some_and(|essence| essence.trim_ascii().eq_ignore_ascii_case(expected.as_bytes()))
+}
+
+fn wrong_type(message: &str, hint: &str) -> Refusal {
+    Refusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "content_type_unsupported", message, hint)
 }
 
 /// Reads a header that is a number of bytes.
@@ -81,8 +230,9 @@ fn metadata(headers: &HeaderMap) -> Result<BTreeMap<String, String>, Refusal> {
     let pairs = value.to_str().ok().ok_or_else(malformed)?.split(',').map(str::trim);
     let pair = |pair: &str| {
         let (key, value) = pair.split_once(' ').unwrap_or((pair, ""));
-        let value = String::from_utf8(BASE64.decode(value.trim()).ok()?).ok()?;
-        Some((key.to_ascii_lowercase(), value))
+        let (key, value) = (key.to_ascii_lowercase(), BASE64.decode(value.trim()).ok()?);
+        let is_text = TEXT_KEYS.contains(&key.as_str());
+        Some((key, if is_text { String::from_utf8(value).ok()? } else { String::new() }))
     };
     pairs.filter(|text| !text.is_empty()).map(|text| pair(text).ok_or_else(malformed)).collect()
 }

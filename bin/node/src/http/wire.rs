@@ -18,8 +18,8 @@ use utoipa::{IntoParams, ToSchema};
 pub(super) use self::{cluster::*, face::*, file::*, message::*, search::*, settings::*, team::*};
 #[cfg(test)]
 use super::schema::{
-    Caption, DecimalId, Glob, Label, Limit, Name, Password, Role, Seq, Target, Text, Time, Token,
-    Topic, Uuid7,
+    Attachments, Caption, DecimalId, Glob, Label, Limit, Name, Password, Role, Seq, Target, Text,
+    Time, Token, Topic, Uuid7,
 };
 pub(super) use crate::clock::utc::rfc3339;
 use crate::service::{self, Account, Draft, HistoryPage};
@@ -108,7 +108,7 @@ pub(super) struct SendMessage {
     pub(super) after_request: Option<String>,
     /// The files that it brings: with one, the text may be empty.
     #[serde(default)]
-    #[cfg_attr(test, schema(value_type = Vec<DecimalId>))]
+    #[cfg_attr(test, schema(value_type = Attachments))]
     pub(super) files: Vec<Id>,
 }
 

@@ -189,7 +189,7 @@ async fn preferences(
 /// (`1`), with the id of a conversation, and `quiet` (`22:00-07:00`).
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/me/preferences/{key}", tag = "account", request_body = wire::SetPreference,
-    params(("key" = String, Path, description = "its name")),
+    params(("key" = super::PreferenceKey, Path, description = "its name")),
     responses((status = 204, description = "it is kept")),
 ))]
 async fn set_preference(

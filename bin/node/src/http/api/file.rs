@@ -7,12 +7,16 @@ use axum::{
     Json,
     body::{Body, HttpBody as _},
     extract::{Request, State},
-    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header},
+    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
 };
-use chat::{FileId, Picture, Rejection, limits::PIECE_BYTES_MAX};
+use chat::{
+    FileId, FileView, Picture, Rejection, UploadView,
+    limits::{FILE_BYTES_MAX, PIECE_BYTES_MAX},
+};
 use futures_util::{TryStreamExt as _, stream};
 use tokio::time::timeout;
+use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 use super::super::{
     Api,
@@ -21,12 +25,13 @@ use super::super::{
     range,
     range::Asked,
     request,
-    request::{Key, Params, Segment, is_encoded, whole},
+    request::{Key, Params, Segment, whole},
     tus, wire,
 };
 #[cfg(test)]
 use super::super::{request::Fresh, schema};
 use crate::{
+    clock::utc::http_date,
     config::size,
     service::{Call, Caller, Download, FileStanding, Upload},
 };
@@ -35,6 +40,8 @@ super::table! {
     get "/v1/admin/files" => all,
     patch "/v1/admin/files" => change,
     post "/v1/files" => begin,
+    options "/v1/files" => capabilities,
+    options "/v1/files/{id}" => file_capabilities,
     get "/v1/files/{id}" => show,
     patch "/v1/files/{id}" => go_on,
     delete "/v1/files/{id}" => give_up,
@@ -52,6 +59,10 @@ const SANDBOX: &str = "sandbox; default-src 'none'; img-src 'self'; style-src 'u
 /// body is the file: asked again under the same `Idempotency-Key`, it goes on where it ended.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/files", tag = "file", operation_id = "begin_file",
+    params(
+        ("Upload-Length" = Option<schema::FileBytes>, Header),
+        ("Upload-Metadata" = Option<schema::UploadMetadata>, Header),
+    ),
     responses(
         (status = 201, description = "the file; `Location` leads to it", body = wire::File),
         (status = 200, description = "the file, begun before under this key", body = wire::File),
@@ -65,27 +76,84 @@ async fn begin(
     key: Key,
     request: Request,
 ) -> Result<Response, Refusal> {
-    let headers = request.headers();
-    check(headers)?;
-    let length = tus::number(headers, &tus::LENGTH)?;
-    let body_bytes = request.body().size_hint().exact();
-    let bytes = length.or(body_bytes).ok_or_else(|| {
-        Refusal::malformed("`Upload-Length` or `Content-Length` says how long the file is")
-    })?;
-    let about = tus::describe(headers, bytes)?;
-    let FileStanding { about, mut received } = call.begin_file(caller, key.id, about).await?;
-    let is_known = received > 0;
-    if received < about.bytes && body_bytes != Some(0) {
-        let upload = call.upload(caller, about.id, None).await?;
-        received = receive(&api, upload, request.into_body(), 0).await?;
+    let (Parts { headers, .. }, body) = request.into_parts();
+    let (is_tus, body_bytes) = (tus::is_declared(&headers), body.size_hint().exact());
+    let FileStanding { about, mut received } =
+        match create(&call, caller, key, &headers, body_bytes).await {
+            Ok(created) => created,
+            Err(refusal) => return Err(refuse(&api, &headers, body, refusal).await),
+        };
+    let id = about.id;
+    let is_repeated = received > 0 && key.is_given && !is_tus;
+    if (received < about.bytes || about.bytes == 0) && body_bytes != Some(0) {
+        let upload = call.upload(caller, id, None).await?;
+        received = receive(&api, upload, body, 0).await?;
     }
-    let status = if is_known && key.is_given { StatusCode::OK } else { StatusCode::CREATED };
-    let location = format!("/v1/files/{}", about.id);
+    let status = if is_repeated { StatusCode::OK } else { StatusCode::CREATED };
     let mut response = (status, Json(wire::File::from(about))).into_response();
-    let headers = response.headers_mut();
-    headers.extend(HeaderValue::try_from(location).ok().map(|path| (header::LOCATION, path)));
-    tell_offset(headers, received);
+    put(response.headers_mut(), header::LOCATION, format!("/v1/files/{id}"));
+    put_progress(response.headers_mut(), received, call.unsent_file(caller, id).as_ref());
     Ok(response)
+}
+
+/// Validates the headers of a `POST`, and creates the file that they describe.
+async fn create(
+    call: &Call,
+    caller: Caller,
+    key: Key,
+    headers: &HeaderMap,
+    body_bytes: Option<u64>,
+) -> Result<FileStanding, Refusal> {
+    tus::check_upload(headers)?;
+    let bytes = tus::file_size(headers, body_bytes)?;
+    if headers.contains_key(tus::LENGTH) && body_bytes.is_some_and(|bytes| bytes > 0) {
+        tus::check_chunk_type(headers)?;
+    }
+    let (about, metadata) = (tus::describe(headers, bytes)?, tus::verbatim_metadata(headers)?);
+    let created = call.begin_file(caller, key.id, about).await.map_err(|refusal| {
+        let mut refusal = Refusal::from(refusal);
+        if tus::is_declared(headers) && refusal.code == Rejection::FileTooLarge.code() {
+            // The protocol requires this status.
+            refusal.status = StatusCode::PAYLOAD_TOO_LARGE;
+        }
+        refusal
+    })?;
+    if let Some(metadata) = metadata {
+        call.set_upload_metadata(caller, created.about.id, metadata).await?;
+    }
+    Ok(created)
+}
+
+/// Discards the body of a request that is refused for a client's mistake, within the body timeout. A client that is
+/// cut off while it still sends, such as curl over HTTP/2, reports a network error instead of the reason.
+async fn refuse(api: &Api, headers: &HeaderMap, body: Body, refusal: Refusal) -> Refusal {
+    let is_sending = !headers.contains_key(header::EXPECT);
+    let is_bounded = body.size_hint().upper().is_some_and(|bytes| bytes <= FILE_BYTES_MAX);
+    if refusal.status.is_client_error() && is_sending && is_bounded {
+        let discard = body.into_data_stream().try_for_each(async |_bytes| Ok(()));
+        // The refusal is sent whether or not the body arrives.
+        drop(timeout(api.patience.body, discard).await);
+    }
+    refusal
+}
+
+/// The tus version, extensions and maximum file size of this node.
+#[cfg_attr(test, utoipa::path(
+    options, path = "/v1/files", tag = "file", operation_id = "upload_options", security(()),
+    responses((status = 204, description = "see `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
+))]
+async fn capabilities(call: Call, _: Params<wire::Nothing>) -> Response {
+    tus::capabilities(call.file_bytes_max())
+}
+
+/// The tus version, extensions and maximum file size of this node, as for `/v1/files`.
+#[cfg_attr(test, utoipa::path(
+    options, path = "/v1/files/{id}", tag = "file", operation_id = "file_options", security(()),
+    params(("id" = schema::DecimalId, Path)),
+    responses((status = 204, description = "see `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
+))]
+async fn file_capabilities(call: Call, query: Params<wire::Nothing>) -> Response {
+    capabilities(call, query).await
 }
 
 /// Send the next part of a file, from `Upload-Offset` on: so much must be there already, as `HEAD` tells.
@@ -104,22 +172,36 @@ async fn go_on(
     Segment(id): Segment,
     request: Request,
 ) -> Result<Response, Refusal> {
-    let headers = request.headers();
-    check(headers)?;
-    let offset = tus::number(headers, &tus::OFFSET)?;
-    let offset =
-        offset.ok_or_else(|| Refusal::malformed("`Upload-Offset` says where it goes on"))?;
-    let upload = call.upload(caller, file_id(&id)?, Some(offset)).await?;
-    let received = receive(&api, upload, request.into_body(), offset).await?;
+    let (Parts { headers, .. }, body) = request.into_parts();
+    let (id, upload) = match resume(&call, caller, &id, &headers).await {
+        Ok(resumed) => resumed,
+        Err(refusal) => return Err(refuse(&api, &headers, body, refusal).await),
+    };
+    let offset = upload.received();
+    let received = receive(&api, upload, body, offset).await?;
     let mut response = StatusCode::NO_CONTENT.into_response();
-    tell_offset(response.headers_mut(), received);
+    put_progress(response.headers_mut(), received, call.unsent_file(caller, id).as_ref());
     Ok(response)
 }
 
-/// Bytes come as they are, and as this version of tus has them.
-fn check(headers: &HeaderMap) -> Result<(), Refusal> {
-    tus::check_version(headers)?;
-    if is_encoded(headers) { Err(Refusal::encoded()) } else { Ok(()) }
+/// Validates the headers of a `PATCH`, and opens the upload at their offset.
+async fn resume(
+    call: &Call,
+    caller: Caller,
+    id: &str,
+    headers: &HeaderMap,
+) -> Result<(FileId, Upload), Refusal> {
+    tus::check_upload(headers)?;
+    tus::check_chunk_type(headers)?;
+    let offset = tus::number(headers, &tus::OFFSET)?;
+    let offset =
+        offset.ok_or_else(|| Refusal::malformed("`Upload-Offset` says where it goes on"))?;
+    let (id, length) = (file_id(id)?, tus::number(headers, &tus::LENGTH)?);
+    let upload = call.upload(caller, id, Some(offset)).await?;
+    if length.is_some_and(|length| length != upload.size()) {
+        return Err(Refusal::malformed("`Upload-Length` cannot be changed"));
+    }
+    Ok((id, upload))
 }
 
 /// Puts a body, which begins at this place of the file, into the log as it comes. What is there already may come
@@ -149,9 +231,12 @@ async fn receive(api: &Api, mut upload: Upload, body: Body, from: u64) -> Result
     broken.map_or(Ok(received), Err)
 }
 
-fn tell_offset(headers: &mut HeaderMap, received: u64) {
-    headers.insert(tus::RESUMABLE, tus::VERSION);
+/// Adds the offset of an upload, and its expiry if it has not been sent.
+fn put_progress(headers: &mut HeaderMap, received: u64, unsent: Option<&UploadView>) {
     headers.insert(tus::OFFSET, received.into());
+    if let Some(date) = unsent.and_then(|upload| http_date(upload.expires_us)) {
+        put(headers, tus::EXPIRES, date);
+    }
 }
 
 /// A file, or a range of its bytes. `HEAD` tells how much of an upload has come.
@@ -163,6 +248,7 @@ fn tell_offset(headers: &mut HeaderMap, received: u64) {
     responses(
         (status = 200, description = "the file", body = String, content_type = "application/octet-stream"),
         (status = 206, description = "the range", body = String, content_type = "application/octet-stream"),
+        (status = 412, description = "another version of tus"),
         (status = 416, description = "it has no such bytes"),
     ),
 ))]
@@ -173,19 +259,38 @@ async fn show(
     Segment(id): Segment,
     _: Params<wire::Plain>,
 ) -> Result<Response, Refusal> {
+    tus::check_version(&headers)?;
     let FileStanding { about, received } = call.file(caller, file_id(&id)?)?;
-    let is_whole = received == about.bytes;
-    if method == Method::HEAD && !is_whole {
-        let mut response = StatusCode::OK.into_response();
-        tell_offset(response.headers_mut(), received);
-        response.headers_mut().insert(tus::LENGTH, about.bytes.into());
-        return Ok(response);
+    let mut response = match (received == about.bytes, method == Method::HEAD) {
+        (true, _) => contents(&call, caller, &about, &headers).await?,
+        (false, true) => StatusCode::OK.into_response(),
+        (false, false) => return Err(Rejection::FileNotWhole.into()),
+    };
+    let unsent = call.unsent_file(caller, about.id);
+    let headers = response.headers_mut();
+    put_progress(headers, received, unsent.as_ref());
+    headers.insert(tus::LENGTH, about.bytes.into());
+    if method == Method::HEAD {
+        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+        if let Some(upload) = unsent.filter(|upload| !upload.metadata.is_empty()) {
+            put(headers, tus::METADATA, upload.metadata);
+        }
     }
-    let tag = format!("\"{}\"", about.id);
-    let mut response = if range::is_known(&headers, &tag) && is_whole {
+    Ok(response)
+}
+
+/// The response with a complete file, or with the part of it that the request's headers select.
+async fn contents(
+    call: &Call,
+    caller: Caller,
+    about: &FileView,
+    request: &HeaderMap,
+) -> Result<Response, Refusal> {
+    let tag = format!("\"{}-{:x}\"", about.id, call.file_version(caller, about.id).await?);
+    let mut response = if range::is_known(request, &tag) {
         StatusCode::NOT_MODIFIED.into_response()
     } else {
-        let (status, part) = match range::asked(&headers, &tag, about.bytes) {
+        let (status, part) = match range::asked(request, &tag, about.bytes) {
             Asked::Whole => (StatusCode::OK, 0..about.bytes),
             Asked::Part(part) => (StatusCode::PARTIAL_CONTENT, part),
             Asked::Beyond => return Ok(beyond(about.bytes)),
@@ -204,8 +309,6 @@ async fn show(
     make_harmless(headers, Picture::of(&about.kind), &about.name);
     put(headers, header::ETAG, tag);
     headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
-    tell_offset(headers, received);
-    headers.insert(tus::LENGTH, about.bytes.into());
     Ok(response)
 }
 
@@ -238,11 +341,23 @@ fn make_harmless(headers: &mut HeaderMap, picture: Option<Picture>, name: &str) 
     put(
         headers,
         header::CONTENT_DISPOSITION,
-        format!("{place}; filename*=UTF-8''{}", encoded(name)),
+        format!("{place}; filename=\"{}\"; filename*=UTF-8''{}", ascii_name(name), encoded(name)),
     );
     headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(SANDBOX));
     // A deleted file is asked for again, and then is gone.
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-cache"));
+}
+
+/// The fallback name for clients that ignore `filename*`, such as curl (RFC 6266, appendix D). Accents are dropped.
+/// Whatever needs escaping, is not ASCII, or would make the saved file hidden becomes `_`.
+fn ascii_name(name: &str) -> String {
+    let letters = name.nfd().filter(|c| !is_combining_mark(*c));
+    let safe = |(at, c): (usize, char)| {
+        let is_plain = c.is_ascii_alphanumeric() || " !#$&'()+,-.=@[]^_{}~".contains(c);
+        if is_plain && (at, c) != (0, '.') { c } else { '_' }
+    };
+    let name: String = letters.enumerate().map(safe).collect();
+    if name.is_empty() { "_".to_owned() } else { name }
 }
 
 /// A name as RFC 8187 has it.
@@ -260,14 +375,19 @@ fn put(headers: &mut HeaderMap, name: HeaderName, value: String) {
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/files/{id}", tag = "file", operation_id = "give_up_file",
     params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "it is gone")),
+    responses(
+        (status = 204, description = "it is gone"),
+        (status = 412, description = "another version of tus"),
+    ),
 ))]
 async fn give_up(
     call: Call,
     caller: Caller,
     key: Key,
+    headers: HeaderMap,
     Segment(id): Segment,
 ) -> Result<StatusCode, Refusal> {
+    tus::check_version(&headers)?;
     call.drop_file(caller, key.id, file_id(&id)?).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -294,6 +414,7 @@ async fn preview(
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/files/{id}/preview", tag = "file",
     params(("id" = schema::DecimalId, Path)),
+    request_body(content = Option<schema::Thumbnail>, content_type = "image/*"),
     responses((status = 204, description = "it has one")),
 ))]
 async fn add_preview(

@@ -61,7 +61,7 @@ async fn add(
 /// Have a node leave for good.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/admin/cluster/nodes/{node}", tag = "admin",
-    params(("node" = u64, Path, description = "its number")),
+    params(("node" = super::NodeNumber, Path, description = "its number")),
     responses((status = 200, description = "it is no member", body = wire::Changed)),
 ))]
 async fn remove(
@@ -79,7 +79,7 @@ async fn remove(
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/nodes/{node}/replace", tag = "admin",
     request_body = wire::Replace,
-    params(("node" = u64, Path, description = "its number")),
+    params(("node" = super::NodeNumber, Path, description = "its number")),
     responses((status = 200, description = "it is a learner", body = wire::Changed)),
 ))]
 async fn replace(
@@ -131,7 +131,7 @@ async fn cluster_settings(
 /// switches that node off. The result appears in `GET /v1/cluster`, in `fence.drill` of the receiving node.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/nodes/{node}/fence", tag = "admin",
-    params(("node" = u64, Path, description = "the node to switch off")),
+    params(("node" = super::NodeNumber, Path, description = "the node to switch off")),
     responses((status = 202, description = "the command was started", body = wire::DrillStarted)),
 ))]
 async fn fence(
@@ -187,7 +187,7 @@ async fn set(
 /// clients.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/nodes/{node}/drain", tag = "admin",
-    params(("node" = u64, Path, description = "its number")),
+    params(("node" = super::NodeNumber, Path, description = "its number")),
     responses((status = 204, description = "it knows")),
 ))]
 async fn drain(
@@ -202,7 +202,7 @@ async fn drain(
 /// Let a node that was drained lead again.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/admin/cluster/nodes/{node}/drain", tag = "admin",
-    params(("node" = u64, Path, description = "its number")),
+    params(("node" = super::NodeNumber, Path, description = "its number")),
     responses((status = 204, description = "it knows")),
 ))]
 async fn undrain(

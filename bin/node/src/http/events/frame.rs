@@ -59,7 +59,7 @@ pub(in crate::http) struct SendFrame {
     after_request: Option<String>,
     /// The files that it brings: with one, the text may be empty.
     #[serde(default)]
-    #[cfg_attr(test, schema(value_type = Vec<DecimalId>))]
+    #[cfg_attr(test, schema(value_type = super::super::schema::Attachments))]
     files: Vec<Id>,
 }
 

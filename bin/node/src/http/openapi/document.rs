@@ -151,7 +151,7 @@ impl Kind {
         let parameters = operation["parameters"].as_array();
         let has = |name: &str| parameters.is_some_and(|all| all.iter().any(|p| p["name"] == name));
         Self {
-            is_write: method != "get",
+            is_write: !matches!(method, "get" | "options"),
             is_open: !operation["security"].is_null(),
             is_about_one: path.contains('{'),
             has_query: has("limit"),

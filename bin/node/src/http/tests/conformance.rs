@@ -43,11 +43,11 @@ impl Route {
     }
 
     fn is_open(self) -> bool {
-        OPEN.contains(&self.path)
+        OPEN.contains(&self.path) || self.method == "options"
     }
 
     fn is_write(self) -> bool {
-        self.method != "get"
+        !matches!(self.method, "get" | "options")
     }
 
     /// The path of something that is there.
@@ -370,6 +370,9 @@ async fn without_a_leader(world: &World, route: Route) {
     if alone.contains(&route.path) {
         let answer = Answer::of(request(&route.filled())).await;
         assert_eq!(answer.status, StatusCode::OK, "{}: it needs no leader", route.name());
+    } else if route.method == "options" {
+        let answer = Answer::of(request(&route.filled())).await;
+        assert_eq!(answer.status, StatusCode::NO_CONTENT, "{}: it needs no leader", route.name());
     } else if route.path != "/readyz" {
         // Readiness goes by the leader that is known, which the kit does not take away.
         let begun = std::time::Instant::now();

@@ -41,7 +41,10 @@ async fn a_picture_shows_somebody_to_everybody() {
     );
     let seen = node.request(Method::GET, &path).bearer_auth(&bob).send().await.unwrap();
     assert_eq!(seen.headers()["content-type"], "image/png");
-    assert_eq!(seen.headers()["content-disposition"], "inline; filename*=UTF-8''ann.png");
+    assert_eq!(
+        seen.headers()["content-disposition"],
+        "inline; filename=\"ann.png\"; filename*=UTF-8''ann.png"
+    );
     assert_eq!(seen.bytes().await.unwrap(), vec![7; 9]);
 
     let large = picture(&node, &ann, PIECE_BYTES_MAX + 1).await;

@@ -74,7 +74,10 @@ async fn a_file_is_sent_whole_and_comes_back() {
     assert_eq!(answer.bytes().await.unwrap(), sent);
     for (name, value) in [
         ("content-type", "image/png"),
-        ("content-disposition", "inline; filename*=UTF-8''tabl%C3%A9%201.png"),
+        (
+            "content-disposition",
+            "inline; filename=\"table 1.png\"; filename*=UTF-8''tabl%C3%A9%201.png",
+        ),
         ("x-content-type-options", "nosniff"),
         ("cache-control", "private, no-cache"),
         ("accept-ranges", "bytes"),

@@ -126,11 +126,11 @@ fn every_operation_says_all_there_is_to_know() {
         for status in ["400", "403", "503"] {
             assert!(responses.contains_key(status), "{at} {status}");
         }
-        let is_write = method != "get";
+        let is_write = !matches!(method, "get" | "options");
         assert_eq!(responses.contains_key("504"), is_write, "{at}");
         let open =
             ["/healthz", "/readyz", "/v1/openapi.json", "/v1/register", "/v1/login", "/v1/reset"];
-        let is_open = open.contains(&path);
+        let is_open = open.contains(&path) || method == "options";
         assert_eq!(operation["security"].is_null(), !is_open && path != "/v1/events", "{at}");
     }
 }

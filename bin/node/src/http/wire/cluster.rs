@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 #[cfg(test)]
-use super::super::schema::{DecimalId, Time};
+use super::super::schema::{ClusterTimeout, DecimalId, DiskId, MinCopies, NodeNumber, Time};
 
 /// The query of a state's hash.
 #[derive(Deserialize)]
@@ -30,6 +30,7 @@ pub(in crate::http) struct StateHash {
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct AddNode {
     /// The number in its certificate.
+    #[cfg_attr(test, schema(value_type = NodeNumber))]
     pub(in crate::http) node: u64,
     /// Where its peers reach it: `HOST:PORT`.
     #[cfg_attr(test, schema(example = "chat6.example.org:7410"))]
@@ -46,6 +47,7 @@ pub(in crate::http) struct AddNode {
 pub(in crate::http) struct Replace {
     /// The disk that is lost, as the cluster's status tells it; the one that the node has now, if none
     /// is named.
+    #[cfg_attr(test, schema(value_type = Option<DiskId>))]
     pub(in crate::http) disk: Option<String>,
 }
 
@@ -66,10 +68,13 @@ pub(in crate::http) struct SetCluster {
     /// Whether the cluster goes on with fewer voters when some are silent, down to the last one.
     pub(in crate::http) auto_shrink: Option<bool>,
     /// A voter that is silent for so many milliseconds is left out, 1 to 3600000.
+    #[cfg_attr(test, schema(value_type = Option<ClusterTimeout>))]
     pub(in crate::http) dead_after_ms: Option<u64>,
     /// One of two goes on alone after so many milliseconds without the other one, 1 to 3600000.
+    #[cfg_attr(test, schema(value_type = Option<ClusterTimeout>))]
     pub(in crate::http) solo_after_ms: Option<u64>,
     /// On how many disks an acknowledged write is at least, 1 or 2: with 2 a lone node takes none.
+    #[cfg_attr(test, schema(value_type = Option<MinCopies>))]
     pub(in crate::http) min_copies: Option<u8>,
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 #[cfg(test)]
-use super::super::schema::{DecimalId, Label, Limit, Retention, Time};
+use super::super::schema::{AllFilesBytes, DecimalId, FileBytes, Label, Limit, Retention, Time};
 use super::{Keep, rfc3339};
 
 /// A file.
@@ -77,8 +77,10 @@ pub(in crate::http) struct BackupQuery {
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct ChangeFiles {
     /// Bytes of a file, at most 100 MiB.
+    #[cfg_attr(test, schema(value_type = Option<FileBytes>))]
     file_bytes: Option<u64>,
     /// Bytes of all files, at most 50 GiB. One account may have a quarter of them.
+    #[cfg_attr(test, schema(value_type = Option<AllFilesBytes>))]
     all_bytes: Option<u64>,
     /// How long files are kept, even if their messages stay.
     #[cfg_attr(test, schema(value_type = Option<Retention>))]

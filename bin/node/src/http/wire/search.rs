@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 #[cfg(test)]
-use super::super::schema::{DecimalId, Limit};
+use super::super::schema::{DecimalId, Limit, SearchText};
 use super::Message;
 use crate::service;
 
@@ -18,7 +18,7 @@ use crate::service;
 pub(in crate::http) struct SearchQuery {
     /// Words and "phrases" that a text must have.
     #[serde(default)]
-    #[cfg_attr(test, param(value_type = Option<String>, example = "\"next week\" from:alice in:#general"))]
+    #[cfg_attr(test, param(value_type = Option<SearchText>, example = "\"next week\" from:alice in:#general"))]
     q: String,
     /// Only in this conversation: `#channel` or `@user`.
     #[serde(rename = "in")]

@@ -9,8 +9,8 @@ use utoipa::{IntoParams, ToSchema};
 
 #[cfg(test)]
 use super::super::schema::{
-    DecimalId, DisplayName, FilePath, Limit, Name, Password, Retention, Role, StatusText, Time,
-    Token,
+    DecimalId, DisplayName, FilePath, GroupMembers, InviteChannels, InviteLifetime, InviteUses,
+    Limit, Name, Password, PreferenceValue, Retention, Role, StatusText, Time, Token,
 };
 use super::{super::error::Refusal, Id, Registration, parse_id, rfc3339};
 use crate::{clock::utc, service};
@@ -21,12 +21,14 @@ use crate::{clock::utc, service};
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct NewInvite {
     /// How many may register by it, 1 to 10000; one, when nothing is said.
+    #[cfg_attr(test, schema(value_type = Option<InviteUses>))]
     uses: Option<u32>,
     /// For how many seconds; a week, when nothing is said.
+    #[cfg_attr(test, schema(value_type = Option<InviteLifetime>))]
     expires_in: Option<u64>,
     /// The channels that they are in from the start.
     #[serde(default)]
-    #[cfg_attr(test, schema(value_type = Vec<Name>))]
+    #[cfg_attr(test, schema(value_type = InviteChannels))]
     channels: Vec<String>,
 }
 
@@ -210,6 +212,7 @@ pub(in crate::http) struct Preferences {
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct SetPreference {
     /// Empty for nothing; at most 256 bytes of UTF-8 in one line.
+    #[cfg_attr(test, schema(value_type = PreferenceValue))]
     pub(in crate::http) value: String,
 }
 
@@ -219,7 +222,7 @@ pub(in crate::http) struct SetPreference {
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct OpenGroup {
     /// The others: 2 to 15.
-    #[cfg_attr(test, schema(value_type = Vec<Name>))]
+    #[cfg_attr(test, schema(value_type = GroupMembers))]
     pub(in crate::http) users: Vec<String>,
 }
 
