@@ -81,6 +81,7 @@ pub(super) struct Frames;
     params(wire::EventsQuery),
     responses(
         (status = 101, description = "the WebSocket stands"),
+        (status = 429, description = "the account has too many WebSockets"),
     ),
 ))]
 pub(super) async fn upgrade(
