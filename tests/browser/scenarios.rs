@@ -85,9 +85,10 @@ async fn large_files_are_uploaded_through_nginx() {
         return;
     }
     let mut cluster = Cluster::start(PROGRAMS, 1).await;
-    let proxies = ["", "client_max_body_size 100k;", "client_max_body_size 1k;"];
-    let proxies = proxies.map(|directives| Nginx::start(&cluster, directives));
-    let [Some(default), Some(strict), Some(tiny)] = &proxies else { return };
+    let start = async |directives| Nginx::start(&cluster, directives).await;
+    let Some(default) = start("").await else { return };
+    let strict = start("client_max_body_size 100k;").await.unwrap();
+    let tiny = start("client_max_body_size 1k;").await.unwrap();
     let urls = json!({"default": default.url(), "strict": strict.url(), "tiny": tiny.url()});
     play(&mut cluster, "nginx", urls).await;
 }

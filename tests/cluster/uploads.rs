@@ -89,7 +89,7 @@ async fn the_client_library_shrinks_its_chunks_to_the_limit_of_a_proxy() {
     file.write_all(&bytes).unwrap();
     for (limit, fits) in [("1m", true), ("100k", true), ("1k", false)] {
         let directives = format!("client_max_body_size {limit};");
-        let Some(nginx) = Nginx::start(&cluster, &directives) else { return };
+        let Some(nginx) = Nginx::start(&cluster, &directives).await else { return };
         let options = Options::new(vec![nginx.url().parse().unwrap()]);
         let options = Options { ca: Some(cluster.ca()), token: owner.token(), ..options };
         let client = Client::new(options).unwrap();

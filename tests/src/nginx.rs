@@ -3,11 +3,11 @@
 use std::{
     fs::{self, File},
     process::{Child, Command},
-    thread,
     time::{Duration, Instant},
 };
 
 use tempfile::TempDir;
+use tokio::time::sleep;
 
 use crate::{
     cluster::{Cluster, free_ports},
@@ -32,8 +32,7 @@ impl Nginx {
     ///
     /// # Panics
     /// When nginx does not start.
-    #[must_use]
-    pub fn start(cluster: &Cluster, directives: &str) -> Option<Self> {
+    pub async fn start(cluster: &Cluster, directives: &str) -> Option<Self> {
         let programs = program("nginx", "nginx")
             .and_then(|nginx| Ok((nginx, program("setpriv", "util-linux")?)));
         let (nginx, setpriv) =
@@ -77,7 +76,7 @@ impl Nginx {
             let is_running = child.try_wait().is_ok_and(|status| status.is_none());
             let log = fs::read_to_string(path("stderr")).unwrap_or_default();
             assert!(is_running && Instant::now() < deadline, "nginx did not start: {log}");
-            thread::sleep(Duration::from_millis(10));
+            sleep(Duration::from_millis(10)).await;
         }
         Some(Self { child, url: format!("https://127.0.0.1:{port}"), _directory: directory })
     }
