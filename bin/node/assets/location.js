@@ -23,8 +23,8 @@ const SIGNATURE_BYTES = 32;
 
 /**
  * Returns the image without location data. A file of any other format is returned as it is.
- * The format is detected from the content, because browsers give HEIC files no type. Rejects if the metadata of a
- * HEIF or TIFF image cannot be parsed.
+ * The format is detected from the content, because browsers give HEIC files no type. Rejects with a RangeError if
+ * a HEIF or TIFF image cannot be parsed. The error has no message, so that the UI shows a translated one.
  * @param {Blob} blob
  * @returns {Promise<Blob>}
  */
@@ -281,7 +281,7 @@ function boxes(bytes) {
     const fields = new Fields(bytes.subarray(start));
     const [short_size, type] = [fields.number(4), fields.text(4)];
     const size = short_size === 1 ? fields.number(8) : short_size || bytes.length - start;
-    if (size < fields.at) throw new RangeError('invalid box size');
+    if (size < fields.at) throw new RangeError();
     found.push({ type, start, body: bytes.subarray(start + fields.at, start + size) });
     start += size;
   }
@@ -301,7 +301,7 @@ function clearHeifItems(file, meta) {
     const type = types.get(id);
     if (!type) continue;
     const source = [file, children.get('idat')][method];
-    if (!source) throw new RangeError('metadata item with an unsupported construction method');
+    if (!source) throw new RangeError();
     const parts = extents.map(({ offset, length }) => source.subarray(offset, length ? offset + length : undefined));
     let replacement = bytesOf(EMPTY_XMP);
     if (type === 'Exif') {
@@ -371,7 +371,7 @@ class Fields {
 
   /** @param {number} size in bytes */
   take(size) {
-    if (this.at + size > this.bytes.length) throw new RangeError('truncated box');
+    if (this.at + size > this.bytes.length) throw new RangeError();
     this.at += size;
     return this.bytes.subarray(this.at - size, this.at);
   }
