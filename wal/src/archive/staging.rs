@@ -15,7 +15,7 @@ use bytes::Bytes;
 use super::{
     Archive,
     checkpoint::{Checkpoint, ChunkWriter},
-    history::HistoryWriter,
+    history::{HistoryFile, HistoryWriter},
     index_set::IndexSet,
     listing::{Kept, Listing, Sifted},
     read_log,
@@ -169,6 +169,35 @@ impl Staging {
         };
         self.add(live, found, last)?;
         Ok(self.after > before)
+    }
+
+    /// The entry at `index` in the [settled](Staging::settle) part of the staged history; none when it is missing
+    /// or damaged.
+    ///
+    /// # Errors
+    /// When the system refuses.
+    pub fn entry(&self, index: u64) -> Result<Option<Entry>, Error> {
+        let Some(&sifted) = self.listed.iter().find(|file| index <= file.last) else {
+            return Ok(None);
+        };
+        let identity = self.archive.book().listing().identity;
+        let file = HistoryFile::open(&**self.archive.io(), &identity, sifted)?;
+        Ok(file.around(index)?.entries.into_iter().find(|entry| entry.index == index))
+    }
+
+    /// Discards the staged history, which turned out not to belong to this checkpoint.
+    ///
+    /// # Errors
+    /// When the disk cannot be written.
+    pub fn discard_history(&mut self) -> Result<(), Error> {
+        self.archive.book().change(None, |listing| {
+            let is_mine = self.is_listed_in(listing);
+            listing.staged_history.clear();
+            is_mine
+        })?;
+        self.listed.clear();
+        (self.history, self.after) = (None, self.base);
+        Ok(())
     }
 
     fn push(&mut self, entry: &Entry) -> Result<(), Error> {
