@@ -2,6 +2,7 @@
 //! not see is answered exactly like what is not there.
 
 pub(crate) mod access;
+pub(crate) mod body;
 pub(crate) mod census;
 pub(crate) mod directory;
 pub(crate) mod face;

@@ -3,6 +3,7 @@
 
 mod access_kit;
 mod access_properties;
+mod bodies;
 mod bounds;
 mod channel_deletion;
 mod checkpoint;

@@ -218,7 +218,7 @@ impl State {
         let content = match at.body {
             None => None,
             Some(index) => Some(Content {
-                text: text_by(at.author, body?)?.to_owned(),
+                text: self.body_text(at, body?)?.to_owned(),
                 edited: index != at.id.0,
                 reply_to: at.reply_to,
             }),
@@ -327,10 +327,4 @@ impl State {
     pub fn direct(&self, one: AccountId, other: AccountId) -> Option<ConversationId> {
         self.directs.get(&pair(one, other)).copied()
     }
-}
-
-/// The text in a command, if it is one that `author` wrote.
-fn text_by(author: AccountId, command: &Command) -> Option<&str> {
-    let (account, _) = command.body().act()?;
-    if account == author { command.text() } else { None }
 }

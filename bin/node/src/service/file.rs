@@ -197,7 +197,7 @@ impl Call {
         let (Some(picture), Some(index)) = (source.view.preview, source.preview) else {
             return Err(Refusal::not_found("the file has no preview", "ask for the file"));
         };
-        Ok((picture, self.piece(index).await?))
+        Ok((picture, self.piece(file, index).await?))
     }
 
     /// Adds a small picture to a file that no message brings yet. The first one counts.
@@ -263,18 +263,21 @@ impl Call {
     }
 
     /// The piece of a file that this entry holds.
-    pub(super) async fn piece(&self, index: u64) -> Result<Vec<u8>, Refusal> {
-        Ok(self.pieces(&[index]).await?.pop().unwrap_or_default())
+    pub(super) async fn piece(&self, file: FileId, index: u64) -> Result<Vec<u8>, Refusal> {
+        Ok(self.pieces(file, &[index]).await?.pop().unwrap_or_default())
     }
 
     /// The pieces in these entries.
-    async fn pieces(&self, indexes: &[u64]) -> Result<Vec<Vec<u8>>, Refusal> {
+    async fn pieces(&self, file: FileId, indexes: &[u64]) -> Result<Vec<Vec<u8>>, Refusal> {
         let mut commands = self.service.commands(indexes.to_vec()).await?;
         let pieces = indexes.iter().map(|index| match commands.remove(index) {
-            Some(Command::V1(chat::CommandV1 { body: Body::Piece(piece), .. })) => {
+            Some(Command::V1(chat::CommandV1 { body: Body::Piece(piece), .. }))
+                if piece.file == file =>
+            {
                 Ok(piece.bytes.0)
             }
-            // It was deleted just now, or its disk lost it before the cluster was recovered.
+            // It was deleted just now, its disk lost it before the cluster was recovered, or the entry belongs to
+            // another history and so to another file.
             Some(_) | None => Err(Refusal::from(Rejection::NoSuchFile)),
         });
         pieces.collect()
@@ -292,7 +295,7 @@ impl Download {
             return Ok(None);
         }
         self.check_access()?;
-        let mut bytes = self.call.pieces(&next).await?.concat();
+        let mut bytes = self.call.pieces(self.file, &next).await?.concat();
         bytes.drain(..self.skip.min(bytes.len()));
         bytes.truncate(usize::try_from(self.left).unwrap_or(usize::MAX));
         self.skip = 0;

@@ -60,7 +60,7 @@ impl Call {
         let from = received / full * full;
         // The last piece, if it is not full, is written anew with what follows it.
         let held = match source.pieces.last() {
-            Some(last) if from < received => self.piece(*last).await?,
+            Some(last) if from < received => self.piece(file, *last).await?,
             Some(_) | None => Vec::new(),
         };
         let call = self.clone();

@@ -1,0 +1,62 @@
+//! A message is shown only with a body that belongs to its author and its conversation.
+
+use std::{borrow::ToOwned, vec::Vec};
+
+use super::kit::{World, create, join};
+use crate::{Action, Command, Posted, SetChannel, TeamAct};
+
+/// Sends a message, and returns its place and its entry.
+fn sent(world: &mut World, who: &str, to: &str) -> (Posted, Command) {
+    world.send(who, to, "text").unwrap();
+    let at = world.state.bodies(world.state.applied() - 1, u64::MAX).next().unwrap();
+    (at, world.log.last().unwrap().clone())
+}
+
+#[test]
+fn the_body_of_another_conversation_or_author_is_never_shown() {
+    let mut world = World::with(&["ann", "bob", "eve"]);
+    for name in ["general", "random"] {
+        world.act("ann", create(name));
+    }
+    world.act("bob", join("general"));
+    let all = [
+        ("ann", "#general"),
+        ("ann", "#random"),
+        ("ann", "@bob"),
+        ("ann", "@eve"),
+        ("bob", "#general"),
+        ("bob", "@ann"),
+    ];
+    let all: Vec<_> = all.into_iter().map(|(who, to)| sent(&mut world, who, to)).collect();
+    for (at, own) in &all {
+        for (_, body) in &all {
+            let view = world.state.view(at.author, at, Some(body));
+            assert_eq!(view.is_some(), body == own, "{at:?} with {body:?}");
+        }
+    }
+    let (first, _) = all[0];
+    world.act("ann", Action::Edit { message: first.id, text: "edited".to_owned() });
+    let edit = world.log.last().unwrap();
+    assert_eq!(world.state.body_text(&first, edit), Some("edited"));
+    assert_eq!(world.state.body_text(&all[1].0, edit), None);
+}
+
+#[test]
+fn a_renamed_channel_keeps_its_messages() {
+    for private in [false, true] {
+        let mut world = World::with(&["ann"]);
+        world.act(
+            "ann",
+            Action::CreateChannel { name: "old".to_owned(), private, topic: "".into() },
+        );
+        let (at, body) = sent(&mut world, "ann", "#old");
+        let rename = SetChannel {
+            channel: "old".to_owned(),
+            name: Some("new".to_owned()),
+            ..SetChannel::default()
+        };
+        world.act("ann", Action::Team(TeamAct::SetChannel(rename))).outcome.unwrap();
+        world.act("ann", create("old"));
+        assert_eq!(world.state.body_text(&at, &body), Some("text"));
+    }
+}
