@@ -15,6 +15,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'chat is down: `chatctl cluster status` says which node to start'
+      - alert: HoldfastForkedHistory
+        expr: max(holdfast_forks) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'nodes have committed different histories: `chatctl doctor` names them'
       - alert: HoldfastNoLossSurvived
         expr: max(holdfast_loss_survived) == 0 and max(holdfast_voters_wanted) > 2
         for: 1m

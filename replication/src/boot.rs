@@ -6,7 +6,7 @@ use election::{EntryId, HardState, Index, Micros, NodeId, StoreId, Term, Ticket,
 use wal::FaultyRange;
 
 use crate::{
-    ClusterConfig,
+    ClusterConfig, Lineage,
     codec::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, PAYLOAD_BYTES_MAX},
 };
 
@@ -42,6 +42,8 @@ pub struct Boot {
     pub term_runs: Vec<(Index, Term)>,
     /// All configuration entries that ever were in the log, ascending: also those before `first`.
     pub configs: Vec<(Index, ClusterConfig)>,
+    /// The epochs of the checkpoint and of the log after it.
+    pub lineage: Lineage,
     /// What the log holds and cannot read, as opening it found.
     pub faulty: Vec<FaultyRange>,
     /// The newest durable ticket; the first operation gets the next one.

@@ -1,24 +1,26 @@
-//! What stands in a checkpoint before the state: all configurations that ever were in the log.
+//! The head of a checkpoint, which precedes the state: all configurations that ever were in the log, and the lineage.
 //!
 //! ```text
-//! | length u32 LE | format u8 | postcard of the configurations | the state ...
-//!                 `---------- so many bytes ----------'
+//! | length u32 LE | format u8 | postcard of the configurations | format 2: postcard of the epochs | the state ...
+//!                 `------------------------------ `length` bytes --------------------------------'
 //! ```
+//!
+//! A head without epoch ids is written in format 1, so checkpoints stay identical during a rolling upgrade.
 //!
 //! A log that begins behind a checkpoint no longer holds these configurations, and they say who is a member, and
 //! which disks were ever struck out.
 
 use bytes::{Bytes, BytesMut};
-use election::Index;
+use election::{EntryId, Index};
 use serde::{Deserialize, Serialize};
-use wal::{Entry, EntryKind};
+use wal::{Entry, EntryKind, Log, Recovery};
 
-use crate::{ClusterConfig, DecodeError};
+use crate::{ClusterConfig, DecodeError, EpochId, Lineage};
 
 /// What errors call these bytes.
 const WHAT: &str = "the head of a checkpoint";
 /// The newest format. Older ones are read for ever.
-const FORMAT: u8 = 1;
+const FORMAT: u8 = 2;
 const LENGTH_BYTES: usize = 4;
 /// Bytes read at once.
 const PIECE_BYTES: usize = 1 << 20;
@@ -28,6 +30,8 @@ const PIECE_BYTES: usize = 1 << 20;
 pub struct CheckpointHead {
     /// Every configuration entry up to the checkpoint's index, ascending.
     pub configs: Vec<Entry>,
+    /// The epochs up to the checkpoint's index.
+    pub lineage: Lineage,
 }
 
 /// Frozen: what changes gets a new format.
@@ -40,6 +44,52 @@ struct ConfigV1<'a> {
 }
 
 impl CheckpointHead {
+    /// Advances the head over the next committed entry.
+    pub fn record(&mut self, entry: &Entry) {
+        self.lineage.record(entry);
+        if entry.kind == EntryKind::Config {
+            self.configs.push(entry.clone());
+        }
+    }
+
+    /// Makes `log` continue the checkpoint at `at`, and returns it with the lineage of both. A log that does not
+    /// hold that entry, or holds one of the same term from another history, is emptied and restarts after it.
+    ///
+    /// # Errors
+    /// An I/O failure. Entries that are found damaged are added to [`Recovery::faulty`].
+    pub fn continue_log(
+        &self,
+        log: Log,
+        recovery: Recovery,
+        at: EntryId,
+    ) -> Result<(Log, Recovery, Lineage), wal::Error> {
+        let base = (at.index.0, at.term.0);
+        let (log, mut recovery) = log.follow(recovery, base)?;
+        let newest = self.lineage.span(at.index).map(|span| (span.first.0, span.id));
+        let (first, id) = newest.unwrap_or((0, EpochId::GENESIS));
+        let reader = log.reader();
+        let term_starts = recovery.term_runs.iter().map(|(index, _)| *index);
+        let mut candidates = recovery.configs.clone();
+        for index in term_starts.filter(|index| *index > first).chain([first]) {
+            if index >= recovery.first_index {
+                match reader.entry(index) {
+                    Err(wal::Error::Faulty { .. }) => recovery.faulty = reader.faulty(),
+                    entry => candidates.extend(entry?),
+                }
+            }
+        }
+        let mut shared = candidates.iter().filter(|entry| (first..=base.0).contains(&entry.index));
+        if shared.any(|entry| EpochId::of(entry) != (entry.index == first).then_some(id)) {
+            let (log, recovery) = log.rebase(recovery, base)?;
+            return Ok((log, recovery, self.lineage.clone()));
+        }
+        let mut lineage = self.lineage.clone();
+        for entry in candidates.iter().filter(|entry| entry.index > base.0) {
+            lineage.record(entry);
+        }
+        Ok((log, recovery, lineage))
+    }
+
     /// The bytes with which the checkpoint begins.
     ///
     /// # Panics
@@ -51,9 +101,12 @@ impl CheckpointHead {
             ConfigV1 { index: *index, term: *term, payload }
         };
         let configs: Vec<_> = self.configs.iter().map(config).collect();
-        let bytes = vec![0, 0, 0, 0, FORMAT];
-        let mut bytes =
-            postcard::to_extend(&configs, bytes).expect("plain structs always encode into memory");
+        let bytes = if self.lineage == Lineage::default() {
+            postcard::to_extend(&configs, vec![0, 0, 0, 0, 1])
+        } else {
+            postcard::to_extend(&(configs, self.lineage.to_wire()), vec![0, 0, 0, 0, FORMAT])
+        };
+        let mut bytes = bytes.expect("plain structs always encode into memory");
         let length = u32::try_from(bytes.len() - LENGTH_BYTES).expect("configurations are small");
         bytes[..LENGTH_BYTES].copy_from_slice(&length.to_le_bytes());
         bytes
@@ -101,12 +154,17 @@ impl CheckpointHead {
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let configs: Vec<ConfigV1<'_>> = match bytes.split_first() {
+        let (configs, lineage): (Vec<ConfigV1<'_>>, _) = match bytes.split_first() {
             None => return Err(malformed(postcard::Error::DeserializeUnexpectedEnd)),
             Some((0, _)) => {
                 return Err(DecodeError::Invalid { what: "the format of a checkpoint" });
             }
-            Some((1, body)) => postcard::from_bytes(body).map_err(malformed)?,
+            Some((1, body)) => (postcard::from_bytes(body).map_err(malformed)?, Lineage::default()),
+            Some((2, body)) => {
+                let (configs, epochs) = postcard::from_bytes(body).map_err(malformed)?;
+                let invalid = DecodeError::Invalid { what: "the lineage of a checkpoint" };
+                (configs, Lineage::from_wire(epochs).ok_or(invalid)?)
+            }
             Some((&found, _)) => {
                 return Err(DecodeError::Newer { what: WHAT, found, known: FORMAT });
             }
@@ -114,7 +172,7 @@ impl CheckpointHead {
         let entry = |ConfigV1 { index, term, payload }| {
             Entry::new(index, term, EntryKind::Config, Bytes::copy_from_slice(payload))
         };
-        Ok(Self { configs: configs.into_iter().map(entry).collect() })
+        Ok(Self { configs: configs.into_iter().map(entry).collect(), lineage })
     }
 }
 
@@ -145,8 +203,17 @@ mod tests {
     #[test]
     fn the_head_is_read_whatever_the_pieces_and_the_state_follows() {
         let config = |index| Entry::new(index, 2, EntryKind::Config, Bytes::from_static(b"who"));
-        for configs in [vec![], vec![config(1)], (1..=40).map(config).collect()] {
-            let head = CheckpointHead { configs };
+        let head_of = |entries: &[Entry]| {
+            let mut head = CheckpointHead::default();
+            entries.iter().for_each(|entry| head.record(entry));
+            head
+        };
+        let epoch = Entry::new(5, 2, EntryKind::NoOp, EpochId(0xab).payload());
+        let with_epoch = [config(1), epoch];
+        for entries in
+            [vec![], vec![config(1)], (1..=40).map(config).collect(), with_epoch.to_vec()]
+        {
+            let head = head_of(&entries);
             let bytes = Bytes::from([&head.encode()[..], b"state"].concat());
             for bytes_max in [1, 7, 1000] {
                 let read = |offset: u64, _: usize| {
@@ -161,8 +228,10 @@ mod tests {
                 assert_eq!(state, b"state");
             }
         }
-        let one = CheckpointHead { configs: vec![config(1)] };
-        assert_eq!(one.encode(), b"\x08\0\0\0\x01\x01\x01\x02\x03who");
+        assert_eq!(head_of(&[config(1)]).encode(), b"\x08\0\0\0\x01\x01\x01\x02\x03who");
+        let epochs = [&[2, 0][..], &[0; 16], &[5], &[0; 15], &[0xab]].concat();
+        let expected = [&b"\x2b\0\0\0\x02\x01\x01\x02\x03who"[..], &epochs].concat();
+        assert_eq!(head_of(&with_epoch).encode(), expected);
     }
 
     #[test]
@@ -179,9 +248,9 @@ mod tests {
             assert!(matches!(read_all(bytes), Err(DecodeError::Malformed { .. })), "{bytes:?}");
         }
         assert!(matches!(read_all(b"\x02\0\0\0\0\0"), Err(DecodeError::Invalid { .. })));
-        let newer = read_all(b"\x03\0\0\0\x02??the state").unwrap_err().to_string();
+        let newer = read_all(b"\x03\0\0\0\x03??the state").unwrap_err().to_string();
         assert!(
-            newer.ends_with("has format 2, newer than 1, the newest known here: upgrade this node")
+            newer.ends_with("has format 3, newer than 2, the newest known here: upgrade this node")
         );
     }
 }

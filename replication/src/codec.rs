@@ -48,6 +48,10 @@ pub const FRAME_BYTES_MAX: usize = APPEND_BYTES_MAX + 256;
 /// The format written, and the newest read.
 pub const FORMAT: u8 = 1;
 
+/// The protocol version from which nodes compare their lineages.
+#[cfg(feature = "quic")]
+pub(crate) const LINEAGE_VERSION: u16 = 4;
+
 const MAGIC: u8 = 0x48;
 const LENGTH_BYTES: usize = 4;
 const HEADER_BYTES: usize = 2;
@@ -85,6 +89,11 @@ impl Packet {
                 | Message::Reconfigure { change: Change::Set(_), .. }
                 | Message::Forwarded { outcome: Err(crate::Refusal::NotUnderstood), .. },
             ) => 3,
+            Self::Core(
+                Message::Lineage(_)
+                | Message::Append { epoch: Some(_), .. }
+                | Message::Mend { epoch: Some(_), .. },
+            ) => LINEAGE_VERSION,
             Self::Hello(_)
             | Self::Core(_)
             | Self::Report(_)

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 pub use election::Mode;
 use election::{Index, NodeId, StoreId};
 
-use crate::DecodeError;
+use crate::{DecodeError, EpochId};
 
 mod change;
 mod settings;
@@ -65,6 +65,8 @@ pub struct ClusterConfig {
     pub level: u16,
     /// What the cluster does by itself when voters fall silent.
     pub settings: Settings,
+    /// The epoch that this entry starts, from [`LINEAGE_LEVEL`](crate::LINEAGE_LEVEL) on.
+    pub epoch: Option<EpochId>,
 }
 
 impl ClusterConfig {
@@ -81,6 +83,7 @@ impl ClusterConfig {
             // Every build can read level 1; the first leader raises it.
             level: 1,
             settings,
+            epoch: None,
         }
     }
 

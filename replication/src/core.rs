@@ -13,11 +13,12 @@ use election::{
 };
 
 use crate::{
-    Boot, ClusterConfig, Effect, Effects, Limits, Member, Message, Now, PeerStatus, Role, Room,
-    Status, Timing,
+    Boot, ClusterConfig, Committed, Effect, Effects, Limits, Member, Message, Now, PeerStatus,
+    Role, Room, Status, Timing,
     core::{
-        alone::Alone, binding::Binding, leader::Leader, log::Log, older::Past, proposal::Proposals,
-        read::Questions, recall::Recall, repair::Repair, shrink::Returns, ticket::Tickets,
+        alone::Alone, binding::Binding, fork::Forks, leader::Leader, log::Log, older::Past,
+        proposal::Proposals, read::Questions, recall::Recall, repair::Repair, shrink::Returns,
+        ticket::Tickets,
     },
 };
 
@@ -27,6 +28,7 @@ mod commit;
 mod due;
 mod fence;
 mod follower;
+pub(crate) mod fork;
 mod forward;
 mod handover;
 mod leader;
@@ -90,6 +92,7 @@ pub(crate) struct Core {
     repair: Repair,
     recall: Recall,
     past: Past,
+    pub(crate) forks: Forks,
     pub(crate) alone: Alone,
     returns: Returns,
     /// The leader that this node followed last.
@@ -163,7 +166,8 @@ impl Core {
         let mut configs = vec![(Index(0), genesis)];
         configs.extend(boot.configs);
         let log = Log::new(first, last, term_runs, configs, boot.limits.tail_bytes_max)
-            .with_faulty(boot.faulty, hard_state.term);
+            .with_faulty(boot.faulty, hard_state.term)
+            .with_lineage(boot.lineage, commit);
         let electorate = electorate(log.config());
         let names = Random::new(boot.seed).next() >> 1;
         Self {
@@ -193,6 +197,7 @@ impl Core {
             repair: Repair::default(),
             recall: Recall::new(names),
             past: Past::new(now, boot.run, boot.committed, last),
+            forks: Forks::new(u128::from(boot.seed) << 64),
             alone: Alone::default(),
             returns: Returns::default(),
             led_by: None,
@@ -210,6 +215,8 @@ impl Core {
 
     /// Send what this input made possible, once, after all of it was taken in.
     pub(crate) fn flush(&mut self, now: Now, effects: &mut Effects) {
+        // The report goes first: the peer may need it before it accepts anything else.
+        self.report_lineage(now, effects);
         for (to, answer) in std::mem::take(&mut self.answers) {
             // No other entry will ever stand at that place in this term, so the answer waits for the term alone:
             // the entry may be committed before this disk has it.
@@ -257,8 +264,9 @@ impl Core {
         leader: Option<NodeId>,
         effects: &mut Effects,
     ) {
-        if self.term != self.role_term {
-            // Within a term there is one leader, whose log only grows: what matched still does.
+        if self.term != self.role_term || leader.is_some() && leader != self.led_by {
+            // Within a term there is one leader, whose log only grows: what matched still does. After a fork
+            // there can be two.
             self.verified = self.commit;
         }
         if (self.term, leader) != (self.role_term, self.leader) {
@@ -366,6 +374,14 @@ impl Core {
             election_timeout: self.timing.election_timeout,
             peers: others.map(peer).collect(),
         }
+    }
+
+    /// The committed history up to the last entry that the fold may apply.
+    pub(crate) fn committed(&self) -> Committed {
+        let index = self.shown;
+        let configs = self.log.configs().filter(|(at, _)| (Index(1)..=index).contains(at));
+        let epoch = self.log.epoch(index).map(|span| span.up_to(index));
+        Committed { index, epoch, configs: configs.cloned().collect() }
     }
 
     pub(crate) fn last(&self) -> EntryId {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use election::{EntryId, Index, NodeId, Term, Ticket, VoterId};
 
-use crate::{ClusterConfig, FetchId, Message, ProposalId, ReadId};
+use crate::{ClusterConfig, FetchId, Fork, Message, ProposalId, ReadId};
 
 /// The effects of one or more inputs, in the order in which they were decided.
 pub type Effects = Vec<Effect>;
@@ -109,6 +109,13 @@ pub enum Halt {
         /// The committed index in question.
         at: Index,
     },
+    /// A peer serves another history, and this node has no working leader of its own.
+    Forked {
+        /// The serving peer.
+        by: NodeId,
+        /// Where the histories differ.
+        fork: Fork,
+    },
     /// Another process runs with a copy of this node's data directory, or this one has the copy.
     Twin {
         /// The peer that refused this process.
@@ -121,6 +128,22 @@ pub enum Halt {
         /// A committed entry that the disk held then.
         held: EntryId,
     },
+}
+
+impl Halt {
+    /// The peer with another history and the place of the fork, if a fork is the reason.
+    #[must_use]
+    pub const fn fork(&self) -> Option<(NodeId, Fork)> {
+        match *self {
+            Self::Forked { by, fork } => Some((by, fork)),
+            Self::Diverged { by, at } => Some((by, Fork { differs_at: at, common: Index(0) })),
+            Self::BoundElsewhere { .. }
+            | Self::Removed
+            | Self::TooOld { .. }
+            | Self::Twin { .. }
+            | Self::Older { .. } => None,
+        }
+    }
 }
 
 /// One effect.

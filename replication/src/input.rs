@@ -4,7 +4,7 @@ use bytes::Bytes;
 use election::{EntryId, Micros, NodeId, StoreId, Ticket, VoterId};
 use wal::{Entry, FaultyRange};
 
-use crate::{Member, Message, Proof, Setting};
+use crate::{Fork, Member, Message, Proof, Setting};
 
 /// The two clocks at the moment of an input, read by the driver.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -135,6 +135,18 @@ pub enum Input {
         /// What happened.
         event: LinkEvent,
     },
+    /// The process at the other end of a new link speaks a protocol version that cannot compare lineages.
+    OldProtocol(VoterId),
+    /// A state transfer found that this peer's checkpoint belongs to another history.
+    ForkedCheckpoint {
+        /// The peer that offered the checkpoint.
+        from: VoterId,
+        /// Where the histories differ.
+        fork: Fork,
+    },
+    /// Fresh random bits for epoch ids. The driver renews them often, so that a virtual machine that is resumed
+    /// twice from one snapshot does not use the same id twice.
+    Entropy(u128),
     /// How much room the log has for more entries.
     Space(Room),
     /// The process is asked to stop: hand leadership over and take no more proposals.

@@ -36,6 +36,7 @@ mod core;
 mod effect;
 mod error;
 mod input;
+mod lineage;
 mod mend;
 mod message;
 #[cfg(feature = "quic")]
@@ -57,6 +58,7 @@ pub use config::{
 pub use effect::{Effect, Effects, Halt, Lane, Outcome, Refusal, Role, STAMP_BYTES, split_stamp};
 pub use error::DecodeError;
 pub use input::{Change, FetchId, Input, LinkEvent, Now, ProposalId, ReadId, Room};
+pub use lineage::{EPOCHS_MAX, EpochId, EpochSpan, Fork, LINEAGE_LEVEL, Lineage, LineageReport};
 pub use mend::{mend, stretches};
 pub use message::{Fitness, Message, NO_ROUND, TERM_MAX};
 pub use replica::Replica;
@@ -64,7 +66,7 @@ pub use seen::{DISKS_MAX, Memory, Seen};
 pub use status::{PeerStatus, Status, Unread};
 pub use steady::SteadyClock;
 pub use survival::{Proof, Survival};
-pub use transfer::{Given, Next, Transfer, Want, answer};
+pub use transfer::{Committed, Given, Next, Transfer, Want, answer};
 
 #[cfg(test)]
 mod tests;

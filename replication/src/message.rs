@@ -4,7 +4,7 @@ use bytes::Bytes;
 use election::{EntryId, Index, Micros, NodeId, StoreId, Term};
 use wal::Entry;
 
-use crate::{Change, Lane, Refusal, Seen, Survival};
+use crate::{Change, EpochSpan, Lane, LineageReport, Refusal, Seen, Survival};
 
 /// The newest term that is believed: a thousand elections a second reach it after a hundred million years.
 pub const TERM_MAX: Term = Term(1 << 62);
@@ -53,6 +53,8 @@ pub enum Message {
         commit: Index,
         /// Dense, ascending; empty is a probe.
         entries: Vec<Entry>,
+        /// The leader's epoch up to `previous`. It tells entries of the same index and term in two histories apart.
+        epoch: Option<EpochSpan>,
     },
     /// The answer to an append: the log matches the leader's up to `matched`, durably.
     Appended {
@@ -142,6 +144,8 @@ pub enum Message {
         /// An entry at or above the last one whose term the asker knows: in two logs that both hold it,
         /// all entries below it are the same (log matching).
         anchor: EntryId,
+        /// The asker's newest known epoch up to the anchor. A log that contradicts it does not hold the anchor.
+        epoch: Option<EpochSpan>,
     },
     /// The answer to [`Message::Mend`].
     Mended {
@@ -220,6 +224,8 @@ pub enum Message {
     },
     /// About who may go on when others die.
     Survival(Survival),
+    /// The sender's committed history, for fork detection.
+    Lineage(LineageReport),
 }
 
 impl From<election::Message> for Message {
@@ -268,6 +274,7 @@ impl Message {
             | Self::Removed { .. }
             | Self::Seen(_)
             | Self::Lacks { .. }
+            | Self::Lineage(_)
             | Self::Survival(_) => Lane::Control,
             Self::Append { .. }
             | Self::Appended { .. }
@@ -307,6 +314,7 @@ impl Message {
             | Self::Bound { .. }
             | Self::Named { .. }
             | Self::Removed { .. }
+            | Self::Lineage(_)
             | Self::Lacks { .. } => Term(0),
             Self::Survival(said) => return said.is_plausible(),
         };

@@ -69,6 +69,12 @@ pub enum Event {
         /// What it says.
         given: Given,
     },
+    /// A new link's peer speaks a protocol version that cannot compare lineages. This follows the link's
+    /// [`LinkEvent::Up`], and comes for a guest too.
+    OldProtocol {
+        /// The peer.
+        from: VoterId,
+    },
     /// A peer refused this process: another one runs with a copy of its data directory, or it has one.
     Twin {
         /// The peer that refused it.

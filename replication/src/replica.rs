@@ -4,11 +4,12 @@
 //! (`Effect::Persist` in ticket order; an effect with `after` waits for `Durable`; an I/O error ends the process),
 //! and everything else follows from the inputs alone: no clock, randomness, file, socket, thread or hash order.
 
-use election::{Election, EntryId, Index, Micros, Term, VoterId};
+use election::{Election, EntryId, Index, Micros, NodeId, Term, VoterId};
 
 use crate::{
-    Boot, Effect, Effects, Input, LinkEvent, Message, Now, Role, Seen, Status, Survival,
-    core::{Core, repair::Answer},
+    Boot, Committed, Effect, Effects, Fork, Input, LinkEvent, Message, Now, Role, Seen, Status,
+    Survival,
+    core::{Core, fork::TrustChange, repair::Answer},
 };
 
 /// One voter.
@@ -75,6 +76,9 @@ impl Replica {
             self.sync_election(now, effects);
             self.take(now, input, effects);
         }
+        if !self.core.halted {
+            self.core.halt_if_forked(now, effects);
+        }
         if self.core.halted {
             return;
         }
@@ -108,6 +112,25 @@ impl Replica {
     #[must_use]
     pub fn seen(&self) -> Seen {
         self.core.seen()
+    }
+
+    /// Whether this peer's history was found to agree with the local one. The driver accepts reports, checkpoints
+    /// and repairs only from such a peer.
+    #[must_use]
+    pub fn trusts(&self, peer: VoterId) -> bool {
+        self.core.trusts(peer)
+    }
+
+    /// The peers that were found to have another history.
+    #[must_use]
+    pub fn forks(&self) -> Vec<(VoterId, Fork)> {
+        self.core.forks()
+    }
+
+    /// The committed history, against which a state transfer checks the checkpoint that it receives.
+    #[must_use]
+    pub fn committed(&self) -> Committed {
+        self.core.committed()
     }
 
     /// The feature level that every leader from now on knows of: a command that needs a higher one must not be
@@ -158,7 +181,7 @@ impl Replica {
                 self.elect(now, election::Input::Wake, effects);
                 self.core.wake(now, effects);
             }
-            Input::Message { from, message } => self.message(now, from, message, effects),
+            Input::Message { from, message } => self.receive(now, from, message, effects),
             Input::Propose { id, body } => self.core.propose(now, id, body, effects),
             Input::Reconfigure { id, change } => self.core.reconfigure(now, id, change, effects),
             Input::Read { id } => self.core.read(id, effects),
@@ -173,14 +196,27 @@ impl Replica {
             Input::Damaged { ranges } => self.core.damaged(now, &ranges),
             Input::Purged { base } => self.core.purged(base),
             Input::Checkpoint => self.core.checkpoint(now, effects),
+            Input::Link { peer: _, event: LinkEvent::Up(id) } if self.core.compares() => {
+                self.core.start_comparison(id);
+            }
             Input::Link { peer: _, event: LinkEvent::Up(id) } => {
                 self.core.link_up(now, id, effects);
             }
             Input::Link { peer, event: LinkEvent::Lost } => {
-                self.core.link_lost(peer, false, effects);
-                self.elect(now, election::Input::LinkLost(peer), effects);
+                self.core.end_comparison(peer);
+                self.link_lost(now, peer, effects);
             }
+            Input::OldProtocol(id) => {
+                self.core.skip_comparison(id);
+                self.update_trust(now, id, effects);
+            }
+            Input::ForkedCheckpoint { from, fork } => {
+                self.core.on_forked_checkpoint(from, fork, effects);
+                self.update_trust(now, from, effects);
+            }
+            Input::Entropy(bits) => self.core.forks.entropy = bits,
             Input::Link { peer, event: LinkEvent::SteppedDown } => {
+                self.core.end_comparison(peer);
                 self.core.link_lost(peer, true, effects);
                 self.elect(now, election::Input::SteppedDown(peer), effects);
             }
@@ -200,6 +236,46 @@ impl Replica {
         }
     }
 
+    fn link_lost(&mut self, now: Now, peer: NodeId, effects: &mut Effects) {
+        self.core.link_lost(peer, false, effects);
+        self.elect(now, election::Input::LinkLost(peer), effects);
+    }
+
+    /// Passes a message through fork detection before anything in it counts.
+    fn receive(&mut self, now: Now, from: VoterId, message: Message, effects: &mut Effects) {
+        if from.node == self.core.me.node {
+            return;
+        }
+        if let Message::Lineage(report) = message {
+            self.core.on_lineage_report(now, from, report);
+        } else if let Some(message) = self.core.screen(from, message) {
+            return self.message(now, from, message, effects);
+        }
+        self.update_trust(now, from, effects);
+    }
+
+    /// For the rest of the replica, a link is up only while the two histories agree.
+    fn update_trust(&mut self, now: Now, peer: VoterId, effects: &mut Effects) {
+        if self.core.halted {
+            return;
+        }
+        match self.core.trust_change(peer) {
+            Some(TrustChange::Opened { is_linked, held }) => {
+                if is_linked {
+                    self.core.link_up(now, peer, effects);
+                }
+                for message in held {
+                    if !self.core.halted {
+                        self.sync_election(now, effects);
+                        self.receive(now, peer, message, effects);
+                    }
+                }
+            }
+            Some(TrustChange::Closed) => self.link_lost(now, peer.node, effects),
+            None => {}
+        }
+    }
+
     fn message(&mut self, now: Now, from: VoterId, message: Message, effects: &mut Effects) {
         if !self.core.admits(now, from, &message, effects) {
             return;
@@ -215,8 +291,14 @@ impl Replica {
                     self.core.answer_heartbeat(now, from, round, effects);
                 }
             }
-            Message::Append { term, previous, commit, entries } => {
+            Message::Append { term, previous, mut commit, entries, epoch } => {
                 if self.follows(now, from, term, effects) {
+                    if let Some(epoch) = epoch {
+                        self.core.drop_foreign_tail(now, epoch, (previous, &entries), effects);
+                        // The epochs vouch for nothing beyond this append.
+                        commit = commit
+                            .min(entries.last().map_or(previous.index, |last| Index(last.index)));
+                    }
                     self.core.on_append(now, from, (previous, commit, entries), effects);
                 } else {
                     self.core.refuse_append(from, previous, EntryId::default(), effects);
@@ -258,6 +340,8 @@ impl Replica {
             | Message::Seen(_)
             | Message::Lacks { .. } => self.about_disks(now, from, &message, effects),
             Message::Survival(said) => self.about_survival(now, from, said, effects),
+            // `Self::receive` has handled it.
+            Message::Lineage(_) => {}
         }
     }
 
@@ -326,7 +410,12 @@ impl Replica {
     #[expect(clippy::wildcard_enum_match_arm, reason = "only what is about damage is")]
     fn about_damage(&mut self, now: Now, from: VoterId, message: Message, effects: &mut Effects) {
         match message {
-            Message::Mend { id, first, last, anchor } => {
+            Message::Mend { id, first, epoch: Some(epoch), .. }
+                if self.core.log.conflict(epoch).is_some() =>
+            {
+                self.core.refuse_mend(from.node, id, first, effects);
+            }
+            Message::Mend { id, first, last, anchor, .. } => {
                 self.core.on_mend(from, id, (first, last, anchor), effects);
             }
             Message::Mended { id, term, end, holds, first, entries } => {
@@ -438,6 +527,7 @@ impl Replica {
         let fitness = self.core.fitness(now);
         let listens = self.core.listens(now);
         let electable = self.core.am_named() && !fitness.draining && !fitness.stalled && !listens;
+        let electable = electable && !self.core.yields_to_fork(now);
         if electable != self.electable {
             self.electable = electable;
             self.elect(now, election::Input::Electable(electable), effects);

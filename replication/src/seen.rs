@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 use election::{EntryId, Index, NodeId, StoreId, Term, VoterId};
 use serde::{Deserialize, Serialize};
 
+use crate::MEMBERS_MAX;
+
 /// The most disks that are remembered: several generations of the largest cluster.
 pub const DISKS_MAX: usize = 64;
 
@@ -64,6 +66,8 @@ pub struct Memory {
     /// The last trusted time at which the node ran, in microseconds since 1970; 0 if unknown.
     pub last_ran_us: u64,
     disks: BTreeMap<VoterId, Seen>,
+    /// The disks that were found to hold another history, with an index at which it differs.
+    forks: BTreeMap<NodeId, (StoreId, Index)>,
 }
 
 impl Memory {
@@ -99,6 +103,19 @@ impl Memory {
         self.disks.iter().map(|(disk, seen)| (*disk, *seen))
     }
 
+    /// Records that a disk holds another history, or with `None` that it does not. Returns whether that is new.
+    pub fn set_fork(&mut self, disk: VoterId, differs_at: Option<Index>) -> bool {
+        let Some(index) = differs_at else { return self.forks.remove(&disk.node).is_some() };
+        let has_room = self.forks.len() < MEMBERS_MAX || self.forks.contains_key(&disk.node);
+        let fork = (disk.store, index);
+        has_room && self.forks.insert(disk.node, fork) != Some(fork)
+    }
+
+    /// The disks that hold another history, each with an index at which it differs.
+    pub fn forks(&self) -> impl Iterator<Item = (VoterId, Index)> {
+        self.forks.iter().map(|(&node, &(store, index))| (VoterId { node, store }, index))
+    }
+
     /// The memory as bytes, with their format in front.
     #[must_use]
     #[expect(clippy::missing_panics_doc, reason = "plain structs always encode into memory")]
@@ -113,9 +130,10 @@ impl Memory {
         let bytes = postcard::to_extend(&memory, vec![FORMAT]);
         // Builds that do not know the clock skip it.
         let bytes = bytes.and_then(|bytes| postcard::to_extend(&self.clock_ahead_s, bytes));
-        let bytes = bytes.and_then(|bytes| match self.last_ran_us {
-            0 => Ok(bytes),
-            time_us => postcard::to_extend(&time_us, bytes),
+        let forks =
+            self.forks().map(|(disk, index)| (disk.node.0, disk.store.0.to_be_bytes(), index.0));
+        let bytes = bytes.and_then(|bytes| {
+            postcard::to_extend(&(self.last_ran_us, forks.collect::<Vec<ForkV1>>()), bytes)
         });
         bytes.expect("plain structs always encode into memory")
     }
@@ -131,10 +149,16 @@ impl Memory {
             (VoterId { node: NodeId(node), store }, seen.into())
         };
         let (clock_ahead_s, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (last_ran_us, forks): (u64, Vec<ForkV1>) =
+            postcard::from_bytes(rest).unwrap_or_default();
+        let fork = |(node, store, index)| {
+            (NodeId(node), (StoreId(u128::from_be_bytes(store)), Index(index)))
+        };
         Some(Self {
             committed: EntryId { term: Term(term), index: Index(index) },
             clock_ahead_s,
-            last_ran_us: postcard::from_bytes(rest).unwrap_or_default(),
+            last_ran_us,
+            forks: forks.into_iter().take(MEMBERS_MAX).map(fork).collect(),
             disks: disks.into_iter().take(DISKS_MAX).map(disk).collect(),
         })
     }
@@ -147,6 +171,9 @@ pub(crate) struct SeenV1 {
     term: u64,
     held: (u64, u64),
 }
+
+/// Node, store id and index. Frozen.
+type ForkV1 = (u64, [u8; 16], u64);
 
 #[derive(Deserialize, Serialize)]
 struct DiskV1 {
@@ -209,6 +236,19 @@ mod tests {
     }
 
     #[test]
+    fn forks_are_stored_up_to_the_limit_and_can_be_cleared() {
+        let mut memory = Memory::default();
+        let node = |node| VoterId { node: NodeId(node), store: StoreId(7) };
+        for id in 0..=MEMBERS_MAX as u64 {
+            assert_eq!(memory.set_fork(node(id), Some(Index(9))), id < MEMBERS_MAX as u64);
+        }
+        assert!(!memory.set_fork(node(1), Some(Index(9))), "the same fork is not new");
+        assert!(memory.set_fork(node(0), None));
+        assert_eq!(memory.forks().next(), Some((node(1), Index(9))));
+        assert_eq!(Memory::decode(&memory.encode()), Some(memory));
+    }
+
+    #[test]
     fn no_more_than_the_bound_are_remembered_and_the_bytes_are_read_back() {
         let committed = seen(0, 4, 77).held;
         let mut memory = Memory { committed, clock_ahead_s: -1, ..Memory::default() };
@@ -219,9 +259,12 @@ mod tests {
         let bytes = memory.encode();
         assert_eq!(Memory::decode(&bytes), Some(memory.clone()));
         let with_time = Memory { last_ran_us: 1 << 50, ..memory.clone() };
-        assert!(with_time.encode().starts_with(&bytes), "release 0.2.0 ignores the suffix");
+        assert!(
+            with_time.encode().starts_with(&bytes[..bytes.len() - 2]),
+            "release 0.2.0 ignores the suffix"
+        );
         assert_eq!(Memory::decode(&with_time.encode()), Some(with_time));
-        let older = &bytes[..bytes.len() - 1];
+        let older = &bytes[..bytes.len() - 3];
         let without_clock = Memory { clock_ahead_s: 0, ..memory };
         assert_eq!(Memory::decode(older), Some(without_clock), "as it was written before");
         let newer = [&[FORMAT + 1], &bytes[1..]].concat();

@@ -10,6 +10,7 @@ mod cluster;
 mod disk;
 mod effects;
 mod fencing;
+mod forks;
 mod genesis;
 mod handover;
 mod joining;

@@ -8,20 +8,32 @@
 //!     │ Want::Chunk{offset}  .. until whole   │   checkpoints are the same on all nodes
 //!     ├──────────────────────────────────────►│
 //!     │  what of the history is live? what of that is in the own log?
+//!     │ Want::History, only to compare        │   unless the lineage proves one history (`reuse`)
+//!     ├──────────────────────────────────────►│
 //!     │ Want::History{after} .. up to it      │   whatever the other one keeps
 //!     ├──────────────────────────────────────►│
 //!     │  adopt
 //! ```
 //!
-//! What always holds: one question is under way at a time, and each may go to another node; the taker believes
-//! no answer that its checksums do not bear out; nothing of it counts before all of it is on the disk, and
-//! what is there outlives a restart.
+//! Invariants:
+//! - one request is in flight at a time, and no response counts unless its checksums hold;
+//! - the checkpoint and its history come from one node, because two nodes may have forked: the caller calls
+//!   [`Transfer::leave`] before it turns to another;
+//! - local and already staged entries are reused only after they were checked against that node's history;
+//! - nothing counts before everything is on disk, and what is on disk survives a restart.
+
+mod reuse;
 
 use bytes::{Bytes, BytesMut};
 use election::Index;
-use wal::{Archive, CheckpointId, Entry, IndexSet, Reader, Staging};
+use wal::{Archive, CheckpointId, Entry, IndexSet, Reader, Staging, Store};
 
-use crate::codec::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX};
+pub use self::reuse::Committed;
+use self::reuse::ReuseCheck;
+use crate::{
+    CheckpointHead, Fork,
+    codec::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX},
+};
 
 /// Bytes of the own log that are looked through in one step.
 const COPY_BYTES: usize = 4 << 20;
@@ -94,10 +106,12 @@ impl Want {
 /// What the taker does next.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Next {
-    /// Ask any node.
+    /// Ask the node that offered the checkpoint; for [`Want::Checkpoint`], any node.
     Ask(Want),
-    /// Read the state in [`Transfer::checkpoint`], and say which entries are [live](Transfer::live) there.
+    /// Read the state in [`Transfer::checkpoint`], and pass its head and live entries to [`Transfer::sifted`].
     Sift,
+    /// The checkpoint belongs to another history. Nothing was adopted.
+    Forked(Fork),
     /// The checkpoint is adopted: start again from there.
     Done,
 }
@@ -105,10 +119,8 @@ pub enum Next {
 /// A checkpoint and history on their way here.
 #[derive(Debug)]
 pub struct Transfer {
-    archive: Archive,
-    reader: Reader,
-    /// The node's own entries up to here are committed.
-    committed: Index,
+    store: Store,
+    committed: Committed,
     taken: Option<Taken>,
 }
 
@@ -116,7 +128,8 @@ pub struct Transfer {
 struct Taken {
     id: CheckpointId,
     staging: Staging,
-    live: Option<IndexSet>,
+    /// The live entries and the check of the local ones, once the checkpoint has been read.
+    sifted: Option<(IndexSet, ReuseCheck)>,
     unsettled_bytes: usize,
 }
 
@@ -177,11 +190,10 @@ fn chunks(archive: &Archive, id: CheckpointId, offset: u64) -> Result<Bytes, wal
 }
 
 impl Transfer {
-    /// Begin, or go on with what an earlier run of this node has staged. The entries of `reader` up to `committed`
-    /// are known to be committed.
+    /// Begin, or go on with what an earlier run of this node has staged.
     #[must_use]
-    pub const fn new(archive: Archive, reader: Reader, committed: Index) -> Self {
-        Self { archive, reader, committed, taken: None }
+    pub const fn new(store: Store, committed: Committed) -> Self {
+        Self { store, committed, taken: None }
     }
 
     /// What to do now. Asked again without an answer in between, it says the same.
@@ -190,15 +202,18 @@ impl Transfer {
     /// When the disk cannot be read or written.
     pub fn go_on(&mut self) -> Result<Next, wal::Error> {
         self.forget_unwanted();
-        let Some(Taken { id, staging, live, .. }) = &mut self.taken else {
+        let Some(Taken { id, staging, sifted, .. }) = &mut self.taken else {
             return Ok(Next::Ask(Want::Checkpoint));
         };
         let (id, offset) = (*id, staging.checkpoint_bytes());
         if offset < id.bytes {
             return Ok(Next::Ask(Want::Chunk { id, offset }));
         }
-        let Some(live) = live else { return Ok(Next::Sift) };
-        while staging.copy(live, &self.reader, self.committed.0, COPY_BYTES)? {}
+        let Some((live, check)) = sifted else { return Ok(Next::Sift) };
+        if let Some(next) = check.next() {
+            return Ok(next);
+        }
+        while staging.copy(live, &self.store.reader, self.committed.index.0, COPY_BYTES)? {}
         let after = staging.history_upto();
         if after < id.index {
             let (after, upto) = (Index(after), Index(id.index));
@@ -218,8 +233,8 @@ impl Transfer {
             Given::Checkpoint(id) => {
                 let Some(id) = id.filter(|id| self.is_wanted(id)) else { return Ok(false) };
                 if self.taken.is_none() {
-                    let staging = self.archive.stage(id)?;
-                    self.taken = Some(Taken { id, staging, live: None, unsettled_bytes: 0 });
+                    let staging = self.store.archive.stage(id)?;
+                    self.taken = Some(Taken { id, staging, sifted: None, unsettled_bytes: 0 });
                 }
                 Ok(true)
             }
@@ -243,12 +258,18 @@ impl Transfer {
             }
             Given::History { after, upto, entries } => {
                 let Some(taken) = &mut self.taken else { return Ok(false) };
+                let Some((live, check)) = &mut taken.sifted else { return Ok(false) };
                 let before = taken.staging.history_upto();
-                let Some(live) = taken.live.as_ref().filter(|_| after.0 == before) else {
-                    return Ok(false);
+                let is_news = match check.next() {
+                    Some(Next::Ask(Want::History { after: asked, .. })) if asked == after => {
+                        check.compare(&self.store, &mut taken.staging, &entries, upto)?
+                    }
+                    None if after.0 == before => {
+                        taken.staging.add(live, entries, upto.0)?;
+                        taken.staging.history_upto() > before
+                    }
+                    Some(_) | None => return Ok(false),
                 };
-                taken.staging.add(live, entries, upto.0)?;
-                let is_news = taken.staging.history_upto() > before;
                 if !is_news {
                     // Something that this checkpoint still needs may be erased: then there is a newer one.
                     self.leave()?;
@@ -276,10 +297,15 @@ impl Transfer {
         taken.map_or(Ok(Bytes::new()), |taken| taken.staging.read_checkpoint(offset, bytes_max))
     }
 
-    /// These entries are live, by the state in the checkpoint.
-    pub fn live(&mut self, live: IndexSet) {
+    /// Takes the head of the checkpoint, and the entries that are live in its state.
+    pub fn sifted(&mut self, head: &CheckpointHead, live: IndexSet) {
         if let Some(taken) = &mut self.taken {
-            taken.live = Some(live);
+            let archived = self.store.archive.upto();
+            let staged =
+                live.range(archived.saturating_add(1), taken.staging.history_upto()).last();
+            let archived = Index(archived.min(taken.id.index));
+            let check = ReuseCheck::new(&self.committed, head, archived, staged.map(Index));
+            taken.sifted = Some((live, check));
         }
     }
 
@@ -290,9 +316,9 @@ impl Transfer {
 
     /// Is this checkpoint newer than the one here, with no gap between it and the log?
     fn is_wanted(&self, id: &CheckpointId) -> bool {
-        let own = self.archive.checkpoints();
-        id.index > self.committed.0
-            && id.index.saturating_add(1) >= self.reader.bounds().0
+        let own = self.store.archive.checkpoints();
+        id.index > self.committed.index.0
+            && id.index.saturating_add(1) >= self.store.reader.bounds().0
             && own.first().is_none_or(|own| own.index < id.index)
     }
 }

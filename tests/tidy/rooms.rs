@@ -12,7 +12,7 @@ const FLOORS: [&[&str]; 16] = [
     &["dev", "docs", "install", "issue", "offline", "restore"],
     &["init"],
     &["args", "certs", "output", "systemd", "telemetry"],
-    &["error"],
+    &["error", "fork_marker"],
     &["http"],
     &["service"],
     &["driver", "search"],

@@ -18,6 +18,7 @@ pub(crate) mod damage;
 mod error;
 pub(crate) mod fence;
 pub(crate) mod fetch;
+mod fork;
 mod history;
 pub(crate) mod line;
 mod load;
@@ -208,6 +209,7 @@ impl Driver {
     }
 
     async fn turns(&mut self) -> Result<(), CoreError> {
+        self.renew_entropy();
         self.give(Input::Wake);
         self.on_space();
         self.perform()?;
@@ -242,6 +244,8 @@ impl Driver {
                     self.look_for_damage()?;
                     self.compare_hashes()?;
                     self.look_at_history();
+                    self.renew_entropy();
+                    self.record_forks();
                     self.ask_for_goal();
                     self.report();
                     let clock_ahead_s = self.parts.clock.median_ahead_s();
@@ -346,7 +350,12 @@ impl Driver {
                 self.notices.heard(from, &message);
                 self.give(Input::Message { from, message });
             }
+            quic::Event::Report { from, .. } | quic::Event::Given { from, .. }
+                if !self.trusts(from) => {}
+            // A node that has lost its checkpoints asks without comparing; it checks what it receives.
+            quic::Event::Want { from, .. } if self.is_forked(from) => {}
             quic::Event::Report { from, bytes } => self.on_report(from, &bytes),
+            quic::Event::OldProtocol { from } => self.give(Input::OldProtocol(from)),
             quic::Event::Twin { by } => self.halted = Some(Halt::Twin { by }),
             quic::Event::GenesisQuestion { from } => {
                 let genesis = Packet::Genesis(self.parts.genesis.clone());
@@ -436,6 +445,7 @@ impl Driver {
         match effect {
             Effect::Persist { ticket, op } => {
                 self.parts.metrics.disk.submitted(ticket.0, &op);
+                fork::log_truncation(&op);
                 self.parts.line.submit(ticket, op);
             }
             Effect::Send { to, lane, message, after } => {
@@ -463,7 +473,7 @@ impl Driver {
                 }
             }
             Effect::Transfer { from } => {
-                self.parts.history.transfer(from, self.view.commit);
+                self.parts.history.transfer(from, || self.parts.replica.committed());
             }
             Effect::Config(config) => {
                 self.connect(&config);

@@ -117,7 +117,7 @@ impl NodeError {
     }
 
     /// The exit code of the process: 1 failed, 2 wrong usage or configuration, 3 nothing reachable,
-    /// 4 damaged data.
+    /// 4 damaged or forked data.
     #[must_use]
     pub fn exit_code(&self) -> u8 {
         match self {
@@ -132,6 +132,7 @@ impl NodeError {
             | Self::Http(_)
             | Self::Log(wal::Error::Locked { .. } | wal::Error::Options { .. }) => 2,
             Self::NotReady(_) => 3,
+            Self::Core(CoreError::Halted { halt, .. }) if halt.fork().is_some() => 4,
             Self::Log(wal::Error::Damaged { .. } | wal::Error::Faulty { .. })
             | Self::Core(
                 CoreError::State(

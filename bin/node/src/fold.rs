@@ -104,7 +104,7 @@ pub(crate) struct Source {
     pub(crate) reader: Reader,
     /// Where checkpoints go.
     pub(crate) history: History,
-    /// All configurations up to the last applied entry.
+    /// The configurations and the lineage up to the last applied entry.
     pub(crate) head: CheckpointHead,
 }
 
@@ -371,8 +371,8 @@ impl Fold {
                 urgency.log_bytes += weight(entry, command.as_ref()) as u64;
                 done.push(apply_one(&mut state, entry, command));
                 match entry.kind {
-                    EntryKind::Command | EntryKind::NoOp => {}
-                    EntryKind::Config => source.head.configs.push(entry.clone()),
+                    EntryKind::Command => {}
+                    EntryKind::NoOp | EntryKind::Config => source.head.record(entry),
                     EntryKind::Checkpoint => {
                         urgency = Urgency { last: entry.index, ..Urgency::default() };
                         // The checkpoint's copy of the state shares its memory with the state, but for what

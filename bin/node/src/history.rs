@@ -27,8 +27,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use election::{Index, VoterId};
-use replication::{ClusterConfig, Given, Want, quic::Transport};
+use election::VoterId;
+use replication::{ClusterConfig, Committed, Fork, Given, Want, quic::Transport};
 use tokio::sync::Notify;
 pub(crate) use wal::Store;
 use wal::{Entry, Purger, RottenPart};
@@ -78,7 +78,9 @@ struct Desk {
     states: VecDeque<Arc<Start>>,
     /// Take a checkpoint from this node or another one that is newer than what is committed. The task stays here
     /// until it is done.
-    transfer: Option<(VoterId, Index)>,
+    transfer: Option<(VoterId, Committed)>,
+    /// A peer whose checkpoint belongs to another history, until the driver takes note.
+    fork: Option<(VoterId, Fork)>,
     rotten: VecDeque<RottenPart>,
     /// Damaged parts that no node could put back when it was asked.
     lacking: VecDeque<RottenPart>,
@@ -92,7 +94,7 @@ struct Desk {
 enum Job {
     Keep(Arc<Start>),
     Erase,
-    Transfer { from: VoterId, committed: Index },
+    Transfer { from: VoterId, committed: Committed },
     Mend(RottenPart),
 }
 
@@ -159,9 +161,14 @@ impl History {
     }
 
     /// Take a checkpoint from `from` or another node, unless that is under way.
-    pub(crate) fn transfer(&self, from: VoterId, committed: Index) {
-        self.shared.desk().transfer.get_or_insert((from, committed));
+    pub(crate) fn transfer(&self, from: VoterId, committed: impl FnOnce() -> Committed) {
+        self.shared.desk().transfer.get_or_insert_with(|| (from, committed()));
         self.shared.changed.notify_all();
+    }
+
+    /// Returns the peer whose checkpoint turned out to belong to another history, once.
+    pub(crate) fn take_fork(&self) -> Option<(VoterId, Fork)> {
+        self.shared.desk().fork.take()
     }
 
     /// Take a peer's answer. One to a question that is no longer open is dropped.
@@ -253,7 +260,7 @@ impl Keeper {
                 return desk.states.front().cloned().map(Job::Keep);
             } else if erase_at.is_some_and(|due| due <= now) {
                 return Some(Job::Erase);
-            } else if let Some((from, committed)) = desk.transfer {
+            } else if let Some((from, committed)) = desk.transfer.clone() {
                 return Some(Job::Transfer { from, committed });
             } else if let Some(part) = desk.rotten.pop_front() {
                 return Some(Job::Mend(part));
@@ -271,7 +278,7 @@ impl Keeper {
     }
 
     /// Take a newer checkpoint from other nodes. Says whether the node is to start anew.
-    fn renew(&mut self, from: VoterId, committed: Index) -> Result<bool, StateError> {
+    fn renew(&mut self, from: VoterId, committed: Committed) -> Result<bool, StateError> {
         let is_renewed = !self.do_without_lost()? && self.pull(from, committed)?;
         if is_renewed {
             self.shared.renewed.notify_one();
@@ -355,7 +362,7 @@ mod tests {
         let history = History::ended();
         for index in 1..=9 {
             let mut state = Start::before_all(chat::Genesis::default());
-            state.at.index = Index(index);
+            state.at.index = election::Index(index);
             history.keep(state);
         }
         let desk = history.shared.desk();

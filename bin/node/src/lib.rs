@@ -13,6 +13,7 @@ pub mod certs;
 pub mod config;
 mod dev;
 mod docs;
+mod fork_marker;
 pub mod genesis;
 mod init;
 mod install;

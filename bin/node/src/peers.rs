@@ -6,6 +6,7 @@
 pub(crate) mod certificate;
 mod core_status;
 pub(crate) mod failover;
+mod forks;
 mod judgement;
 mod scene;
 pub(crate) mod standing;
@@ -24,9 +25,11 @@ use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::ToSchema;
 
+pub use self::forks::ForkView;
 pub(crate) use self::{core_status::CoreStatus, judgement::Judgement, scene::Votes};
 use self::{
     failover::{FailoverReport, FenceStatus},
+    forks::ReportedFork,
     judgement::judge,
     standing::Standing,
 };
@@ -85,6 +88,9 @@ struct Later {
     /// Sent since release 0.3.0, after `spare`.
     #[serde(skip)]
     failover: Option<FailoverReport>,
+    /// The disks that it found to hold another history. They are sent last.
+    #[serde(skip)]
+    forks: Vec<ReportedFork>,
 }
 
 /// How much room its disk has for the log.
@@ -176,6 +182,9 @@ pub struct ClusterView {
     pub nodes: Vec<NodeView>,
     /// Nodes that have the cluster's certificate and wait to be admitted.
     pub joiners: Vec<u64>,
+    /// Members whose disks hold another history than the node that answers. Absent when there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub forks: Vec<ForkView>,
     /// Clocks were wrong, and the times of new messages stand until they have caught up with log time.
     /// Absent while times go on.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -308,7 +317,10 @@ impl Report {
         let whole = postcard::to_allocvec(&(self, &self.later, aside.clock_us)).and_then(|bytes| {
             let bytes = aside.disk.unwrap_or_default().append_to(bytes);
             let bytes = postcard::to_extend(&(&self.later.apart, self.later.spare), bytes)?;
-            postcard::to_extend(&(&self.later.failover, aside.own_clock_us), bytes)
+            postcard::to_extend(
+                &(&self.later.failover, aside.own_clock_us, &self.later.forks),
+                bytes,
+            )
         });
         // Plain numbers and a short text always encode.
         whole.unwrap_or_default().into()
@@ -324,9 +336,9 @@ impl Report {
         let apart = rest.and_then(|rest| postcard::take_from_bytes(rest).ok());
         let (apart, rest) = apart.unwrap_or_default();
         let (spare, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let ((failover, own_clock_us), _newer) =
+        let ((failover, own_clock_us, forks), _newer) =
             postcard::take_from_bytes(rest).unwrap_or_default();
-        let later = Later { apart, spare, failover, ..later };
+        let later = Later { apart, spare, failover, forks, ..later };
         Some((Self { later, ..report }, Aside { clock_us, disk, own_clock_us }))
     }
 }
@@ -446,6 +458,7 @@ impl Reports {
         let scene = self.scene(&nodes, view);
         let standing = scene.standing();
         let Standing { serves, copies, survives, ready_in_s, needs, summary, .. } = standing;
+        let forks = forks::known(&nodes, &view.config);
         ClusterView {
             cluster: cluster.to_owned(),
             leader: view.leader.map(|node| node.0),
@@ -459,7 +472,8 @@ impl Reports {
             lost_disks: scene.lost_disks.clone(),
             needs_recovery: standing.needs_recovery,
             copies,
-            summary,
+            summary: forks::with_warning(summary, &forks),
+            forks,
             nodes: members()
                 .map(|member| NodeView {
                     part: part(&view.config, &scene.voting.voters, member),

@@ -61,6 +61,7 @@ use crate::{
     error::NodeError,
     errors::chain,
     fold::{Fold, Source, Turn},
+    fork_marker::{self, Marker},
     history::{self, History, Keeper, StateError, Store, answers::Answers},
     http,
     metrics::{Disk, Metrics},
@@ -90,6 +91,9 @@ pub fn run(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
         .map_err(|source| NodeError::System { action: "start a thread", source })?;
     let result = runtime.block_on(serve(config, gateways));
     runtime.shutdown_timeout(Duration::from_millis(200));
+    if let Err(NodeError::Core(CoreError::Halted { halt, .. })) = &result {
+        fork_marker::write_if_forked(&config.node.data_dir, halt);
+    }
     result
 }
 
@@ -101,6 +105,9 @@ fn workers(processors: usize) -> usize {
 }
 
 async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
+    if let Some(halt) = fork_marker::read(&config.node.data_dir)?.map(Marker::halt) {
+        return Err(CoreError::Halted { node: config.node.id, halt }.into());
+    }
     let mut signals = Signals::listen()?;
     files::allow(config.limits.connections);
     if !join::fetch(config, &mut signals).await? {

@@ -32,7 +32,7 @@ fn entry(index: u64, payload: &'static [u8]) -> Entry {
 
 fn append(entries: Vec<Entry>) -> Packet {
     let previous = ID;
-    Packet::Core(Message::Append { term: TERM, previous, commit: Index(127), entries })
+    Packet::Core(Message::Append { term: TERM, previous, commit: Index(127), entries, epoch: None })
 }
 
 fn member(peer: &str, client: &str) -> Member {
@@ -165,7 +165,6 @@ fn golden() -> Vec<(Packet, &'static str)> {
         (Message::Drain { undo: false }, "011000"),
         (Message::Drain { undo: true }, "011001"),
         (Message::Regressed { term: TERM, matched: Index(7), end: Index(6) }, "0114ac020706"),
-        (Message::Mend { id: 9, first: Index(1), last: Index(2), anchor: ID }, "0115090102038001"),
         (Message::Recall { id: 9, term: TERM }, "011709ac02"),
         (recalled(Bytes::from_static(b"ok")), "011809ac020103800103058001026f6b"),
         (Message::Behind { term: TERM, base: ID }, "0119ac02038001"),
@@ -182,10 +181,39 @@ fn golden() -> Vec<(Packet, &'static str)> {
         (append(vec![]), "0106ac020380017f00"),
         (append(vec![entry(129, b"hi")]), "0106ac020380017f0181010301079aae3e026869"),
     ];
-    let core = core.into_iter().chain(golden_members()).chain(golden_survival());
+    let core =
+        core.into_iter().chain(golden_members()).chain(golden_survival()).chain(golden_lineage());
     all.extend(golden_transfer());
     all.extend(core.map(|(message, bytes)| (Packet::Core(message), bytes)));
     all
+}
+
+fn golden_lineage() -> [(Message, &'static str); 4] {
+    let epoch =
+        Some(crate::EpochSpan { id: crate::EpochId(0xab), first: Index(3), last: Index(4) });
+    let report = crate::LineageReport {
+        commit: Index(5),
+        span: epoch,
+        is_unknown: false,
+        needs_reply: true,
+        fork: Some(Index(6)),
+        serves: true,
+    };
+    [
+        (
+            Message::Mend { id: 9, first: Index(1), last: Index(2), anchor: ID, epoch: None },
+            "0115090102038001",
+        ),
+        (Message::Lineage(report), "011d0501000000000000000000000000000000ab03040001010601"),
+        (
+            Message::Append { term: TERM, previous: ID, commit: Index(5), entries: vec![], epoch },
+            "011eac020380010500000000000000000000000000000000ab0304",
+        ),
+        (
+            Message::Mend { id: 9, first: Index(1), last: Index(2), anchor: ID, epoch },
+            "011f090102038001000000000000000000000000000000ab0304",
+        ),
+    ]
 }
 
 fn hex(bytes: &[u8]) -> String {

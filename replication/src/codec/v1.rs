@@ -20,7 +20,12 @@ use super::{
     blob::{Blob, List},
     check_bounds,
 };
-use crate::{DecodeError, Fitness, Message, seen::SeenV1, survival::SurvivalV1};
+use crate::{
+    DecodeError, EpochSpan, Fitness, Message,
+    lineage::{EpochSpanV1, LineageReportV1},
+    seen::SeenV1,
+    survival::SurvivalV1,
+};
 
 /// Read the packet that fills `body` exactly.
 pub(super) fn decode(body: &Bytes) -> Result<super::Packet, DecodeError> {
@@ -109,13 +114,8 @@ pub(super) enum MessageV1<'a> {
         fitness: FitnessV1,
         level: u16,
     },
-    Append {
-        term: u64,
-        previous: IdV1,
-        commit: u64,
-        #[serde(borrow)]
-        entries: List<EntryV1<'a>>,
-    },
+    #[serde(borrow)]
+    Append(AppendV1<'a>),
     Appended {
         term: u64,
         matched: u64,
@@ -169,12 +169,7 @@ pub(super) enum MessageV1<'a> {
         matched: u64,
         end: u64,
     },
-    Mend {
-        id: u64,
-        first: u64,
-        last: u64,
-        anchor: IdV1,
-    },
+    Mend(MendV1),
     Mended {
         id: u64,
         term: u64,
@@ -204,6 +199,41 @@ pub(super) enum MessageV1<'a> {
     Seen(SeenV1),
     Lacks(IdV1),
     Survival(SurvivalV1),
+    Lineage(LineageReportV1),
+    AppendInEpoch(AppendV1<'a>, EpochSpanV1),
+    MendInEpoch(MendV1, EpochSpanV1),
+}
+
+#[derive(Deserialize, Serialize)]
+pub(super) struct AppendV1<'a> {
+    term: u64,
+    previous: IdV1,
+    commit: u64,
+    #[serde(borrow)]
+    entries: List<EntryV1<'a>>,
+}
+
+impl AppendV1<'_> {
+    fn take(self, epoch: Option<EpochSpan>, body: &Bytes) -> Result<Message, DecodeError> {
+        let (previous, commit) = (EntryId::from(self.previous), Index(self.commit));
+        let entries = take_entries(self.entries, previous.index, body)?;
+        Ok(Message::Append { term: Term(self.term), previous, commit, entries, epoch })
+    }
+}
+
+#[derive(Deserialize, Serialize)]
+pub(super) struct MendV1 {
+    id: u64,
+    first: u64,
+    last: u64,
+    anchor: IdV1,
+}
+
+impl MendV1 {
+    fn take(self, epoch: Option<EpochSpan>) -> Message {
+        let (first, last) = (Index(self.first), Index(self.last));
+        Message::Mend { id: self.id, first, last, anchor: self.anchor.into(), epoch }
+    }
 }
 
 #[derive(Deserialize, Serialize)]
@@ -292,10 +322,14 @@ impl<'a> From<&'a Message> for MessageV1<'a> {
                 let (wall, fitness) = (wall.0, fitness.into());
                 Self::HeartbeatAnswer { term: term.0, round, wall, fitness, level }
             }
-            Message::Append { term, previous, commit, ref entries } => {
+            Message::Append { term, previous, commit, ref entries, epoch } => {
                 let entries = List(entries.iter().map(EntryV1::from).collect());
                 let (previous, commit) = (previous.into(), commit.0);
-                Self::Append { term: term.0, previous, commit, entries }
+                let append = AppendV1 { term: term.0, previous, commit, entries };
+                match epoch {
+                    Some(epoch) => Self::AppendInEpoch(append, epoch.into()),
+                    None => Self::Append(append),
+                }
             }
             Message::Appended { term, matched } => {
                 Self::Appended { term: term.0, matched: matched.0 }
@@ -329,8 +363,13 @@ impl<'a> From<&'a Message> for MessageV1<'a> {
             Message::Regressed { term, matched, end } => {
                 Self::Regressed { term: term.0, matched: matched.0, end: end.0 }
             }
-            Message::Mend { id, first, last, anchor } => {
-                Self::Mend { id, first: first.0, last: last.0, anchor: anchor.into() }
+            Message::Lineage(report) => Self::Lineage(report.into()),
+            Message::Mend { id, first, last, anchor, epoch } => {
+                let mend = MendV1 { id, first: first.0, last: last.0, anchor: anchor.into() };
+                match epoch {
+                    Some(epoch) => Self::MendInEpoch(mend, epoch.into()),
+                    None => Self::Mend(mend),
+                }
             }
             Message::Mended { id, term, end, holds, first, ref entries } => {
                 let entries = List(entries.iter().map(EntryV1::from).collect());
@@ -352,7 +391,6 @@ const fn store_id(bytes: [u8; 16]) -> StoreId {
 }
 
 impl MessageV1<'_> {
-    #[expect(clippy::too_many_lines, reason = "an arm for each message, and nothing else")]
     fn take(self, body: &Bytes) -> Result<Message, DecodeError> {
         Ok(match self {
             Self::PreVote { term, last } => {
@@ -375,11 +413,8 @@ impl MessageV1<'_> {
                 let (wall, fitness) = (Micros(wall), fitness.into());
                 Message::HeartbeatAnswer { term: Term(term), round, wall, fitness, level }
             }
-            Self::Append { term, previous, commit, entries } => {
-                let (previous, commit) = (EntryId::from(previous), Index(commit));
-                let entries = take_entries(entries, previous.index, body)?;
-                Message::Append { term: Term(term), previous, commit, entries }
-            }
+            Self::Append(append) => append.take(None, body)?,
+            Self::AppendInEpoch(append, epoch) => append.take(Some(epoch.into()), body)?,
             Self::Appended { term, matched } => {
                 Message::Appended { term: Term(term), matched: Index(matched) }
             }
@@ -407,10 +442,9 @@ impl MessageV1<'_> {
             Self::Regressed { term, matched, end } => {
                 Message::Regressed { term: Term(term), matched: Index(matched), end: Index(end) }
             }
-            Self::Mend { id, first, last, anchor } => {
-                let (first, last) = (Index(first), Index(last));
-                Message::Mend { id, first, last, anchor: anchor.into() }
-            }
+            Self::Lineage(report) => Message::Lineage(report.into()),
+            Self::Mend(mend) => mend.take(None),
+            Self::MendInEpoch(mend, epoch) => mend.take(Some(epoch.into())),
             Self::Mended { id, term, end, holds, first, entries } => {
                 let before = first.checked_sub(1).map(Index);
                 let before = before.ok_or(DecodeError::Invalid { what: "an index" })?;

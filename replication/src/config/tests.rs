@@ -27,7 +27,17 @@ fn sample() -> ClusterConfig {
         predecessor: Index(300),
         level: 1,
         settings: Settings::default(),
+        epoch: None,
     }
+}
+
+#[test]
+fn an_epoch_id_follows_the_format_with_settings() {
+    let config = ClusterConfig { epoch: Some(crate::EpochId(0xab)), ..sample() };
+    let (bytes, plain) = (config.encode(), sample().encode());
+    assert_eq!((bytes[0], &bytes[1..plain.len()]), (2, &plain[1..]));
+    assert!(bytes.ends_with(&0xab_u128.to_be_bytes()));
+    assert_eq!(ClusterConfig::decode(&bytes), Ok(config));
 }
 
 #[test]

@@ -7,15 +7,16 @@ use election::{Index, NodeId, StoreId};
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterConfig, Member, Mode, Settings, WHAT, settings::SettingsV1};
-use crate::DecodeError;
+use crate::{DecodeError, EpochId};
 
 pub(super) fn encode(config: &ClusterConfig) -> Vec<u8> {
     let is_fenced = config.mode == Mode::Fenced;
     let v1 = ConfigV1::from(config);
-    let wire = if config.settings == Settings::default() && !is_fenced {
-        Wire::V1(v1)
-    } else {
-        Wire::V2(ConfigV2 { config: v1, is_fenced, settings: config.settings.into() })
+    let v2 = ConfigV2 { config: v1, is_fenced, settings: config.settings.into() };
+    let wire = match config.epoch {
+        Some(epoch) => Wire::V3 { config: v2, epoch: epoch.0.to_be_bytes() },
+        None if config.settings == Settings::default() && !is_fenced => Wire::V1(v2.config),
+        None => Wire::V2(v2),
     };
     postcard::to_allocvec(&wire)
         .expect("plain structs of numbers and text always encode into memory")
@@ -30,10 +31,9 @@ pub(super) fn decode(bytes: &[u8]) -> Result<ClusterConfig, DecodeError> {
     }
     Ok(match wire {
         Wire::V1(config) => config.into(),
-        Wire::V2(ConfigV2 { config, is_fenced, settings }) => {
-            let config = ClusterConfig::from(config);
-            let mode = if is_fenced { Mode::Fenced } else { config.mode };
-            ClusterConfig { mode, settings: settings.into(), ..config }
+        Wire::V2(config) => config.into(),
+        Wire::V3 { config, epoch } => {
+            ClusterConfig { epoch: Some(EpochId(u128::from_be_bytes(epoch))), ..config.into() }
         }
     })
 }
@@ -42,6 +42,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<ClusterConfig, DecodeError> {
 enum Wire {
     V1(ConfigV1),
     V2(ConfigV2),
+    V3 { config: ConfigV2, epoch: [u8; 16] },
 }
 
 #[derive(Deserialize, Serialize)]
@@ -117,7 +118,16 @@ impl From<ConfigV1> for ClusterConfig {
             predecessor: Index(config.predecessor),
             level: config.level,
             settings: Settings::default(),
+            epoch: None,
         }
+    }
+}
+
+impl From<ConfigV2> for ClusterConfig {
+    fn from(ConfigV2 { config, is_fenced, settings }: ConfigV2) -> Self {
+        let config = Self::from(config);
+        let mode = if is_fenced { Mode::Fenced } else { config.mode };
+        Self { mode, settings: settings.into(), ..config }
     }
 }
 

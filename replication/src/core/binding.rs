@@ -291,6 +291,7 @@ impl Core {
 
     pub(crate) fn halt(&mut self, why: Halt, effects: &mut Effects) {
         self.halted = true;
+        self.report_halt(&why, effects);
         effects.push(Effect::Halt(why));
     }
 }

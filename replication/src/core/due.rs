@@ -12,7 +12,7 @@ struct Due {
     then: fn(&mut Core, Now, &mut Effects),
 }
 
-const TABLE: [Due; 9] = [
+const TABLE: [Due; 10] = [
     Due { at: |core| core.proposals.deadline(core.timing.answer), then: Core::give_up_proposals },
     Due { at: |core| core.questions.deadline(core.timing.answer), then: Core::give_up_reads },
     Due { at: Core::binding_deadline, then: Core::ask_binding_if_due },
@@ -27,6 +27,8 @@ const TABLE: [Due; 9] = [
     Due { at: Core::leaving_deadline, then: in_every_turn },
     // `Core::ask_for_proof` acts, called by `Core::flush`.
     Due { at: Core::fence_deadline, then: in_every_turn },
+    // `Core::report_lineage` acts, called by `Core::flush`.
+    Due { at: Core::lineage_deadline, then: in_every_turn },
 ];
 
 /// Does nothing: the row only wakes the replica. The function named above the row runs at the end of every turn.

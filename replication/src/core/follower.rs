@@ -11,7 +11,7 @@ use election::{EntryId, Index, Term, Ticket, VoterId};
 use wal::{Entry, EntryKind};
 
 use super::{Core, electorate, log::id, repair::Fit};
-use crate::{ClusterConfig, Effect, Effects, Halt, Message, NO_ROUND, Now, Room};
+use crate::{ClusterConfig, Effect, Effects, EpochSpan, Halt, Message, NO_ROUND, Now, Room};
 
 impl Core {
     pub(crate) fn on_heartbeat(
@@ -104,6 +104,26 @@ impl Core {
         self.send_to(from, message, self.acknowledge_after(), effects);
         self.set_commit(commit.min(self.verified), effects);
         self.settle_if_sure(now, effects);
+    }
+
+    /// Drops the uncommitted entries that belong to another history than an append from the leader. They can have
+    /// the same indexes and terms as the leader's, and would then pass for the leader's own.
+    pub(crate) fn drop_foreign_tail(
+        &mut self,
+        now: Now,
+        epoch: EpochSpan,
+        (previous, entries): (EntryId, &[Entry]),
+        effects: &mut Effects,
+    ) {
+        let conflict = self.log.append_conflict(epoch, entries);
+        let Some(conflict) = conflict.filter(|conflict| *conflict > self.commit) else { return };
+        // The leader of this term may be the second one, and only the first one vouched for these entries.
+        self.verified = self.verified.min(self.commit);
+        let mut told = std::iter::once(previous).chain(entries.iter().map(id));
+        // Where the terms differ too, ordinary log matching truncates.
+        if told.find(|told| told.index >= conflict).is_some_and(|told| self.log.holds(told)) {
+            self.truncate_after(now, Index(conflict.0 - 1), effects);
+        }
     }
 
     /// The leader has no entry up to `base` any more, and believes that this log lacks that entry, or cannot read

@@ -17,7 +17,8 @@ use super::{
     read::Rounds,
 };
 use crate::{
-    ClusterConfig, Effect, Effects, FetchId, Fitness, Limits, Member, Message, NO_ROUND, Now,
+    ClusterConfig, Effect, Effects, EpochId, FetchId, Fitness, Limits, Member, Message, NO_ROUND,
+    Now,
 };
 
 #[derive(Debug)]
@@ -77,7 +78,13 @@ impl Core {
             checkpoint: Index(0),
         });
         self.meet_members();
-        self.append_own(now, EntryKind::NoOp, Bytes::new(), effects);
+        let epoch = self.new_epoch(now, self.log.config().level);
+        self.append_own(
+            now,
+            EntryKind::NoOp,
+            epoch.map_or_else(Bytes::new, EpochId::payload),
+            effects,
+        );
         self.heartbeat_if_due(now, effects);
     }
 
@@ -400,7 +407,9 @@ impl Core {
         let last = entries.last().map_or(previous.index, |entry| Index(entry.index));
         progress.sent(now.monotonic, last, bytes);
         progress.told = progress.told.max(self.commit.min(last));
-        let message = Message::Append { term: self.term, previous, commit: self.commit, entries };
+        let epoch = self.epoch_for(to, previous.index).map(|span| span.up_to(previous.index));
+        let message =
+            Message::Append { term: self.term, previous, commit: self.commit, entries, epoch };
         self.send(to, message, self.tickets.hard_state, effects);
         true
     }

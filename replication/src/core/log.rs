@@ -15,8 +15,9 @@ use std::collections::VecDeque;
 use election::{EntryId, Index, Term, Ticket};
 use wal::{Entry, Faulty, FaultyRange};
 
-use crate::{ClusterConfig, ENTRY_OVERHEAD_BYTES};
+use crate::{ClusterConfig, ENTRY_OVERHEAD_BYTES, Lineage};
 
+mod epochs;
 mod lost;
 
 #[derive(Debug)]
@@ -28,6 +29,9 @@ pub(crate) struct Log {
     runs: Vec<(Index, Term)>,
     /// The genesis at index 0, and the configuration entries after it.
     configs: Vec<(Index, ClusterConfig)>,
+    lineage: Lineage,
+    /// Up to this index the lineage is complete even where entries are lost.
+    lineage_checkpoint: Index,
     faulty: Faulty,
     /// No entry that the end may have lost is of a later term.
     doubt_term: Term,
@@ -68,6 +72,8 @@ impl Log {
             last,
             runs,
             configs,
+            lineage: Lineage::default(),
+            lineage_checkpoint: Index(0),
             faulty: Faulty::default(),
             doubt_term: Term(0),
             loss_max: None,
@@ -185,6 +191,7 @@ impl Log {
                 self.runs.push((id.index, id.term));
             }
             self.last = id;
+            self.lineage.record(&entry);
             self.tail_bytes += size_bytes(&entry);
             self.tail.push_back(entry);
         }
@@ -219,6 +226,7 @@ impl Log {
         assert!(index.next() >= self.first, "what is no longer known is not cut");
         self.last = EntryId { term: self.run_term(index), index };
         self.faulty.truncate_after(index.0);
+        self.lineage.truncate_after(index);
         self.runs.retain(|(start, _)| *start <= index);
         while let Some(entry) = self.tail.pop_back_if(|entry| entry.index > index.0) {
             self.tail_bytes -= size_bytes(&entry);

@@ -171,6 +171,16 @@ impl Core {
     ) -> EntryId {
         assert!(self.may_reconfigure(), "one change at a time, and none before an own entry");
         assert!(config.level >= self.log.config().level, "what was understood once still is");
+        self.append_in_new_epoch(now, config, effects)
+    }
+
+    fn append_in_new_epoch(
+        &mut self,
+        now: Now,
+        config: &ClusterConfig,
+        effects: &mut Effects,
+    ) -> EntryId {
+        let config = ClusterConfig { epoch: self.new_epoch(now, config.level), ..config.clone() };
         self.append_own(now, EntryKind::Config, config.encode().into(), effects)
     }
 
@@ -180,7 +190,7 @@ impl Core {
     pub(super) fn append_alone(&mut self, now: Now, config: &ClusterConfig, effects: &mut Effects) {
         let is_me = config.voters.iter().map(|member| member.node).eq([self.me.node]);
         assert!(is_me && config.mode == Mode::Solo, "a leader goes on alone, and for itself");
-        self.append_own(now, EntryKind::Config, config.encode().into(), effects);
+        self.append_in_new_epoch(now, config, effects);
     }
 
     /// May these configurations follow the one in force at `before`, each the one before it? Each names its

@@ -132,7 +132,8 @@ impl Core {
         let name = self.name();
         self.repair.asked = Some(Asked { name, to, since: now.monotonic, anchor, first, last });
         let (first, last) = (Index(first), Index(last));
-        let message = Message::Mend { id: name, first, last, anchor };
+        let epoch = self.epoch_for(to, anchor.index).map(|span| span.up_to(anchor.index));
+        let message = Message::Mend { id: name, first, last, anchor, epoch };
         self.send(to, message, self.tickets.hard_state, effects);
     }
 
@@ -204,6 +205,14 @@ impl Core {
         self.repair.served.insert(from.node, served);
         let bytes_max = u32::try_from(self.limits.append_bytes_max).unwrap_or(u32::MAX);
         effects.push(Effect::Fetch { fetch: served.fetch, first, last, bytes_max });
+    }
+
+    /// Refuses a repair for a log of another history, whose anchor can have the index and term of a local entry.
+    pub(crate) fn refuse_mend(&self, to: NodeId, name: u64, first: Index, effects: &mut Effects) {
+        let end = self.lead.is_some().then(|| self.log.last().index);
+        let (term, first, entries) = (self.term, first.max(Index(1)), Vec::new());
+        let message = Message::Mended { id: name, term, end, holds: false, first, entries };
+        self.send(to, message, self.tickets.hard_state, effects);
     }
 
     /// Were these entries read for somebody's repair?

@@ -235,7 +235,7 @@ impl Core {
         after: election::Ticket,
         effects: &mut Effects,
     ) {
-        if self.is_silent_to(to.node) {
+        if self.is_silent_to(to.node) || !self.trusts(to) {
             return;
         }
         effects.push(Effect::Send { to, lane: message.lane(), message, after });

@@ -33,7 +33,7 @@ use crate::{
 /// The oldest protocol version spoken.
 pub(super) const VERSION_MIN: u16 = 1;
 /// The newest protocol version spoken.
-pub(super) const VERSION_MAX: u16 = 3;
+pub(super) const VERSION_MAX: u16 = codec::LINEAGE_VERSION;
 
 /// How long a handshake may take.
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(1_000);
@@ -89,6 +89,11 @@ impl Link {
             warn!(peer = %self.voter, ?lane, "the lane is full: closing the connection");
             self.close(CloseCode::LaneFull, "a lane is full");
         }
+    }
+
+    /// Whether the peer's protocol version can compare lineages.
+    pub(super) const fn has_lineage(&self) -> bool {
+        self.version >= codec::LINEAGE_VERSION
     }
 
     pub(super) fn close(&self, code: CloseCode, reason: &str) {

@@ -230,6 +230,15 @@ impl Node {
         }
     }
 
+    /// Tells the driver if the peer cannot compare lineages, so that the core does not wait for that.
+    async fn report_protocol(&self, link: &Link) -> Result<(), LinkError> {
+        if link.has_lineage() {
+            Ok(())
+        } else {
+            self.tell(Event::OldProtocol { from: link.voter }).await
+        }
+    }
+
     async fn tell(&self, event: Event) -> Result<(), LinkError> {
         if self.closed.load(Ordering::Relaxed) {
             return Err(LinkError::NoDriver);
@@ -281,7 +290,7 @@ impl Peer {
         let is_peer = guest.is_none();
         *gate = Some(Pass { link: link.id, guest });
         self.linked.send_replace(true);
-        if is_peer { self.tell_up(node, link).await } else { Ok(()) }
+        if is_peer { self.tell_up(node, link).await } else { node.report_protocol(link).await }
     }
 
     /// Is another process with the same identity linked, and alive? Then the later one has a copy of the data
@@ -296,7 +305,8 @@ impl Peer {
     }
 
     async fn tell_up(&self, node: &Node, link: &Link) -> Result<(), LinkError> {
-        node.tell(Event::Link { peer: self.node, event: LinkEvent::Up(link.voter) }).await
+        node.tell(Event::Link { peer: self.node, event: LinkEvent::Up(link.voter) }).await?;
+        node.report_protocol(link).await
     }
 
     /// The peer has been named: if it was here as a guest over `link`, it is a full peer from now on.

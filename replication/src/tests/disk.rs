@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use election::{EntryId, Index, NodeId, StoreId, Term, Ticket, VoterId};
 use wal::{Entry, EntryKind, Faulty, FaultyKind, FaultyRange, Op};
 
-use crate::{Boot, ClusterConfig, Limits, Member, Settings, Timing};
+use crate::{Boot, ClusterConfig, Limits, Lineage, Member, Settings, Timing};
 
 /// What is on one disk: what is synced, and the operations that are not.
 #[derive(Clone, Debug, Default)]
@@ -108,6 +108,7 @@ pub(super) fn voter(node: u64) -> VoterId {
 pub(super) fn boot(me: VoterId, genesis: &ClusterConfig, disk: &Disk, seed: u64) -> Boot {
     let mut term_runs: Vec<(Index, Term)> = Vec::new();
     let mut configs = Vec::new();
+    let mut lineage = Lineage::default();
     for entry in &disk.entries {
         let is_base = entry.index == disk.base.0;
         if is_base {
@@ -115,6 +116,9 @@ pub(super) fn boot(me: VoterId, genesis: &ClusterConfig, disk: &Disk, seed: u64)
         }
         if term_runs.last().is_none_or(|run| run.1.0 < entry.term) {
             term_runs.push((Index(entry.index), Term(entry.term)));
+        }
+        if entry.index <= disk.base.0 || disk.lost.get(entry.index).is_none() {
+            lineage.record(entry);
         }
         if entry.kind == EntryKind::Config && disk.lost.get(entry.index).is_none() {
             configs.push((Index(entry.index), ClusterConfig::decode(&entry.payload).unwrap()));
@@ -144,6 +148,7 @@ pub(super) fn boot(me: VoterId, genesis: &ClusterConfig, disk: &Disk, seed: u64)
         }),
         term_runs,
         configs,
+        lineage,
         faulty: disk.lost.list().into_iter().chain(doubt).collect(),
         ticket: Ticket(0),
         seed,

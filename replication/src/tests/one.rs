@@ -49,7 +49,7 @@ pub(super) fn role(role: Role, term: u64, leader: Option<u64>) -> Effect {
 }
 
 pub(super) fn append(term: u64, previous: EntryId, commit: u64, entries: Vec<Entry>) -> Message {
-    Message::Append { term: Term(term), previous, commit: Index(commit), entries }
+    Message::Append { term: Term(term), previous, commit: Index(commit), entries, epoch: None }
 }
 
 pub(super) fn heartbeat(term: u64, commit: u64, round: u64) -> Message {

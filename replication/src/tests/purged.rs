@@ -116,7 +116,7 @@ fn a_leader_says_that_it_purged_what_is_asked_for() {
     let mut one = One::lead_with(boot);
     let mend = |first, last, anchor| {
         let (first, last) = (Index(first), Index(last));
-        Message::Mend { id: 7, first, last, anchor }
+        Message::Mend { id: 7, first, last, anchor, epoch: None }
     };
     let behind = send(2, Message::Behind { term: Term(2), base: at(1, 5) }, 1);
     assert_eq!(one.hear(2, mend(3, 4, at(1, 5))), std::slice::from_ref(&behind));

@@ -39,7 +39,7 @@ fn of_term_one(count: u64) -> Vec<Entry> {
 /// What was asked: of whom, under which name, for what.
 fn asked(effects: &Effects) -> Option<(u64, u64, (u64, u64), EntryId)> {
     effects.iter().find_map(|effect| match effect {
-        Effect::Send { to, message: Message::Mend { id, first, last, anchor }, .. } => {
+        Effect::Send { to, message: Message::Mend { id, first, last, anchor, .. }, .. } => {
             Some((to.node.0, *id, (first.0, last.0), *anchor))
         }
         _ => None,
@@ -288,6 +288,7 @@ fn a_question_is_answered_from_memory_or_the_disk() {
     let mut one = One::new(1, of_term_one(2));
     one.hear(2, append(2, at(1, 2), 0, vec![entry(2, 3), entry(2, 4)]));
     let mend = |first, last, anchor| Message::Mend {
+        epoch: None,
         id: 9,
         first: Index(first),
         last: Index(last),

@@ -9,8 +9,8 @@ use super::{
     one::{One, at, bound_boot, entry},
 };
 use crate::{
-    Boot, Change, Effect, FetchId, Fitness, Input, Limits, LinkEvent, Member, Message, ProposalId,
-    ReadId, Refusal, Role, Room, Survival,
+    Boot, Change, Effect, EpochId, EpochSpan, FetchId, Fitness, Input, LINEAGE_LEVEL, Limits,
+    LineageReport, LinkEvent, Member, Message, ProposalId, ReadId, Refusal, Role, Room, Survival,
 };
 
 /// Draws what a confused or hostile peer might say: numbers near the true ones, rarely far ones.
@@ -21,11 +21,22 @@ struct Liar {
     term: Term,
     /// What the replica asked for its repair.
     asked: Option<u64>,
+    /// Messages name epochs, and some are lineage reports.
+    has_lineage: bool,
 }
+
+/// Seeds without a lineage. Half as many with one follow.
+const SEEDS: u64 = 800;
 
 impl Liar {
     fn new(seed: u64) -> Self {
-        Self { random: Random::new(seed), last: at(3, 3), term: Term(3), asked: None }
+        Self {
+            random: Random::new(seed),
+            last: at(3, 3),
+            term: Term(3),
+            asked: None,
+            has_lineage: seed >= SEEDS,
+        }
     }
 
     fn near(&mut self, truth: u64) -> u64 {
@@ -131,7 +142,7 @@ impl Liar {
             15 => Message::Named { store: voter(self.random.up_to(3)).store, at: self.id() },
             16 if self.random.up_to(99) == 0 => Message::Removed { committed: self.id() },
             17 if self.flag() => Message::Regressed { term, matched: index, end: self.index() },
-            17 => Message::Mend { id, first: index, last: self.index(), anchor: self.id() },
+            17 => self.mend(id, index),
             18 if self.flag() => Message::Recall { id, term },
             19 if self.flag() => {
                 let (id, hears) = (self.asked.unwrap_or(id), self.random.up_to(9) == 0);
@@ -154,15 +165,34 @@ impl Liar {
                 let id = self.asked.unwrap_or(id);
                 Message::Mended { id, term, end, holds: self.flag(), first, entries }
             }
-            _ => {
-                let previous = self.id();
-                let count = self.random.up_to(3);
-                let first = previous.index.0.saturating_add(1);
-                let entries = (0..count).map(|n| self.entry(first.saturating_add(n)));
-                let entries = entries.collect();
-                Message::Append { term, previous, commit: index, entries }
-            }
+            _ => self.append(term, index),
         }
+    }
+
+    fn append(&mut self, term: Term, commit: Index) -> Message {
+        let previous = self.id();
+        let count = self.random.up_to(3);
+        let first = previous.index.0.saturating_add(1);
+        let entries = (0..count).map(|n| self.entry(first.saturating_add(n))).collect();
+        Message::Append { term, previous, commit, entries, epoch: self.epoch() }
+    }
+
+    fn mend(&mut self, id: u64, first: Index) -> Message {
+        Message::Mend { id, first, last: self.index(), anchor: self.id(), epoch: self.epoch() }
+    }
+
+    fn epoch(&mut self) -> Option<EpochSpan> {
+        (self.has_lineage && self.flag()).then(|| {
+            let first = if self.random.up_to(9) == 0 { self.index() } else { Index(0) };
+            EpochSpan { id: EpochId(self.near(0).into()), first, last: self.index() }
+        })
+    }
+
+    fn lineage_report(&mut self) -> Message {
+        let (commit, span) = (self.index(), self.epoch());
+        let fork = (self.random.up_to(19) == 0).then(|| self.index());
+        let (is_unknown, needs_reply, serves) = (self.flag(), self.flag(), self.flag());
+        Message::Lineage(LineageReport { commit, span, is_unknown, needs_reply, fork, serves })
     }
 
     fn input(&mut self, effects: &[Effect]) -> Input {
@@ -202,6 +232,7 @@ impl Liar {
                 let (rtt, fsync) = (self.near(500), self.near(2_000));
                 Input::Pace { rtt: Micros(rtt), fsync: Micros(fsync) }
             }
+            6 | 7 if self.has_lineage => Input::Message { from, message: self.lineage_report() },
             _ => Input::Message { from, message: self.message() },
         }
     }
@@ -224,14 +255,16 @@ fn damage(seed: u64) -> Vec<FaultyRange> {
 #[test]
 fn nothing_that_a_peer_says_panics() {
     let (mut led, mut committed, mut halted, mut gave_up) = (0, 0, 0, 0);
-    for seed in 0..800 {
+    for seed in 0..SEEDS + SEEDS / 2 {
         let mut liar = Liar::new(seed);
         let entries = vec![entry(1, 1), entry(1, 2), entry(3, 3)];
         let limits = Limits { tail_bytes_max: 50, append_entries_max: 2, ..Limits::default() };
         let faulty = if seed % 4 == 2 { damage(seed) } else { Vec::new() };
         let boot =
             Boot { limits, faulty, ..bound_boot([2, 3, 5, 3][seed as usize % 4], 3, entries) };
-        let mut one = if seed % 4 == 2 { One::boot(boot) } else { One::lead_with(boot) };
+        let boot = if liar.has_lineage { Boot { level: LINEAGE_LEVEL, ..boot } } else { boot };
+        let mut one =
+            if seed % 4 == 2 || liar.has_lineage { One::boot(boot) } else { One::lead_with(boot) };
         led += u32::from(one.replica.status().role == Role::Leader);
         let mut effects = Vec::new();
         for _ in 0..300 {
@@ -254,6 +287,9 @@ fn nothing_that_a_peer_says_panics() {
             if liar.flag() {
                 effects.extend(one.sync());
             }
+        }
+        if liar.has_lineage {
+            continue;
         }
         gave_up += u32::from(one.replica.status().given_up.is_some());
         let seen = |what: fn(&Effect) -> bool| u32::from(effects.iter().any(what));

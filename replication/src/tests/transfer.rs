@@ -7,16 +7,16 @@ use election::{Index, Random};
 use tempfile::{TempDir, tempdir};
 use wal::{
     Archive, CheckpointId, Entry, EntryKind, Identity, IndexSet, Io, Log, Op, Options, RealIo,
-    Sieve,
+    Sieve, Store,
 };
 
-use crate::{Given, Next, Transfer, Want, answer};
+use crate::{CheckpointHead, Committed, EpochId, Fork, Given, Next, Transfer, Want, answer};
 
 const LAST: u64 = 3_000;
 const STATE_BYTES: usize = 3 << 20;
 
 struct Disk {
-    dir: TempDir,
+    _dir: TempDir,
     log: Log,
     archive: Archive,
 }
@@ -46,15 +46,19 @@ fn open(dir: &Path, identity: Identity) -> (Log, Archive) {
 
 /// A node whose log has so many entries.
 fn disk(node: u64, last: u64) -> Disk {
+    disk_with(node, (1..=last).map(entry).collect())
+}
+
+fn disk_with(node: u64, entries: Vec<Entry>) -> Disk {
     let dir = tempdir().unwrap();
     let (mut log, archive) =
         open(dir.path(), Identity { cluster: 1, node, store: u128::from(node) });
-    if last > 0 {
-        log.stage(1, Op::Append((1..=last).map(entry).collect()));
+    if !entries.is_empty() {
+        log.stage(1, Op::Append(entries));
         log.write().unwrap();
         log.sync().unwrap();
     }
-    Disk { dir, log, archive }
+    Disk { _dir: dir, log, archive }
 }
 
 fn live() -> IndexSet {
@@ -73,23 +77,45 @@ fn source() -> (Disk, CheckpointId) {
     (disk, id)
 }
 
+/// The head of a checkpoint whose history has been in this epoch from its first entry on.
+fn head(epoch: EpochId) -> CheckpointHead {
+    let mut head = CheckpointHead::default();
+    if epoch != EpochId::GENESIS {
+        head.record(&Entry::new(1, 1, EntryKind::NoOp, epoch.payload()));
+    }
+    head
+}
+
+impl Disk {
+    /// A transfer to this node, which has committed up to `index` in this epoch.
+    fn transfer(&self, index: u64, epoch: EpochId) -> Transfer {
+        let index = Index(index);
+        let epoch = head(epoch).lineage.span(index).map(|span| span.up_to(index));
+        let store = Store { archive: self.archive.clone(), reader: self.log.reader() };
+        Transfer::new(store, Committed { index, epoch, configs: Vec::new() })
+    }
+}
+
+const EPOCH: EpochId = EpochId(7);
+
 /// Whatever the taker has of its own, and whatever gets lost on the way.
 #[test]
 fn a_node_takes_what_it_lacks_over_a_lossy_link() {
     let (source, id) = source();
     let mut random = Random::new(7);
     for own in [0, 400, LAST] {
-        let Disk { dir: _dir, log, archive } = disk(2, own);
-        let committed = Index(own.min(LAST - 200));
-        let begin = || Transfer::new(archive.clone(), log.reader(), committed);
+        let here = disk(2, own);
+        let archive = &here.archive;
+        let begin = || here.transfer(own.min(LAST - 200), EPOCH);
         let mut transfer = begin();
         let (mut asked, mut given_entries) = (0, 0);
         loop {
             match transfer.go_on().unwrap() {
                 Next::Done => break,
+                Next::Forked(fork) => panic!("{fork:?}"),
                 Next::Sift => {
                     assert_eq!(transfer.checkpoint(id.bytes - 3, 9).unwrap()[..], [7; 3]);
-                    transfer.live(live());
+                    transfer.sifted(&head(EPOCH), live());
                 }
                 Next::Ask(want) => {
                     asked += 1;
@@ -128,7 +154,7 @@ fn a_node_takes_what_it_lacks_over_a_lossy_link() {
 #[test]
 fn a_node_without_a_newer_checkpoint_gives_none() {
     let (there, here) = (disk(1, 5), disk(2, 0));
-    let mut transfer = Transfer::new(here.archive, here.log.reader(), Index(0));
+    let mut transfer = here.transfer(0, EPOCH);
     let Next::Ask(want) = transfer.go_on().unwrap() else { panic!() };
     let given = answer(&there.archive, &there.log.reader(), want).unwrap();
     assert_eq!((want, &given), (Want::Checkpoint, &Given::Checkpoint(None)));
@@ -141,7 +167,7 @@ fn a_node_without_a_newer_checkpoint_gives_none() {
 fn a_checkpoint_below_the_own_commit_index_is_not_taken() {
     let (there, id) = source();
     let here = disk(2, id.index + 10);
-    let mut transfer = Transfer::new(here.archive, here.log.reader(), Index(id.index + 10));
+    let mut transfer = here.transfer(id.index + 10, EPOCH);
     let Next::Ask(want) = transfer.go_on().unwrap() else { panic!() };
     let given = answer(&there.archive, &there.log.reader(), want).unwrap();
     assert!(matches!(given, Given::Checkpoint(Some(_))), "{given:?}");
@@ -154,7 +180,7 @@ fn a_checkpoint_below_the_own_commit_index_is_not_taken() {
 fn a_checkpoint_that_the_node_has_overtaken_is_left() {
     let (there, id) = source();
     let here = disk(2, LAST);
-    let mut transfer = Transfer::new(here.archive.clone(), here.log.reader(), Index(LAST - 200));
+    let mut transfer = here.transfer(LAST - 200, EPOCH);
     while let Next::Ask(want) = transfer.go_on().unwrap() {
         assert!(transfer.take(answer(&there.archive, &there.log.reader(), want).unwrap()).unwrap());
     }
@@ -162,4 +188,68 @@ fn a_checkpoint_that_the_node_has_overtaken_is_left() {
     let own = here.archive.begin_checkpoint(id.index, 1).unwrap().finish().unwrap();
     assert_eq!(transfer.go_on().unwrap(), Next::Ask(Want::Checkpoint));
     assert_eq!(here.archive.checkpoints(), vec![own]);
+}
+
+/// An entry of a history that forks after the entry `common`, in the same term.
+fn forked_entry(common: u64, index: u64) -> Entry {
+    if index <= common {
+        entry(index)
+    } else {
+        Entry::new(index, 1, EntryKind::Command, Bytes::from(vec![0xf0; 699]))
+    }
+}
+
+/// Runs the transfer to its end, or until `stop` holds for a request.
+fn run(transfer: &mut Transfer, from: &Disk, epoch: EpochId, stop: impl Fn(Want) -> bool) -> Next {
+    loop {
+        match transfer.go_on().unwrap() {
+            Next::Sift => transfer.sifted(&head(epoch), live()),
+            Next::Ask(want) if !stop(want) => {
+                let given = answer(&from.archive, &from.log.reader(), want).unwrap();
+                assert!(transfer.take(given).unwrap(), "{want:?}");
+            }
+            end @ (Next::Ask(_) | Next::Forked(_) | Next::Done) => return end,
+        }
+    }
+}
+
+#[test]
+fn without_a_lineage_local_entries_are_compared_before_they_are_reused() {
+    let (there, id) = source();
+    let same = disk(2, 400);
+    let end = run(&mut same.transfer(400, EpochId::GENESIS), &there, EpochId::GENESIS, |_| false);
+    assert_eq!((end, same.archive.checkpoints()), (Next::Done, vec![id]));
+
+    let forked = disk_with(2, (1..=400).map(|index| forked_entry(302, index)).collect());
+    let end = run(&mut forked.transfer(400, EpochId::GENESIS), &there, EpochId::GENESIS, |_| false);
+    // The source has erased entry 303, and a missing entry is no difference.
+    assert_eq!(end, Next::Forked(Fork { differs_at: Index(304), common: Index(302) }));
+    assert_eq!((forked.archive.checkpoints(), forked.archive.upto()), (vec![], 0));
+}
+
+#[test]
+fn a_checkpoint_of_another_epoch_is_never_adopted() {
+    let ((there, _), here) = (source(), disk(2, 400));
+    let end = run(&mut here.transfer(400, EpochId(8)), &there, EPOCH, |_| false);
+    assert!(matches!(end, Next::Forked(Fork { differs_at: Index(1), .. })), "{end:?}");
+    assert_eq!(here.archive.checkpoints(), vec![]);
+}
+
+/// An empty node agrees with both sides of a fork, and can turn from one to the other halfway.
+#[test]
+fn history_staged_from_another_history_is_discarded() {
+    let other = disk_with(3, (1..=LAST).map(|index| forked_entry(0, index)).collect());
+    let mut writer = other.archive.begin_checkpoint(LAST - 101, 1).unwrap();
+    writer.write(b"another state").unwrap();
+    writer.finish().unwrap();
+    let ((there, id), here) = (source(), disk(2, 0));
+    let mut transfer = here.transfer(0, EpochId::GENESIS);
+    let is_halfway = |want| matches!(want, Want::History { after, .. } if after > Index(0));
+    assert!(matches!(run(&mut transfer, &other, EpochId(8), is_halfway), Next::Ask(_)));
+    transfer.leave().unwrap();
+    assert_eq!(run(&mut transfer, &there, EPOCH, |_| false), Next::Done);
+    for index in 1..=id.index {
+        let wanted = live().contains(index).then(|| entry(index));
+        assert_eq!(here.archive.entry(index).unwrap(), wanted);
+    }
 }

@@ -61,13 +61,31 @@ fn wire_seeds() -> Vec<Vec<u8>> {
     [
         Packet::Hello(Hello { version_min: 1, version_max: 1, cluster: 7, from, epoch: 9 }),
         Packet::Report(Bytes::from_static(b"a report")),
-        Packet::Core(Message::Append { term: Term(4), previous: id, commit: Index(127), entries }),
+        Packet::Core(Message::Append {
+            term: Term(4),
+            previous: id,
+            commit: Index(127),
+            entries,
+            epoch: None,
+        }),
         Packet::Core(Message::Election(election::Message::Vote {
             term: Term(5),
             last: id,
             transfer: false,
         })),
         Packet::Core(Message::Conflict { term: Term(5), refused: id, hint: EntryId::default() }),
+        Packet::Core(Message::Lineage(replication::LineageReport {
+            commit: Index(127),
+            span: Some(replication::EpochSpan {
+                id: replication::EpochId(7),
+                first: Index(3),
+                last: Index(127),
+            }),
+            is_unknown: false,
+            needs_reply: true,
+            fork: None,
+            serves: true,
+        })),
         Packet::Core(Message::Forward { id: 8, body: Bytes::from_static(b"body") }),
         Packet::Core(Message::Forwarded { id: 8, outcome: Ok(id) }),
         Packet::Core(Message::ReadAnswer { id: 1, index: Some(Index(2)) }),
@@ -154,6 +172,7 @@ fn config(voters: u64) -> ClusterConfig {
         level: 1,
         settings: replication::Settings::default(),
         predecessor: Index(9),
+        epoch: (voters == 5).then_some(replication::EpochId(7)),
     }
 }
 

@@ -1,7 +1,7 @@
 //! What ends the core of a node. Nothing may be answered after any of these.
 
 use election::NodeId;
-use replication::Halt;
+use replication::{Fork, Halt};
 
 use crate::{history::StateError, level};
 
@@ -72,12 +72,15 @@ fn describe(node: NodeId, halt: &Halt) -> String {
              nothing was changed; run the version that the other nodes run",
             level::understood()
         ),
-        Halt::Diverged { by, at } => format!(
-            "node {by}, which leads, lacks entry {at}, which was committed and is in this node's log: disks of \
-             the others were put back from older copies, and they went on without it. Nothing was cut here. \
-             Keep this data directory: it has what they lack (`node wal inspect`); do not start this node \
-             beside them again"
-        ),
+        Halt::Diverged { by, at } | Halt::Forked { by, fork: Fork { differs_at: at, .. } } => {
+            format!(
+                "forked history: this node and node {by} have committed different entries at index {at}. A disk was \
+             restored from a snapshot, or a fence command reported a running node as off. This node has stopped \
+             and keeps its data unchanged. Save the messages that only it has with `node salvage --config FILE \
+             --out FILE`. To rejoin, move its data directory away, run `chatctl cluster replace {node}` and start \
+             it again. To keep this node's history instead, see `node clear-fork --help`"
+            )
+        }
         Halt::Twin { by } => format!(
             "node {by} is linked to another process that runs as node {node} with the same disk: one of the two \
              has a copy of the other's data directory. This one stops, for what both acknowledge would count \

@@ -51,6 +51,7 @@ impl Driver {
         let report = Report::of(&self.view, (status.durable, status.draining), folded, mark)
             .lacking(damage::count(&status.faulty))
             .sparing(self.parts.metrics.disk.free.get().saturating_sub(self.parts.reserve_bytes))
+            .with_forks(self.parts.remembered.forks())
             .knowing(votes, apart)
             .with_failover(self.parts.proofs.report(), self.parts.clock.gap());
         self.unreported += 1;
@@ -65,7 +66,8 @@ impl Driver {
         let disk = Some(self.parts.replica.seen());
         let own_clock_us = Some(self.parts.clock.unconfirmed_us());
         let bytes = report.encode(Aside { clock_us, disk, own_clock_us });
-        for member in self.parts.reports.audience() {
+        let audience = self.parts.reports.audience().into_iter();
+        for member in audience.filter(|member| self.parts.replica.trusts(*member)) {
             self.parts.transport.send(member, Lane::Control, Packet::Report(bytes.clone()));
         }
         self.parts.reports.own(report);

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use election::{NodeId, VoterId};
+use election::{Index, NodeId, VoterId};
 use replication::{Memory, Message, Seen};
 use tokio::{task::spawn_blocking, time::sleep};
 
@@ -63,6 +63,17 @@ impl Remembered {
         if time_us.abs_diff(self.stored_time_us) >= STORE_TIME_EVERY_US {
             (self.stored_time_us, self.is_news) = (time_us, true);
         }
+    }
+
+    /// Records that a disk holds another history, or that it does not. Returns whether that is new.
+    pub(super) fn set_fork(&mut self, disk: VoterId, differs_at: Option<Index>) -> bool {
+        let is_new = self.memory.set_fork(disk, differs_at);
+        self.is_news |= is_new;
+        is_new
+    }
+
+    pub(super) fn forks(&self) -> impl Iterator<Item = (VoterId, Index)> {
+        self.memory.forks()
     }
 
     /// A report interval has passed: remember what this disk holds now.

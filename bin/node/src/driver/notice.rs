@@ -99,7 +99,8 @@ mod tests {
     #[test]
     fn an_append_or_a_round_takes_its_place() {
         let (previous, entries) = (EntryId::default(), Vec::new());
-        let append = Message::Append { term: Term(1), previous, commit: Index(2), entries };
+        let append =
+            Message::Append { term: Term(1), previous, commit: Index(2), entries, epoch: None };
         for message in [append, heartbeat(2, NO_ROUND + 1)] {
             let mut notices = holding();
             assert_eq!(notices.pass(NOW, PEER, message.clone()), Some(message));

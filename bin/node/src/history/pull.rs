@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use election::{Index, VoterId};
-use replication::{Given, Lane, Next, Transfer, Want, codec::Packet};
+use election::VoterId;
+use replication::{Committed, Given, Lane, Next, Transfer, Want, codec::Packet};
 
 use super::{Keeper, StateError, start::read_state};
 
@@ -16,19 +16,18 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// Say what is live by the checkpoint that has come.
 pub(crate) fn sift(transfer: &mut Transfer) -> Result<(), StateError> {
-    let (_, state) = read_state(|offset, bytes_max| transfer.checkpoint(offset, bytes_max))?;
-    transfer.live(state.live().collect());
+    let (head, state) = read_state(|offset, bytes_max| transfer.checkpoint(offset, bytes_max))?;
+    transfer.sifted(&head, state.live().collect());
     Ok(())
 }
 
 impl Keeper {
     /// Says whether there is a newer checkpoint now: not when stopped, and not when no connected node gives any.
     /// The core asks again while one is still needed.
-    pub(super) fn pull(&self, from: VoterId, committed: Index) -> Result<bool, StateError> {
+    pub(super) fn pull(&self, from: VoterId, committed: Committed) -> Result<bool, StateError> {
         let begun = Instant::now();
         tracing::info!(leader = %from.node, "the log is too far behind: taking a checkpoint");
-        let (archive, reader) = (self.parts.store.archive.clone(), self.parts.store.reader.clone());
-        let mut transfer = Transfer::new(archive, reader, committed);
+        let mut transfer = Transfer::new(self.parts.store.clone(), committed);
         let (mut peer, mut refusals) = (from, 0);
         while !self.stops() {
             match transfer.go_on()? {
@@ -38,6 +37,10 @@ impl Keeper {
                     return Ok(true);
                 }
                 Next::Sift => sift(&mut transfer)?,
+                Next::Forked(fork) => {
+                    self.shared.desk().fork = Some((peer, fork));
+                    break;
+                }
                 Next::Ask(want) => {
                     if self.ask(peer, want).map_or(Ok(false), |given| transfer.take(given))? {
                         // Only an answer with bytes counts as help: a node may name a checkpoint that it cannot
@@ -49,6 +52,7 @@ impl Keeper {
                     if refusals > self.parts.reports.audience().len() {
                         break;
                     }
+                    transfer.leave()?;
                     peer = self.next_peer(peer).unwrap_or(from);
                     self.rest(PAUSE);
                 }

@@ -15,7 +15,7 @@ pub(crate) struct Start {
     /// The last entry that is folded into the state.
     pub(crate) at: EntryId,
     pub(crate) state: chat::State,
-    /// All configurations up to that entry.
+    /// The configurations and the lineage up to that entry.
     pub(crate) head: CheckpointHead,
 }
 

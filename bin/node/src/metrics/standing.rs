@@ -17,6 +17,8 @@ pub(crate) struct Stands {
     copies: Level,
     voters: Level,
     wanted: Level,
+    /// Members whose history has forked.
+    pub(crate) forks: Level,
     survived: Family<NodeLabel, Level>,
     /// The nodes that have a figure.
     told: Arc<Mutex<BTreeSet<u64>>>,
@@ -45,6 +47,11 @@ impl Stands {
             ),
             voters: level(registry, "voters", "Nodes that vote now"),
             wanted: level(registry, "voters_wanted", "Nodes that vote when all are there"),
+            forks: level(
+                registry,
+                "forks",
+                "Members whose disks hold another history than this node",
+            ),
             survived,
             told: Arc::default(),
         }

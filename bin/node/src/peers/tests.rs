@@ -35,12 +35,12 @@ fn each_build_reads_as_much_of_a_report_as_it_knows() {
     );
     let before = low.encode(aside);
     let older = Report { later: Later { spare: None, ..low.later.clone() }, ..low.clone() };
-    // Two bytes for the free space, and one each for the absent failover report and clock.
-    assert_eq!(Report::decode(&before[..before.len() - 4]), Some((older, aside)));
-    assert_eq!(Report::decode(&before[..before.len() - 2]), Some((low.clone(), aside)), "0.2.0");
+    // Two bytes for the free space, and one each for the absent failover report, clock and forks.
+    assert_eq!(Report::decode(&before[..before.len() - 5]), Some((older, aside)));
+    assert_eq!(Report::decode(&before[..before.len() - 3]), Some((low.clone(), aside)), "0.2.0");
     let newest = low.clone().with_failover(FailoverReport::default(), None);
     let timed = Aside { own_clock_us: Some(9), ..aside };
-    assert!(newest.encode(timed).starts_with(&before[..before.len() - 2]));
+    assert!(newest.encode(timed).starts_with(&before[..before.len() - 3]));
     assert_eq!(Report::decode(&newest.encode(timed)), Some((newest, timed)));
     // This is what the first release sends, and how it reads today's report.
     let first = postcard::to_allocvec(&report()).unwrap();

@@ -13,7 +13,7 @@ use std::{
 use bytes::Bytes;
 use election::{EntryId, HardState, Index, Micros, NodeId, StoreId, Term, Ticket, VoterId};
 use replication::{
-    Boot as ReplicaBoot, ClusterConfig, Limits, Memory, Replica, Timing,
+    Boot as ReplicaBoot, ClusterConfig, Limits, Lineage, Memory, Replica, Timing,
     quic::{self, QueueBounds, TlsOptions},
 };
 use tokio::sync::mpsc;
@@ -153,7 +153,11 @@ pub(super) fn open(config: &Config, clock: &Clock, metrics: &Disk) -> Result<Boo
     if alone.is_some() && held < base.0 && archive.upto() < held {
         archive.take_over(&log.reader(), start.state.live().collect(), base.0)?;
     }
-    let (log, recovery) = log.follow(recovery, base)?;
+    let (log, recovery, lineage) = start.head.continue_log(log, recovery, start.at)?;
+    // Reading the lineage can find damage that opening the log did not.
+    if alone.is_some_and(|config| config.names_one_node()) {
+        recovery.check_whole()?;
+    }
     if recovery.last == base && held != base.0 {
         tracing::info!(index = base.0, held, "the log begins anew behind the checkpoint");
     }
@@ -185,6 +189,7 @@ pub(super) fn open(config: &Config, clock: &Clock, metrics: &Disk) -> Result<Boo
     // differ.
     let run = u64::from(recovery.epoch) << 32 | random_u64()? >> 32;
     let boot = replica_boot(config, &genesis, (me, run), (&recovery, &start), memory.1.committed)?;
+    let boot = ReplicaBoot { lineage, ..boot };
     Ok(Boot {
         me,
         genesis: genesis.encode().into(),
@@ -313,6 +318,7 @@ fn replica_boot(
             .map(|(index, term)| (Index(*index), Term(*term)))
             .collect(),
         configs,
+        lineage: Lineage::default(),
         faulty: recovery.faulty.clone(),
         ticket: Ticket(0),
         seed: random_u64()?,

@@ -118,38 +118,39 @@ async fn ask(
     reminder.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            Some(event) = heard.recv() => match event {
-                Event::Link { peer: _, event: LinkEvent::Up(voter) } => {
-                    up.insert(voter.node, voter);
-                    transport.send(voter, Lane::Bulk, Packet::GenesisQuestion);
-                }
-                Event::Link { peer, event: LinkEvent::Lost | LinkEvent::SteppedDown } => {
-                    up.remove(&peer);
-                }
-                Event::Genesis { from, bytes } => match check(config, certificate, &bytes) {
-                    Ok(genesis) => return Ok(Some(genesis)),
-                    Err(problem) => {
-                        tracing::warn!(peer = %from.node, problem, "refused an answer");
+                    Some(event) = heard.recv() => match event {
+                        Event::Link { peer: _, event: LinkEvent::Up(voter) } => {
+                            up.insert(voter.node, voter);
+                            transport.send(voter, Lane::Bulk, Packet::GenesisQuestion);
+                        }
+                        Event::Link { peer, event: LinkEvent::Lost | LinkEvent::SteppedDown } => {
+                            up.remove(&peer);
+                        }
+                        Event::Genesis { from, bytes } => match check(config, certificate, &bytes) {
+                            Ok(genesis) => return Ok(Some(genesis)),
+                            Err(problem) => {
+                                tracing::warn!(peer = %from.node, problem, "refused an answer");
+                            }
+                        },
+                        Event::Message { .. }
+                        | Event::Report { .. }
+                        | Event::GenesisQuestion { .. }
+                        | Event::Want { .. }
+                        | Event::OldProtocol { .. }
+        | Event::Twin { .. }
+                        | Event::Given { .. } => {}
+                    },
+                    _ = reminder.tick() => {
+                        tracing::warn!("{waiting}");
+                        for voter in up.values() {
+                            transport.send(*voter, Lane::Bulk, Packet::GenesisQuestion);
+                        }
                     }
-                },
-                Event::Message { .. }
-                | Event::Report { .. }
-                | Event::GenesisQuestion { .. }
-                | Event::Want { .. }
-                | Event::Twin { .. }
-                | Event::Given { .. } => {}
-            },
-            _ = reminder.tick() => {
-                tracing::warn!("{waiting}");
-                for voter in up.values() {
-                    transport.send(*voter, Lane::Bulk, Packet::GenesisQuestion);
+                    asked = signals.next() => match asked {
+                        Asked::Stop => return Ok(None),
+                        Asked::Reload => {}
+                    },
                 }
-            }
-            asked = signals.next() => match asked {
-                Asked::Stop => return Ok(None),
-                Asked::Reload => {}
-            },
-        }
     }
 }
 

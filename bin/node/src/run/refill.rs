@@ -5,14 +5,14 @@
 
 use std::{collections::BTreeMap, ops::Bound, sync::Arc, time::Duration};
 
-use election::{Index, NodeId, VoterId};
+use election::{NodeId, VoterId};
 use replication::{
-    Given, Lane, LinkEvent, Next, Transfer, Want,
+    Committed, Given, Halt, Lane, LinkEvent, Next, Transfer, Want,
     codec::Packet,
     quic::{Event, Transport},
 };
 use tokio::time::{Instant, sleep, timeout_at};
-use wal::Archive;
+use wal::{Archive, Store};
 
 use super::{
     Signals, boot,
@@ -77,14 +77,19 @@ async fn take(config: &Config) -> Result<(), NodeError> {
         archive => archive?,
     };
     archive.drop_checkpoints()?;
-    let mut transfer = Transfer::new(archive, reader, Index(0));
+    let mut transfer = Transfer::new(Store { archive, reader }, Committed::default());
     loop {
         match transfer.go_on()? {
             Next::Done => return Ok(()),
             Next::Sift => history::sift(&mut transfer)?,
+            Next::Forked(fork) => {
+                let halt = Halt::Forked { by: others.asked, fork };
+                return Err(CoreError::Halted { node: config.node.id, halt }.into());
+            }
             Next::Ask(want) => {
                 let given = others.ask(want).await;
                 if !given.map_or(Ok(false), |given| transfer.take(given))? {
+                    transfer.leave()?;
                     others.turn().await;
                 }
             }
@@ -132,6 +137,7 @@ impl Others {
                 | Event::GenesisQuestion { .. }
                 | Event::Genesis { .. }
                 | Event::Want { .. }
+                | Event::OldProtocol { .. }
                 | Event::Twin { .. } => {}
             }
         }

@@ -135,6 +135,7 @@ impl Log {
         let EntryId { term, index } = id(entry);
         let lost_up_to = self.faulty.get(index.0).map_or(index.0, |lost| lost.last);
         self.faulty.repair(index.0, term.0);
+        self.lineage.record(entry);
         if self.run_term(index) != term {
             let at = self.runs.partition_point(|(start, _)| *start <= index);
             match at.checked_sub(1).and_then(|before| self.runs.get_mut(before)) {

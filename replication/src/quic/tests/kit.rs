@@ -163,6 +163,7 @@ impl Node {
                 | Event::Genesis { .. }
                 | Event::Want { .. }
                 | Event::Given { .. }
+                | Event::OldProtocol { .. }
                 | Event::Twin { .. } => {}
             }
         }

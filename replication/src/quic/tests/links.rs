@@ -43,6 +43,7 @@ async fn the_largest_append_arrives() {
     let (one, mut two) = pair(&Ca::new()).await;
     let payload = Bytes::from(vec![7; PAYLOAD_BYTES_MAX]);
     let message = Message::Append {
+        epoch: None,
         term: Term(1),
         previous: election::EntryId::default(),
         commit: Index(0),

@@ -155,6 +155,7 @@ fn malformed() -> Vec<(&'static str, Vec<u8>, CloseCode)> {
     let mut damaged = wal::Entry::new(1, 1, wal::EntryKind::Command, Bytes::from_static(b"body"));
     damaged.checksum ^= 1;
     let damaged = Packet::Core(crate::Message::Append {
+        epoch: None,
         term: election::Term(1),
         previous: election::EntryId::default(),
         commit: election::Index(0),

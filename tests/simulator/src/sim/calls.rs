@@ -143,11 +143,12 @@ impl World {
                 None
             }
             EntryKind::Config => {
-                process.keeper.configured(entry);
+                process.keeper.record(entry);
                 process.state.pass_level(index, level_of(entry));
                 None
             }
             EntryKind::NoOp => {
+                process.keeper.record(entry);
                 process.state.skip(index);
                 None
             }

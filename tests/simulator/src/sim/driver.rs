@@ -260,7 +260,7 @@ impl World {
             }
             Effect::Transfer { .. } => {
                 let process = self.up(id);
-                process.keeper.begin_transfer(process.commit);
+                process.keeper.begin_transfer(|| process.replica.committed());
                 self.urge_keeper(id);
             }
             Effect::Prove(about) => self.prove(id, about),
@@ -502,6 +502,7 @@ fn promised_term(message: &Message) -> Option<u64> {
         | Message::Removed { .. }
         | Message::Seen(_)
         | Message::Lacks { .. }
+        | Message::Lineage(_)
         | Message::Survival(_) => None,
     }
 }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use chat::State;
 use election::{EntryId, Index, NodeId, Term};
-use replication::{CheckpointHead, Input, Role, Transfer, stretches};
+use replication::{CheckpointHead, Committed, Input, Role, Transfer, stretches};
 use wal::{ArchiveScrub, Compaction, Entry, RottenPart, Sieve, Store};
 
 use super::{
@@ -34,6 +34,8 @@ pub(crate) struct Keeper {
     /// What is damaged, and to be had from others.
     pub(super) rotten: Vec<RottenPart>,
     pub(super) transfer: Option<Transfer>,
+    /// The node that offered the checkpoint of the transfer.
+    pub(super) source: Option<NodeId>,
     /// Its next step is set.
     is_busy: bool,
     /// It has a newer checkpoint from others: the process is to end.
@@ -73,6 +75,7 @@ impl Keeper {
             taken: VecDeque::new(),
             sifting: None,
             transfer: None,
+            source: None,
             is_busy: false,
             is_over: false,
             first,
@@ -83,9 +86,9 @@ impl Keeper {
         keeper
     }
 
-    /// An entry is folded that says who is a member.
-    pub(super) fn configured(&mut self, entry: &Entry) {
-        self.head.configs.push(entry.clone());
+    /// An entry is folded that may name the members or start an epoch.
+    pub(super) fn record(&mut self, entry: &Entry) {
+        self.head.record(entry);
     }
 
     /// A checkpoint entry is folded.
@@ -96,7 +99,7 @@ impl Keeper {
 
     /// The log no longer brings this node on, or cannot be mended: when the newest checkpoint is behind what is
     /// lost of it, it is purged up to there, unless that did not help.
-    pub(super) fn begin_transfer(&mut self, committed: u64) {
+    pub(super) fn begin_transfer(&mut self, committed: impl FnOnce() -> Committed) {
         let lost = self.store.reader.faulty();
         let is_behind =
             |sieve: &&Sieve| lost.first().is_some_and(|lost| lost.last <= sieve.live_at);
@@ -113,8 +116,7 @@ impl Keeper {
             return;
         }
         if !self.is_over && self.transfer.is_none() {
-            let Store { archive, reader } = self.store.clone();
-            self.transfer = Some(Transfer::new(archive, reader, Index(committed)));
+            self.transfer = Some(Transfer::new(self.store.clone(), committed()));
         }
     }
 

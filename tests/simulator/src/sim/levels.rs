@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use election::{NodeId, VoterId};
-use replication::ClusterConfig;
+use replication::{ClusterConfig, LINEAGE_LEVEL};
 
 use super::{
     checkers::{Checked, violated},
@@ -14,7 +14,17 @@ use super::{
 };
 
 /// The newest build that there is.
-const NEWEST: u16 = 4;
+const NEWEST: u16 = LINEAGE_LEVEL;
+
+/// The oldest build with which the machines of a seed begin. Half of the seeds compare lineages from the start, and
+/// a quarter upgrade to that.
+pub(super) const fn oldest_build(seed: u64) -> u16 {
+    match seed % 4 {
+        0 => 1,
+        1 => LINEAGE_LEVEL - 1,
+        _ => LINEAGE_LEVEL,
+    }
+}
 
 /// What was said of levels, and which configurations were judged.
 #[derive(Debug, Default)]

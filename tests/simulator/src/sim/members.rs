@@ -148,6 +148,7 @@ impl World {
             Halt::Removed
             | Halt::BoundElsewhere { .. }
             | Halt::Diverged { .. }
+            | Halt::Forked { .. }
             | Halt::Twin { .. }
             | Halt::Older { .. } => {
                 return violated(format!("node {id} halts: {why:?}"));

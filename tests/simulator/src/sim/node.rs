@@ -12,6 +12,7 @@ use replication::{
 };
 use wal::{Archive, FaultyRange, Log, Options, Reader, Scrub, TailVerdict};
 
+pub(super) use self::boot::boot_record;
 use self::boot::marks;
 use super::{
     checkers::Violation,
@@ -25,7 +26,7 @@ use super::{
 };
 
 /// The cluster of every seed.
-const CLUSTER: u128 = 0x0051_b01d_fa57;
+pub(super) const CLUSTER: u128 = 0x0051_b01d_fa57;
 /// Small, so that segments turn over.
 const SEGMENT_BYTES: u64 = 128 * 1024;
 /// Room for an entry of 22 KiB.
@@ -70,13 +71,21 @@ pub(crate) struct Node {
 
 /// What a node is started with.
 #[derive(Clone, Debug)]
-struct Setup {
+pub(super) struct Setup {
     /// That of a new machine.
     build: u16,
     genesis: ClusterConfig,
-    timing: Timing,
+    pub(super) timing: Timing,
     limits: Limits,
-    options: Options,
+    pub(super) options: Options,
+}
+
+impl Setup {
+    /// Draws timing, limits and storage options for a cluster whose machines run this build.
+    pub(super) fn draw(build: u16, genesis: &ClusterConfig, rng: &mut Rng) -> Self {
+        let (timing, limits) = (draw_timing(rng), draw_limits(rng));
+        Self { build, genesis: genesis.clone(), timing, limits, options: draw_options(rng) }
+    }
 }
 
 /// What lives from a start to a crash.
@@ -190,15 +199,11 @@ impl Node {
     pub(super) fn cluster(
         ids: &[NodeId],
         genesis: &ClusterConfig,
+        oldest_build: u16,
         rng: &mut Rng,
     ) -> BTreeMap<NodeId, Self> {
-        let setup = Setup {
-            build: genesis.level - 1 + *rng.pick(&[1, 1, 2]),
-            genesis: genesis.clone(),
-            timing: draw_timing(rng),
-            limits: draw_limits(rng),
-            options: draw_options(rng),
-        };
+        let build = genesis.level - 1 + *rng.pick(&[1, 1, 2]);
+        let setup = Setup::draw(build.max(oldest_build), genesis, rng);
         let node = |&id: &NodeId| (id, Self::new(id, setup.clone(), rng));
         let mut nodes: BTreeMap<NodeId, Self> = ids.iter().map(node).collect();
         // A minority may have any time at all: the median of the voters' clocks is right. Where only three may be

@@ -3,7 +3,7 @@
 
 use chat::State;
 use election::NodeId;
-use replication::{CheckpointHead, Given, Next, Want, answer, codec, mend, pieces};
+use replication::{CheckpointHead, Given, Next, Transfer, Want, answer, codec, mend, pieces};
 use wal::{IndexSet, RottenPart};
 
 use super::{
@@ -26,8 +26,14 @@ impl World {
         };
         match next {
             Next::Ask(want) => {
-                let Some(given) = self.ask_peer(id, want)? else { return Ok(()) };
+                let source = self.up(id).keeper.source.filter(|_| want != Want::Checkpoint);
+                let Some((peer, given)) = self.ask_peer(id, source, want)? else {
+                    let transfer = self.up(id).keeper.transfer.as_mut();
+                    let left = transfer.map_or(Ok(()), Transfer::leave);
+                    return left.or_else(|error| self.disk_failed(id, &error));
+                };
                 let keeper = &mut self.up(id).keeper;
+                keeper.source = Some(peer);
                 match keeper.transfer.as_mut().map_or(Ok(false), |transfer| transfer.take(given)) {
                     Ok(is_news) => {
                         keeper.refusals = if is_news { 0 } else { keeper.refusals + 1 };
@@ -40,6 +46,9 @@ impl World {
                 }
             }
             Next::Sift => self.learn_live(id),
+            Next::Forked(fork) => {
+                violated(format!("node {id} takes a checkpoint for forked: {fork:?}"))
+            }
             Next::Done => self.renewed(id),
         }
     }
@@ -48,8 +57,8 @@ impl World {
     pub(super) fn mend_part(&mut self, id: NodeId, part: RottenPart) -> Checked {
         let archive = self.up(id).keeper.store.archive.clone();
         let mut broken = Ok(());
-        let mended = mend(&archive, part, |want| match self.ask_peer(id, want) {
-            Ok(given) => given,
+        let mended = mend(&archive, part, |want| match self.ask_peer(id, None, want) {
+            Ok(given) => given.map(|(_, given)| given),
             Err(violation) => {
                 broken = Err(violation);
                 None
@@ -71,17 +80,17 @@ impl World {
         let transfer = self.up(id).keeper.transfer.as_mut().expect("it is under way");
         let read = |offset, bytes_max| transfer.checkpoint(offset, bytes_max);
         let state = CheckpointHead::read(read).map(|head| {
-            let (_, state_at) = head.expect("a node wrote it");
-            State::read_checkpoint(pieces(read, state_at))
+            let (head, state_at) = head.expect("a node wrote it");
+            State::read_checkpoint(pieces(read, state_at)).map(|state| (head, state))
         });
-        let live: IndexSet = match state {
-            Ok(Ok(state)) => state.live().collect(),
+        let (head, live): (_, IndexSet) = match state {
+            Ok(Ok((head, state))) => (head, state.live().collect()),
             Ok(Err(chat::CheckpointError::Source(error))) | Err(error) => {
                 return self.disk_failed(id, &error);
             }
             Ok(Err(error)) => return violated(format!("node {id} takes a state that is {error}")),
         };
-        transfer.live(live);
+        transfer.sifted(&head, live);
         Ok(())
     }
 
@@ -101,8 +110,13 @@ impl World {
         Ok(())
     }
 
-    /// The answer of one of the others, if any hears the question.
-    fn ask_peer(&mut self, id: NodeId, want: Want) -> Result<Option<Given>, Violation> {
+    /// The response of `source`, or of any other node, if the request reaches it.
+    fn ask_peer(
+        &mut self,
+        id: NodeId,
+        source: Option<NodeId>,
+        want: Want,
+    ) -> Result<Option<(NodeId, Given)>, Violation> {
         let now = self.queue.now();
         let is_cut = |peer: NodeId| {
             let mut blocked = self.partitions.values().flatten();
@@ -111,7 +125,9 @@ impl World {
         let others = self.nodes.iter().filter(|(other, node)| {
             **other != id && node.is_up() && node.paused_until <= now && !is_cut(**other)
         });
-        let others: Vec<NodeId> = others.map(|(&other, _)| other).collect();
+        let others = others.map(|(&other, _)| other);
+        let others: Vec<NodeId> =
+            others.filter(|other| source.is_none_or(|it| it == *other)).collect();
         if others.is_empty() || !self.is_healed && self.rng.chance(LOST_PER_MILLE) {
             return Ok(None);
         }
@@ -129,7 +145,7 @@ impl World {
         let codec::Packet::Given(given) = carried(codec::Packet::Given(given))? else {
             return violated("an answer has become something else".to_owned());
         };
-        Ok(Some(given))
+        Ok(Some((peer, given)))
     }
 }
 

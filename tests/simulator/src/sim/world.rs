@@ -12,7 +12,7 @@ use super::{
     Options, Report,
     checkers::{Checked, Checkers, Violation, violated},
     clock::Queue,
-    levels::Levels,
+    levels::{Levels, oldest_build},
     mix::{Fault, Mix},
     network::{Admission, NetEvent, Network, Packet, Pair},
     node::{Failure, Node, genesis},
@@ -155,7 +155,7 @@ impl World {
         let ids: Vec<NodeId> = (1..=size).map(NodeId).collect();
         let (survival, settings) = Survival::draw(seed, options.survival);
         let genesis = genesis(&ids, settings);
-        let nodes = Node::cluster(&ids, &genesis, &mut rng);
+        let nodes = Node::cluster(&ids, &genesis, oldest_build(seed), &mut rng);
         let network = Network::new(&ids, Mix::CALM.weather, rng.fork());
         let workload = Workload::new(&ids, options.clients, rng.fork());
         Self {

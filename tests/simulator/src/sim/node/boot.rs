@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 
 use chat::{Genesis, State};
 use election::{EntryId, HardState, Index, Micros, NodeId, StoreId, Term, Ticket, VoterId};
-use replication::{Boot, CheckpointHead, Replica, Role, Room, pieces};
+use replication::{Boot, CheckpointHead, Lineage, Replica, Role, Room, pieces};
 use wal::{Archive, CheckpointId, FaultyKind, Identity, Log, Reader, Recovery, Scrub, Store};
 
-use super::{CLUSTER, Calls, Failure, Found, Node, Process};
+use super::{CLUSTER, Calls, Failure, Found, Node, Process, Setup};
 use crate::sim::{
     calls::level_of,
     checkers::{Checkers, Violation},
@@ -50,7 +50,7 @@ impl Node {
         let start = Start::read(&archive, recovery.first_index)?;
         checkers.starts(self.id, start.at.index.0, start.state.hash())?;
         let held = recovery.base;
-        let (log, recovery) = self.follow(log, recovery, (start.at, checkers))?;
+        let (log, recovery, lineage) = self.follow(log, recovery, &start, checkers)?;
         if recovery.base != held && archive.upto() < start.at.index.0 && !self.was_damaged {
             return law(format!(
                 "node {} gives its log up for the checkpoint at {:?}, and its history ends at {}",
@@ -61,7 +61,14 @@ impl Node {
         }
         let reader = log.reader();
         let known = reader.faulty();
-        let boot = Boot { faulty: known.clone(), ..self.boot_record(&recovery, &start, rng)? };
+        let boot = boot_record(&self.setup, &recovery, (start.at, &start.head), rng)?;
+        let boot = Boot {
+            faulty: known.clone(),
+            lineage,
+            joined: self.was_wiped(),
+            level: self.build,
+            ..boot
+        };
         let store = Store { archive, reader: reader.clone() };
         self.process = Some(Process {
             replica: Replica::new(self.clocks.now(at), boot),
@@ -146,8 +153,9 @@ impl Node {
         &mut self,
         log: Log,
         recovery: Recovery,
-        (at, checkers): (EntryId, &Checkers),
-    ) -> Result<(Log, Recovery), Failure> {
+        Start { at, head, .. }: &Start,
+        checkers: &Checkers,
+    ) -> Result<(Log, Recovery, Lineage), Failure> {
         let (index, term) = (at.index.0, at.term.0);
         let before = self.shadow.durable.clone();
         let hard_state = match before.hard_state {
@@ -157,7 +165,7 @@ impl Node {
         let rebased = Image { entries: checkers.marks(index)?, hard_state, ..before };
         self.rebased = Some(rebased.clone());
         let held = recovery.base;
-        let (log, recovery) = log.follow(recovery, (index, term))?;
+        let (log, recovery, lineage) = head.continue_log(log, recovery, *at)?;
         self.rebased = None;
         if recovery.base != held {
             self.shadow.begin_anew(rebased);
@@ -168,52 +176,56 @@ impl Node {
                 self.id, recovery.first_index, recovery.last.0
             ));
         }
-        Ok((log, recovery))
+        Ok((log, recovery, lineage))
     }
+}
 
-    fn boot_record(
-        &self,
-        recovery: &Recovery,
-        start: &Start,
-        rng: &mut Rng,
-    ) -> Result<Boot, Violation> {
-        let vote =
-            |vote: wal::Vote| VoterId { node: NodeId(vote.node), store: StoreId(vote.store) };
-        let configs = start.head.configs_with(start.at.index, &recovery.configs);
-        let configs =
-            configs.map_err(|(at, error)| Violation(format!("the configuration {at}: {error}")))?;
-        Ok(Boot {
-            me: VoterId { node: self.id, store: StoreId(recovery.identity.store) },
-            genesis: self.setup.genesis.clone(),
-            hard_state: HardState {
-                term: Term(recovery.hard_state.term),
-                voted_for: recovery.hard_state.voted_for.map(vote),
-            },
-            bindings: recovery
-                .bindings
-                .iter()
-                .map(|(&node, &store)| (NodeId(node), StoreId(store)))
-                .collect(),
-            joined: self.was_wiped(),
-            first: Index(recovery.first_index),
-            commit: start.at.index,
-            committed: EntryId::default(),
-            run: 0,
-            last: EntryId { term: Term(recovery.last.1), index: Index(recovery.last.0) },
-            term_runs: recovery
-                .term_runs
-                .iter()
-                .map(|&(index, term)| (Index(index), Term(term)))
-                .collect(),
-            configs,
-            faulty: recovery.faulty.clone(),
-            ticket: Ticket(0),
-            seed: rng.next_u64(),
-            level: self.build,
-            timing: self.setup.timing,
-            limits: self.setup.limits,
-        })
-    }
+/// The start of a replica whose log was just recovered and whose fold begins at the checkpoint `at`.
+pub(in super::super) fn boot_record(
+    setup: &Setup,
+    recovery: &Recovery,
+    (at, head): (EntryId, &CheckpointHead),
+    rng: &mut Rng,
+) -> Result<Boot, Violation> {
+    let vote = |vote: wal::Vote| VoterId { node: NodeId(vote.node), store: StoreId(vote.store) };
+    let configs = head.configs_with(at.index, &recovery.configs);
+    let configs =
+        configs.map_err(|(at, error)| Violation(format!("the configuration {at}: {error}")))?;
+    Ok(Boot {
+        me: VoterId {
+            node: NodeId(recovery.identity.node),
+            store: StoreId(recovery.identity.store),
+        },
+        genesis: setup.genesis.clone(),
+        hard_state: HardState {
+            term: Term(recovery.hard_state.term),
+            voted_for: recovery.hard_state.voted_for.map(vote),
+        },
+        bindings: recovery
+            .bindings
+            .iter()
+            .map(|(&node, &store)| (NodeId(node), StoreId(store)))
+            .collect(),
+        joined: false,
+        first: Index(recovery.first_index),
+        commit: at.index,
+        committed: EntryId::default(),
+        run: 0,
+        last: EntryId { term: Term(recovery.last.1), index: Index(recovery.last.0) },
+        term_runs: recovery
+            .term_runs
+            .iter()
+            .map(|&(index, term)| (Index(index), Term(term)))
+            .collect(),
+        configs,
+        lineage: head.lineage.clone(),
+        faulty: recovery.faulty.clone(),
+        ticket: Ticket(0),
+        seed: rng.next_u64(),
+        level: setup.build,
+        timing: setup.timing,
+        limits: setup.limits,
+    })
 }
 
 impl Start {

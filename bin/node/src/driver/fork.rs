@@ -1,0 +1,62 @@
+//! The driver's part in fork detection: random bits for epoch ids, and the record of forked peers.
+
+use election::VoterId;
+use replication::Input;
+
+use super::Driver;
+use crate::genesis::random_u128;
+
+impl Driver {
+    /// Gives the core fresh random bits for the next epoch id.
+    pub(super) fn renew_entropy(&mut self) {
+        self.give(Input::Entropy(random_u128()));
+    }
+
+    /// Whether this peer's history was found to agree on the current link. The core may not have seen the latest
+    /// link event yet.
+    pub(super) fn trusts(&self, peer: VoterId) -> bool {
+        let is_link_event =
+            |input: &Input| matches!(input, Input::Link { peer: node, .. } if *node == peer.node);
+        self.parts.replica.trusts(peer) && !self.inputs.iter().any(is_link_event)
+    }
+
+    /// Whether this disk was found to hold another history.
+    pub(super) fn is_forked(&self, peer: VoterId) -> bool {
+        self.parts.remembered.forks().any(|(disk, _)| disk == peer)
+    }
+
+    /// Stores the forks that the core has found, so that the status names them after a restart too, and forgets
+    /// those that no longer exist.
+    pub(super) fn record_forks(&mut self) {
+        if let Some((from, fork)) = self.parts.history.take_fork() {
+            self.give(Input::ForkedCheckpoint { from, fork });
+        }
+        for (disk, fork) in self.parts.replica.forks() {
+            // The peer's reports describe another history, and it must not be asked for repairs.
+            self.parts.reports.lost(disk.node);
+            let is_known = self.is_forked(disk);
+            if self.parts.remembered.set_fork(disk, Some(fork.differs_at)) && !is_known {
+                tracing::error!(
+                    peer = %disk.node,
+                    index = %fork.differs_at,
+                    "forked history: the peer has committed other entries than this node; nothing is exchanged with it"
+                );
+            }
+        }
+        let forked = self.parts.remembered.forks().map(|(disk, _)| disk);
+        let healed: Vec<VoterId> = forked.filter(|disk| self.trusts(*disk)).collect();
+        for disk in healed {
+            self.parts.remembered.set_fork(disk, None);
+            self.parts.reports.connected(disk);
+        }
+        self.parts.metrics.stands.forks.set(self.parts.reports.fork_count(&self.view.config));
+    }
+}
+
+/// Logs that entries are dropped. They are usually unacknowledged. After a fork they may have been acknowledged in
+/// the last moments before this node stopped, because the commit index reaches the disk a little late.
+pub(super) fn log_truncation(op: &wal::Op) {
+    if let wal::Op::TruncateAfter(after) = op {
+        tracing::info!(after, "dropping log entries that are not part of the leader's history");
+    }
+}
