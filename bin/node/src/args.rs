@@ -20,7 +20,7 @@ use crate::{
                   node init --dir chat --nodes a.example.org,b.example.org,c.example.org\n  \
                   node --config chat/node-1/node.toml\n\n\
                   Exit codes: 0 done, 1 failed, 2 wrong usage or configuration, 3 cluster not \
-                  reachable, 4 damaged data."
+                  reachable, 4 damaged or forked data."
 )]
 pub struct Cli {
     /// Run one node in the foreground, as this file says.
@@ -51,11 +51,47 @@ pub enum Command {
     Restore(RestoreArgs),
     /// When the other nodes are gone for good: make a new cluster of what this one's disk holds.
     Recover(RecoverArgs),
+    /// Write the messages that only a forked node has to a file, as JSON lines.
+    Salvage(SalvageArgs),
+    /// Remove the fork marker from a node's data directory, so that the node can start again.
+    ClearFork(ClearForkArgs),
     /// Hand a node's folder over to this machine's service: into /etc/holdfast and /var/lib/holdfast.
     Install(InstallArgs),
     /// What describes the program.
     #[command(flatten)]
     Docs(DocsCommand),
+}
+
+/// `node salvage`
+#[derive(Args, Clone, Debug)]
+#[command(
+    after_help = "A node stops with exit code 4 when its history has forked from the one that the cluster serves. This \
+                  command reads its data directory without changing it, and writes one JSON object for each message \
+                  that was sent or edited after the fork. The file contains private messages, and only its owner \
+                  can read it.\n\n\
+                  Example:\n  node salvage --config node-2/node.toml --out salvaged.jsonl"
+)]
+pub struct SalvageArgs {
+    /// The configuration file of the stopped node.
+    #[arg(long, value_name = "FILE")]
+    pub config: PathBuf,
+    /// The file to write. It must not exist.
+    #[arg(long, value_name = "FILE")]
+    pub out: PathBuf,
+}
+
+/// `node clear-fork`
+#[derive(Args, Clone, Debug)]
+#[command(
+    after_help = "Use this to keep the history of the stopped node instead of the one that is being served. First \
+                  stop every node of the other history: otherwise this node stops again. If too few nodes of this \
+                  history are left to elect a leader, use `node recover` instead.\n\n\
+                  Example:\n  node clear-fork --config node-2/node.toml"
+)]
+pub struct ClearForkArgs {
+    /// The configuration file of the stopped node.
+    #[arg(long, value_name = "FILE")]
+    pub config: PathBuf,
 }
 
 /// `node install`

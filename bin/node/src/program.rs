@@ -80,6 +80,8 @@ fn command(cli: Cli, gateways: Gateways<'_>) -> Result<(), NodeError> {
         (None, Some(Command::Wal(command))) => offline::command(&command),
         (None, Some(Command::Restore(args))) => say(&restore::command(&args)?),
         (None, Some(Command::Recover(args))) => recover::command(&args),
+        (None, Some(Command::Salvage(args))) => say(&recover::salvage::command(&args)?),
+        (None, Some(Command::ClearFork(args))) => say(&recover::salvage::clear_fork(&args)?),
         (None, Some(Command::Install(args))) => say(&install::command(&args)?),
         (None, Some(Command::Docs(command))) => docs::command(&command),
         (None, None) => Err(NodeError::Usage("nothing to do: see `node --help`".to_owned())),

@@ -9,6 +9,7 @@
 //! join, lead or confuse it, whatever its disk holds.
 
 mod remains;
+pub(crate) mod salvage;
 #[cfg(test)]
 mod tests;
 mod text;

@@ -64,7 +64,7 @@ pub(super) struct Found {
 #[derive(Debug)]
 pub(super) struct Remains {
     pub(super) found: Found,
-    state: chat::State,
+    pub(super) state: chat::State,
     live: IndexSet,
     store: Store,
     /// The log, which stays open and locked as long as its data is read.
@@ -173,9 +173,17 @@ impl Remains {
     /// Give every text that somebody can read, ascending; none for what the disk cannot.
     fn each_text(
         &self,
+        take: impl FnMut(u64, Option<Entry>) -> Result<(), NodeError>,
+    ) -> Result<(), NodeError> {
+        self.each_entry(self.live.range(0, self.found.last.index.0), take)
+    }
+
+    /// Passes the entries at these ascending indexes to `take`; `None` for one that the disk cannot read.
+    pub(super) fn each_entry(
+        &self,
+        mut wanted: impl Iterator<Item = u64>,
         mut take: impl FnMut(u64, Option<Entry>) -> Result<(), NodeError>,
     ) -> Result<(), NodeError> {
-        let mut wanted = self.live.range(0, self.found.last.index.0);
         loop {
             let lot: Vec<u64> = wanted.by_ref().take(TEXTS_AT_ONCE).collect();
             if lot.is_empty() {
