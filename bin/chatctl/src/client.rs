@@ -44,6 +44,7 @@ use uuid::Uuid;
 
 pub(crate) use self::{
     admin::given,
+    cluster::BodyDigest,
     endpoint::ENDPOINTS_MAX,
     stream::{Line, StreamEnd},
 };

@@ -43,6 +43,7 @@ mod talk;
 mod team;
 pub(crate) mod throttle;
 mod upload;
+pub(crate) mod verify;
 
 use std::{
     sync::{Arc, Mutex},
@@ -82,7 +83,7 @@ pub use crate::{
     clock::{ClockGap, TimesStand},
     fold::{Live, Missed},
     peers::{
-        ClusterView, NodeView,
+        ClusterView, ForkView, NodeView,
         certificate::PublicCertificate,
         failover::{FenceDrill, FenceFailure, FenceStatus},
     },

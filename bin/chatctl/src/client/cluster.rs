@@ -17,7 +17,30 @@ struct Changed {
     index: u64,
 }
 
+/// A digest of the message bodies and files that one node holds in a range of the log.
+#[derive(Debug, Deserialize)]
+pub(crate) struct BodyDigest {
+    /// The last index that it covers.
+    pub(crate) upto: u64,
+    /// The digest of the indexes of the live entries.
+    pub(crate) indexes: String,
+    /// The digest of their contents.
+    pub(crate) contents: String,
+    /// The first entry that the node itself found to be corrupt.
+    pub(crate) corrupt: Option<u64>,
+}
+
 impl Client {
+    /// The digest of the responding node's bodies after the log index `after`, at most up to `upto`.
+    pub(crate) async fn body_digest(
+        &self,
+        after: u64,
+        upto: u64,
+    ) -> Result<BodyDigest, ClientError> {
+        let range = vec![("after", after.to_string()), ("upto", upto.to_string())];
+        self.get(vec!["admin", "cluster", "bodies"], range).await
+    }
+
     /// The cluster as the answering node sees it.
     ///
     /// # Errors

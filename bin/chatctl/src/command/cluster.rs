@@ -36,9 +36,9 @@ pub(crate) enum ClusterCommand {
         #[arg(long)]
         watch: bool,
     },
-    /// Compare the state of all nodes at one index
+    /// Compare the state, message bodies and files of all nodes
     #[command(
-        after_help = "Example:\n  chatctl cluster verify\n\nExit code 0 when all agree, 4 when one differs, 3 when not all could be compared."
+        after_help = "Example:\n  chatctl cluster verify\n\nExit code 0 when all agree, 4 when one differs, 3 when not all could be compared. Message bodies and files are compared only for owners and admins."
     )]
     Verify,
     /// Admit a node: it learns what there is, and votes by itself when it has caught up
@@ -291,6 +291,11 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
     }
     if let Some(fault) = status.more.get("certificate_fault").and_then(Value::as_str) {
         remarks.push(format!("certificates of the node that answers: {}", visible_line(fault)));
+    }
+    if status.more.contains_key("forks") {
+        remarks.push(
+            "a forked node cannot rejoin as it is: `chatctl doctor` lists the steps".to_owned(),
+        );
     }
     let joiners = status.more.get("joiners").and_then(Value::as_array);
     let joiners = joiners.into_iter().flatten().filter_map(Value::as_u64);

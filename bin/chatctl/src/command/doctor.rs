@@ -4,6 +4,7 @@
 
 mod certificates;
 mod failover;
+mod forks;
 mod times;
 
 use futures_util::future::join_all;
@@ -243,6 +244,9 @@ async fn inside(sheet: &mut Sheet<'_>) -> Result<(), ClientError> {
             for line in certificates::check(client, &state.status).await {
                 sheet.tell(&line)?;
             }
+            for line in forks::lines(&state.status) {
+                sheet.tell(&line)?;
+            }
             failover::check_nodes(&state.status).iter().try_for_each(|line| sheet.tell(line))?;
             sheet.tell(&quorum(&state))?;
             if state.outage().is_some() {
@@ -329,7 +333,9 @@ fn quorum(state: &State) -> Line {
     let status = &state.status;
     let leader = status.leader.map_or_else(String::new, |leader| format!("leader node {leader}, "));
     let detail = format!("{leader}{}", cluster::survives(status));
-    if status.nodes.iter().any(|node| !node.reachable) {
+    if status.more.contains_key("forks") {
+        line(Verdict::Warn, detail).mend("see `history` above")
+    } else if status.nodes.iter().any(|node| !node.reachable) {
         line(Verdict::Warn, detail).mend("start what is down")
     } else {
         line(Verdict::Pass, detail)

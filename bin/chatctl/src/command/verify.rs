@@ -2,6 +2,9 @@
 //!
 //! The newest index that any node has applied is taken, every node is asked by itself for the hash of its
 //! state there, and waits until it has got there. So a busy cluster is compared as exactly as an idle one.
+//! The nodes with the same state then compare their message bodies and files, which the state does not contain.
+
+mod bodies;
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,6 +13,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 use tokio::time::timeout;
 
+use self::bodies::Bodies;
 use super::{app::App, cluster::list};
 use crate::{
     Client, ClientError, Endpoint, Finding, NodeStatus,
@@ -23,23 +27,58 @@ const DOWN_LIMIT: Duration = Duration::from_secs(1);
 struct Compared {
     node: u64,
     result: Result<String, String>,
+    /// `None` unless the node has the common state.
+    bodies: Option<Bodies>,
+}
+
+impl Compared {
+    fn has_other_bodies(&self) -> bool {
+        self.bodies == Some(Bodies::Differ)
+    }
+
+    /// Why the node could not be compared, or not completely.
+    fn error(&self) -> Option<&str> {
+        let of_bodies =
+            if let Some(Bodies::Failed(error)) = &self.bodies { Some(error) } else { None };
+        self.result.as_ref().err().or(of_bodies).map(String::as_str)
+    }
+
+    fn is_same(&self, common: Option<&str>) -> bool {
+        self.result.as_deref().ok() == common && !self.has_other_bodies() && self.error().is_none()
+    }
 }
 
 pub(super) async fn verify(app: &App) -> Result<(), ClientError> {
     let client = app.client()?;
     let status = client.cluster().await?;
     let newest = status.nodes.iter().filter_map(|node| node.applied).max().unwrap_or(0);
-    let compared = join_all(status.nodes.iter().map(|node| ask(client, node, newest))).await;
+    let mut compared = join_all(status.nodes.iter().map(|node| ask(client, node, newest))).await;
     let common = common(&compared);
+    let same = status.nodes.iter().zip(&compared).filter(|(_, it)| it.is_same(common.as_deref()));
+    let same = same.filter_map(|(node, _)| Some((node.id, client_of(client, node).ok()?)));
+    let mut bodies = bodies::compare(same.collect(), newest).await;
+    if let Some(Bodies::Skipped(reason)) =
+        bodies.values().find(|it| matches!(it, Bodies::Skipped(_)))
+    {
+        app.output.note(&format!("message bodies and files were not compared: {reason}"));
+    }
+    for node in &mut compared {
+        node.bodies = bodies.remove(&node.node);
+    }
     show(app, newest, &compared, common.as_deref())?;
     judge(newest, &compared, common.as_deref())
 }
 
+/// A client that talks to this node only.
+fn client_of(client: &Client, node: &NodeStatus) -> Result<Client, String> {
+    let text = node.client.as_deref().ok_or("it has no address for clients")?;
+    let endpoint: Endpoint = text.parse().map_err(|error: ClientError| error.to_string())?;
+    Ok(client.only(&endpoint))
+}
+
 async fn ask(client: &Client, node: &NodeStatus, index: u64) -> Compared {
     let hash = async {
-        let text = node.client.as_deref().ok_or("it has no address for clients")?;
-        let endpoint: Endpoint = text.parse().map_err(|error: ClientError| error.to_string())?;
-        match client.only(&endpoint).state_hash(index).await {
+        match client_of(client, node)?.state_hash(index).await {
             Ok(told) => Ok(told.hash),
             Err(ClientError::Unavailable { detail }) => Err(detail),
             Err(error) => Err(error.to_string()),
@@ -51,19 +90,23 @@ async fn ask(client: &Client, node: &NodeStatus, index: u64) -> Compared {
         Ok(result) => result,
         Err(_elapsed) => Err("it is down".to_owned()),
     };
-    Compared { node: node.id, result }
+    Compared { node: node.id, result, bodies: None }
 }
 
 /// The hash that more nodes have than any other; none when no node told one, or two are equally frequent.
 fn common(compared: &[Compared]) -> Option<String> {
+    most_common(compared.iter().filter_map(|node| node.result.as_deref().ok())).map(str::to_owned)
+}
+
+fn most_common<'a>(hashes: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let mut counts = BTreeMap::<&str, usize>::new();
-    for hash in compared.iter().filter_map(|node| node.result.as_deref().ok()) {
+    for hash in hashes {
         *counts.entry(hash).or_default() += 1;
     }
     let most = counts.values().copied().max()?;
     let mut largest = counts.iter().filter(|(_, count)| **count == most);
     let (hash, _) = largest.next()?;
-    largest.next().is_none().then(|| (*hash).to_owned())
+    largest.next().is_none().then_some(*hash)
 }
 
 fn show(
@@ -72,22 +115,25 @@ fn show(
     compared: &[Compared],
     common: Option<&str>,
 ) -> Result<(), ClientError> {
+    let is_same = compared.iter().all(|node| node.is_same(common));
     if app.output.is_json() {
         let nodes: Vec<_> = compared
             .iter()
             .map(|node| {
                 json!({
                     "id": node.node, "index": index, "hash": node.result.as_ref().ok(),
-                    "same": node.result.as_ref().ok().map(|hash| Some(hash.as_str()) == common),
-                    "error": node.result.as_ref().err(),
+                    "same": node.error().is_none().then(|| node.is_same(common)),
+                    "bodies_same": match node.bodies {
+                        Some(Bodies::Same) => Some(true),
+                        Some(Bodies::Differ) => Some(false),
+                        Some(Bodies::Failed(_) | Bodies::Skipped(_)) | None => None,
+                    },
+                    "error": node.error(),
                 })
             })
             .collect();
-        let same = compared.iter().all(|node| node.result.as_deref().ok() == common);
-        return app.output.item(&json!({"index": index, "same": same, "nodes": nodes}), "");
+        return app.output.item(&json!({"index": index, "same": is_same, "nodes": nodes}), "");
     }
-    let is_same =
-        compared.iter().all(|node| node.result.is_ok() && node.result.as_deref().ok() == common);
     if is_same && !app.output.confirms() {
         return Ok(());
     }
@@ -95,7 +141,9 @@ fn show(
     table.load_style(presets::NOTHING).set_header(["node", "index", "state", "verdict"]);
     for node in compared {
         let (hash, verdict) = match &node.result {
-            Ok(hash) if Some(hash.as_str()) == common => (visible_line(hash), "same"),
+            Ok(hash) if node.is_same(common) => (visible_line(hash), "same"),
+            Ok(hash) if node.has_other_bodies() => (visible_line(hash), "BODIES DIFFER"),
+            Ok(hash) if node.error().is_some() => (visible_line(hash), "bodies not compared"),
             Ok(hash) => (visible_line(hash), "DIFFERS"),
             Err(_) => ("-".to_owned(), "not compared"),
         };
@@ -120,16 +168,26 @@ fn judge(index: u64, compared: &[Compared], common: Option<&str>) -> Result<(), 
             hint: Some("stop them and look at their logs: node wal verify DATA_DIR".to_owned()),
         });
     }
+    let mixed: Vec<u64> =
+        compared.iter().filter(|node| node.has_other_bodies()).map(|node| node.node).collect();
+    if !mixed.is_empty() {
+        return Err(ClientError::Found {
+            finding: Finding::Damaged,
+            message: format!("message bodies or files on {} are corrupt or differ from the other nodes'", nodes(&mixed)),
+            hint: Some(
+                "a node repairs disk damage by itself, so verify again in a minute. If the result stays, the node holds \
+                 entries of another history: stop it, move its data directory away, run `chatctl cluster replace N` and \
+                 start it"
+                    .to_owned(),
+            ),
+        });
+    }
     let missing: Vec<u64> =
-        compared.iter().filter(|node| node.result.is_err()).map(|node| node.node).collect();
+        compared.iter().filter(|node| node.error().is_some()).map(|node| node.node).collect();
     if missing.is_empty() && !compared.is_empty() {
         return Ok(());
     }
-    let mut reasons: Vec<&str> = compared
-        .iter()
-        .filter_map(|node| node.result.as_deref().err())
-        .map(String::as_str)
-        .collect();
+    let mut reasons: Vec<&str> = compared.iter().filter_map(Compared::error).collect();
     reasons.dedup();
     Err(ClientError::Found {
         finding: Finding::Incomplete,
@@ -153,7 +211,10 @@ mod tests {
 
     fn compared(hashes: &[Option<&str>]) -> Vec<Compared> {
         let result = |hash: &Option<&str>| hash.map(str::to_owned).ok_or_else(|| "down".to_owned());
-        (1..).zip(hashes).map(|(node, hash)| Compared { node, result: result(hash) }).collect()
+        (1..)
+            .zip(hashes)
+            .map(|(node, hash)| Compared { node, result: result(hash), bodies: None })
+            .collect()
     }
 
     fn code(hashes: &[Option<&str>]) -> (u8, String) {

@@ -88,6 +88,7 @@ pub const PARSERS: &[Parser] = &[
     query::<wire::InboxQuery>("InboxQuery"),
     query::<wire::EventsQuery>("EventsQuery"),
     query::<wire::HashQuery>("HashQuery"),
+    query::<wire::BodiesQuery>("BodiesQuery"),
     query::<wire::AuditQuery>("AuditQuery"),
     parser(Place::Query, "SearchQuery", |bytes| {
         unkept(Search::from(read_query::<wire::SearchQuery>(bytes)?).check())

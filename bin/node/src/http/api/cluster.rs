@@ -16,6 +16,7 @@ super::table! {
     get "/readyz" => ready,
     get "/v1/cluster" => status,
     get "/v1/cluster/hash" => hash,
+    get "/v1/admin/cluster/bodies" => bodies,
 }
 
 /// What the clock of this node's host shows, be it wrong.
@@ -70,4 +71,19 @@ async fn hash(
 ) -> Result<Json<wire::StateHash>, Refusal> {
     let (index, hash) = (asked.index, call.hash_at(asked.index).await?);
     Ok(Json(wire::StateHash { index, hash: format!("{hash:016x}") }))
+}
+
+/// A digest of the message bodies and files that this node holds in a range of the log, so that nodes can be
+/// compared. For owners and admins. The response may cover less than the range: continue after its `upto`.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/admin/cluster/bodies", tag = "admin", params(wire::BodiesQuery),
+    responses((status = 200, description = "the digest", body = wire::BodyDigest)),
+))]
+async fn bodies(
+    call: Call,
+    caller: Caller,
+    Params(range): Params<wire::BodiesQuery>,
+) -> Result<Json<wire::BodyDigest>, Refusal> {
+    let (after, upto) = (range.after.unwrap_or(0), range.upto.unwrap_or(u64::MAX));
+    Ok(Json(call.body_digest(caller, after, upto).await?.into()))
 }

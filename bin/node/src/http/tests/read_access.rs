@@ -53,6 +53,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/metrics", "", Needs::Session),
     ("/v1/admin/audit", "", Needs::Record),
     ("/v1/admin/backup", "", Needs::Record),
+    ("/v1/admin/cluster/bodies", "", Needs::Admin),
     ("/v1/admin/cluster/settings", "", Needs::Admin),
     ("/v1/admin/files", "", Needs::Admin),
     ("/v1/admin/invites", "", Needs::Admin),

@@ -6,6 +6,7 @@ use utoipa::{IntoParams, ToSchema};
 
 #[cfg(test)]
 use super::super::schema::{ClusterTimeout, DecimalId, DiskId, MinCopies, NodeNumber, Time};
+use crate::service::verify;
 
 /// The query of a state's hash.
 #[derive(Deserialize)]
@@ -22,6 +23,39 @@ pub(in crate::http) struct HashQuery {
 pub(in crate::http) struct StateHash {
     pub(in crate::http) index: u64,
     pub(in crate::http) hash: String,
+}
+
+/// The query of `GET /v1/admin/cluster/bodies`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(IntoParams))]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+pub(in crate::http) struct BodiesQuery {
+    /// The range starts after this log index. Default: 0.
+    pub(in crate::http) after: Option<u64>,
+    /// The range ends at this log index. Default: the end of the log.
+    pub(in crate::http) upto: Option<u64>,
+}
+
+/// `GET /v1/admin/cluster/bodies`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ToSchema))]
+pub(in crate::http) struct BodyDigest {
+    /// The last log index that the digest covers.
+    upto: u64,
+    /// SHA-256 of the indexes of the entries that are not deleted. Contents are comparable only if this is equal.
+    indexes: String,
+    /// SHA-256 of the contents of these entries.
+    contents: String,
+    /// The first entry that is missing, damaged, or not the body of its message; null if there is none.
+    corrupt: Option<u64>,
+}
+
+impl From<verify::BodyDigest> for BodyDigest {
+    fn from(verify::BodyDigest { upto, indexes, contents, corrupt }: verify::BodyDigest) -> Self {
+        let hex = |bytes: [u8; 32]| bytes.map(|byte| format!("{byte:02x}")).concat();
+        Self { upto, indexes: hex(indexes), contents: hex(contents), corrupt }
+    }
 }
 
 /// `POST /v1/admin/cluster/nodes`.

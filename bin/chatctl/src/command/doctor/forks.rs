@@ -1,0 +1,21 @@
+//! The check for nodes whose history has forked.
+
+use serde_json::Value;
+
+use super::{Line, Verdict};
+use crate::ClusterStatus;
+
+/// One failed check for each forked node.
+pub(super) fn lines(status: &ClusterStatus) -> impl Iterator<Item = Line> {
+    let forks = status.more.get("forks").and_then(Value::as_array).into_iter().flatten();
+    forks.filter_map(|fork| {
+        let (node, index) = (fork["node"].as_u64()?, fork["index"].as_u64()?);
+        let detail = format!(
+            "node {node} has a forked history: it committed other entries than the cluster, at index {index}"
+        );
+        Some(Line::new("history", "cluster", Verdict::Fail, detail).mend(format!(
+            "on node {node}, save its messages with `node salvage` and move its data directory away; then run \
+             `chatctl cluster replace {node}` and start it"
+        )))
+    })
+}

@@ -1,0 +1,121 @@
+//! Digests of the message bodies and files on this node, for `chatctl cluster verify`.
+//!
+//! The state hash does not cover them: the state only names the entries that hold them. A node that received
+//! another history's checkpoint therefore has the right state hash and the wrong bodies.
+
+use std::collections::BTreeMap;
+
+use chat::{Posted, Role, State};
+use sha2::{Digest, Sha256};
+use tokio::task::spawn_blocking;
+use wal::Entry;
+
+use super::{Call, Caller, ReadError, Refusal, Service};
+use crate::{
+    errors::chain,
+    fold::{TextsError, Wanted, command_of},
+};
+
+/// One request covers at most this many log indexes.
+const PAGE_INDEXES_MAX: u64 = 1 << 20;
+/// One request ends after about this many bytes.
+const PAGE_BYTES_MAX: usize = 64 << 20;
+const READ_BYTES: usize = 1 << 20;
+
+/// The digest of the live entries in a range of the log.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct BodyDigest {
+    /// The last index that the digest covers.
+    pub(crate) upto: u64,
+    /// SHA-256 of the indexes of the live entries. It differs between nodes if a message was deleted between
+    /// their requests; the contents are then not comparable.
+    pub(crate) indexes: [u8; 32],
+    /// SHA-256 of their contents.
+    pub(crate) contents: [u8; 32],
+    /// The first entry that is missing, damaged, or not the body of its message. The digest ends before it.
+    pub(crate) corrupt: Option<u64>,
+}
+
+impl Call {
+    /// Digests the live entries after `after`, up to `upto` or the end of a page.
+    ///
+    /// # Errors
+    /// The caller is not an admin, or the node is already reading all bodies for another request or a backup.
+    pub(crate) async fn body_digest(
+        &self,
+        caller: Caller,
+        after: u64,
+        upto: u64,
+    ) -> Result<BodyDigest, Refusal> {
+        self.must_be(caller, Role::Admin).await?;
+        let permit = self.service.shared.backups.take().ok_or_else(|| {
+            Refusal::unavailable("busy", "this node is making a backup or is being verified")
+        })?;
+        let service = self.service.clone();
+        let digest = spawn_blocking(move || {
+            let _permit = permit;
+            let upto = upto.min(after.saturating_add(PAGE_INDEXES_MAX));
+            service.body_digest((after, upto), PAGE_BYTES_MAX)
+        });
+        let digest = digest.await.map_err(|error| ReadError::Log(error.to_string()))?;
+        Ok(digest.map_err(|error| ReadError::Log(chain(&error)))?)
+    }
+}
+
+impl Service {
+    /// This scans all messages, so it must not run on a thread that serves clients.
+    pub(crate) fn body_digest(
+        &self,
+        (after, upto): (u64, u64),
+        bytes_max: usize,
+    ) -> Result<BodyDigest, TextsError> {
+        let (state, mut texts) =
+            self.inner.fold.texts_after(&self.inner.store, after, Wanted::All)?;
+        let mut upto = upto.min(state.applied());
+        let messages: BTreeMap<u64, Posted> =
+            state.bodies(after, upto).filter_map(|at| Some((at.body?, at))).collect();
+        let (mut indexes, mut contents) = (Sha256::new(), Sha256::new());
+        let (mut last, mut bytes, mut corrupt) = (after, 0, None);
+        'page: loop {
+            let entries = match texts.next(READ_BYTES) {
+                Ok(entries) if entries.is_empty() => break,
+                Ok(entries) => entries,
+                Err(error) => {
+                    corrupt = Some(damaged_index(error, last)?).filter(|index| *index <= upto);
+                    break;
+                }
+            };
+            for entry in entries {
+                if entry.index > upto {
+                    break 'page;
+                }
+                if messages.get(&entry.index).is_some_and(|at| !is_body(&state, at, &entry)) {
+                    corrupt = Some(entry.index);
+                    break 'page;
+                }
+                indexes.update(entry.index.to_le_bytes());
+                contents.update((entry.payload.len() as u64).to_le_bytes());
+                contents.update(&entry.payload);
+                (last, bytes) = (entry.index, bytes + entry.payload.len());
+                if bytes >= bytes_max {
+                    upto = last;
+                }
+            }
+        }
+        let (indexes, contents) = (indexes.finalize().into(), contents.finalize().into());
+        Ok(BodyDigest { upto, indexes, contents, corrupt })
+    }
+}
+
+fn is_body(state: &State, at: &Posted, entry: &Entry) -> bool {
+    command_of(entry).is_ok_and(|(_, command)| state.body_text(at, &command).is_some())
+}
+
+/// The index at or after which a read found damage; `last` is the last entry that it could read.
+fn damaged_index(error: TextsError, last: u64) -> Result<u64, TextsError> {
+    match error {
+        TextsError::Missing(index) | TextsError::Log(wal::Error::Faulty { index, .. }) => Ok(index),
+        TextsError::Log(wal::Error::Rotten { .. }) => Ok(last + 1),
+        TextsError::Log(_) | TextsError::Overtaken => Err(error),
+    }
+}
