@@ -106,6 +106,13 @@ const SOMETIMES: &[&str] = &[
     "an end that no voter could read was given up",
     "an end was in doubt",
     "an end in doubt was settled",
+    // Forks.
+    "a disk was restored from a snapshot",
+    "a fence command lied",
+    "a checkpoint was transferred among forks",
+    "a forked node stopped",
+    "the start of a fork was found exactly",
+    "a node went on serving beside a fork",
     // History.
     "a checkpoint was written",
     "a node started from a checkpoint",

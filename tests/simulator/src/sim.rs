@@ -14,6 +14,7 @@ mod damage;
 mod driver;
 mod erasure;
 mod faults;
+mod forks;
 mod history;
 mod keeper;
 mod ledger;
@@ -61,6 +62,8 @@ pub struct Options {
     pub without: BTreeSet<Fault>,
     /// Heal after so many virtual milliseconds, and do not ask whether much has happened by then.
     pub storm_ms: Option<u64>,
+    /// Run only the fork scenario.
+    pub only_forks: bool,
     /// Print every event.
     pub prints: bool,
 }
@@ -90,10 +93,23 @@ pub struct Report {
     pub flags: String,
 }
 
-/// Live through one seed.
+/// Runs one seed: the main scenario, then the fork scenario unless an option restricts the seed.
 #[must_use]
 pub fn run_seed(seed: u64, options: &Options) -> Report {
-    world::live(seed, options)
+    if options.only_forks {
+        return forks::run(seed, options);
+    }
+    let mut report = world::live(seed, options);
+    if report.violation.is_some() || !report.flags.is_empty() {
+        return report;
+    }
+    let forks = forks::run(seed, options);
+    if forks.violation.is_some() {
+        return forks;
+    }
+    report.hash ^= forks.hash.rotate_left(1);
+    report.counters.extend(forks.counters);
+    report
 }
 
 impl fmt::Display for Report {

@@ -23,6 +23,7 @@ Run seeds of the simulator: 1 to 5 real nodes on virtual time, network and disk.
                      locks, commands
   --without A,B      leave these faults out; --without help names them
   --storm-ms N       heal after so many virtual milliseconds
+  --forks            only the second scenario of each seed: restored disks and lying fences
   --jobs N           that many seeds at once (default: one per processor)
   --until-violation  stop at the first seed that breaks a law
 
@@ -100,6 +101,7 @@ fn parse(mut words: impl Iterator<Item = String>) -> Result<Option<Task>, String
             "--survival" => batch.options.survival = Some(survival(words.next())?),
             "--without" => batch.options.without = faults(words.next())?,
             "--storm-ms" => batch.options.storm_ms = Some(number(&word, words.next())?),
+            "--forks" => batch.options.only_forks = true,
             "--until-violation" => batch.stops_early = true,
             "--trace" => batch.options.prints = true,
             _ => return Err(format!("unknown argument {word:?}")),

@@ -10,6 +10,7 @@
 
 mod consensus;
 mod crashes;
+mod forks;
 mod log;
 mod mutant;
 mod scenarios;
@@ -85,7 +86,7 @@ fn main() -> ExitCode {
 
 /// All lists.
 fn all() -> impl Iterator<Item = &'static Mutant> {
-    consensus::MUTANTS.iter().chain(survival::MUTANTS).chain(log::MUTANTS)
+    consensus::MUTANTS.iter().chain(survival::MUTANTS).chain(forks::MUTANTS).chain(log::MUTANTS)
 }
 
 /// Those that stand for all others.

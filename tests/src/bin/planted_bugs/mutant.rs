@@ -35,7 +35,7 @@ impl Mutant {
 }
 
 /// One of each kind, for the gate: their texts alone have to be found there, and each is caught soon.
-pub(super) const GATE: [&str; 14] = [
+pub(super) const GATE: [&str; 15] = [
     // Votes, what is durable, the log, members, damage.
     "vote-before-fsync",
     "acknowledge-before-fsync",
@@ -49,6 +49,8 @@ pub(super) const GATE: [&str; 14] = [
     "level-for-itself",
     // The last survivor.
     "paused-is-off",
+    // Forks.
+    "fork-undetected",
     // On the disk: checksums, order, damage, what lies behind the log.
     "crc-seed",
     "directory-fsync",

@@ -1,0 +1,299 @@
+//! The fork scenario: operators restore old disks and fence commands lie, so that the history really forks.
+//!
+//! The main scenario checks that there is one history, which these faults break on purpose. Here the checks are:
+//! - no node ever serves an entry of another history than its own (`forks/histories.rs`);
+//! - a node stops as forked only if it is, and the last common entry that it records is common;
+//! - once everything is connected again, running nodes with different histories know about each other.
+//!
+//! `Replica`, `wal`, checkpoints and state transfer are the production code. The state is a running hash and the
+//! list of live entries, because a chat client could not follow two histories.
+
+mod driver;
+mod histories;
+mod storage;
+
+use std::collections::BTreeMap;
+
+use election::{Micros, NodeId};
+use replication::{ClusterConfig, Input, LINEAGE_LEVEL, LinkEvent, Memory, Settings, codec};
+
+use self::{driver::Process, histories::Histories};
+use super::{
+    Options, Report,
+    checkers::{Checked, Violation, violated},
+    clock::Queue,
+    disk::SimDisk,
+    mix::Weather,
+    network::{Admission, NetEvent, Network, Packet},
+    node::{Setup, genesis},
+    panics,
+    rng::Rng,
+    trace::{self, Trace},
+};
+
+/// Faults strike for this long.
+const STORM_US: u64 = 25_000_000;
+/// After the storm, nodes have this long to meet and compare.
+const CALM_US: u64 = 6_000_000;
+
+#[derive(Debug)]
+enum Event {
+    Net(NetEvent),
+    Start(NodeId),
+    /// An event of one process. It is void once that process has ended.
+    Process {
+        node: NodeId,
+        life: u64,
+        event: driver::ProcessEvent,
+    },
+    Fault,
+    Reconnect(NodeId),
+}
+
+impl From<NetEvent> for Event {
+    fn from(event: NetEvent) -> Self {
+        Self::Net(event)
+    }
+}
+
+/// What a snapshot of a virtual machine's disk contains.
+#[derive(Debug)]
+struct DataDir {
+    disk: SimDisk,
+    /// The file `SEEN`.
+    memory: Memory,
+    has_fork_marker: bool,
+}
+
+#[derive(Debug)]
+struct Machine {
+    data: DataDir,
+    snapshot: Option<DataDir>,
+    life: u64,
+    /// The machine is not started before this time.
+    off_until: Micros,
+    process: Option<Process>,
+}
+
+#[derive(Debug)]
+struct ForkWorld {
+    queue: Queue<Event>,
+    rng: Rng,
+    setup: Setup,
+    machines: BTreeMap<NodeId, Machine>,
+    network: Network,
+    histories: Histories,
+    /// Nodes have a fence command. It reports success and switches nothing off.
+    fence_lies: bool,
+    /// `SEEN` is written. Without it, everything after the newest checkpoint looks uncommitted at a start.
+    writes_memory: bool,
+    faults: u64,
+    trace: Trace,
+}
+
+/// Runs the fork scenario of one seed. A panic counts as a violation.
+pub(super) fn run(seed: u64, options: &Options) -> Report {
+    let mut world = ForkWorld::new(seed, options);
+    let violation = match panics::caught(|| world.run()) {
+        Ok(Ok(())) => None,
+        Ok(Err(Violation(reason))) | Err(reason) => Some(reason),
+    };
+    Report {
+        seed,
+        nodes: world.machines.len() as u64,
+        virtual_us: world.queue.now().0,
+        faults: world.faults,
+        operations: 0,
+        hash: world.trace.hash(),
+        counters: world.trace.counters().clone(),
+        tail: if violation.is_some() { world.trace.tail() } else { Vec::new() },
+        violation,
+        flags: " --forks".to_owned(),
+    }
+}
+
+impl DataDir {
+    fn copy(&self, rng: &mut Rng) -> Self {
+        Self { disk: self.disk.fork(rng.next_u64()), memory: self.memory.clone(), ..*self }
+    }
+}
+
+impl ForkWorld {
+    fn new(seed: u64, options: &Options) -> Self {
+        let mut rng = Rng::new(!seed);
+        let ids: Vec<NodeId> = (1..=*rng.pick(&[2, 3, 3, 3, 4])).map(NodeId).collect();
+        let (dead_after, solo_after) = (Micros::from_millis(400), Micros::from_millis(400));
+        let settings =
+            Settings { auto_shrink: true, dead_after, solo_after, ..Settings::default() };
+        let genesis = ClusterConfig { level: LINEAGE_LEVEL, ..genesis(&ids, settings) };
+        let mut machine = |id: &NodeId| {
+            let disk = SimDisk::new(rng.next_u64());
+            let data = DataDir { disk, memory: Memory::default(), has_fork_marker: false };
+            (*id, Machine { data, snapshot: None, life: 0, off_until: Micros(0), process: None })
+        };
+        let machines = ids.iter().map(&mut machine).collect();
+        let weather = Weather {
+            latency_us: [*rng.pick(&[500, 5_000]), *rng.pick(&[500, 5_000]), 500],
+            drop_per_mille: *rng.pick(&[0, 0, 50]),
+            reorder_per_mille: *rng.pick(&[0, 100]),
+            // A long timeout keeps a link open while the history forks.
+            idle_us: *rng.pick(&[100_000, 100_000, 10_000_000]),
+            redial_us: 200_000,
+            ..Weather::CALM
+        };
+        Self {
+            queue: Queue::new(),
+            setup: Setup::draw(LINEAGE_LEVEL, &genesis, &mut rng),
+            machines,
+            network: Network::new(&ids, weather, rng.fork()),
+            histories: Histories::default(),
+            fence_lies: rng.chance(400),
+            writes_memory: rng.chance(700),
+            faults: 0,
+            trace: Trace::new(seed, options.prints),
+            rng,
+        }
+    }
+
+    fn run(&mut self) -> Checked {
+        for node in self.ids() {
+            self.queue.after(0, Event::Start(node));
+        }
+        self.network.dial_all(&mut self.queue);
+        self.queue.after(1_000_000, Event::Fault);
+        while let Some(event) =
+            self.queue.next().filter(|_| self.queue.now().0 < STORM_US + CALM_US)
+        {
+            match event {
+                Event::Net(event) => self.network_event(event)?,
+                Event::Start(node) => self.start(node)?,
+                Event::Process { node, life, event } => self.process_event(node, life, event)?,
+                Event::Fault => self.strike(),
+                Event::Reconnect(node) => self.partition(node, false),
+            }
+        }
+        self.check_forks_are_known()
+    }
+
+    fn ids(&self) -> Vec<NodeId> {
+        self.machines.keys().copied().collect()
+    }
+
+    fn machine(&mut self, node: NodeId) -> &mut Machine {
+        self.machines.get_mut(&node).expect("the machines of a seed are fixed")
+    }
+
+    fn note(&mut self, what: &'static str, node: NodeId, first: u64, second: u64) {
+        self.trace.event(self.queue.now(), trace::Event { what, node: node.0, first, second });
+    }
+
+    fn strike(&mut self) {
+        let left_us = STORM_US.saturating_sub(self.queue.now().0);
+        if left_us == 0 {
+            return;
+        }
+        let ids = self.ids();
+        let node = *self.rng.pick(&ids);
+        let lasts_us = self.rng.within(500_000, 8_000_000).min(left_us);
+        self.faults += 1;
+        match self.rng.below(10) {
+            0..3 => self.stop(node, lasts_us),
+            3..5 => {
+                self.partition(node, true);
+                self.queue.after(lasts_us, Event::Reconnect(node));
+            }
+            5..8 => self.take_snapshots(),
+            _ => self.restore(node, lasts_us),
+        }
+        let next_us = self.rng.within(200_000, 2_000_000);
+        self.queue.after(next_us, Event::Fault);
+    }
+
+    fn partition(&mut self, node: NodeId, blocks: bool) {
+        self.note("partition", node, u64::from(blocks), 0);
+        let peers = self.ids().into_iter().filter(|peer| *peer != node);
+        for (from, to) in peers.flat_map(|peer| [(node, peer), (peer, node)]) {
+            if blocks {
+                self.network.block(from, to, &mut self.queue);
+            } else {
+                self.network.unblock(from, to, &mut self.queue);
+            }
+        }
+    }
+
+    /// Snapshots the nodes whose disk alone may be an election quorum, and some others.
+    fn take_snapshots(&mut self) {
+        for machine in self.machines.values_mut() {
+            let Some(process) = &machine.process else { continue };
+            if process.replica.status().config.voters.len() <= 2 || self.rng.chance(200) {
+                machine.snapshot = Some(machine.data.copy(&mut self.rng));
+            }
+        }
+    }
+
+    /// Restores a node from its snapshot, and usually starts it while the others are off.
+    fn restore(&mut self, node: NodeId, others_off_us: u64) {
+        let Some(snapshot) = &self.machines[&node].snapshot else { return };
+        let restored = snapshot.copy(&mut self.rng);
+        self.note("restore", node, 0, 0);
+        self.trace.count("a disk was restored from a snapshot");
+        let is_alone = self.rng.chance(800);
+        for other in self.ids().into_iter().filter(|other| is_alone && *other != node) {
+            let off_us = self.rng.within(others_off_us / 2, others_off_us);
+            self.stop(other, off_us);
+        }
+        self.stop(node, 1_000);
+        self.machine(node).data = restored;
+    }
+
+    fn network_event(&mut self, event: NetEvent) -> Checked {
+        match event {
+            NetEvent::Dial(pair) => {
+                let is_up = pair.nodes().iter().all(|node| self.machines[node].process.is_some());
+                self.network.dial(pair, is_up, &mut self.queue);
+                Ok(())
+            }
+            NetEvent::Up { at, peer, epoch } => self.link_up(at, peer, epoch),
+            NetEvent::Lost { at, peer, epoch, .. } if self.network.learn_lost(at, peer, epoch) => {
+                self.input(at, Input::Link { peer, event: LinkEvent::Lost })
+            }
+            NetEvent::Lost { .. } => Ok(()),
+            NetEvent::Idle { pair, epoch } => {
+                self.network.idle(pair, epoch, &mut self.queue);
+                Ok(())
+            }
+            NetEvent::Arrive(packet) => self.arrive(packet),
+        }
+    }
+
+    fn arrive(&mut self, packet: Packet) -> Checked {
+        let (from, to) = (packet.from, packet.to.node);
+        match self.network.admit(&packet) {
+            Admission::Drop => return Ok(()),
+            Admission::UpFirst(epoch) => self.link_up(to, from.node, epoch)?,
+            Admission::Deliver => {}
+        }
+        let Ok(codec::Packet::Core(message)) = codec::decode(packet.bytes) else {
+            return violated(format!("{from} sent an unreadable message"));
+        };
+        self.input(to, Input::Message { from, message })
+    }
+
+    fn check_forks_are_known(&mut self) -> Checked {
+        let running = || self.machines.values().filter_map(|machine| machine.process.as_ref());
+        for (one, other) in running().flat_map(|one| running().map(move |other| (one, other))) {
+            let knows = one.replica.forks().iter().any(|(peer, _)| *peer == other.me);
+            let is_forked = self.histories.differ(one.state.tip, other.state.tip);
+            if is_forked && !knows {
+                return violated(format!(
+                    "node {} has not noticed the fork from node {}",
+                    one.me.node, other.me.node
+                ));
+            }
+            if is_forked && one.replica.status().leader.is_some() {
+                self.trace.count("a node went on serving beside a fork");
+            }
+        }
+        Ok(())
+    }
+}

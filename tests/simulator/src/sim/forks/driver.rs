@@ -1,0 +1,362 @@
+//! The driver of a node in the fork scenario. It follows the same contract as the real one, and also keeps what
+//! the real one keeps in the files `SEEN` and `FORKED`.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use election::{EntryId, Index, Micros, NodeId, Term, Ticket, VoterId};
+use replication::{
+    Boot, Effect, Effects, Halt, Input, LinkEvent, Message, Now, Proof, ProposalId, Replica, Role,
+    codec,
+};
+use wal::{Archive, EntryKind, Identity, Log, Op, Store};
+
+use super::{
+    Event, ForkWorld,
+    histories::Tip,
+    storage::{Pull, State},
+};
+use crate::sim::{
+    checkers::{Checked, Violation, violated},
+    clock::WALL_EPOCH_US,
+    node::{CLUSTER, boot_record},
+};
+
+/// The interval at which a node takes a write and does its periodic work.
+const TICK_US: u64 = 50_000;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum ProcessEvent {
+    Wake,
+    Sync,
+    Tick,
+    /// The fence command reports that this node is off.
+    FenceReports(NodeId),
+}
+
+/// What lives from a start to a stop.
+#[derive(Debug)]
+pub(super) struct Process {
+    pub(super) me: VoterId,
+    pub(super) replica: Replica,
+    pub(super) log: Log,
+    pub(super) store: Store,
+    pub(super) state: State,
+    pub(super) pull: Option<Pull>,
+    /// The history that the log holds up to each entry, from the checkpoint on.
+    tips: BTreeMap<u64, Tip>,
+    /// The state at a checkpoint entry, until it is written.
+    checkpoint: Option<State>,
+    role: Role,
+    durable: Ticket,
+    is_syncing: bool,
+    held: Vec<(VoterId, Message)>,
+    wake_at: Option<Micros>,
+}
+
+impl Process {
+    fn log_tip(&self) -> Tip {
+        self.tips.values().next_back().copied().unwrap_or_default()
+    }
+}
+
+impl ForkWorld {
+    pub(super) fn up(&mut self, node: NodeId) -> &mut Process {
+        self.machine(node).process.as_mut().expect("only a running process has effects")
+    }
+
+    fn now(&self) -> Now {
+        let monotonic = self.queue.now();
+        Now { monotonic, wall: monotonic.plus(Micros(WALL_EPOCH_US)) }
+    }
+
+    fn schedule(&mut self, node: NodeId, delay_us: u64, event: ProcessEvent) {
+        let life = self.machines[&node].life;
+        self.queue.after(delay_us, Event::Process { node, life, event });
+    }
+
+    pub(super) fn start(&mut self, node: NodeId) -> Checked {
+        let (now, machine) = (self.now(), &self.machines[&node]);
+        if machine.process.is_some()
+            || machine.data.has_fork_marker
+            || now.monotonic < machine.off_until
+        {
+            return Ok(());
+        }
+        let (io, options) = (machine.data.disk.io(), &self.setup.options);
+        if !Log::exists(&io)? {
+            let identity = Identity { cluster: CLUSTER, node: node.0, store: self.rng.next_u128() };
+            Log::create(&io, identity, options)?;
+        }
+        let (log, recovery) = Log::open(io, options.clone())?;
+        let archive = Archive::open(machine.data.disk.io(), recovery.identity, options)?;
+        let state = State::load(&archive)?;
+        let (log, recovery, lineage) = state.head.continue_log(log, recovery, state.at())?;
+        let boot = Boot {
+            lineage,
+            committed: machine.data.memory.committed,
+            run: u64::from(recovery.epoch) << 32 | self.rng.below(1 << 32),
+            ..boot_record(&self.setup, &recovery, (state.at(), &state.head), &mut self.rng)?
+        };
+        let store = Store { archive, reader: log.reader() };
+        let (mut tip, mut tips) = (state.tip, BTreeMap::from([(state.tip.index, state.tip)]));
+        for entry in store.pick(&(tip.index + 1..=recovery.last.0).collect::<Vec<_>>())? {
+            tip = tip.then(&entry);
+            tips.insert(entry.index, tip);
+        }
+        self.machine(node).life += 1;
+        self.machine(node).process = Some(Process {
+            me: boot.me,
+            replica: Replica::new(now, boot),
+            log,
+            store,
+            checkpoint: Some(state.clone()),
+            state,
+            pull: None,
+            tips,
+            role: Role::Follower,
+            durable: Ticket(0),
+            is_syncing: false,
+            held: Vec::new(),
+            wake_at: None,
+        });
+        self.note("start", node, tip.index, 0);
+        self.check_reads(node)?;
+        self.schedule(node, TICK_US, ProcessEvent::Tick);
+        self.input(node, Input::Wake)
+    }
+
+    /// Switches a machine off, and on again after `off_us`.
+    pub(super) fn stop(&mut self, node: NodeId, off_us: u64) {
+        self.note("stop", node, off_us, 0);
+        self.machine(node).off_until = self.queue.now().plus(Micros(off_us));
+        self.queue.after(off_us, Event::Start(node));
+        if let Some(process) = self.machine(node).process.take() {
+            self.histories.remember(node, process.log_tip());
+            drop(process);
+            self.machine(node).data.disk.crash();
+            self.network.node_down(node, &mut self.queue);
+        }
+    }
+
+    pub(super) fn link_up(&mut self, node: NodeId, peer: NodeId, epoch: u64) -> Checked {
+        let ends =
+            [node, peer].map(|end| self.machines[&end].process.as_ref().map(|process| process.me));
+        let [Some(_), Some(peer)] = ends else { return Ok(()) };
+        if !self.network.learn_up(node, peer.node, epoch) {
+            return Ok(());
+        }
+        if let Some(seen) = self.machines[&node].data.memory.of(peer) {
+            self.transmit(node, peer, Message::Seen(seen));
+        }
+        if self.fence_lies {
+            let proves = self.ids().into_iter().map(|other| (other, Proof::Command));
+            self.input(node, Input::Proves(proves.collect()))?;
+        }
+        self.input(node, Input::Link { peer: peer.node, event: LinkEvent::Up(peer) })
+    }
+
+    pub(super) fn process_event(
+        &mut self,
+        node: NodeId,
+        life: u64,
+        event: ProcessEvent,
+    ) -> Checked {
+        let (now, machine) = (self.queue.now(), self.machine(node));
+        let Some(process) = machine.process.as_mut().filter(|_| machine.life == life) else {
+            return Ok(());
+        };
+        match event {
+            ProcessEvent::Wake if process.wake_at.take_if(|at| *at <= now).is_some() => {
+                self.input(node, Input::Wake)
+            }
+            ProcessEvent::Wake => Ok(()),
+            ProcessEvent::Sync => self.sync(node),
+            ProcessEvent::Tick => self.tick(node),
+            ProcessEvent::FenceReports(other) => {
+                if self.machines[&other].process.is_some() {
+                    self.trace.count("a fence command lied");
+                }
+                self.input(node, Input::Off(other))
+            }
+        }
+    }
+
+    fn sync(&mut self, node: NodeId) -> Checked {
+        let process = self.up(node);
+        process.log.upkeep()?;
+        process.log.write()?;
+        let durable = Ticket(process.log.sync()?);
+        (process.durable, process.is_syncing) = (durable, false);
+        for (to, message) in std::mem::take(&mut process.held) {
+            self.transmit(node, to, message);
+        }
+        self.input(node, Input::Durable(durable))
+    }
+
+    fn tick(&mut self, node: NodeId) -> Checked {
+        self.schedule(node, TICK_US, ProcessEvent::Tick);
+        if self.writes_memory && self.rng.chance(250) {
+            self.write_memory(node);
+        }
+        let mut inputs = vec![Input::Entropy(self.rng.next_u128())];
+        let process = self.up(node);
+        // A checkpoint must not be ahead of the durable log.
+        if let Some(state) = process.checkpoint.take_if(|_| !process.is_syncing) {
+            process.keep(&state)?;
+            let index = process.store.reader.bounds().0 - 1;
+            let term = process.store.reader.term_of(index);
+            inputs.extend(term.map(|term| Input::Purged {
+                base: EntryId { term: Term(term), index: Index(index) },
+            }));
+            self.check_reads(node)?;
+        }
+        if self.rng.chance(500) {
+            let id = self.rng.next_u64();
+            inputs.push(Input::Propose {
+                id: ProposalId(id),
+                body: Bytes::copy_from_slice(&id.to_le_bytes()),
+            });
+        }
+        inputs.extend(self.rng.chance(30).then_some(Input::Checkpoint));
+        self.pull(node)?;
+        inputs.into_iter().try_for_each(|input| self.input(node, input))
+    }
+
+    /// Records the own commit index, and what the trusted peers report about their disks.
+    fn write_memory(&mut self, node: NodeId) {
+        let own = &self.machines[&node].process.as_ref().expect("it is running").replica;
+        let peers = self.machines.values().filter_map(|machine| machine.process.as_ref());
+        let peers =
+            peers.filter(|peer| own.trusts(peer.me)).map(|peer| (peer.me, peer.replica.seen()));
+        let (peers, held): (Vec<_>, _) = (peers.collect(), own.seen().held);
+        let memory = &mut self.machine(node).data.memory;
+        memory.committed = memory.committed.max(held);
+        for (peer, seen) in peers {
+            memory.hear(peer, seen);
+        }
+    }
+
+    /// Gives a replica an input and carries out its effects.
+    pub(super) fn input(&mut self, node: NodeId, input: Input) -> Checked {
+        let now = self.now();
+        let mut inputs = VecDeque::from([input]);
+        while let Some(input) = inputs.pop_front() {
+            let Some(process) = &mut self.machine(node).process else { return Ok(()) };
+            let mut effects = Effects::new();
+            process.replica.handle(now, input, &mut effects);
+            for effect in effects {
+                if self.machines[&node].process.is_some() {
+                    inputs.extend(self.carry_out(node, effect)?);
+                }
+            }
+        }
+        let Some(process) = &mut self.machine(node).process else { return Ok(()) };
+        let deadline = process.replica.deadline().max(now.monotonic);
+        if deadline.0 < u64::MAX && process.wake_at.is_none_or(|at| deadline < at) {
+            process.wake_at = Some(deadline);
+            self.schedule(node, deadline.since(now.monotonic).0, ProcessEvent::Wake);
+        }
+        Ok(())
+    }
+
+    fn carry_out(&mut self, node: NodeId, effect: Effect) -> Result<Option<Input>, Violation> {
+        match effect {
+            Effect::Persist { ticket, op } => self.persist(node, ticket, op),
+            Effect::Send { to, message, after, .. } if after > self.up(node).durable => {
+                self.up(node).held.push((to, message));
+            }
+            Effect::Send { to, message, .. } => self.transmit(node, to, message),
+            Effect::Role { role, term, leader } => {
+                self.note("role", node, term.0, leader.map_or(0, |leader| leader.0));
+                self.up(node).role = role;
+            }
+            Effect::Commit(index) => self.fold(node, index.0)?,
+            Effect::Fetch { fetch, first, last, bytes_max } => {
+                let read = self.up(node).store.reader.read(first.0, last.0, bytes_max as usize);
+                return Ok(Some(Input::Fetched { fetch, entries: read.unwrap_or_default() }));
+            }
+            Effect::Transfer { from } => self.begin_pull(node, from.node),
+            Effect::Prove(Some(other)) => {
+                self.schedule(node, 100_000, ProcessEvent::FenceReports(other));
+            }
+            Effect::Halt(halt) => self.halted(node, &halt)?,
+            Effect::Config(config) => self.trace.detail(&config),
+            Effect::Prove(None)
+            | Effect::Spared
+            | Effect::Reply { .. }
+            | Effect::ReadReady { .. }
+            | Effect::ReadFailed { .. } => {}
+        }
+        Ok(None)
+    }
+
+    fn persist(&mut self, node: NodeId, ticket: Ticket, op: Op) {
+        self.trace.detail(&op);
+        let machine = self.machines.get_mut(&node).expect("the machines of a seed are fixed");
+        let process = machine.process.as_mut().expect("only a running process has effects");
+        if let Op::Append(entries) = &op {
+            for entry in entries {
+                let (parent, tip) = (process.log_tip(), process.log_tip().then(entry));
+                process.tips.insert(entry.index, tip);
+                if process.role == Role::Leader {
+                    self.histories.extend(parent, tip);
+                }
+            }
+        } else if let Op::TruncateAfter(last) = op {
+            self.histories.remember(node, process.log_tip());
+            process.tips.retain(|index, _| *index <= last);
+        }
+        process.log.stage(ticket.0, op);
+        if !std::mem::replace(&mut process.is_syncing, true) {
+            let sync_us = self.rng.within(200, 3_000);
+            self.schedule(node, sync_us, ProcessEvent::Sync);
+        }
+    }
+
+    fn transmit(&mut self, node: NodeId, to: VoterId, message: Message) {
+        self.trace.detail(&(node, to.node, &message));
+        let (from, lane) = (self.up(node).me, message.lane());
+        let bytes =
+            codec::encode(&codec::Packet::Core(message)).expect("the core keeps to the limits");
+        self.network.send((from, to), lane, bytes, &mut self.queue);
+    }
+
+    fn fold(&mut self, node: NodeId, commit: u64) -> Checked {
+        let process = self.up(node);
+        for entry in
+            process.store.pick(&(process.state.tip.index + 1..=commit).collect::<Vec<_>>())?
+        {
+            process.state.apply(&entry);
+            if entry.kind == EntryKind::Checkpoint {
+                process.checkpoint = Some(process.state.clone());
+            }
+        }
+        let tip = process.state.tip;
+        self.note("commit", node, tip.index, tip.hash);
+        self.histories.check_state(node, tip)
+    }
+
+    fn halted(&mut self, node: NodeId, halt: &Halt) -> Checked {
+        self.trace.detail(halt);
+        if let Some((peer, fork)) = halt.fork() {
+            let own = self.up(node).state.tip;
+            let current = self.machines[&peer].process.as_ref().map(Process::log_tip);
+            let common = |tip| self.histories.ancestor(tip, fork.common.0);
+            let is_true = |tip: Tip| self.histories.differ(own, tip) && common(own) == common(tip);
+            if !self.histories.former_tips(peer).chain(current).any(is_true) {
+                return violated(format!(
+                    "node {node} stops for a fork that does not exist: {halt:?}"
+                ));
+            }
+            self.trace.count("a forked node stopped");
+            if fork.common.next() == fork.differs_at {
+                self.trace.count("the start of a fork was found exactly");
+            }
+            self.machine(node).data.has_fork_marker = true;
+        }
+        // Without a marker the node is started again, as a service manager would do.
+        self.stop(node, 1_000_000);
+        Ok(())
+    }
+}

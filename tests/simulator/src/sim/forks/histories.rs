@@ -1,0 +1,90 @@
+//! The tree of all histories that leaders have written, against which every node's entries are checked.
+//!
+//! A history is identified by a running hash over its entries. Only a leader extends the tree. A node that mixes
+//! two histories therefore arrives at a hash that is not in it.
+
+use std::collections::BTreeMap;
+
+use election::NodeId;
+use wal::Entry;
+
+use crate::sim::{
+    checkers::{Checked, violated},
+    trace::hash_bytes,
+};
+
+/// The end of a history.
+#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) struct Tip {
+    pub(super) index: u64,
+    pub(super) hash: u64,
+}
+
+impl Tip {
+    /// This history, followed by `entry`.
+    pub(super) fn then(self, entry: &Entry) -> Self {
+        let bytes =
+            [&self.hash.to_le_bytes()[..], &entry.term.to_le_bytes(), &entry.payload].concat();
+        Self { index: entry.index, hash: hash_bytes(&bytes) }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Histories {
+    /// The predecessor of each tip.
+    parents: BTreeMap<Tip, Tip>,
+    /// The tips at which each node's log has ever ended before it was truncated or its process stopped.
+    former_tips: BTreeMap<NodeId, Vec<Tip>>,
+}
+
+impl Histories {
+    /// A leader has appended the entry that leads from `parent` to `tip`.
+    pub(super) fn extend(&mut self, parent: Tip, tip: Tip) {
+        self.parents.insert(tip, parent);
+    }
+
+    /// A node gives up a log that ended at `tip`.
+    pub(super) fn remember(&mut self, node: NodeId, tip: Tip) {
+        self.former_tips.entry(node).or_default().push(tip);
+    }
+
+    pub(super) fn former_tips(&self, node: NodeId) -> impl Iterator<Item = Tip> {
+        self.former_tips.get(&node).into_iter().flatten().copied()
+    }
+
+    /// Checks that a state is that of a single history.
+    pub(super) fn check_state(&self, node: NodeId, tip: Tip) -> Checked {
+        if tip.index == 0 || self.parents.contains_key(&tip) {
+            return Ok(());
+        }
+        violated(format!("one history: node {node} applies entry {} of another history", tip.index))
+    }
+
+    /// Checks that these entries, in ascending order, belong to the history that ends at `tip`.
+    pub(super) fn check_entries(&self, node: NodeId, mut tip: Tip, entries: &[Entry]) -> Checked {
+        for entry in entries.iter().rev() {
+            let parent = self.ancestor(tip, entry.index - 1);
+            if parent.then(entry) != self.ancestor(tip, entry.index) {
+                return violated(format!(
+                    "one history: node {node} serves entry {} of another history",
+                    entry.index
+                ));
+            }
+            tip = parent;
+        }
+        Ok(())
+    }
+
+    /// Whether neither history is a prefix of the other.
+    pub(super) fn differ(&self, one: Tip, other: Tip) -> bool {
+        self.ancestor(one, other.index) != self.ancestor(other, one.index)
+    }
+
+    /// The prefix of a history that ends at `index`, or all of a shorter one.
+    pub(super) fn ancestor(&self, mut tip: Tip, index: u64) -> Tip {
+        while tip.index > index {
+            tip = self.parents.get(&tip).copied().unwrap_or_default();
+        }
+        tip
+    }
+}

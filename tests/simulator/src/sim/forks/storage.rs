@@ -1,0 +1,176 @@
+//! The state of a node in the fork scenario, its checkpoints, and their transfer.
+
+use bytes::{Buf, Bytes};
+use election::{EntryId, Index, NodeId, Term};
+use replication::{CheckpointHead, Input, Next, Transfer, Want, answer, pieces};
+use wal::{Archive, Entry, EntryKind, IndexSet, Sieve};
+
+use super::{ForkWorld, driver::Process, histories::Tip};
+use crate::sim::checkers::{Checked, Violation, violated};
+
+/// The fold of the committed entries.
+#[derive(Clone, Debug, Default)]
+pub(super) struct State {
+    pub(super) tip: Tip,
+    /// The term of the last applied entry.
+    term: u64,
+    pub(super) head: CheckpointHead,
+    /// The entries that a client could read.
+    live: Vec<u64>,
+}
+
+/// A state transfer, and the process that it reads from.
+#[derive(Debug)]
+pub(super) struct Pull {
+    transfer: Transfer,
+    source: (NodeId, u64),
+}
+
+impl From<wal::Error> for Violation {
+    fn from(error: wal::Error) -> Self {
+        Self(format!("a healthy disk failed: {error:?}"))
+    }
+}
+
+impl State {
+    /// The state of the newest checkpoint, or the empty one.
+    pub(super) fn load(archive: &Archive) -> Result<Self, wal::Error> {
+        let Some(id) = archive.checkpoints().first().copied() else { return Ok(Self::default()) };
+        Self::read(|offset, bytes_max| {
+            Ok(archive.read_checkpoint(&id, offset, bytes_max)?.unwrap_or_default())
+        })
+    }
+
+    fn read(
+        read: impl Fn(u64, usize) -> Result<Bytes, wal::Error> + Copy,
+    ) -> Result<Self, wal::Error> {
+        let (head, state_at) = CheckpointHead::read(read)?.expect("a node wrote it");
+        let bytes = pieces(read, state_at).collect::<Result<Vec<_>, _>>()?.concat();
+        let numbers: Vec<u64> = bytes.chunks(8).map(|mut number| number.get_u64_le()).collect();
+        let (&[index, hash, term], live) = numbers.split_first_chunk().expect("a node wrote it");
+        Ok(Self { tip: Tip { index, hash }, term, head, live: live.to_vec() })
+    }
+
+    pub(super) const fn at(&self) -> EntryId {
+        EntryId { term: Term(self.term), index: Index(self.tip.index) }
+    }
+
+    pub(super) fn apply(&mut self, entry: &Entry) {
+        (self.tip, self.term) = (self.tip.then(entry), entry.term);
+        self.head.record(entry);
+        // Some commands leave nothing to read, so that the history files have gaps.
+        if entry.kind == EntryKind::Command && !entry.checksum.is_multiple_of(4) {
+            self.live.push(entry.index);
+        }
+    }
+
+    fn live(&self) -> IndexSet {
+        self.live.iter().copied().collect()
+    }
+}
+
+impl Process {
+    /// Writes the checkpoint of `state` if it is new, then compacts and purges the log.
+    pub(super) fn keep(&mut self, state: &State) -> Result<(), wal::Error> {
+        let wal::Store { archive, reader } = &self.store;
+        let Tip { index, hash } = state.tip;
+        if archive.checkpoints().first().map_or(0, |newest| newest.index) < index {
+            let mut writer = archive.begin_checkpoint(index, state.term)?;
+            writer.write(&state.head.encode())?;
+            let numbers = [index, hash, state.term].into_iter().chain(state.live.iter().copied());
+            writer.write(&numbers.flat_map(u64::to_le_bytes).collect::<Vec<u8>>())?;
+            writer.finish()?;
+        }
+        let Some(sieve) = archive.sieve(reader, index, || state.live()) else { return Ok(()) };
+        let mut compaction = archive.compact(reader, Sieve { erases: true, ..sieve });
+        while compaction.step(1 << 20)? {}
+        self.log.purge(archive.upto())?;
+        self.log.upkeep()
+    }
+}
+
+impl ForkWorld {
+    /// Reads everything that a client could read on this node.
+    pub(super) fn check_reads(&self, node: NodeId) -> Checked {
+        let Some(Process { state, store, .. }) = &self.machines[&node].process else {
+            return Ok(());
+        };
+        let entries = store.pick(&state.live)?;
+        self.histories.check_state(node, state.tip)?;
+        self.histories.check_entries(node, state.tip, &entries)?;
+        if entries.len() < state.live.len() {
+            return violated(format!(
+                "one history: node {node} lacks entries that its state names"
+            ));
+        }
+        Ok(())
+    }
+
+    pub(super) fn begin_pull(&mut self, node: NodeId, from: NodeId) {
+        let source = (from, self.machines[&from].life);
+        let process = self.up(node);
+        if process.pull.is_none() {
+            let transfer = Transfer::new(process.store.clone(), process.replica.committed());
+            process.pull = Some(Pull { transfer, source });
+        }
+    }
+
+    /// One step of a state transfer.
+    pub(super) fn pull(&mut self, node: NodeId) -> Checked {
+        let Some(mut pull) = self.up(node).pull.take() else { return Ok(()) };
+        match pull.transfer.go_on()? {
+            Next::Ask(want) => {
+                let given = self.ask(node, pull.source, want)?;
+                if !given.map_or(Ok(false), |given| pull.transfer.take(given))? {
+                    // The core asks again, perhaps naming a leader of another history.
+                    return Ok(pull.transfer.leave()?);
+                }
+            }
+            Next::Sift => {
+                let state =
+                    State::read(|offset, bytes_max| pull.transfer.checkpoint(offset, bytes_max))?;
+                pull.transfer.sifted(&state.head, state.live());
+            }
+            Next::Forked(fork) => {
+                self.trace.count("a state transfer refused another history");
+                let Some(source) = &self.machines[&pull.source.0].process else { return Ok(()) };
+                return self.input(node, Input::ForkedCheckpoint { from: source.me, fork });
+            }
+            Next::Done => {
+                self.trace.count("a checkpoint was transferred among forks");
+                self.stop(node, 1_000);
+                return Ok(());
+            }
+        }
+        self.up(node).pull = Some(pull);
+        Ok(())
+    }
+
+    /// The response of a process, if it still runs and the asking node trusts it. A response has few entries, so
+    /// that a transfer takes many steps and can be interrupted.
+    fn ask(
+        &mut self,
+        node: NodeId,
+        (source, life): (NodeId, u64),
+        want: Want,
+    ) -> Result<Option<replication::Given>, wal::Error> {
+        let machine = &self.machines[&source];
+        let asker = self.machines[&node].process.as_ref();
+        let is_heard = |process: &&Process| {
+            machine.life == life && asker.is_some_and(|asker| asker.replica.trusts(process.me))
+        };
+        let Some(Process { store, .. }) = machine.process.as_ref().filter(is_heard) else {
+            return Ok(None);
+        };
+        if self.rng.chance(20) {
+            return Ok(None);
+        }
+        let want = match want {
+            Want::History { after, upto } => {
+                Want::History { after, upto: upto.min(Index(after.0 + 30)) }
+            }
+            Want::Checkpoint | Want::Chunk { .. } => want,
+        };
+        answer(&store.archive, &store.reader, want).map(Some)
+    }
+}
