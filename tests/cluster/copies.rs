@@ -20,15 +20,15 @@ use crate::{
 };
 
 /// Longer than a node takes to write down what it heard of the others.
-const WRITTEN_DOWN: Duration = Duration::from_millis(800);
+pub(crate) const WRITTEN_DOWN: Duration = Duration::from_millis(800);
 
-fn copy(from: &Path, to: &Path) {
+pub(crate) fn copy(from: &Path, to: &Path) {
     let copied = Command::new("cp").arg("-r").args([from, to]).status().unwrap();
     assert!(copied.success());
 }
 
 /// A stopped node has the data of then again.
-fn put_back(cluster: &Cluster, id: u64, then: &Path) {
+pub(crate) fn put_back(cluster: &Cluster, id: u64, then: &Path) {
     let data = cluster.node_dir(id).join("data");
     fs::remove_dir_all(&data).unwrap();
     copy(then, &data);

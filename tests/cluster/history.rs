@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// A checkpoint after every few large messages, and small files.
-const SETTINGS: &str =
+pub(crate) const SETTINGS: &str =
     "[storage]\nsegment_bytes = 1048576\ncheckpoint_bytes = 131072\nscrub_bytes_per_s = 8388608";
 /// Of deleted texts.
 const ERASE_WITHIN: Duration = Duration::from_secs(16);
@@ -45,7 +45,7 @@ fn long() -> Target {
 }
 
 /// Say so much that every log begins anew.
-async fn talk_at_length(owner: &Client, name: &str) {
+pub(crate) async fn talk_at_length(owner: &Client, name: &str) {
     for number in 0..MANY {
         let text = format!("{name} {number} {}", "x".repeat(TEXT_BYTES_MAX / 2));
         let (to, reply_to, after_request, request_id) = (long(), None, None, None);

@@ -20,6 +20,7 @@
 //! - `lost_disk`: status names the command that works when a voter returns with an empty directory
 //! - `settings`: cluster settings are shown, validated and restored; `min_copies 2` keeps three voters
 //! - `files`: files come whole, go with backups and checkpoints, and are erased
+//! - `forks`: a restored disk or a lying fence forks the history; the two histories are never mixed
 //! - `full_disk`: no room refuses writes alone, and is got over without a hand
 //! - `gateway`: a tiny protocol of its own does without HTTP
 //! - `history`: nodes that were away for long, or lost their disks, take a checkpoint; what rots behind the
@@ -56,6 +57,7 @@ mod failed_disk;
 mod failover;
 mod fencing;
 mod files;
+mod forks;
 mod full_disk;
 mod gateway;
 mod history;

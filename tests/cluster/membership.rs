@@ -32,7 +32,7 @@ impl Desk {
         desk
     }
 
-    fn run(&self, cluster: &Cluster, arguments: &[&str]) -> Output {
+    pub(crate) fn run(&self, cluster: &Cluster, arguments: &[&str]) -> Output {
         // Those that were there from the start.
         chatctl_of(self.home.path(), cluster, &[1, 2, 3]).args(arguments).output().unwrap()
     }

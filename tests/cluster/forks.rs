@@ -1,0 +1,342 @@
+//! A restored disk or a fence command that lies forks the history. The two histories are never mixed, the fork is
+//! reported, and the messages of the stopped node can be salvaged.
+
+use std::{
+    fs,
+    os::unix::fs::PermissionsExt,
+    path::Path,
+    process::{Command, Output},
+    sync::Arc,
+};
+
+use chatctl::{Client, ClusterStatus, Outgoing};
+use election::Index;
+use replication::{
+    CheckpointHead, Committed, EpochId, LINEAGE_LEVEL, Next, Transfer, answer, pieces,
+};
+use serde_json::{Value, json};
+use tests::{
+    cluster::{Cluster, PASSWORD, eventually},
+    conversation::whole_history,
+    courier::{Courier, noise},
+};
+use wal::{Archive, Entry, EntryKind, Log, Options, RealIo, Store};
+
+use crate::{
+    PROGRAMS,
+    copies::{WRITTEN_DOWN, copy, put_back},
+    crashes::{general, talk_in},
+    history::{SETTINGS, talk_at_length},
+    membership::{Desk, seen},
+};
+
+/// Messages that each history gets after the fork.
+const MESSAGES: usize = 8;
+
+/// A cluster of three in which only the restored node runs.
+struct Forked {
+    cluster: Cluster,
+    /// A client of the restored node.
+    owner: Client,
+    /// The node that was killed before the fork.
+    bystander: u64,
+    restored: u64,
+    /// The node that has the messages which the restored one has forgotten.
+    returning: u64,
+}
+
+async fn send(client: &Client, to: &str, text: &str) {
+    let (to, text) = (to.parse().unwrap(), text.to_owned());
+    let message = Outgoing { to, text, reply_to: None, after_request: None, request_id: None };
+    client.send(&message).await.unwrap();
+}
+
+async fn send_all(client: &Client, to: &str, prefix: &str) {
+    for text in numbered(prefix) {
+        send(client, to, &text).await;
+    }
+}
+
+fn numbered(prefix: &str) -> Vec<String> {
+    (0..MESSAGES).map(|number| format!("{prefix} {number}")).collect()
+}
+
+async fn public_texts(client: &Client) -> Vec<String> {
+    whole_history(client, &general()).await.into_iter().filter_map(|message| message.text).collect()
+}
+
+fn node_command(cluster: &Cluster, id: u64, arguments: &[&str]) -> Output {
+    let config = cluster.node_dir(id).join("node.toml");
+    let mut command = Command::new(PROGRAMS.node);
+    command.current_dir(cluster.dir()).args(arguments).arg("--config").arg(config).output().unwrap()
+}
+
+fn forked_nodes(status: &ClusterStatus) -> Vec<u64> {
+    let forks = status.more.get("forks").and_then(Value::as_array).into_iter().flatten();
+    forks.map(|fork| fork["node"].as_u64().unwrap()).collect()
+}
+
+/// Three nodes of this feature level, of which the leader is killed. Returns when the other two are in `mode`.
+async fn pair(
+    mut cluster: Cluster,
+    level: u16,
+    mode: &str,
+) -> (Cluster, Client, u64, ClusterStatus) {
+    for id in cluster.ids() {
+        cluster.install(id, level);
+    }
+    cluster.spawn_all().await;
+    let owner = talk_in(&cluster).await;
+    owner.create_channel("long", false, None).await.unwrap();
+    cluster.client(&[1, 2, 3]).register("bob", PASSWORD, None).await.unwrap();
+    seen(&owner, "the level is raised", |status| status.level == Some(level)).await;
+    owner.set_cluster(json!({"dead_after_ms": 1_000})).await.unwrap();
+    let first = cluster.leader(&owner).await;
+    cluster.kill(first);
+    seen(&owner, "two voters are left", |status| {
+        status.mode == mode && !status.survives.is_empty()
+    })
+    .await;
+    let status = owner.cluster().await.unwrap();
+    (cluster, owner, first, status)
+}
+
+/// The survivor of an armed pair is restored from a snapshot and started alone. Before that, the pair acknowledges
+/// messages to `lost_to`.
+async fn fork(level: u16, lost_to: &str, checkpoints: bool) -> Forked {
+    let cluster = Cluster::init(PROGRAMS, 3);
+    cluster.configure(SETTINGS);
+    let (mut cluster, owner, bystander, status) = pair(cluster, level, "armed").await;
+    let returning = status.survives[0][0];
+    let restored = 6 - bystander - returning;
+    let snapshot = cluster.dir().join("snapshot");
+    cluster.pause(restored);
+    copy(&cluster.node_dir(restored).join("data"), &snapshot);
+    cluster.resume(restored);
+    send_all(&owner, lost_to, "secret").await;
+    let courier = Courier::new(&cluster, &[returning], &owner.token().unwrap());
+    let file = courier.send(&noise("attached", 100_000)).await;
+    courier.post(lost_to, "with a file", &[&file]).await;
+    tokio::time::sleep(WRITTEN_DOWN).await;
+    cluster.kill_all(&[restored, returning]);
+
+    put_back(&cluster, restored, &snapshot);
+    cluster.spawn(restored);
+    cluster.ready(restored).await;
+    let owner = cluster.client_with(&[restored], owner.token());
+    send_all(&owner, "#general", "public").await;
+    if checkpoints {
+        talk_at_length(&owner, "after the fork").await;
+        let data = cluster.node_dir(restored).join("data");
+        let is_history = |name: &str| name.starts_with("history-");
+        let names = || fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name());
+        eventually("the log is purged", async || {
+            names().any(|name| is_history(&name.to_string_lossy()))
+        })
+        .await;
+    }
+    Forked { cluster, owner, bystander, restored, returning }
+}
+
+impl Forked {
+    /// Starts the returning node, which must stop and leave the serving one alone.
+    async fn assert_returning_stops(&mut self) {
+        self.cluster.spawn(self.returning);
+        assert_eq!(self.cluster.ended(self.returning).await, Some(4));
+        let log = self.cluster.said(self.returning);
+        assert!(log.contains("forked history") && log.contains("node salvage"), "{log}");
+        assert_eq!(public_texts(&self.owner).await, numbered("public"));
+        seen(&self.owner, "the fork is named", |status| forked_nodes(status) == [self.returning])
+            .await;
+    }
+
+    fn salvage(&self) -> Vec<Value> {
+        let output = node_command(&self.cluster, self.returning, &["salvage", "--out", "salvaged"]);
+        assert!(output.status.success(), "{output:?}");
+        let path = self.cluster.dir().join("salvaged");
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        fs::read_to_string(path)
+            .unwrap()
+            .lines()
+            .map(|line| serde_json::from_str(line).unwrap())
+            .collect()
+    }
+
+    fn assert_salvages_the_lost_messages(&self) {
+        let messages = self.salvage();
+        let texts: Vec<&str> =
+            messages.iter().map(|message| message["text"].as_str().unwrap()).collect();
+        assert_eq!(texts, [numbered("secret"), vec!["with a file".to_owned()]].concat());
+        for message in &messages {
+            assert_eq!(
+                (&message["author"], &message["conversation"]),
+                (&json!("owner"), &json!("@bob"))
+            );
+        }
+        let file =
+            self.cluster.dir().join(messages[MESSAGES]["files"][0]["path"].as_str().unwrap());
+        assert!(fs::read(file).unwrap() == noise("attached", 100_000));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forked_node_stops_is_named_is_salvaged_and_rejoins_empty() {
+    let mut forked = fork(LINEAGE_LEVEL, "@bob", true).await;
+    let (restored, returning) = (forked.restored, forked.returning);
+    let refused = node_command(&forked.cluster, returning, &["salvage", "--out", "salvaged"]);
+    assert_eq!(refused.status.code(), Some(2), "no fork is known yet");
+    forked.assert_returning_stops().await;
+    forked.assert_salvages_the_lost_messages();
+    let again = node_command(&forked.cluster, returning, &["salvage", "--out", "salvaged"]);
+    assert_eq!(again.status.code(), Some(2), "the file is not overwritten");
+
+    let Forked { mut cluster, owner, bystander, .. } = forked;
+    assert_eq!(cluster.terminate(restored).await, Some(0));
+    cluster.spawn(returning);
+    assert_eq!(cluster.ended(returning).await, Some(4), "without peers too");
+    cluster.spawn(restored);
+    cluster.spawn(bystander);
+    for id in [restored, bystander] {
+        cluster.ready(id).await;
+        let client = cluster.client_with(&[id], owner.token());
+        seen(&client, "the fork is still named", |status| forked_nodes(status) == [returning])
+            .await;
+    }
+    let desk = Desk::login(&cluster);
+    let named = format!("node {returning} has a forked history");
+    assert!(desk.told(&cluster, &["cluster", "status"]).contains(&named));
+    let doctor = String::from_utf8(desk.run(&cluster, &["doctor"]).stdout).unwrap();
+    let line = doctor.lines().find(|line| line.starts_with("FAIL  history")).expect(&doctor);
+    assert!(line.contains(&named) && line.contains("node salvage"), "{line}");
+
+    cluster.wipe(returning);
+    desk.told(&cluster, &["cluster", "replace", &returning.to_string()]);
+    cluster.spawn(returning);
+    cluster.ready(returning).await;
+    assert_eq!(
+        public_texts(&cluster.client_with(&[returning], owner.token())).await,
+        numbered("public")
+    );
+    assert_eq!(forked_nodes(&cluster.converged(&owner).await), [0; 0]);
+    assert_eq!(desk.told(&cluster, &["cluster", "verify"]).matches("same").count(), 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_can_choose_the_history_of_the_stopped_node() {
+    let mut forked = fork(LINEAGE_LEVEL, "#general", false).await;
+    forked.assert_returning_stops().await;
+    let Forked { mut cluster, owner, bystander, restored, returning } = forked;
+    cluster.kill(restored);
+    assert!(node_command(&cluster, returning, &["clear-fork"]).status.success());
+    assert_eq!(node_command(&cluster, returning, &["clear-fork"]).status.code(), Some(2));
+    cluster.spawn(returning);
+    cluster.spawn(bystander);
+    // The survivor of its pair is gone, so it cannot lead; but it runs, and shows its own history.
+    let client = cluster.client_with(&[returning], owner.token());
+    seen(&client, "it runs again", |status| status.mode == "armed").await;
+    cluster.kill_all(&[returning, bystander]);
+    let output = node_command(&cluster, returning, &["recover", "--force", "--yes"]);
+    assert!(output.status.success(), "{output:?}");
+}
+
+/// During a rolling upgrade, and for data from before it, there are no epoch ids.
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_lineage_the_state_transfer_finds_the_fork() {
+    let mut forked = fork(LINEAGE_LEVEL - 1, "@bob", true).await;
+    forked.assert_returning_stops().await;
+    forked.assert_salvages_the_lost_messages();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_lying_fence_both_serve_and_raise_the_alarm_until_one_is_restarted() {
+    let cluster = Cluster::init(PROGRAMS, 3);
+    for id in cluster.ids() {
+        let file = cluster.node_dir(id).join("node.toml");
+        let text = fs::read_to_string(&file).unwrap();
+        fs::write(&file, text.replacen("[cluster]\n", "[cluster]\nfence = \"true\"\n", 1)).unwrap();
+    }
+    let (mut cluster, owner, bystander, _) = pair(cluster, LINEAGE_LEVEL, "fenced").await;
+    seen(&owner, "either may go on alone", |status| status.survives.len() == 2).await;
+    let [one, two] = [bystander % 3 + 1, (bystander + 1) % 3 + 1];
+    let clients = [one, two].map(|id| cluster.client_with(&[id], owner.token()));
+    // Each node in turn is paused while the other one believes the fence command and goes on alone.
+    cluster.pause(two);
+    seen(&clients[0], "the first goes on alone", |status| status.mode == "solo").await;
+    send_all(&clients[0], "#general", "one").await;
+    cluster.pause(one);
+    cluster.resume(two);
+    seen(&clients[1], "the second goes on alone", |status| status.mode == "solo").await;
+    send_all(&clients[1], "#general", "two").await;
+    cluster.resume(one);
+    for (client, other, prefix) in [(&clients[0], two, "one"), (&clients[1], one, "two")] {
+        seen(client, "the fork is named", |status| forked_nodes(status) == [other]).await;
+        assert_eq!(public_texts(client).await, numbered(prefix));
+    }
+    assert_eq!(cluster.terminate(two).await, Some(0));
+    cluster.spawn(two);
+    assert_eq!(cluster.ended(two).await, Some(4));
+    send(&clients[0], "#general", "the other history goes on").await;
+}
+
+fn open(data: &Path) -> (Log, Store) {
+    let io = Arc::new(RealIo::new(data).unwrap());
+    let options = Options { segment_bytes: 1 << 20, ..Options::default() };
+    let (log, recovery) = Log::open(Arc::clone(&io) as _, options.clone()).unwrap();
+    let archive = Archive::open(io, recovery.identity, &options).unwrap();
+    let reader = log.reader();
+    (log, Store { archive, reader })
+}
+
+/// Does what release 0.2.0 did: adopts the other history's checkpoint and reuses the local entries unchecked.
+fn mix(forked: &Forked) {
+    let data = |id| forked.cluster.node_dir(id).join("data");
+    let ((_source_log, source), (_log, store)) =
+        (open(&data(forked.restored)), open(&data(forked.returning)));
+    // A lineage that both sides pretend to share switches the check off.
+    let mut head = CheckpointHead::default();
+    head.record(&Entry::new(1, 1, EntryKind::NoOp, EpochId(1).0.to_be_bytes().to_vec().into()));
+    let index = Index(store.reader.bounds().1);
+    let epoch = head.lineage.span(index).map(|span| span.up_to(index));
+    let mut transfer = Transfer::new(store, Committed { index, epoch, configs: Vec::new() });
+    loop {
+        match transfer.go_on().unwrap() {
+            Next::Ask(want) => assert!(
+                transfer.take(answer(&source.archive, &source.reader, want).unwrap()).unwrap()
+            ),
+            Next::Sift => {
+                let read = |offset, bytes_max| transfer.checkpoint(offset, bytes_max);
+                let (_, state_at) = CheckpointHead::read(read).unwrap().unwrap();
+                let state = chat::State::read_checkpoint(pieces(read, state_at)).unwrap();
+                transfer.sifted(&head, state.live().collect());
+            }
+            Next::Done => return,
+            Next::Forked(fork) => panic!("{fork:?}"),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_an_earlier_release_mixed_up_leaks_nothing_and_verify_finds_it() {
+    let mut forked = fork(LINEAGE_LEVEL - 1, "@bob", true).await;
+    assert_eq!(forked.cluster.terminate(forked.restored).await, Some(0));
+    mix(&forked);
+    let Forked { mut cluster, owner, returning, .. } = forked;
+    for id in cluster.ids() {
+        cluster.install(id, LINEAGE_LEVEL);
+    }
+    cluster.spawn_all().await;
+    cluster.converged(&owner).await;
+    for path in ["/v1/channels/general/messages", "/v1/search?q=secret"] {
+        let request = cluster.http().get(format!("{}{path}", cluster.url(returning)));
+        let response = request.bearer_auth(owner.token().unwrap()).send().await.unwrap();
+        assert_eq!(response.status(), 503, "{path}");
+        assert!(!response.text().await.unwrap().contains("secret"));
+    }
+    let output = Desk::login(&cluster).run(&cluster, &["cluster", "verify"]);
+    let error = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(4), "{error}");
+    assert!(
+        error.contains(&format!("message bodies or files on node {returning} are corrupt")),
+        "{error}"
+    );
+}
