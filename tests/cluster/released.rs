@@ -180,8 +180,16 @@ async fn a_released_data_directory_opens_whole_and_is_gone_on_with() {
     assert_eq!(read[0]["text"], "and on it goes");
     assert_eq!(read[1]["files"][0]["id"], file);
     assert!(courier.get(&file).await == bytes, "the file is whole");
-    let said = cluster.said(1);
-    assert!(!said.contains("WARN") && !said.contains("ERROR"), "{said}");
+    assert_clean_log(&cluster);
+}
+
+/// Asserts that the node logged no problem. Golden data ages, so from a week after it was written the node rightly
+/// warns about the time since it last ran.
+fn assert_clean_log(cluster: &Cluster) {
+    let log = cluster.said(1);
+    let is_expected = |line: &str| line.contains("WARN node::clock::gap: the clock is more than");
+    let mut lines = log.lines().filter(|line| !is_expected(line));
+    assert!(!lines.any(|line| line.contains("WARN") || line.contains("ERROR")), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

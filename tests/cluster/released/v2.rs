@@ -21,7 +21,7 @@ use tests::{
 };
 use wal::{EntryKind, RealIo};
 
-use super::Desk;
+use super::{Desk, assert_clean_log};
 use crate::PROGRAMS;
 
 /// The client address in the configuration files.
@@ -228,8 +228,7 @@ async fn the_data_directory_opens_whole_and_continues() {
     assert_eq!(desk.told("bob", "", &["pins", "#general"]).len(), 2);
 
     continue_and_restart(&mut cluster, &api).await;
-    let log = cluster.said(1);
-    assert!(!log.contains("ERROR"), "{log}");
+    assert_clean_log(&cluster);
 }
 
 #[tokio::test(flavor = "multi_thread")]
