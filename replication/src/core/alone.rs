@@ -12,9 +12,9 @@
 
 use std::collections::BTreeMap;
 
-use election::{Electorate, Index, NodeId};
+use election::{Electorate, Index, NodeId, VoterId};
 
-use super::{Core, fence::FenceSchedule, word::Word};
+use super::{Core, fence::FenceSchedule, standing::Standing, word::Word};
 use crate::{Effect, Effects, Mode, Now, Proof};
 
 #[derive(Debug, Default)]
@@ -109,11 +109,14 @@ impl Core {
         self.alone.asked.is_some_and(is_kept)
     }
 
-    /// Something came from `node`. Says whether the message may be taken: not between the step to one voter and
+    /// Something came from a peer. Says whether the message may be taken: not between the step to one voter and
     /// its fsync, nor from a node that lives and makes nothing durable.
-    pub(crate) fn hears(&mut self, node: NodeId, effects: &mut Effects) -> bool {
-        let Some(asked) = self.alone.asked.filter(|asked| asked.node == node) else { return true };
-        if !self.is_fenced() || asked.by.is_none() {
+    pub(crate) fn hears(&mut self, from: VoterId, effects: &mut Effects) -> bool {
+        let Some(asked) = self.alone.asked.filter(|asked| asked.node == from.node) else {
+            return true;
+        };
+        // A node that runs with another disk is not the voter, so its messages must not cancel the proof.
+        if !self.is_fenced() || asked.by.is_none() || self.standing(from) != Standing::Member {
             return false;
         }
         self.ask_about(None, effects);

@@ -112,7 +112,7 @@ impl Core {
         effects: &mut Effects,
     ) -> bool {
         let is_sound = from.node != self.me.node && message.is_plausible();
-        if !is_sound || !self.hears(from.node, effects) {
+        if !is_sound || !self.hears(from, effects) {
             return false;
         }
         if let Message::Removed { .. } = message {

@@ -167,6 +167,21 @@ fn a_paused_survivor_does_not_drop_its_healthy_peer() {
     assert_eq!(numbers(&cluster.status(survivor.0).config.voters), [1, 2]);
 }
 
+#[test]
+fn a_peer_with_an_empty_disk_does_not_cancel_the_fence_command() {
+    let (mut cluster, leader, follower) = fenced_pair(11, Some(10_000));
+    cluster.kill(follower, true);
+    cluster.new_disk(follower.0);
+    cluster.start(follower);
+    cluster.run_until("the leader fences", |cluster| cluster.proving.contains_key(&leader));
+    for _ in 0..5_000 / STEP_MS {
+        cluster.run_for(millis(STEP_MS));
+        assert!(cluster.proving.contains_key(&leader));
+    }
+    cluster.kill(follower, false);
+    cluster.serves_within(millis(500));
+}
+
 fn with_two_copies(nodes: u64, seed: u64) -> Cluster {
     let mut cluster = Cluster::new(nodes, seed);
     cluster.genesis.settings = Settings {

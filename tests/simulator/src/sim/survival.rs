@@ -147,7 +147,14 @@ impl World {
             met.remove(&peer.node);
         }
         let proves = met.keys().map(|node| (*node, by)).collect();
-        self.input(id, Input::Proves(proves))
+        self.input(id, Input::Proves(proves))?;
+        // Every second process has a fence timeout, so pairs with both schedules occur.
+        let node = &self.nodes[&id];
+        if by == Proof::Command && node.is_up() && node.life.is_multiple_of(2) {
+            let timeout = Micros(2 * COMMAND_US_MAX);
+            self.input(id, Input::FenceTimeout { peer: peer.node, timeout })?;
+        }
+        Ok(())
     }
 
     /// A node wants to know whether that one is off, or no longer wants to.
