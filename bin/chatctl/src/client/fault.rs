@@ -93,6 +93,7 @@ pub(crate) fn hint(detail: &str) -> &'static str {
         None if detail.contains("disk has no room") => {
             "free some space: `chatctl cluster status` says on which nodes"
         }
+        None if detail.contains("`node recover") => "an operator has to recover the cluster",
         None if detail.contains(OUTAGE) => "chat goes on by itself then: ask again",
         None => "check the endpoints and that a majority of the nodes runs",
     }

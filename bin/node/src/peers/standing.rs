@@ -151,7 +151,8 @@ impl Scene {
         if standing.needs.iter().any(is_intact) {
             standing.needs.retain(is_intact);
         } else {
-            standing.needs_recovery = !standing.needs.is_empty();
+            standing.needs_recovery =
+                !standing.needs.is_empty() && self.fences_lost_disk().is_none();
         }
         standing.ready_in_s = self.ready_in_s(&standing);
         standing.summary = words::summary(&standing, self);
@@ -218,6 +219,15 @@ impl Scene {
         };
         let lost = here.iter().filter(|node| self.other(**node).is_some_and(|it| goes_on(&it)));
         lost.map(|node| vec![*node]).collect()
+    }
+
+    /// The voter of a fenced pair that can continue alone once its peer, whose disk is lost, is off; and that peer.
+    pub(super) fn fences_lost_disk(&self) -> Option<(u64, u64)> {
+        let [lost] = *self.lost_disks else { return None };
+        let voter = self.other(lost).filter(|_| self.voting.mode == VotingMode::Fenced)?;
+        let is_able =
+            self.alone.contains(&voter) && !self.cannot_fence(voter) && !self.down.contains(&voter);
+        is_able.then_some((voter, lost))
     }
 
     /// Whether this voter of a pair depends on a fence command that failed against the other one.

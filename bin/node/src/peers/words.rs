@@ -39,6 +39,12 @@ fn availability(standing: &Standing, scene: &Scene) -> String {
     if standing.needs_recovery {
         return recovery(scene);
     }
+    if let Some((voter, lost)) = scene.fences_lost_disk().filter(|_| !standing.needs.is_empty()) {
+        return format!(
+            "chat is down: the disk of node {lost} is lost, and node {voter} continues alone once it has fenced \
+             that node or sees it stopped"
+        );
+    }
     if !standing.needs.is_empty() {
         let more = if scene.waits() { "; if it runs, it is paused or cut off" } else { "" };
         return format!("chat is down: start {}{more}", ways(&standing.needs));

@@ -14,7 +14,7 @@ impl Service {
     fn min_delay(&self) -> Micros {
         let reported_ms = self.inner.reports.slowest_heartbeat_ms();
         let heartbeat = reported_ms.map(|ms| Micros(ms.saturating_mul(1_000)));
-        Settings::min_delay(heartbeat.unwrap_or(Timing::default().heartbeat))
+        Settings::min_delay(heartbeat.unwrap_or_else(|| Timing::default().heartbeat))
     }
 
     /// Refuses a new delay that healthy nodes would exceed between two heartbeats.

@@ -201,3 +201,30 @@ fn who_may_go_on_alone_is_given_the_time_for_it() {
     let survivor = silent(two(ARMED, &[]), &[(2, GONE_MS)]).standing();
     assert!(survivor.needs.is_empty(), "{survivor:?}");
 }
+
+#[test]
+fn a_lost_disk_needs_recovery_only_if_the_other_voter_cannot_continue() {
+    let lost = |mode, alone: &[u64]| Scene {
+        lost_disks: vec![3],
+        best_copy: Some(2),
+        ..silent(two(mode, alone), &[(3, 10 * GONE_MS)])
+    };
+    assert!(lost(ARMED, &[]).standing().needs_recovery);
+    assert!(lost(VotingMode::Fenced, &[]).standing().needs_recovery);
+    let fencing = lost(VotingMode::Fenced, RIGHT);
+    assert!(
+        !fencing.standing().needs_recovery && said(&fencing).contains("node 2 continues alone")
+    );
+    let failed = FailedFence { by: 2, node: 3, error: "exit status 1".to_owned(), has_lock: false };
+    assert!(Scene { failed_fences: vec![failed], ..fencing }.standing().needs_recovery);
+}
+
+#[test]
+fn a_failed_fence_command_does_not_count_where_a_lock_replaces_it() {
+    let survives = |has_lock| {
+        let failed = FailedFence { by: 2, node: 3, error: "exit status 1".to_owned(), has_lock };
+        Scene { failed_fences: vec![failed], ..two(VotingMode::Fenced, RIGHT) }.standing().survives
+    };
+    assert_eq!(survives(false), [[2]]);
+    assert_eq!(survives(true), [[2], [3]]);
+}
