@@ -278,8 +278,7 @@ impl Core {
         (clock, metrics): (Arc<Clock>, Metrics),
     ) -> Result<Self, NodeError> {
         let fold = Arc::new(Fold::new(&boot.start, Arc::clone(&clock), metrics.fold.clone()));
-        let reports = Arc::new(Reports::new(boot.me.node));
-        let fencer = Fencer::new(config);
+        let (reports, fencer) = (Arc::new(Reports::new(boot.me.node)), Fencer::new(config));
         let store = Store { archive: boot.archive, reader: boot.log.reader() };
         let (requests, requests_in) = mpsc::channel(size(config.limits.queued_requests));
         let (view, view_out) = watch::channel(CoreStatus::of(&boot.replica));
@@ -318,7 +317,6 @@ impl Core {
             clock: Arc::clone(&clock),
             metrics: metrics.clone(),
         });
-        let work = Work::start(driver, (Arc::clone(&fold), turn), keeper)?;
         let service = Service::of(service::Parts {
             requests: requests.clone(),
             fold: Arc::clone(&fold),
@@ -338,13 +336,13 @@ impl Core {
             limits: config.limits,
         });
         Ok(Self {
+            work: Work::start(driver, (Arc::clone(&fold), turn), keeper)?,
             service,
             fold,
             history,
             requests,
             view: view_out,
             draining,
-            work,
             scrub,
             durability,
             _alive: boot.alive,
