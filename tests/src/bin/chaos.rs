@@ -34,7 +34,7 @@ Run a cluster of real processes under every kind of fault, and check what its cl
   --seed S      the plan of an earlier run; the moments differ a little
 
 The last line is one JSON object. Its verdict is \"ok\" when no promise was broken, each kind of fault came,
-one node alone served, and every loss that status called survived was served within 1.5 s (3.5 s where one
+one node alone served, and every loss that status called survived was served within 1.5 s (4.5 s where one
 of two nodes has the other switched off by a command), beside the time in which the machine itself stood
 still. It is \"incomplete\" when nothing was broken and
 something did not come, and \"violation\" otherwise: then the folder with all data and logs is kept, and named.
