@@ -295,7 +295,7 @@ fn the_configuration_files_load() {
 
 /// Returns the commands above feature level 1 in the log of the stopped node.
 fn commands_in_log(cluster: &Cluster) -> BTreeSet<String> {
-    let io = Arc::new(RealIo::new(&cluster.node_dir(1).join("data")).unwrap());
+    let io = Arc::new(RealIo::new(cluster.node_dir(1).join("data")).unwrap());
     let (log, recovery) = wal::Log::open(io, wal::Options::default()).unwrap();
     assert!(recovery.is_whole());
     assert!(recovery.base.0 > 0, "older entries are in a checkpoint and in history files");
