@@ -53,7 +53,7 @@ struct Peer {
     commit: Option<Index>,
     /// The lowest index at which this node found a difference.
     found_fork: Option<Index>,
-    /// The same value as found by the peer.
+    /// The lowest index at which the peer found a difference.
     reported_fork: Option<Index>,
     /// The histories are equal up to this index.
     common: Index,
