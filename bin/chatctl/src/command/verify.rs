@@ -57,8 +57,10 @@ pub(super) async fn verify(app: &App) -> Result<(), ClientError> {
     let same = status.nodes.iter().zip(&compared).filter(|(_, it)| it.is_same(common.as_deref()));
     let same = same.filter_map(|(node, _)| Some((node.id, client_of(client, node).ok()?)));
     let mut bodies = bodies::compare(same.collect(), newest).await;
-    if let Some(Bodies::Skipped(reason)) =
-        bodies.values().find(|it| matches!(it, Bodies::Skipped(_)))
+    // With JSON output, stderr holds only the error object, and `bodies_same: null` says the same.
+    if !app.output.is_json()
+        && let Some(Bodies::Skipped(reason)) =
+            bodies.values().find(|it| matches!(it, Bodies::Skipped(_)))
     {
         app.output.note(&format!("message bodies and files were not compared: {reason}"));
     }
