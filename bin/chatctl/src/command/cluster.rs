@@ -469,7 +469,7 @@ mod tests {
 
     #[test]
     fn what_one_may_do_something_about_is_told_node_by_node() {
-        let object = r#"{"cluster":"x","joiners":[7],"nodes":[
+        let object = r#"{"cluster":"x","leader":1,"joiners":[7],"nodes":[
             {"id":1,"role":"leader","part":"voter","reachable":true,"lag":0,"draining":true},
             {"id":2,"role":"follower","part":"voter","reachable":true,"lag":0,"faulty":1},
             {"id":3,"role":"learner","part":"learner","reachable":true,"lag":9},

@@ -130,7 +130,8 @@ pub(super) fn message(id: u64, conversation: &str, seq: u64, author: &str, text:
 pub(super) fn cluster() -> Value {
     let node = |id: u64, role: &str, reachable: bool| {
         json!({"id": id, "role": role, "reachable": reachable, "term": 7, "commit": 10,
-            "applied": 9, "durable": 10, "lag": 1, "version": "0.1.0", "hash": "ab", "hash_index": 9})
+            "applied": 9, "durable": 10, "lag": 1, "version": env!("CARGO_PKG_VERSION"),
+            "hash": "ab", "hash_index": 9})
     };
     json!({"cluster": "team", "leader": 1, "term": 7, "mode": "majority", "survives": [[2], [3]],
         "nodes": [node(1, "leader", true), node(2, "follower", true), node(3, "follower", false)]})
