@@ -100,6 +100,7 @@ function cachedId(app, label) {
  */
 function dropCache(app, label) {
   for (const cache of [app.store.conversations, app.channels, app.closed]) cache.delete(label);
+  app.marks.forget(label);
   for (const [id, message] of app.talk.held) {
     if (message?.conversation === label) app.talk.held.delete(id);
   }

@@ -25,6 +25,16 @@ export class Marks {
     this.due = new Map();
     /** Of these conversations a mark is under way. @type {Set<string>} */
     this.telling = new Set();
+    /** The batches being sent. @type {Set<Map<string, number>>} */
+    this.batches = new Set();
+  }
+
+  /**
+   * Discards the unsent mark of a deleted channel, which would otherwise apply to the next channel with its name.
+   * @param {string} label
+   */
+  forget(label) {
+    for (const marks of [this.due, this.telling, ...this.batches]) marks.delete(label);
   }
 
   /** Does this page know better how far one has read than the nodes do yet? */
@@ -50,7 +60,8 @@ export class Marks {
 
   async run() {
     const { due } = this;
-    const marks = [...due];
+    const marks = new Map(due);
+    this.batches.add(marks);
     due.clear();
     const { telling } = this;
     for (const [label] of marks) telling.add(label);
@@ -59,12 +70,13 @@ export class Marks {
       const error = await this.tell(label, upto).then(() => null, (caught) => caught);
       telling.delete(label);
       if (due !== this.due) return;
-      if (error && isPassing(error)) {
+      if (error && isPassing(error) && marks.has(label)) {
         this.put(label, upto);
         wait_ms = AGAIN_MS;
       }
       this.onTold(label);
     }
+    this.batches.delete(marks);
     this.timer = due.size > 0 ? setTimeout(() => this.run(), wait_ms) : undefined;
   }
 }

@@ -79,6 +79,12 @@ async function nameIsReused(ben, cleo) {
  * @param {Account} cleo
  */
 async function eventIsMissed(stage, ben, cleo) {
+  // Without the frame the client cannot discard a pending read mark, so none may be pending.
+  const account = await stage.account("ben").login();
+  await eventually("ben's read mark is stored", async () => {
+    const { items } = await account.must("GET", "/v1/conversations");
+    return items.some((/** @type {{conversation: string, unread: number}} */ one) => one.conversation === "#plans" && one.unread === 0);
+  });
   await ben.page.evaluate(() => {
     const { parse } = JSON;
     JSON.parse = (text) => parse(text.replace('"channel_deleted"', '"unknown"'));

@@ -48,3 +48,21 @@ test("who goes has them told at once", async (context) => {
   context.mock.timers.tick(60_000);
   assert.deepEqual(told, [["#a", 5]]);
 });
+
+test("the mark of a deleted channel is neither sent nor retried", async (context) => {
+  context.mock.timers.enable({ apis: ["setTimeout"] });
+  const sent = [];
+  const marks = new Marks(async (...mark) => {
+    sent.push(mark);
+    if (mark[0] !== "#in-flight") return;
+    marks.forget("#in-flight");
+    marks.forget("#queued");
+    throw { status: 503 };
+  }, () => {});
+  for (const label of ["#waiting", "#in-flight", "#queued", "#kept"]) marks.add(label, 5);
+  marks.forget("#waiting");
+  await marks.run();
+  await marks.run();
+  assert.deepEqual(sent, [["#in-flight", 5], ["#kept", 5]]);
+  assert.equal(marks.isAhead("#queued"), false);
+});
