@@ -42,6 +42,9 @@ pub(crate) async fn facts() -> Facts {
         metrics(&answer.await.unwrap().text().await.unwrap(), &mut desk.facts);
     }
     desk.changes_the_cluster();
+    // Node 1 leads now. With nobody to hand over to, it stays in the term in which it voted for itself, so the
+    // vote that `node wal inspect` shows is never null.
+    cluster.kill_all(&[2, 3]);
     cluster.terminate(1).await;
     let mut login = desk.command("bob", &["--timeout", "1s", "login", "alice"]);
     login.env("HOLDFAST_ENDPOINTS", cluster.url(1));
