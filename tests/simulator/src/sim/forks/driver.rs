@@ -48,6 +48,7 @@ pub(super) struct Process {
     /// The state at a checkpoint entry, until it is written.
     checkpoint: Option<State>,
     role: Role,
+    term: Term,
     durable: Ticket,
     is_syncing: bool,
     held: Vec<(VoterId, Message)>,
@@ -115,6 +116,7 @@ impl ForkWorld {
             pull: None,
             tips,
             role: Role::Follower,
+            term: Term(recovery.hard_state.term),
             durable: Ticket(0),
             is_syncing: false,
             held: Vec::new(),
@@ -269,7 +271,8 @@ impl ForkWorld {
             Effect::Send { to, message, .. } => self.transmit(node, to, message),
             Effect::Role { role, term, leader } => {
                 self.note("role", node, term.0, leader.map_or(0, |leader| leader.0));
-                self.up(node).role = role;
+                let process = self.up(node);
+                (process.role, process.term) = (role, term);
             }
             Effect::Commit(index) => self.fold(node, index.0)?,
             Effect::Fetch { fetch, first, last, bytes_max } => {
@@ -323,11 +326,13 @@ impl ForkWorld {
     }
 
     fn fold(&mut self, node: NodeId, commit: u64) -> Checked {
-        let process = self.up(node);
+        let machine = self.machines.get_mut(&node).expect("the machines of a seed are fixed");
+        let process = machine.process.as_mut().expect("only a running process has effects");
         for entry in
             process.store.pick(&(process.state.tip.index + 1..=commit).collect::<Vec<_>>())?
         {
             process.state.apply(&entry);
+            self.histories.commit(process.state.tip, process.term);
             if entry.kind == EntryKind::Checkpoint {
                 process.checkpoint = Some(process.state.clone());
             }
@@ -340,10 +345,14 @@ impl ForkWorld {
     fn halted(&mut self, node: NodeId, halt: &Halt) -> Checked {
         self.trace.detail(halt);
         if let Some((peer, fork)) = halt.fork() {
-            let own = self.up(node).state.tip;
+            let process = self.up(node);
+            let own = process.log_tip();
+            let last_term = process.store.reader.term_of(own.index).map_or(process.term, Term);
             let current = self.machines[&peer].process.as_ref().map(Process::log_tip);
             let common = |tip| self.histories.ancestor(tip, fork.common.0);
-            let is_true = |tip: Tip| self.histories.differ(own, tip) && common(own) == common(tip);
+            let is_true = |tip: Tip| {
+                self.histories.is_fork((own, last_term), tip) && common(own) == common(tip)
+            };
             if !self.histories.former_tips(peer).chain(current).any(is_true) {
                 return violated(format!(
                     "node {node} stops for a fork that does not exist: {halt:?}"

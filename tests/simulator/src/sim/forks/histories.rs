@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use election::NodeId;
+use election::{NodeId, Term};
 use wal::Entry;
 
 use crate::sim::{
@@ -35,12 +35,19 @@ pub(super) struct Histories {
     parents: BTreeMap<Tip, Tip>,
     /// The tips at which each node's log has ever ended before it was truncated or its process stopped.
     former_tips: BTreeMap<NodeId, Vec<Tip>>,
+    /// The term in which each entry was first applied.
+    commit_terms: BTreeMap<Tip, Term>,
 }
 
 impl Histories {
     /// A leader has appended the entry that leads from `parent` to `tip`.
     pub(super) fn extend(&mut self, parent: Tip, tip: Tip) {
         self.parents.insert(tip, parent);
+    }
+
+    /// A node in `term` has applied the entry that ends at `tip`.
+    pub(super) fn commit(&mut self, tip: Tip, term: Term) {
+        self.commit_terms.entry(tip).or_insert(term);
     }
 
     /// A node gives up a log that ended at `tip`.
@@ -78,6 +85,25 @@ impl Histories {
     /// Whether neither history is a prefix of the other.
     pub(super) fn differ(&self, one: Tip, other: Tip) -> bool {
         self.ancestor(one, other.index) != self.ancestor(other, one.index)
+    }
+
+    /// Whether the log that ends at `own` in `last_term` has forked from the history `other`.
+    ///
+    /// Logs also differ without a fork, when a deposed leader leaves an uncommitted tail. It is a fork if the log's
+    /// first different entry was ever committed, even if the node has forgotten that, or if the log comes from a
+    /// leader that lacked an entry committed up to its term.
+    pub(super) fn is_fork(&self, (own, last_term): (Tip, Term), other: Tip) -> bool {
+        let mut tips = (self.ancestor(own, other.index), self.ancestor(other, own.index));
+        let mut first_difference = None;
+        while tips.0 != tips.1 {
+            first_difference = Some(tips);
+            let previous = tips.0.index.saturating_sub(1);
+            tips = (self.ancestor(tips.0, previous), self.ancestor(tips.1, previous));
+        }
+        first_difference.is_some_and(|(own, other)| {
+            self.commit_terms.contains_key(&own)
+                || self.commit_terms.get(&other).is_some_and(|term| *term <= last_term)
+        })
     }
 
     /// The prefix of a history that ends at `index`, or all of a shorter one.
