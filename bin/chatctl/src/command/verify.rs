@@ -178,8 +178,8 @@ fn judge(index: u64, compared: &[Compared], common: Option<&str>) -> Result<(), 
             message: format!("message bodies or files on {} are corrupt or differ from the other nodes'", nodes(&mixed)),
             hint: Some(
                 "a node repairs disk damage by itself, so verify again in a minute. If the result stays, the node holds \
-                 entries of another history: stop it, move its data directory away, run `chatctl cluster replace N` and \
-                 start it"
+                 entries of another history: stop it, replace its data directory with an empty one, run \
+                 `chatctl cluster replace N` and start it"
                     .to_owned(),
             ),
         });

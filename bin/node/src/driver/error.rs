@@ -77,8 +77,9 @@ fn describe(node: NodeId, halt: &Halt) -> String {
                 "forked history: this node and node {by} have committed different entries at index {at}. A disk was \
              restored from a snapshot, or a fence command reported a running node as off. This node has stopped \
              and keeps its data unchanged. Save the messages that only it has with `node salvage --config FILE \
-             --out FILE`. To rejoin, move its data directory away, run `chatctl cluster replace {node}` and start \
-             it again. To keep this node's history instead, see `node clear-fork --help`"
+             --out FILE`. To rejoin, replace its data directory with an empty one, run \
+             `chatctl cluster replace {node}` and start it again. To keep this node's history instead, see \
+             `node clear-fork --help`"
             )
         }
         Halt::Twin { by } => format!(

@@ -14,8 +14,8 @@ pub(super) fn lines(status: &ClusterStatus) -> impl Iterator<Item = Line> {
             "node {node} has a forked history: it committed other entries than the cluster, at index {index}"
         );
         Some(Line::new("history", "cluster", Verdict::Fail, detail).mend(format!(
-            "on node {node}, save its messages with `node salvage` and move its data directory away; then run \
-             `chatctl cluster replace {node}` and start it"
+            "on node {node}, save its messages with `node salvage` and replace its data directory with an empty \
+             one; then run `chatctl cluster replace {node}` and start it"
         )))
     })
 }
