@@ -25,7 +25,8 @@ export function survives(sets, voters) {
 export function standsHow(cluster) {
   const live = cluster.nodes.filter((one) => one.reachable && one.part === 'voter').map((one) => one.id);
   if (cluster.survives.length > 0) return survives(cluster.survives, live);
-  if (native(cluster.summary)) return cluster.summary;
+  // With a fork the summary starts with a warning, which does not fit into a sentence. A remark shows it.
+  if (native(cluster.summary) && !cluster.forks?.length) return cluster.summary;
   return cluster.needs?.length > 0 ? toStart(cluster) : survives([], live);
 }
 
@@ -64,10 +65,10 @@ export function standing(cluster) {
 /**
  * What somebody may want to do something about, or to wait for, node by node.
  * @param {any} cluster as a node tells it
- * @returns {{node: number, kind: 'learner' | 'drained' | 'damaged' | 'joiner', text: string, command: string}[]}
+ * @returns {{node: number, kind: 'learner' | 'drained' | 'damaged' | 'forked' | 'joiner', text: string, command: string}[]}
  */
 export function remarks(cluster) {
-  const found = [];
+  const found = (cluster.forks ?? []).map(({ node }) => ({ node, kind: 'forked', text: t('remark.forked', { id: node }), command: 'chatctl doctor' }));
   for (const { id, part, reachable, lag, draining, faulty } of cluster.nodes) {
     const add = (kind, text, command = '') => found.push({ node: id, kind, text, command });
     if (part === 'learner') {

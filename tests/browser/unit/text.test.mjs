@@ -67,6 +67,14 @@ test("what one may do something about is told node by node", () => {
   assert.match(joiner.command, /^chatctl cluster add 7 --peer/);
 });
 
+test("a forked node is named", () => {
+  const [fork] = remarks({ nodes: [], forks: [{ node: 2, index: 14 }] });
+  assert.match(fork.text, /^Node 2 has a forked history/);
+  assert.equal(fork.command, "chatctl doctor");
+  const summary = "node 2 has a forked history (it differs at index 14); survives the loss of no node";
+  assert.match(standsHow({ nodes: [], survives: [], summary, forks: [{ node: 2, index: 14 }] }), /^survives /);
+});
+
 test("a lost disk gets advice that works", () => {
   const cluster = { nodes: [{ id: 2, part: "voter" }], joiners: [2], needs: [[2]], lost_disks: [2] };
   assert.equal(remarks({ ...cluster, serves: true })[0].command, "chatctl cluster replace 2");

@@ -496,6 +496,7 @@ export const DE = {
   'remark.learns': { one: 'Knoten {id} lernt, {n} Eintrag zurück: Er stimmt von selbst mit, sobald er aufgeholt hat.', other: 'Knoten {id} lernt, {n} Einträge zurück: Er stimmt von selbst mit, sobald er aufgeholt hat.' },
   'remark.drained': 'Knoten {id} leitet nicht mehr, bis er neu startet oder es anders gesagt bekommt:',
   'remark.damaged': { one: 'Knoten {id} kann {n} Eintrag seines Logs nicht lesen: Die anderen geben ihn zurück.', other: 'Knoten {id} kann {n} Einträge seines Logs nicht lesen: Die anderen geben sie zurück.' },
+  'remark.forked': 'Knoten {id} hat eine abweichende Historie, und ein Neustart hilft nicht. Die Schritte, um seine Nachrichten zu sichern und ihn wieder aufzunehmen, zeigt:',
   'remark.empty': 'Knoten {id} hat ein leeres Datenverzeichnis. Falls sein Datenträger ausgefallen ist, führe aus:',
   'remark.joiner': 'Knoten {id} wartet auf Aufnahme, durch den Befehl in seinem Log:',
 

@@ -496,6 +496,7 @@ export const EN = {
   'remark.learns': { one: 'Node {id} learns, {n} entry behind: it votes by itself when it has caught up.', other: 'Node {id} learns, {n} entries behind: it votes by itself when it has caught up.' },
   'remark.drained': 'Node {id} leads no more, until it is restarted or told otherwise:',
   'remark.damaged': { one: 'Node {id} cannot read {n} entry of its log: the others give it back.', other: 'Node {id} cannot read {n} entries of its log: the others give them back.' },
+  'remark.forked': 'Node {id} has a forked history, and restarting it does not help. For the steps to save its messages and rejoin, run:',
   'remark.empty': 'Node {id} has an empty data directory. If its disk is lost, run:',
   'remark.joiner': 'Node {id} waits to be admitted, by the command in its log:',
 
