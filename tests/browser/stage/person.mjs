@@ -62,6 +62,8 @@ export class Person {
 
   async signOut() {
     await this.at("me").click();
+    // A request for the sessions that is still in flight would get 401.
+    await this.at("session-row").first().waitFor();
     await this.at("sign-out").click();
     await this.at("sign-form").waitFor();
   }
