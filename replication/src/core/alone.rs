@@ -195,7 +195,11 @@ impl Core {
                 self.right().is_some() && self.alone.asked.is_some_and(|asked| asked.is_off)
             }
             // Only the leader of a committed pair may: the other one could be elected only by both.
-            Mode::Pair => config.settings.auto_shrink && is_gone && self.may_append_config(),
+            // A new cluster first has to record the disks of its voters.
+            Mode::Pair => {
+                let is_ready = config.names_all_voters() && self.may_append_config();
+                config.settings.auto_shrink && is_gone && is_ready
+            }
             Mode::Majority | Mode::Solo => false,
         };
         if may && self.is_fit_alone(now) {
