@@ -62,8 +62,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Seeds(300),
         changes: &[(
             "replication",
-            "config.settings.auto_shrink && is_gone && self.may_append_config()",
-            "config.settings.auto_shrink && is_gone",
+            "config.names_all_voters() && self.may_append_config()",
+            "config.names_all_voters()",
         )],
     },
     Mutant {
