@@ -35,6 +35,8 @@ use super::{
 const STORM_US: u64 = 25_000_000;
 /// After the storm, nodes have this long to meet and compare.
 const CALM_US: u64 = 6_000_000;
+/// A process that has only just started when the calm ends has this long to connect and compare.
+const COMPARE_US: u64 = 1_000_000;
 
 #[derive(Debug)]
 enum Event {
@@ -161,8 +163,13 @@ impl ForkWorld {
         }
         self.network.dial_all(&mut self.queue);
         self.queue.after(1_000_000, Event::Fault);
-        while let Some(event) =
-            self.queue.next().filter(|_| self.queue.now().0 < STORM_US + CALM_US)
+        self.run_until(STORM_US + CALM_US)?;
+        self.check_forks_are_known()
+    }
+
+    fn run_until(&mut self, end_us: u64) -> Checked {
+        while self.queue.now().0 < end_us
+            && let Some(event) = self.queue.next()
         {
             match event {
                 Event::Net(event) => self.network_event(event)?,
@@ -172,7 +179,7 @@ impl ForkWorld {
                 Event::Reconnect(node) => self.partition(node, false),
             }
         }
-        self.check_forks_are_known()
+        Ok(())
     }
 
     fn ids(&self) -> Vec<NodeId> {
@@ -280,20 +287,38 @@ impl ForkWorld {
     }
 
     fn check_forks_are_known(&mut self) -> Checked {
-        let running = || self.machines.values().filter_map(|machine| machine.process.as_ref());
-        for (one, other) in running().flat_map(|one| running().map(move |other| (one, other))) {
-            let knows = one.replica.forks().iter().any(|(peer, _)| *peer == other.me);
-            let is_forked = self.histories.differ(one.state.tip, other.state.tip);
-            if is_forked && !knows {
-                return violated(format!(
-                    "node {} has not noticed the fork from node {}",
-                    one.me.node, other.me.node
-                ));
+        let unnoticed = self.unnoticed_forks();
+        if unnoticed.is_empty() {
+            return Ok(());
+        }
+        self.run_until(self.queue.now().0 + COMPARE_US)?;
+        match self.unnoticed_forks().into_iter().find(|pair| unnoticed.contains(pair)) {
+            Some([(one, _), (other, _)]) => {
+                violated(format!("node {one} has not noticed the fork from node {other}"))
             }
-            if is_forked && one.replica.status().leader.is_some() {
+            None => Ok(()),
+        }
+    }
+
+    /// Pairs of running processes, as node and life, whose histories differ without the first one knowing it.
+    fn unnoticed_forks(&mut self) -> Vec<[(NodeId, u64); 2]> {
+        let running = || {
+            let machines = self.machines.values();
+            machines.filter_map(|machine| Some((machine.process.as_ref()?, machine.life)))
+        };
+        let mut unnoticed = Vec::new();
+        for ((one, life), (other, other_life)) in
+            running().flat_map(|one| running().map(move |other| (one, other)))
+        {
+            if !self.histories.differ(one.state.tip, other.state.tip) {
+                continue;
+            }
+            if !one.replica.forks().iter().any(|(peer, _)| *peer == other.me) {
+                unnoticed.push([(one.me.node, life), (other.me.node, other_life)]);
+            } else if one.replica.status().leader.is_some() {
                 self.trace.count("a node went on serving beside a fork");
             }
         }
-        Ok(())
+        unnoticed
     }
 }
