@@ -27,6 +27,9 @@ use super::{
 /// A loss that status called survived is survived by then, for the clients of every node. The time in which
 /// the machine itself stands still does not count.
 const SERVED_WITHIN: Duration = Duration::from_millis(1_500);
+/// A failover waits for this many fsyncs in a row on each member of the new quorum: the one in progress, the vote,
+/// the new leader's first entry, and the message. An injected fsync delay counts once for each of them.
+const FAILOVER_FSYNCS: u32 = 4;
 /// The follower starts its fence command this much later than the leader would: the fence timeout plus a margin.
 const COMMAND_TAKES: Duration = Duration::from_millis(super::fence::TIMEOUT_MS + 2_000);
 /// A client that is not served by then has no quorum.
@@ -73,7 +76,8 @@ impl World {
         self.say(format_args!("  served after {}", waited(wait, stood)));
         let by_command = self.manner.proof == Proof::Command && promise.contains("(fenced");
         let more = if by_command { COMMAND_TAKES } else { Duration::ZERO };
-        if wait <= SERVED_WITHIN + more + stood {
+        let injected = self.fsync_delay_except(victims) * FAILOVER_FSYNCS;
+        if wait <= SERVED_WITHIN + more + injected + stood {
             return Ok(true);
         }
         Err(format!(

@@ -51,8 +51,8 @@ pub(super) struct World {
     pub(super) manner: Manner,
     /// The nodes with an empty disk, each with the disk that it had.
     wiped: BTreeMap<u64, Option<String>>,
-    /// What makes disks slow.
-    slow: BTreeMap<u64, (Trace, Child)>,
+    /// The `strace` that slows down each node's disk, and the delay that it adds to every fsync.
+    slow: BTreeMap<u64, (Trace, Child, Duration)>,
     senders: u64,
     pub(super) tell: Tell,
     began: Instant,
@@ -129,6 +129,12 @@ impl World {
         crowd
     }
 
+    /// The longest delay that is being injected into the fsyncs of a node other than these.
+    pub(super) fn fsync_delay_except(&self, nodes: &[u64]) -> Duration {
+        let others = self.slow.iter().filter(|(node, _)| !nodes.contains(node));
+        others.map(|(_, (.., delay))| *delay).max().unwrap_or_default()
+    }
+
     /// All nodes by rank: who leads now, then the others.
     pub(super) async fn ranks(&self) -> Vec<u64> {
         let leader = self.cluster.leader(&self.owner).await;
@@ -164,7 +170,7 @@ impl World {
                 let us = 50_000 + fault.variant % 400_000;
                 let trace = Trace::new(&format!("fdatasync:delay_enter={us}"));
                 let strace = trace.attach(self.cluster.pid(node));
-                self.slow.insert(node, (trace, strace));
+                self.slow.insert(node, (trace, strace, Duration::from_micros(us)));
             }
             Kind::Clock => self.cluster.set_clock(node, pick(&SKEWS, fault.variant)),
         }
@@ -177,7 +183,7 @@ impl World {
         if let Some(network) = &self.network {
             network.mend(node);
         }
-        if let Some((_, mut strace)) = self.slow.remove(&node) {
+        if let Some((_, mut strace, _)) = self.slow.remove(&node) {
             // It lets go of the node; it may have ended with it.
             drop(strace.kill());
             drop(strace.wait());
