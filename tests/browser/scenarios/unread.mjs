@@ -119,19 +119,26 @@ async function returned(ann, ben) {
 async function slept(ann, ben) {
   const { page } = ann;
   let isCut = false;
+  // The client infers a sleep from an overdue `alive` frame, and a stall of a busy machine looks the same.
+  // So it gets one such frame only, and the cut lasts until the next one is overdue: exactly one sleep.
+  let aliveMs = null;
   await page.routeWebSocket(/\/v1\/events$/, (socket) => {
     const server = socket.connectToServer();
     let isDead = false;
     server.onMessage((data) => {
       isDead ||= isCut;
-      if (!isDead) socket.send(data);
+      const frame = JSON.parse(data);
+      if (isDead || (frame.type === "alive" && aliveMs !== null)) return;
+      if (frame.type === "alive") aliveMs = frame.next_ms;
+      socket.send(data);
     });
   });
   await page.reload();
   await ann.isConnected();
   await ann.sees(`line ${ben.count}`);
+  await eventually("the first `alive` frame has arrived", () => aliveMs !== null);
   isCut = true;
-  const first = await ben.says(MANY);
+  const [first] = await Promise.all([ben.says(MANY), pause(aliveMs * 1.5 + LATE_MS)]);
   await eventually("it is noticed", async () => (await ann.at("banner").getAttribute("data-state")) !== "connected");
   isCut = false;
   await beginsAt(ann, first);
