@@ -72,7 +72,7 @@ async fn an_account_gets_a_third_of_the_websockets() {
 
     let mut third = node.connect().await;
     say(&mut third, &hello(&ann, None)).await;
-    let (frames, close) = hear_end(&mut third).await;
+    let (frames, close) = tokio::time::timeout(LONG, hear_end(&mut third)).await.unwrap();
     assert_eq!(frames[0]["error"]["code"], "share_exceeded");
     assert_eq!((&frames[0]["retry"], u16::from(close.code)), (&json!(true), 1013));
     let Err(Error::Http(refused)) = open_with_header().await else { panic!("a third was opened") };
