@@ -334,10 +334,14 @@ impl Core {
         let is_reachable = if self.lead.is_some() {
             self.refusal(now.monotonic, self.log.config()).is_none()
         } else {
-            let leader = self.reachable_leader().and_then(|leader| self.identity(leader));
-            leader.is_some_and(|leader| self.trusts(leader))
+            self.follows_trusted_leader()
         };
         is_reachable && self.log.term_of(self.commit) == Some(self.term)
+    }
+
+    fn follows_trusted_leader(&self) -> bool {
+        let leader = self.reachable_leader().and_then(|leader| self.identity(leader));
+        leader.is_some_and(|leader| self.trusts(leader))
     }
 
     fn serving_fork(&self, now: Now) -> Option<(NodeId, Fork)> {
@@ -355,7 +359,9 @@ impl Core {
 
     /// Stops this node if it has been leaderless for the grace period while another history is served.
     pub(crate) fn halt_if_forked(&mut self, now: Now, effects: &mut Effects) {
-        let Some((by, fork)) = self.serving_fork(now).filter(|_| !self.serves(now)) else {
+        // A follower that is still catching up does not serve yet, but it has a leader of its own history.
+        let is_leaderless = || !self.serves(now) && !self.follows_trusted_leader();
+        let Some((by, fork)) = self.serving_fork(now).filter(|_| is_leaderless()) else {
             self.forks.leaderless_since = None;
             return;
         };

@@ -122,6 +122,23 @@ fn a_node_does_not_stop_for_a_forked_peer_that_does_not_serve() {
 }
 
 #[test]
+fn a_follower_that_is_catching_up_does_not_stop_for_a_forked_peer() {
+    let mut one = linked(boot(3, 6));
+    one.input(Input::Link { peer: NodeId(3), event: LinkEvent::Up(voter(3)) });
+    one.hear(3, report(6, span(OWN, 4, 6), true));
+    // Node 3 leads term 9, of which this node has no entry yet. 10 s are more than three grace periods.
+    for round in 1..=100 {
+        one.now = one.now.plus(Micros::from_millis(100));
+        let mut effects = one.hear(3, heartbeat(9, 0, round));
+        effects.extend(one.hear(2, report(8, span(OTHER, 4, 8), true)));
+        effects.extend(one.input(Input::Wake));
+        effects.extend(one.sync());
+        assert_eq!(halt(&effects), None);
+    }
+    assert_eq!((one.replica.status().leader, one.replica.forks().len()), (Some(NodeId(3)), 1));
+}
+
+#[test]
 fn a_sole_voter_serves_on_if_it_leads_and_stops_if_it_does_not_yet() {
     let forked = report(8, span(OTHER, 4, 8), true);
     let mut starting = linked(boot(1, 6));
