@@ -63,6 +63,8 @@ impl Core {
     pub(crate) fn absence(&self, now: Now, node: NodeId) -> Micros {
         let heard = self.heard(node);
         let progress = self.lead.as_ref().and_then(|lead| lead.peers.get(&node));
+        // A peer that has caught up since the last heartbeat counts as present at once.
+        let progress = progress.filter(|progress| progress.matched < progress.keeps_up.0);
         let since = progress.map_or(heard, |progress| heard.min(progress.keeps_up.1));
         // This node's own pause is not the peer's silence.
         now.monotonic.since(since.max(self.recently_resumed(now, node).unwrap_or_default()))
