@@ -31,7 +31,7 @@ async function byKeys(ann, ben) {
   await ann.isAt("#talk");
   await ann.unread("#talk", 0);
   await keyboard.press("Alt+ArrowDown");
-  await ann.at("toast").getByText("Everything is read").waitFor();
+  await ann.at("toast").getByText("No unread messages").waitFor();
 
   await keyboard.press("Shift+Tab");
   await ann.message("look here").and(ann.page.locator(":focus")).waitFor();

@@ -77,7 +77,7 @@ export async function play(stage) {
     async () => new RegExp(`Chat is down: start node .*${lost}`).test(await ann.at("survives").innerText()),
     SEEN_WITHIN_MS,
   );
-  await ann.at("banner").getByText(/Messages wait: chat is down: start node/).waitFor();
+  await ann.at("banner").getByText(/Messages are queued: chat is down: start node/).waitFor();
   await director.kill([1, 2, 3].find((node) => node !== leader && node !== lost));
   await eventually(
     "nobody is shown as alive",

@@ -110,7 +110,7 @@ async function answers(ann, ben) {
   await ann.isAt("#talk");
   await eventually("the link leads there", () => isInSight(question));
   await ann.page.evaluate(() => (location.hash = "#/m/1"));
-  await ann.at("toast").getByText("no such message").waitFor();
+  await ann.at("toast").getByText("This message does not exist").waitFor();
   await ann.open("#talk");
 }
 

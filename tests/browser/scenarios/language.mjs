@@ -5,12 +5,12 @@ import assert from "node:assert/strict";
 export async function play(stage) {
   const { password, ownerToken } = stage.director;
   const ann = await stage.person(1, { locale: "de-AT" });
-  await ann.at("sign-tab-up").getByText("Konto anlegen").waitFor();
+  await ann.at("sign-tab-up").getByText("Konto erstellen").waitFor();
   stage.mayBeRefused(401);
   await ann.at("sign-name").fill("ann");
   await ann.at("sign-password").fill("no such password");
   await ann.at("sign-in").click();
-  await ann.at("sign-error").getByText("Name oder Passwort ist falsch.").waitFor();
+  await ann.at("sign-error").getByText("Benutzername oder Passwort ist falsch.").waitFor();
   await ann.signUp("ann", password, ownerToken);
   await ann.createChannel("first");
   await ann.at("composer").fill("not sent yet");

@@ -128,12 +128,12 @@ async function itTakesAnInvitation(stage) {
   await screen.signIn("ann", NEW_PASSWORD);
   await owner.must("PATCH", "/v1/admin/settings", { registration: "invite" });
   await screen.at("me").click();
-  await screen.at("joining").getByText(/it takes an? (invite|link)/).waitFor();
+  await screen.at("joining").getByText(/(requires|need) an invite/).waitFor();
   await screen.signOut();
   stage.mayBeRefused(403);
   await screen.at("sign-tab-up").click();
   await screen.at("sign-name").fill("newcomer");
   await screen.at("sign-password").fill(NEW_PASSWORD);
   await screen.at("sign-up").click();
-  await screen.at("sign-error").getByText("It takes an invitation to join").waitFor();
+  await screen.at("sign-error").getByText("You need an invite to join").waitFor();
 }

@@ -42,7 +42,7 @@ async function outdated(stage, ann) {
   });
   await ann.page.reload();
   await ann.isIn("ann");
-  await ann.at("fresh").getByText("newer version").waitFor();
+  await ann.at("fresh").getByText("new version").waitFor();
   await ann.at("fresh").getByText("Reload").click();
   await ann.at("fresh").waitFor({ state: "detached" });
   await ann.isIn("ann");

@@ -85,7 +85,7 @@ async function tells(ann) {
   await ask(ann, "in:plans budget");
   await eventually("one channel alone", async () => (await texts(ann)).length === 1);
   await ann.at("finder-input").fill("budget from:ann");
-  await ann.at("finder").getByText("Nothing was found.").waitFor();
+  await ann.at("finder").getByText("No results.").waitFor();
   await ann.at("finder-input").fill("budget before:soon");
   await ann.at("finder").getByText("is no date. Write a day like").waitFor();
   await ann.page.keyboard.press("Escape");

@@ -51,7 +51,7 @@ async function invites(ann) {
 /** By a link: a name and a password are enough. */
 async function comes(stage, hash, name, node) {
   const someone = await stage.person(node, { hash });
-  await someone.at("sign-notice").getByText("You are invited").waitFor();
+  await someone.at("sign-notice").getByText("You have been invited").waitFor();
   assert.ok(!(await someone.at("sign-invite").isVisible()), "the link has the token");
   await someone.at("sign-name").fill(name);
   await someone.at("sign-password").fill(stage.director.password);
@@ -65,7 +65,7 @@ async function comes(stage, hash, name, node) {
 /** A user who opens an invitation while signed in is told so. */
 async function isInAlready(ann, hash) {
   await ann.page.evaluate((link) => (location.hash = link), hash);
-  await ann.at("toast").getByText("You are signed in as ann").waitFor();
+  await ann.at("toast").getByText("You are already signed in as ann").waitFor();
   assert.ok(!ann.page.url().includes("invite="));
 }
 
@@ -105,7 +105,7 @@ async function talksToSeveral(stage, ann, ben, cleo) {
   });
   // What was unread keeps its place while it is open.
   await ben.open("#welcome");
-  await ben.at("sidebar").locator("section", { hasText: "Favourites" }).getByText("ann, cleo").click();
+  await ben.at("sidebar").locator("section", { hasText: "Favorites" }).getByText("ann, cleo").click();
   await ben.at("favourite").click();
   await cleo.at("sidebar").getByText("ann, Ben Okafor").click();
   await cleo.at("notify").click();
@@ -143,7 +143,7 @@ async function suspends(stage, ben, cleo) {
   await cleo.at("sign-password").fill(stage.director.password);
   await cleo.at("sign-in").click();
   await cleo.at("sign-error").getByText("suspended").waitFor();
-  await person(ben, "cleo").getByText("Let in again").click();
+  await person(ben, "cleo").getByText("Unsuspend").click();
   await eventually("she is let in", async () => (await person(ben, "cleo").getAttribute("data-suspended")) === "false");
   await cleo.at("sign-in").click();
   await cleo.isIn("cleo");
@@ -226,5 +226,5 @@ async function revokes(stage, ann, hash) {
   await late.at("sign-name").fill("late");
   await late.at("sign-password").fill(stage.director.password);
   await late.at("sign-up").click();
-  await late.at("sign-error").getByText("not known, or has been used").waitFor();
+  await late.at("sign-error").getByText("invalid or has already been used").waitFor();
 }

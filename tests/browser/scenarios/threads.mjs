@@ -132,7 +132,7 @@ async function saves(stage, ann) {
   await other.isAt("#plans");
   await ann.act("Who brings the cake?", "save");
   await other.at("open-saved").click();
-  await other.at("saved").getByText("Nothing is saved").waitFor();
+  await other.at("saved").getByText("No saved messages").waitFor();
 }
 
 /** All have the same messages, each once and in one order. */

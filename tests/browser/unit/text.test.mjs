@@ -38,9 +38,9 @@ test("a name has letters and tints of its own", () => {
 });
 
 test("losses are said in words", () => {
-  assert.equal(survives([], [1]), "survives no further loss");
+  assert.equal(survives([], [1]), "has no redundancy left");
   assert.equal(survives([[1], [2], [3]], [1, 2, 3]), "survives the loss of any 1 node");
-  assert.equal(survives([[2]], [1, 2, 3]), "survives the loss of node 2; not of nodes 1 or 3");
+  assert.equal(survives([[2]], [1, 2, 3]), "survives the loss of node 2, but not of nodes 1 or 3");
 });
 
 test("a node's own words say what no set of nodes can", () => {
@@ -48,7 +48,7 @@ test("a node's own words say what no set of nodes can", () => {
   const summary = "chat is down: start node 3";
   assert.equal(standsHow({ nodes, survives: [[1], [2], [3]], summary }), "survives the loss of any 1 node");
   assert.equal(standsHow({ nodes, survives: [], summary }), summary);
-  assert.equal(standsHow({ nodes, survives: [] }), "survives no further loss", "an older node");
+  assert.equal(standsHow({ nodes, survives: [] }), "has no redundancy left", "an older node");
   assert.ok(!isServed({ leader: 2, serves: false }) && isServed({ leader: 2 }) && !isServed({ leader: null }));
 });
 
@@ -57,10 +57,10 @@ test("what one may do something about is told node by node", () => {
   const told = (...nodes) => remarks({ nodes, joiners: [] }).map(({ text }) => text);
   assert.deepEqual(told({ ...node, id: 1 }), [], "all is well");
   const learner = { ...node, part: "learner", id: 6 };
-  assert.match(told({ ...learner, lag: 9 })[0], /^Node 6 learns, 9 entries behind/);
+  assert.match(told({ ...learner, lag: 9 })[0], /^Learner 6 is 9 entries behind/);
   assert.match(told(learner)[0], /^Node 6 has caught up/);
-  assert.match(told({ ...learner, reachable: false })[0], /not there: start it/);
-  assert.match(told({ ...node, id: 2, faulty: 1 })[0], /^Node 2 cannot read 1 entry of its log/);
+  assert.match(told({ ...learner, reachable: false })[0], /is offline\. Start it/);
+  assert.match(told({ ...node, id: 2, faulty: 1 })[0], /^Node 2 has 1 corrupted log entry/);
   const [drained] = remarks({ nodes: [{ ...node, id: 1, draining: true }] });
   assert.equal(drained.command, "chatctl cluster drain 1 --undo");
   const [joiner] = remarks({ nodes: [], joiners: [7] });
@@ -72,7 +72,7 @@ test("a forked node is named", () => {
   assert.match(fork.text, /^Node 2 has a forked history/);
   assert.equal(fork.command, "chatctl doctor");
   const summary = "node 2 has a forked history (it differs at index 14); survives the loss of no node";
-  assert.match(standsHow({ nodes: [], survives: [], summary, forks: [{ node: 2, index: 14 }] }), /^survives /);
+  assert.match(standsHow({ nodes: [], survives: [], summary, forks: [{ node: 2, index: 14 }] }), /^has no redundancy left$/);
 });
 
 test("a lost disk gets advice that works", () => {
@@ -83,6 +83,6 @@ test("a lost disk gets advice that works", () => {
 });
 
 test("times that stand still are explained, with their end", () => {
-  assert.match(standing({ times_stand: { since: "2026-12-23T12:00:00Z", until: "2031-07-25T12:00:00Z" } }), /^clocks were wrong: .*2031/);
+  assert.match(standing({ times_stand: { since: "2026-12-23T12:00:00Z", until: "2031-07-25T12:00:00Z" } }), /^the server clocks were wrong: .*2031/);
   for (const cluster of [null, {}, { times_stand: null }]) assert.equal(standing(cluster), "");
 });
