@@ -1,5 +1,5 @@
-# Alert rules for Prometheus over what `GET /metrics` of every node tells. Load it with `rule_files`;
-# the job's `up` tells of nodes that do not answer at all.
+# Prometheus alert rules for the metrics at `GET /metrics` of every node. Load this file with `rule_files`.
+# Use the job's `up` metric to alert on nodes that do not respond at all.
 groups:
   - name: holdfast
     rules:
@@ -8,13 +8,13 @@ groups:
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: no node leads; nothing can be written, and reads wait
+          summary: the cluster has no leader; writes and linearizable reads are unavailable
       - alert: HoldfastDown
         expr: max(holdfast_serves) == 0
         for: 5s
         labels: {severity: critical}
         annotations:
-          summary: 'chat is down: `chatctl cluster status` says which node to start'
+          summary: 'chat is down: `chatctl cluster status` names the node to start'
       - alert: HoldfastForkedHistory
         expr: max(holdfast_forks) > 0
         labels: {severity: critical}
@@ -25,30 +25,30 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: the loss of one more node stops chat
+          summary: no redundancy left; one more failure takes chat down
       - alert: HoldfastFewerVoters
         expr: max(holdfast_voters) < max(holdfast_voters_wanted)
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'the cluster goes on without a node: start it, and it comes back by itself'
+          summary: 'a node was removed from the voter set; start it and it rejoins automatically'
       - alert: HoldfastPeerUnreachable
         expr: min by (peer) (holdfast_peer_connected) == 0
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: 'node {{ $labels.peer }} is not reached by every other node'
+          summary: 'node {{ $labels.peer }} is unreachable from at least one other node'
       - alert: HoldfastNodeBehind
         expr: holdfast_applied_lag_entries > 10000 or holdfast_peer_lag_entries > 10000
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} tells of a node that does not keep up'
+          summary: '{{ $labels.instance }} reports a node that lags by more than 10,000 entries'
       - alert: HoldfastElectionsRepeat
         expr: increase(holdfast_elections_started_total[10m]) > 5
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} asks for votes again and again'
+          summary: '{{ $labels.instance }} started more than 5 elections in 10 minutes'
       - alert: HoldfastSlowDisk
         expr: >-
           histogram_quantile(0.99, sum by (instance, le)
@@ -56,24 +56,24 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }}: one sync of the log in a hundred takes over 100 ms'
+          summary: '{{ $labels.instance }}: p99 fsync latency is above 100 ms'
       - alert: HoldfastDiskFillsUp
         expr: holdfast_disk_free_bytes < 1073741824
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} has less than 1 GiB left; below storage.reserve_bytes it refuses writes'
+          summary: '{{ $labels.instance }} has less than 1 GiB of free disk space; it refuses writes below storage.reserve_bytes'
       - alert: HoldfastDamageFound
         expr: increase(holdfast_scrub_errors_total[1h]) > 0 or holdfast_log_faulty_entries > 0
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} holds damaged entries: its log names file and byte'
+          summary: '{{ $labels.instance }} has corrupted entries; its log shows the file and offset'
       - alert: HoldfastNoSpareSegments
         expr: holdfast_log_spare_segments == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} makes no spare segments: is its disk full, or storage.spare_segments 0?'
+          summary: '{{ $labels.instance }} has no spare segments; check the free disk space and storage.spare_segments'
       - alert: HoldfastWritesRefused
         expr: increase(holdfast_proposals_total{outcome=~"disk_full|busy"}[5m]) > 0
         labels: {severity: critical}
@@ -84,18 +84,18 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} tells clients to come back more than once a second'
+          summary: '{{ $labels.instance }} returns more than one 5xx response per second'
       - alert: HoldfastConnectionsRefused
         expr: increase(holdfast_http_connections_refused_total[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} closes connections: see limits.connections in node.toml'
+          summary: '{{ $labels.instance }} is refusing connections; see limits.connections in node.toml'
       - alert: HoldfastPasswordsGuessed
         expr: rate(holdfast_logins_throttled_total[5m]) > 0.2
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} holds back log-ins that fail again and again'
+          summary: '{{ $labels.instance }} is rate-limiting repeated failed logins'
       - alert: HoldfastCertificateExpiresSoon
         expr: >-
           holdfast_certificate_expiry_timestamp_seconds{certificate="public"} - time() < 14 * 86400
@@ -107,7 +107,7 @@ groups:
         expr: holdfast_certificate_expiry_timestamp_seconds - time() < 2 * 86400
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }}: the {{ $labels.certificate }} certificate has expired or does within two days'
+          summary: '{{ $labels.instance }}: the {{ $labels.certificate }} certificate has expired or expires within two days'
       - alert: HoldfastCertificateChainMissing
         expr: holdfast_certificate_chain_complete == 0
         for: 5m
