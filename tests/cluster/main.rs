@@ -42,6 +42,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
 mod access;
+mod api_guide;
 mod backup;
 mod budget;
 mod certificates;

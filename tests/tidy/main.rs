@@ -1,7 +1,6 @@
-//! The rules of the house that no compiler checks: arrows, headers, sizes, names.
+//! Repository rules that the compiler cannot check: dependencies, file headers, sizes and names.
 //!
-//! Everything is read as text from the working tree, so a broken rule fails here with the file that
-//! breaks it.
+//! The tests read the working tree as text, and each failure names the offending file.
 
 #![expect(clippy::unwrap_used, reason = "a tidy test fails loudly on an unreadable tree")]
 
@@ -11,15 +10,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
-mod comments;
-mod rooms;
+mod layers;
+mod links;
 mod traps;
+mod vocabulary;
 
-/// Lines in a source file; above it a file is two rooms.
+/// The maximum number of lines in a source file.
 const FILE_LINES_MAX: usize = 600;
 
-/// The rooms, and what each may depend on outside tests.
-const ARROWS: [(&str, &[&str]); 4] = [
+/// The allowed non-test dependencies of each core crate.
+const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 4] = [
     ("election", &[]),
     ("chat", &["postcard", "serde"]),
     ("wal", &["bytes", "crc32fast", "memmap2", "rustix", "thiserror"]),
@@ -43,7 +43,7 @@ const ARROWS: [(&str, &[&str]); 4] = [
     ),
 ];
 
-/// Dependencies of `replication` that only its transport may name.
+/// Dependencies of `replication` that only its transport may use.
 const TRANSPORT_ONLY: [&str; 7] =
     ["quinn", "ring", "rustls", "rustls_pki_types", "tokio", "tracing", "webpki"];
 
@@ -55,21 +55,21 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_path_buf()
 }
 
-/// Every Rust source below `folder`, as (path from the root, text).
-fn sources(folder: &str) -> Vec<(String, String)> {
-    files(folder, &["rs"])
+/// Returns the path and text of every Rust source under `directory`.
+fn sources(directory: &str) -> Vec<(String, String)> {
+    files(directory, &["rs"])
 }
 
-/// Every file below `folder` of one of these kinds, with its text.
-fn files(folder: &str, kinds: &[&str]) -> Vec<(String, String)> {
+/// Returns the path and text of every file under `directory` with one of these extensions.
+fn files(directory: &str, kinds: &[&str]) -> Vec<(String, String)> {
     let mut found = Vec::new();
-    let mut folders = vec![root().join(folder)];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).unwrap() {
+    let mut directories = vec![root().join(directory)];
+    while let Some(directory) = directories.pop() {
+        for entry in fs::read_dir(&directory).unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
                 if !["target", "fixtures", "node_modules"].iter().any(|name| path.ends_with(name)) {
-                    folders.push(path);
+                    directories.push(path);
                 }
             } else if path
                 .extension()
@@ -91,13 +91,20 @@ fn all_sources() -> Vec<(String, String)> {
         .collect()
 }
 
-/// The page and the scripts that test it.
+/// The JavaScript of the web client and its tests.
 fn scripts() -> Vec<(String, String)> {
     let found = files("bin/node/assets", &["js"]).into_iter();
     found.chain(files("tests/browser", &["mjs"])).collect()
 }
 
-/// The tables of a manifest: header line to its lines.
+/// Returns the path and text of the manual's pages.
+fn manual() -> Vec<(String, String)> {
+    let top = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "wal/FORMAT.md"];
+    let top = top.map(|name| (name.to_owned(), fs::read_to_string(root().join(name)).unwrap()));
+    top.into_iter().chain(files("docs", &["md"])).collect()
+}
+
+/// Maps each table header of a manifest to its lines.
 fn tables(manifest: &str) -> BTreeMap<String, Vec<String>> {
     let text = fs::read_to_string(root().join(manifest)).unwrap();
     let mut tables = BTreeMap::<String, Vec<String>>::new();
@@ -124,12 +131,12 @@ fn dependencies(manifest: &str) -> Vec<String> {
 }
 
 #[test]
-fn arrows_point_only_where_the_design_says() {
-    for (room, allowed) in ARROWS {
-        for dependency in dependencies(&format!("{room}/Cargo.toml")) {
+fn core_crates_have_only_the_allowed_dependencies() {
+    for (package, allowed) in ALLOWED_DEPENDENCIES {
+        for dependency in dependencies(&format!("{package}/Cargo.toml")) {
             assert!(
                 allowed.contains(&dependency.as_str()),
-                "{room}/Cargo.toml: `{dependency}` is no arrow of the design"
+                "{package}/Cargo.toml: `{dependency}` is not an allowed dependency"
             );
         }
     }
@@ -137,18 +144,18 @@ fn arrows_point_only_where_the_design_says() {
 
 #[test]
 fn nothing_depends_on_tests_or_benches() {
-    let rooms = ["wal", "election", "replication", "chat", "bin/node", "bin/chatctl"];
-    for room in rooms {
-        for dependency in dependencies(&format!("{room}/Cargo.toml")) {
+    let packages = ["wal", "election", "replication", "chat", "bin/node", "bin/chatctl"];
+    for package in packages {
+        for dependency in dependencies(&format!("{package}/Cargo.toml")) {
             let is_test = ["tests", "simulator", "benches"].contains(&dependency.as_str());
-            assert!(!is_test, "{room}: {dependency}");
-            assert!(dependency != "node" || room == "tests", "{room} depends on node");
+            assert!(!is_test, "{package}: {dependency}");
+            assert!(dependency != "node" || package == "tests", "{package} depends on node");
         }
     }
 }
 
 #[test]
-fn the_transport_alone_names_quic_and_tokio() {
+fn only_the_transport_uses_quic_and_tokio() {
     for (path, text) in sources("replication/src") {
         if path.starts_with("replication/src/quic") {
             continue;
@@ -166,7 +173,7 @@ fn the_transport_alone_names_quic_and_tokio() {
     }
 }
 
-/// Does the line use the crate `name`? `String::` is no use of `ring`.
+/// Whether the line uses the crate `name`. `String::` does not count as `ring`.
 fn names(code: &str, name: &str) -> bool {
     code.match_indices(&format!("{name}::")).any(|(at, _)| {
         let before = code.split_at(at).0.chars().next_back();
@@ -185,7 +192,7 @@ fn cores_read_no_clock_and_no_hash_order() {
         if shell {
             continue;
         }
-        let named = rooms::named_paths("std", &rooms::without_comments(&text));
+        let named = layers::named_paths("std", &layers::without_comments(&text));
         for word in NOT_IN_CORES {
             assert!(!named.iter().any(|path| path.contains(word)), "{path}: `{word}` in a core");
             for (number, line) in text.lines().enumerate() {
@@ -198,14 +205,14 @@ fn cores_read_no_clock_and_no_hash_order() {
 
 #[test]
 fn pure_crates_are_no_std() {
-    for room in ["election", "chat"] {
-        let text = fs::read_to_string(root().join(room).join("src/lib.rs")).unwrap();
-        assert!(text.contains("#![no_std]"), "{room} is no_std");
+    for package in ["election", "chat"] {
+        let text = fs::read_to_string(root().join(package).join("src/lib.rs")).unwrap();
+        assert!(text.contains("#![no_std]"), "{package} is no_std");
     }
 }
 
 #[test]
-fn every_source_says_what_it_is_for() {
+fn every_source_has_a_header() {
     let sources = all_sources().into_iter().map(|source| (source, "//! "));
     for ((path, text), header) in sources.chain(scripts().into_iter().map(|script| (script, "// ")))
     {
@@ -226,7 +233,7 @@ fn sources_stay_small() {
 }
 
 #[test]
-fn names_say_what_is_in_a_room() {
+fn files_have_descriptive_names() {
     for (path, _) in all_sources() {
         let name = path.rsplit('/').next().unwrap();
         for banned in ["mod.rs", "utils.rs", "util.rs", "common.rs", "misc.rs", "helpers.rs"] {
@@ -237,7 +244,7 @@ fn names_say_what_is_in_a_room() {
 
 #[test]
 fn no_test_is_skipped_and_nothing_is_left_open() {
-    // Spelled in two parts, so that this file does not find itself.
+    // Each word is split in two, so that this file does not match.
     let banned = [
         concat!("#[ign", "ore"),
         concat!("#[should_", "panic"),
@@ -258,11 +265,11 @@ fn no_test_is_skipped_and_nothing_is_left_open() {
 }
 
 #[test]
-fn unsafe_stands_in_three_places() {
+fn unsafe_is_used_in_three_files() {
     let word = concat!("unsafe", "_code");
     let sources = all_sources().into_iter().filter(|(_, text)| text.contains(word));
     let places: BTreeSet<String> = sources.map(|(path, _)| path).collect();
-    // Where wal maps a sealed segment, where the node gives memory back, and where the tests watch what is allocated.
+    // Returning memory to the OS, counting allocations in tests, and mapping a sealed segment.
     let expected = [
         "bin/node/src/allocator.rs",
         "tests/simulator/src/crash/allocations.rs",

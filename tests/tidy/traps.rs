@@ -1,5 +1,5 @@
-//! The 48 traps of `docs/traps.md`: each is named by a test as `trap N`, or stands here with the reason why
-//! there is none.
+//! Each of the 48 traps in `docs/internals/pitfalls.md` is cited by a test as `trap N`, or is listed here with the
+//! reason why it has no test.
 
 use std::collections::BTreeSet;
 
@@ -7,16 +7,16 @@ use super::all_sources;
 
 const TRAPS: std::ops::RangeInclusive<u64> = 1..=48;
 
-/// Traps that no test can name.
+/// Traps that cannot be tested.
 const WITHOUT: &[(u64, &str)] = &[
-    (46, "no interface is a lock"),
-    (47, "ARCHITECTURE says what is promised, and by which checker and test"),
+    (46, "the API has no locks"),
+    (47, "docs/internals/testing.md maps each guarantee to its tests"),
 ];
 
 #[test]
 fn every_trap_is_named_by_a_test() {
     let is_test = |path: &str| path.starts_with("tests/") || path.contains("/tests");
-    // This file speaks of all, and what plants them proves the tests, not the cores.
+    // The lists in this file and in the mutation tests do not count as tests of a trap.
     let is_list = |path: &str| path.starts_with("tests/tidy/") || path.contains("/bin/");
     let sources = all_sources();
     let tests = sources.iter().filter(|(path, _)| is_test(path) && !is_list(path));

@@ -1,11 +1,11 @@
-//! The rooms of `bin/node/src` and the arrows between them: a room uses only rooms below it.
+//! The layers of `bin/node/src`: a module uses only modules in lower layers.
 
 use std::collections::BTreeSet;
 
 use super::{all_sources, sources};
 
-/// The rooms from the top floor down; those of one floor know nothing of each other.
-const FLOORS: [&[&str]; 16] = [
+/// The layers, from top to bottom. Modules in the same layer do not use each other.
+const LAYERS: [&[&str]; 16] = [
     &["main", "lib"],
     &["program"],
     &["recover", "run", "small_log"],
@@ -24,22 +24,22 @@ const FLOORS: [&[&str]; 16] = [
     &["allocator", "called", "clock", "config", "errors", "level", "pem"],
 ];
 
-/// Every path in `root` that a source names, with groups taken apart: `a::{b, c::d}` is `a::b` and
+/// Returns every path under `root` that a source names, with groups expanded: `a::{b, c::d}` gives `a::b` and
 /// `a::c::d`.
 pub(super) fn named_paths(root: &str, code: &str) -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
     for after in code.split(&format!("{root}::")).skip(1) {
-        take_apart(root, after, &mut paths);
+        expand(root, after, &mut paths);
     }
     paths
 }
 
-/// Adds what follows `prefix::` and gives the rest.
-fn take_apart<'a>(prefix: &str, rest: &'a str, paths: &mut BTreeSet<String>) -> &'a str {
+/// Adds the paths that follow `prefix::`, and returns the remaining text.
+fn expand<'a>(prefix: &str, rest: &'a str, paths: &mut BTreeSet<String>) -> &'a str {
     let rest = rest.trim_start();
     if let Some(mut group) = rest.strip_prefix('{') {
         loop {
-            group = take_apart(prefix, group, paths).trim_start();
+            group = expand(prefix, group, paths).trim_start();
             match group.strip_prefix(',') {
                 Some(next) if !next.trim_start().starts_with('}') => group = next,
                 Some(next) => return next.trim_start().strip_prefix('}').unwrap_or_default(),
@@ -51,10 +51,10 @@ fn take_apart<'a>(prefix: &str, rest: &'a str, paths: &mut BTreeSet<String>) -> 
     let (name, rest) = rest.split_at(end);
     let path = format!("{prefix}::{name}");
     match rest.strip_prefix("::") {
-        Some(rest) => take_apart(&path, rest, paths),
+        Some(rest) => expand(&path, rest, paths),
         None => {
             paths.insert(path);
-            // Another name for it here.
+            // Skip an `as` alias.
             let renamed = rest.strip_prefix(" as ");
             renamed.map_or(rest, |name| {
                 name.trim_start_matches(|c: char| c.is_alphanumeric() || c == '_')
@@ -64,7 +64,7 @@ fn take_apart<'a>(prefix: &str, rest: &'a str, paths: &mut BTreeSet<String>) -> 
 }
 
 #[test]
-fn groups_are_taken_apart() {
+fn import_groups_are_expanded() {
     let code = "use crate::{a::{self, b}, c::d as e,\n    f,\n};\nlet x = crate::g::h(crate::i);";
     let found: Vec<String> = named_paths("crate", code).into_iter().collect();
     let expected =
@@ -72,21 +72,21 @@ fn groups_are_taken_apart() {
     assert_eq!(found, expected);
 }
 
-/// The room of a file: its first part below `src`.
-fn room(path: &str) -> Option<&str> {
+/// The top-level module that a file belongs to.
+fn module(path: &str) -> Option<&str> {
     let below = path.strip_prefix("bin/node/src/")?;
     Some(below.split('/').next()?.trim_end_matches(".rs"))
 }
 
-/// Does this source implement `service::Gateway`?
+/// Whether this source implements `service::Gateway`.
 fn is_gateway(text: &str) -> bool {
     text.lines().any(|line| line.starts_with("impl") && line.contains("Gateway for "))
 }
 
-/// A gateway translates: it sees no state of the chat, and makes no command. A gateway is a file that implements
-/// the trait, with the folder of its name.
+/// A gateway only translates a protocol: it never reads the chat state or builds a command. A gateway is a file
+/// that implements the trait, plus the directory of the same name.
 #[test]
-fn no_gateway_goes_past_the_service() {
+fn gateways_do_not_bypass_the_service() {
     let sources = all_sources();
     let gateways: Vec<&str> = sources
         .iter()
@@ -108,22 +108,22 @@ fn no_gateway_goes_past_the_service() {
 }
 
 #[test]
-fn a_room_uses_only_rooms_below_it() {
+fn modules_use_only_lower_layers() {
     let sources = sources("bin/node/src");
-    let floor = |room: &str| {
-        let floor = FLOORS.iter().position(|rooms| rooms.contains(&room));
-        floor.unwrap_or_else(|| panic!("the room `{room}` has a floor of its own"))
+    let layer = |module: &str| {
+        let layer = LAYERS.iter().position(|modules| modules.contains(&module));
+        layer.unwrap_or_else(|| panic!("add the module `{module}` to `LAYERS`"))
     };
     let mut wrong = BTreeSet::new();
     for (path, text) in &sources {
         if path.contains("/tests") {
             continue;
         }
-        let own = room(path).unwrap();
+        let own = module(path).unwrap();
         for named in named_paths("crate", &code_of(text)) {
             let used = named.split("::").nth(1).unwrap();
             let used = if used == "NodeError" { "error" } else { used };
-            if used != own && floor(own) >= floor(used) {
+            if used != own && layer(own) >= layer(used) {
                 wrong.insert(format!("{own} -> {used}"));
             }
         }
@@ -131,7 +131,7 @@ fn a_room_uses_only_rooms_below_it() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-/// A source without its comments and its tests. `mod tests;`, without a brace, may stand above all the code.
+/// Strips comments and the inline test module. A `mod tests;` declaration does not end the code.
 fn code_of(text: &str) -> String {
     without_comments(text.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default())
 }
