@@ -1,4 +1,4 @@
-//! Names, texts and topics: what cannot be kept is refused, what is kept comes back as it was.
+//! Names, message bodies and topics: invalid ones are rejected, and valid ones are returned unchanged.
 
 use std::time::{Duration, Instant};
 
@@ -10,8 +10,8 @@ use crate::{
     wire::Answer,
 };
 
-/// What a text becomes that is sent to everybody: the answer, the history, and the message alone
-/// must say the same.
+/// Sends a message to a public channel and asserts that the response, the history and the single-message route all
+/// return it unchanged.
 async fn kept(target: &Target, text: &str) {
     let sent = target.send(&target.alice, "#general", text).await;
     assert_eq!(sent.status, 201, "{text:?}: {sent:?}");
@@ -39,7 +39,7 @@ async fn send(target: &Target, text: &str) -> Answer {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn texts_of_every_length() {
+async fn message_length_limits() {
     const MAX: usize = 16 * 1024;
     attack(async |target| {
         assert_eq!(send(target, "").await.refused(422), "text_empty");
@@ -55,7 +55,7 @@ async fn texts_of_every_length() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn control_characters_in_texts_are_refused() {
+async fn control_characters_in_messages_are_rejected() {
     attack(async |target| {
         let controls = [
             "\0",
@@ -82,9 +82,9 @@ async fn control_characters_in_texts_are_refused() {
     .await;
 }
 
-/// Programs on other systems end lines and pages in other ways.
+/// Other systems use other line and page breaks.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_end_of_a_line_is_a_newline() {
+async fn all_line_breaks_become_newlines() {
     attack(async |target| {
         for end in ["\r\n", "\r", "\u{85}", "\x0b", "\x0c"] {
             let text = format!("a{end}b");
@@ -98,7 +98,7 @@ async fn every_end_of_a_line_is_a_newline() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn odd_but_honest_texts_are_kept() {
+async fn unusual_but_valid_messages_are_unchanged() {
     attack(async |target| {
         let zalgo = format!("z{}", "\u{301}\u{489}".repeat(4000));
         let storm = "@alice @bob @owner @nobody #general ".repeat(400);
@@ -134,7 +134,7 @@ async fn odd_but_honest_texts_are_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn names_that_deceive_are_refused() {
+async fn deceptive_names_are_rejected() {
     attack(async |target| {
         let long = "a".repeat(33);
         let names = [
@@ -162,14 +162,14 @@ async fn names_that_deceive_are_refused() {
             "ali\u{17f}e",
             "al\u{130}ce",
             "alic\u{435}",
-            // What cannot be seen.
+            // Invisible characters.
             "al\u{200b}ice",
             "alice\u{200d}",
             "\u{feff}alice",
             "al\u{ad}ice",
             "alice\u{301}",
             "alice\u{e0041}",
-            // What turns the line.
+            // Bidirectional control characters.
             "\u{202e}ecila",
             "alice\u{202c}",
             "\u{2067}alice",
@@ -186,7 +186,7 @@ async fn names_that_deceive_are_refused() {
                 answer.refused(answer.status);
             }
         }
-        // The case is folded, and then the name is taken.
+        // Names are case-insensitive, so this one is taken.
         let register = json!({"name": "ALICE", "password": PASSWORD});
         let answer = target.call("POST", "/v1/register", &[], Some(&register)).await;
         assert_eq!(answer.refused(409), "name_taken");
@@ -200,7 +200,7 @@ async fn names_that_deceive_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn passwords_of_every_length() {
+async fn password_length_limits() {
     attack(async |target| {
         for password in ["", "1234567", &"a".repeat(129), &"\u{1f44d}".repeat(7)] {
             let body = json!({"name": "nobody", "password": password});
@@ -227,7 +227,7 @@ async fn passwords_of_every_length() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn topics_of_every_length() {
+async fn topic_length_limits() {
     attack(async |target| {
         let create = async |name: &str, topic: &str| {
             let body = json!({"name": name, "topic": topic});
@@ -244,9 +244,9 @@ async fn topics_of_every_length() {
     .await;
 }
 
-/// Patterns that make a simple matcher try every way.
+/// These patterns cause exponential backtracking in a naive matcher.
 #[tokio::test(flavor = "multi_thread")]
-async fn patterns_cannot_make_the_node_search_for_ever() {
+async fn glob_patterns_cannot_cause_catastrophic_backtracking() {
     attack(async |target| {
         let begun = Instant::now();
         let star = "*a".repeat(31);

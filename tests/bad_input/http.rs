@@ -1,4 +1,4 @@
-//! HTTP below the API: heads, bodies, framing, methods, paths.
+//! HTTP below the API: headers, bodies, framing, methods and paths.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ use crate::{
 
 const GET_ME: &str = "GET /v1/me HTTP/1.1\r\nHost: localhost\r\n";
 
-/// The node refuses the bytes, or ends the connection without a word: it does not act on them.
+/// Asserts that the node returned a 4xx response or closed the connection without one.
 #[track_caller]
 fn turned_away(case: &str, answers: &Answers) {
     if !answers.is_silence() {
@@ -27,7 +27,7 @@ fn turned_away(case: &str, answers: &Answers) {
     assert!(answers.count() <= 1, "{case}: {answers:?}");
 }
 
-/// Dribbles bytes until the node has had enough; how long that took, and what it said.
+/// Sends bytes slowly until the node closes the connection. Returns the elapsed time and the responses.
 async fn dribble(target: &Target, head: &str, drop_of: &[u8]) -> (Duration, Answers) {
     let begun = Instant::now();
     let (mut from, mut to) = connect(target.address).await.into_split();
@@ -39,7 +39,7 @@ async fn dribble(target: &Target, head: &str, drop_of: &[u8]) -> (Duration, Answ
         }
         std::future::pending::<Answers>().await
     };
-    let answers = soon("patience ends", async {
+    let answers = soon("the node's timeout", async {
         tokio::select! {
             answers = read_to_end(&mut from) => answers,
             answers = dribbling => answers,
@@ -50,17 +50,17 @@ async fn dribble(target: &Target, head: &str, drop_of: &[u8]) -> (Duration, Answ
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn slowloris_head_is_cut_off() {
+async fn slowloris_headers_time_out() {
     attack(async |target| {
         let (took, answers) = dribble(target, GET_ME, b"X-A: b\r\n").await;
-        turned_away("a head that never ends", &answers);
+        turned_away("headers that never end", &answers);
         assert!(took < Duration::from_secs(5), "{took:?}");
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn slowloris_body_is_cut_off() {
+async fn slowloris_body_times_out() {
     attack(async |target| {
         let head = format!(
             "POST /v1/messages HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}\r\n",
@@ -77,9 +77,9 @@ async fn slowloris_body_is_cut_off() {
     .await;
 }
 
-/// A handler that reads no body has nothing to wait for.
+/// A handler that does not read the body must not wait for it.
 #[tokio::test(flavor = "multi_thread")]
-async fn slowloris_body_that_nobody_reads_is_cut_off() {
+async fn unread_slowloris_body_does_not_hold_the_connection() {
     attack(async |target| {
         let head = "POST /v1/nowhere HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100000\r\n\r\n";
         let (took, answers) = dribble(target, head, b" ").await;
@@ -102,7 +102,7 @@ async fn silent_connections_are_closed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn body_of_100_mb_is_refused_early() {
+async fn body_of_100_mb_is_rejected_early() {
     const BODY_BYTES: usize = 100 << 20;
     attack(async |target| {
         let head = format!(
@@ -126,7 +126,7 @@ async fn body_of_100_mb_is_refused_early() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_million_headers_are_refused() {
+async fn a_million_headers_are_rejected() {
     attack(async |target| {
         let mut request = GET_ME.to_owned();
         for number in 0..1_000_000 {
@@ -140,7 +140,7 @@ async fn a_million_headers_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn header_line_too_long_is_refused() {
+async fn oversized_header_line_is_rejected() {
     attack(async |target| {
         let long = "x".repeat(1 << 20);
         for line in [format!("X-A: {long}"), format!("{long}: a"), format!("Cookie: {long}")] {
@@ -155,7 +155,7 @@ async fn header_line_too_long_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn garbage_and_http_0_9_are_refused() {
+async fn garbage_and_http_0_9_are_rejected() {
     attack(async |target| {
         let nul = format!("{GET_ME}X-A: a\0b\r\n\r\n");
         let cases: [(&str, &[u8]); 17] = [
@@ -175,7 +175,7 @@ async fn garbage_and_http_0_9_are_refused() {
             ("a header without a colon", b"GET / HTTP/1.1\r\nHost: localhost\r\nabc\r\n\r\n"),
             ("a lone CR", b"GET / HTTP/1.1\r\nHost: localhost\r\nA: b\rc\r\n\r\n"),
             ("a space in the path", b"GET /a b HTTP/1.1\r\nHost: localhost\r\n\r\n"),
-            ("a path that is none", b"GET v1/me HTTP/1.1\r\nHost: localhost\r\n\r\n"),
+            ("a relative path", b"GET v1/me HTTP/1.1\r\nHost: localhost\r\n\r\n"),
         ];
         for (case, bytes) in cases {
             turned_away(case, &target.raw(bytes).await);
@@ -184,7 +184,7 @@ async fn garbage_and_http_0_9_are_refused() {
     .await;
 }
 
-/// One message on the wire is one request: nobody behind a proxy can have a second one answered.
+/// Ambiguous framing never yields a second request, so nothing can be smuggled past a proxy.
 #[tokio::test(flavor = "multi_thread")]
 async fn request_smuggling_finds_no_second_request() {
     attack(async |target| {
@@ -226,7 +226,7 @@ async fn request_smuggling_finds_no_second_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn malformed_chunks_are_refused() {
+async fn malformed_chunks_are_rejected() {
     attack(async |target| {
         let head = format!(
             "POST /v1/messages HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}\r\n\
@@ -240,7 +240,7 @@ async fn malformed_chunks_are_refused() {
             ("negative", "-1\r\nabc\r\n0\r\n\r\n".to_owned()),
             ("too large", "fffffffffffffffff\r\nabc\r\n0\r\n\r\n".to_owned()),
             ("2^64 - 1", "ffffffffffffffff\r\nabc\r\n0\r\n\r\n".to_owned()),
-            ("longer than said", "2\r\nabcdef\r\n0\r\n\r\n".to_owned()),
+            ("longer than declared", "2\r\nabcdef\r\n0\r\n\r\n".to_owned()),
             ("an endless extension", format!("2;{long}\r\n{{}}\r\n0\r\n\r\n")),
             ("endless trailers", format!("2\r\n{{}}\r\n0\r\nX-A: {long}\r\n\r\n")),
         ];
@@ -252,7 +252,7 @@ async fn malformed_chunks_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pipelined_requests_are_answered_one_by_one() {
+async fn pipelined_requests_each_get_a_response() {
     attack(async |target| {
         let one = "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n";
         let answers = target.raw(one.repeat(1000).as_bytes()).await;
@@ -262,7 +262,7 @@ async fn pipelined_requests_are_answered_one_by_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn method_tricks_do_nothing() {
+async fn unusual_methods_and_overrides_have_no_effect() {
     attack(async |target| {
         for method in [
             "TRACE",
@@ -276,11 +276,11 @@ async fn method_tricks_do_nothing() {
         ] {
             let answer = target.call(method, "/v1/messages", &[("X-Secret", "s3cret")], None).await;
             assert!((400..500).contains(&answer.status), "{method}: {answer:?}");
-            assert!(!answer.body.contains("s3cret"), "{method} gives back what was sent");
+            assert!(!answer.body.contains("s3cret"), "{method} echoes the request");
         }
         let connect = target.raw(b"CONNECT example.org:443 HTTP/1.1\r\nHost: example.org\r\n\r\n");
         turned_away("CONNECT", &connect.await);
-        // What says it is another method is none.
+        // Method override headers are ignored.
         for header in ["X-HTTP-Method-Override", "X-HTTP-Method", "X-Method-Override"] {
             let bearer = format!("Bearer {}", target.alice);
             let headers = [("Authorization", bearer.as_str()), (header, "DELETE")];
@@ -289,7 +289,7 @@ async fn method_tricks_do_nothing() {
         }
         let answer = target.get("/v1/me?_method=DELETE", &target.alice).await;
         assert_eq!(answer.refused(400), "malformed");
-        assert_eq!(target.get("/v1/me", &target.alice).await.status, 200, "nobody was deleted");
+        assert_eq!(target.get("/v1/me", &target.alice).await.status, 200, "the account was not deleted");
     })
     .await;
 }
@@ -330,7 +330,7 @@ async fn path_traversal_reaches_no_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn percent_signs_in_a_path_or_query_are_judged() {
+async fn percent_encoding_in_paths_and_queries_is_validated() {
     attack(async |target| {
         for path in
             ["/v1/channels/%", "/v1/channels/%zz", "/v1/channels/%ff", "/v1/users?limit=%31%00"]
@@ -383,7 +383,7 @@ async fn an_encoded_body_is_not_decoded() {
             for (name, value) in headers {
                 request.push_str(&format!("{name}: {value}\r\n"));
             }
-            // The first bytes of a gzip stream that would grow.
+            // The first bytes of a gzip bomb.
             let bomb = b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\xed\xc1\x01\x0d";
             let mut request =
                 format!("{request}Content-Length: {}\r\n\r\n", bomb.len()).into_bytes();
@@ -395,7 +395,7 @@ async fn an_encoded_body_is_not_decoded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn odd_headers_of_this_api_are_judged() {
+async fn unusual_api_header_values_are_validated() {
     attack(async |target| {
         let bearer = format!("Bearer {}", target.alice);
         let number = "18446744073709551615";
@@ -434,9 +434,9 @@ async fn odd_headers_of_this_api_are_judged() {
     .await;
 }
 
-/// A client that speaks no TLS to a node that does, or begins a handshake and stops, is cut off.
+/// A TLS listener disconnects a client that sends something else or stalls during the handshake.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_port_with_tls_hears_nothing_else() {
+async fn tls_port_accepts_only_tls() {
     let mut cluster = Cluster::init(PROGRAMS, 1);
     cluster.configure("[timing]\nhandshake_ms = 500\n");
     cluster.spawn(1);
@@ -459,7 +459,7 @@ async fn a_port_with_tls_hears_nothing_else() {
     let mut open = connect(address).await;
     open.write_all(hello).await.unwrap();
     cluster.ready(1).await;
-    // Its place is free again.
+    // The node closes the connection, which releases its permit.
     let mut rest = Vec::new();
-    drop(soon("the handshake is given up", open.read_to_end(&mut rest)).await);
+    drop(soon("the handshake timeout", open.read_to_end(&mut rest)).await);
 }

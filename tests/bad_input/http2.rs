@@ -1,4 +1,4 @@
-//! HTTP/2 in clear, frame by frame: floods that cost the sender little and must cost the node no more.
+//! Plaintext HTTP/2 at the frame level: floods that are cheap for the sender must be cheap for the node too.
 
 use std::{io, time::Duration};
 
@@ -23,10 +23,10 @@ const PUSH: u8 = 5;
 const PING: u8 = 6;
 const WINDOW: u8 = 8;
 const CONTINUATION: u8 = 9;
-/// On headers and data.
+/// A flag of HEADERS and DATA frames.
 const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
-/// `GET /healthz http`, by the static table, and the authority `localhost`. The page would fill the window.
+/// HPACK for `GET http://localhost/healthz`. Requesting `/` would fill the flow control window.
 const GET: &[u8] = b"\x82\x04\x08/healthz\x86\x01\x09localhost";
 
 fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
@@ -37,13 +37,12 @@ fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     frame
 }
 
-/// The odd numbers that a client gives its streams.
+/// Returns client stream ids, which are odd.
 fn streams(count: u32) -> impl Iterator<Item = u32> {
     (0..count).map(|n| 2 * n + 1)
 }
 
-/// What the node does with these frames: whether it ended the connection, while it read them or soon
-/// after.
+/// Sends these frames, and returns whether the node closed the connection within a short time.
 async fn ends(target: &Target, frames: &[u8]) -> bool {
     let (mut from, mut to) = connect(target.address).await.into_split();
     let bytes = [PREFACE, &frame(SETTINGS, 0, 0, b""), frames].concat();
@@ -103,16 +102,16 @@ async fn http2_continuation_flood_ends_the_connection() {
     .await;
 }
 
-/// A header of 4 KiB, put into the table once and named ten thousand times.
+/// A 4 KiB header that is added to the HPACK table once and referenced ten thousand times.
 #[tokio::test(flavor = "multi_thread")]
-async fn http2_header_bomb_is_refused() {
+async fn http2_header_bomb_is_rejected() {
     attack(async |target| {
         let mut block = GET.to_vec();
         block.extend_from_slice(b"\x40\x01a\x7f\x81\x1e");
         block.extend_from_slice(&[b'x'; 4000]);
         block.extend_from_slice(&[0xbe; 10_000]);
         let bomb = frame(HEADERS, END_STREAM | END_HEADERS, 1, &block);
-        // It is an answer or an end; the node serves on.
+        // Either a response or a closed connection is fine, as long as the node keeps serving.
         ends(target, &bomb).await;
     })
     .await;
@@ -150,12 +149,12 @@ async fn http2_frames_that_break_the_protocol_end_the_connection() {
             ("a push", frame(PUSH, END_HEADERS, 1, &[0, 0, 0, 2])),
             ("settings of five bytes", frame(SETTINGS, 0, 0, &[0; 5])),
             ("a ping of seven bytes", frame(PING, 0, 0, &[0; 7])),
-            ("a window beyond its bound", frame(WINDOW, 0, 0, &0x7fff_ffff_u32.to_be_bytes())),
-            ("no step of the window", frame(WINDOW, 0, 0, &0_u32.to_be_bytes())),
-            ("headers that are none", frame(HEADERS, END_HEADERS, 1, &[0xff; 100])),
-            ("a stream number going back", [&*frame(HEADERS, END_HEADERS, 9, GET), &open].concat()),
+            ("a window overflow", frame(WINDOW, 0, 0, &0x7fff_ffff_u32.to_be_bytes())),
+            ("a zero window increment", frame(WINDOW, 0, 0, &0_u32.to_be_bytes())),
+            ("invalid HPACK", frame(HEADERS, END_HEADERS, 1, &[0xff; 100])),
+            ("a decreasing stream id", [&*frame(HEADERS, END_HEADERS, 9, GET), &open].concat()),
             (
-                "something between headers",
+                "a frame inside a header block",
                 [frame(HEADERS, 0, 1, GET), frame(PING, 0, 0, &[0; 8])].concat(),
             ),
             ("garbage", vec![0xa5; 4096]),
@@ -168,17 +167,17 @@ async fn http2_frames_that_break_the_protocol_end_the_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn http2_connections_without_a_sign_of_life_are_closed() {
+async fn unresponsive_http2_connections_are_closed() {
     attack(async |target| {
         let mut silent = connect(target.address).await;
         silent.write_all(PREFACE).await.unwrap();
         let mut rest = Vec::new();
-        drop(soon("the end", silent.read_to_end(&mut rest)).await);
+        drop(soon("the end of the connection", silent.read_to_end(&mut rest)).await);
     })
     .await;
 }
 
-/// The next frame: its kind, its flags and what is in it.
+/// Reads the next frame: its type, flags and payload.
 async fn next_frame(from: &mut TcpStream) -> io::Result<(u8, u8, Vec<u8>)> {
     let mut head = [0; 9];
     from.read_exact(&mut head).await?;
@@ -188,7 +187,7 @@ async fn next_frame(from: &mut TcpStream) -> io::Result<(u8, u8, Vec<u8>)> {
     Ok((head[3], head[4], payload))
 }
 
-/// The body of the next answer; pings are answered meanwhile.
+/// Reads the body of the next response, acknowledging pings meanwhile.
 async fn next_answer(client: &mut TcpStream) -> io::Result<String> {
     const ACK: u8 = 1;
     let mut body = Vec::new();
@@ -205,9 +204,9 @@ async fn next_answer(client: &mut TcpStream) -> io::Result<String> {
     }
 }
 
-/// A connection that asks now and then stays open; one that only answers pings is idle.
+/// A connection with occasional requests stays open; one that only acknowledges pings is idle.
 #[tokio::test(flavor = "multi_thread")]
-async fn http2_connections_that_ask_for_nothing_are_closed() {
+async fn idle_http2_connections_are_closed() {
     attack(async |target| {
         let mut client = connect(target.address).await;
         client.write_all(&[PREFACE, &frame(SETTINGS, 0, 0, b"")].concat()).await.unwrap();
@@ -216,15 +215,15 @@ async fn http2_connections_that_ask_for_nothing_are_closed() {
             pause.tick().await;
             let get = frame(HEADERS, END_STREAM | END_HEADERS, stream, GET);
             client.write_all(&get).await.unwrap();
-            assert_ne!(soon("an answer", next_answer(&mut client)).await.unwrap(), "");
+            assert_ne!(soon("a response", next_answer(&mut client)).await.unwrap(), "");
         }
-        soon("the end", next_answer(&mut client)).await.unwrap_err();
+        soon("the end of the connection", next_answer(&mut client)).await.unwrap_err();
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn http2_requests_of_too_many_headers_are_refused() {
+async fn http2_requests_with_too_many_headers_are_rejected() {
     attack(async |target| {
         let mut client = connect(target.address).await;
         client.write_all(&[PREFACE, &frame(SETTINGS, 0, 0, b"")].concat()).await.unwrap();
@@ -234,7 +233,7 @@ async fn http2_requests_of_too_many_headers_are_refused() {
             let block = [GET, &header.repeat(65)].concat();
             let get = frame(HEADERS, END_STREAM | END_HEADERS, stream, &block);
             client.write_all(&get).await.unwrap();
-            let answer = soon("an answer", next_answer(&mut client)).await.unwrap();
+            let answer = soon("a response", next_answer(&mut client)).await.unwrap();
             assert_eq!(answer.contains("\"too_many_headers\""), is_refused, "{answer}");
         }
     })

@@ -1,4 +1,4 @@
-//! Passwords and tokens: who is not who they say learns nothing and hinders nobody.
+//! Passwords and tokens: failed authentication leaks nothing and does not affect other users.
 
 use std::{
     collections::BTreeSet,
@@ -16,22 +16,22 @@ async fn login(target: &Target, name: &str, password: &str) -> crate::wire::Answ
     target.call("POST", "/v1/login", &[], Some(&body)).await
 }
 
-/// The time that the node's process has spent on the processor, in clock ticks.
+/// Returns the CPU time of the node's process, in clock ticks.
 fn ticks_of(target: &Target) -> u64 {
     let pid = target.cluster.pid(1);
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
-    // Behind the name, which may hold anything: state is field 3, user time 14, system time 15.
+    // After the process name, which may contain anything: state is field 3, user time 14, system time 15.
     let (_, fields) = stat.rsplit_once(") ").unwrap();
     fields.split(' ').skip(11).take(2).map(|ticks| ticks.parse::<u64>().unwrap()).sum()
 }
 
-/// Failed log-ins are not counted: only what one costs bounds how many there are.
+/// Disables the login rate limits, so only the cost of hashing limits the attempts.
 const UNTHROTTLED: &str = "[limits]\nfailed_logins_per_name = 0\nfailed_logins_per_address = 0\n";
 
-/// Text, status and headers of the answer to an unknown name are those of a wrong password, and so
-/// is the work: not the time on the wall, which other work shares, but that on the processor.
+/// An unknown username and a wrong password give the same body, status and headers, and cost the same work. Work is
+/// measured as CPU time, since wall-clock time depends on other load.
 #[tokio::test(flavor = "multi_thread")]
-async fn user_enumeration_by_login_tells_nothing() {
+async fn login_does_not_allow_user_enumeration() {
     const LOGINS: usize = 10;
     let target = Target::start(UNTHROTTLED).await;
     let wrong = login(&target, "alice", "wrong password").await;
@@ -50,13 +50,13 @@ async fn user_enumeration_by_login_tells_nothing() {
         costs.push(ticks_of(&target) - before);
     }
     let (least, most) = (costs.iter().min().unwrap(), costs.iter().max().unwrap());
-    assert!(*least * 2 >= *most, "the work tells the names apart: {costs:?} ticks");
+    assert!(*least * 2 >= *most, "CPU time differs between the usernames: {costs:?} ticks");
     target.serves_on().await;
 }
 
-/// A client that keeps guessing is told to wait, in the same words under a name that nobody has.
+/// The rate limit responds identically for existing and unknown usernames.
 #[tokio::test(flavor = "multi_thread")]
-async fn user_enumeration_by_throttling_tells_nothing() {
+async fn rate_limit_does_not_allow_user_enumeration() {
     let target = Target::start("[limits]\nfailed_logins_per_name = 3\n").await;
     let mut told = Vec::new();
     for name in ["alice", "nobody"] {
@@ -70,15 +70,15 @@ async fn user_enumeration_by_throttling_tells_nothing() {
         told.push(answers);
     }
     assert_eq!(told[0], told[1]);
-    // The right password waits as well: else waiting would tell that it was wrong.
+    // The correct password is rate limited too; otherwise a 429 would reveal that a guess was wrong.
     login(&target, "alice", PASSWORD).await.refused(429);
-    assert_eq!(target.get("/v1/me", &target.alice).await.status, 200, "her session is not hurt");
+    assert_eq!(target.get("/v1/me", &target.alice).await.status, 200, "her session still works");
     target.serves_on().await;
 }
 
-/// More logins than can be hashed or wait are told 429 at once, and meanwhile others send.
+/// Logins beyond the hashing queue get 429 immediately, while other users keep sending.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_flood_is_turned_away_and_sends_go_on() {
+async fn login_flood_is_rejected_while_sends_continue() {
     const LOGINS: usize = 100;
     let target =
         Target::start(&format!("{UNTHROTTLED}password_hashes = 1\npassword_queue = 8\n")).await;
@@ -114,7 +114,7 @@ async fn a_login_flood_is_turned_away_and_sends_go_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tokens_that_open_nothing_are_refused() {
+async fn invalid_tokens_are_rejected() {
     attack(async |target| {
         let token = &target.alice;
         let (short, long) = (token.split_at(42).0, format!("{token}A"));
@@ -153,7 +153,7 @@ async fn tokens_that_open_nothing_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_in_the_url_or_a_cookie_opens_nothing() {
+async fn token_in_a_url_or_cookie_does_not_authenticate() {
     attack(async |target| {
         let token = &target.alice;
         for name in ["token", "access_token", "authorization", "bearer", "key"] {
@@ -177,7 +177,7 @@ async fn a_token_in_the_url_or_a_cookie_opens_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_revoked_token_is_dead_everywhere() {
+async fn revoked_token_is_rejected_on_every_route() {
     attack(async |target| {
         let opened = login(target, "bob", PASSWORD).await.json();
         let token = opened["token"].as_str().unwrap();
@@ -198,14 +198,14 @@ async fn a_revoked_token_is_dead_everywhere() {
             let answer = target.call(method, path, &headers, Some(&body)).await;
             assert_eq!(answer.refused(401), "session_ended", "{method} {path}");
         }
-        assert_eq!(target.get("/v1/me", &target.bob).await.status, 200, "the other session lives");
+        assert_eq!(target.get("/v1/me", &target.bob).await.status, 200, "the other session still works");
     })
     .await;
 }
 
-/// What belongs to others is not there.
+/// Other users' resources appear not to exist.
 #[tokio::test(flavor = "multi_thread")]
-async fn anothers_token_opens_nothing_of_mine() {
+async fn token_gives_no_access_to_other_users_data() {
     attack(async |target| {
         let sent = target.send(&target.owner, "@alice", "between us").await.json();
         let id = sent["id"].as_str().unwrap();

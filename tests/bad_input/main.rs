@@ -1,17 +1,17 @@
-//! Bad input, against real nodes: what a hostile or broken client may send is answered with a clear
-//! refusal or a closed connection, and the node serves on.
+//! Bad input against real nodes: anything a hostile or broken client sends gets a clear error or a closed
+//! connection, and the node keeps serving.
 //!
-//! - `target`: the node under attack, and what has to hold after every attack
-//! - `wire`: a client that writes its own bytes
-//! - `http`, `http2`, `request`, `websocket`: the forms of the API
-//! - `origin`: what other web sites have a browser send
-//! - `content`: names and texts
-//! - `protocol`: request ids, order, sessions
+//! - `target`: the node under test, and the checks that run after every test
+//! - `wire`: a raw TCP client
+//! - `http`, `http2`, `request`, `websocket`: the API's protocols and encodings
+//! - `origin`: cross-site requests from browsers
+//! - `content`: names and message bodies
+//! - `protocol`: request ids, ordering, sessions
 //! - `login`: passwords and tokens
-//! - `secrets`: what the node's log tells
-//! - `terminal`: what reaches the terminal of whoever reads
-//! - `peers`: the port of the other nodes
-//! - `parsers`: every parser of bytes from the network
+//! - `secrets`: secrets in the node's log
+//! - `terminal`: escape sequences in `chatctl` output
+//! - `peers`: the peer port
+//! - `parsers`: mutated requests
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
@@ -32,7 +32,7 @@ mod wire;
 
 use tests::cluster::Programs;
 
-/// The programs, built together with these tests.
+/// The binaries, built together with these tests.
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_victim") };
 /// The command line client.
 const CHATCTL: &str = env!("CARGO_BIN_EXE_talker");

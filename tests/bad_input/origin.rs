@@ -1,4 +1,4 @@
-//! What other web sites may have a browser do: nothing, and they read nothing.
+//! Cross-site requests: other web sites can neither change nor read anything through a browser.
 
 use serde_json::{Value, json};
 use tests::cluster::PASSWORD;
@@ -10,7 +10,7 @@ use crate::{
 
 const FOREIGN: &str = "https://evil.example";
 
-/// The cookie that the node's own page is given at a login.
+/// Logs in as the node's own web client, and returns the cookie.
 async fn cookie(target: &Target) -> String {
     let headers = [("Sec-Fetch-Site", "same-origin")];
     let body = json!({"name": "bob", "password": PASSWORD});
@@ -22,7 +22,7 @@ async fn cookie(target: &Target) -> String {
     set.split(';').next().unwrap().to_owned()
 }
 
-/// No page of another origin may read this answer.
+/// Asserts that no other origin may read this response.
 #[track_caller]
 fn unreadable(answer: &Answer) {
     assert_eq!(answer.header("access-control-allow-origin"), None, "{answer:?}");
@@ -30,7 +30,7 @@ fn unreadable(answer: &Answer) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn host_foreign_is_refused() {
+async fn foreign_host_is_rejected() {
     attack(async |target| {
         let port = target.address.port();
         let rebound = format!("evil.example:{port}");
@@ -75,7 +75,7 @@ async fn host_foreign_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn origin_foreign_or_missing_opens_no_socket_to_a_page() {
+async fn websocket_from_a_foreign_origin_is_rejected() {
     attack(async |target| {
         let own = format!("http://{}", target.address);
         let upgrade = [
@@ -92,7 +92,7 @@ async fn origin_foreign_or_missing_opens_no_socket_to_a_page() {
             {
                 request.push_str(&format!("{name}: {value}\r\n"));
             }
-            // Without a hello the socket ends by itself.
+            // Without a `hello`, the node closes the socket by itself.
             target.raw(format!("{request}\r\n").as_bytes()).await.first()
         };
         let foreign = [
@@ -111,7 +111,7 @@ async fn origin_foreign_or_missing_opens_no_socket_to_a_page() {
             assert_eq!(answer.refused(403), "foreign_origin", "{origin}");
             unreadable(&answer);
         }
-        // Its own page may, and what is no browser tells no origin.
+        // The node's own origin is allowed, and non-browser clients send no origin.
         for origin in [Some(own.as_str()), None] {
             assert_eq!(open(origin).await.status, 101, "{origin:?}");
         }
@@ -120,7 +120,7 @@ async fn origin_foreign_or_missing_opens_no_socket_to_a_page() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cors_preflight_from_a_foreign_origin_is_refused() {
+async fn cors_preflight_from_a_foreign_origin_is_rejected() {
     attack(async |target| {
         for origin in [FOREIGN, "null", "http://localhost:1"] {
             for path in ["/v1/messages", "/v1/me", "/v1/token", "/v1/login", "/v1/nowhere"] {
@@ -147,7 +147,7 @@ async fn cors_preflight_from_a_foreign_origin_is_refused() {
     .await;
 }
 
-/// The cookie opens one thing, to the node's own page alone.
+/// The cookie works only for `POST /v1/token`, and only from the node's own web client.
 #[tokio::test(flavor = "multi_thread")]
 async fn csrf_form_post_with_the_cookie_does_nothing() {
     attack(async |target| {
@@ -171,7 +171,7 @@ async fn csrf_form_post_with_the_cookie_does_nothing() {
         let form = [("Content-Type", "application/x-www-form-urlencoded")];
         let text = [("Content-Type", "text/plain")];
         for marks in strangers {
-            // Nothing that a page of another site sends gets as far as a token.
+            // A foreign origin is rejected before authentication.
             let is_foreign =
                 marks.contains(&("Origin", FOREIGN)) || marks.contains(&("Origin", "null"));
             let status = if is_foreign { 403 } else { 401 };
@@ -184,7 +184,7 @@ async fn csrf_form_post_with_the_cookie_does_nothing() {
                 post("/v1/logout", &marks, "").await.refused(status);
                 post("/v1/channels/general/leave", &marks, "").await.refused(status);
             }
-            // No site signs a browser in as somebody else, nor has it make an account.
+            // No other site can log a browser in as another user, or make it register an account.
             let body = json!({"name": "alice", "password": PASSWORD}).to_string();
             let answer = target.call_raw("POST", "/v1/login", marks, body.as_bytes()).await;
             assert_eq!(answer.header("set-cookie"), None, "{marks:?}: {answer:?}");
@@ -202,13 +202,13 @@ async fn csrf_form_post_with_the_cookie_does_nothing() {
         assert_eq!(opened.status, 200, "{opened:?}");
         let opened: Value = opened.json();
         let me = target.get("/v1/me", opened["token"].as_str().unwrap()).await;
-        assert_eq!(me.json()["name"], "bob", "the cookie is as good as before");
+        assert_eq!(me.json()["name"], "bob", "the cookie still works");
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cookies_that_are_none_open_nothing() {
+async fn invalid_cookies_are_rejected() {
     attack(async |target| {
         let cookie = cookie(target).await;
         let token = cookie.split_once('=').unwrap().1;
@@ -230,7 +230,7 @@ async fn cookies_that_are_none_open_nothing() {
             let answer = target.call("POST", "/v1/token", &headers, None).await;
             answer.refused(401);
         }
-        // Two of one name: never both, never a crash.
+        // With two cookies of the same name, at most one is used and the node does not crash.
         let headers = [("Cookie", doubled.as_str()), ("Sec-Fetch-Site", "same-origin")];
         let answer = target.call("POST", "/v1/token", &headers, None).await;
         assert!(matches!(answer.status, 200 | 401), "{answer:?}");

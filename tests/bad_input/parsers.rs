@@ -1,5 +1,5 @@
-//! Requests that are nearly right, seeded, so that what is found is found again. The parsers behind them
-//! are tried one by one in `tests::fuzz`.
+//! Randomly mutated requests, with a fixed seed so that failures are reproducible. `tests::fuzz` tests the
+//! individual parsers.
 
 use election::Random;
 use serde_json::json;
@@ -7,13 +7,13 @@ use tests::fuzz::mutate;
 
 use crate::target::attack;
 
-/// A head or a body of more bytes than this is tried elsewhere.
+/// Maximum size of mutated headers or bodies. Other tests cover larger ones.
 const PART_BYTES_MAX: usize = 4096;
 
-/// Requests that are nearly right, whole: heads and bodies. Never an error of the node's own, never
-/// silence where there was a request.
+/// Mutates the headers and bodies of whole requests. None may cause an internal error or leave the connection
+/// hanging.
 #[tokio::test(flavor = "multi_thread")]
-async fn mutated_requests_are_answered_or_cut_off() {
+async fn mutated_requests_get_a_response_or_a_closed_connection() {
     const ROUNDS: usize = 400;
     attack(async |target| {
         let to = json!({"to": "#general", "text": "gr\u{fc}\u{df}e", "reply_to": null}).to_string();

@@ -1,4 +1,4 @@
-//! The peers' port: whoever can send datagrams to it can do no more.
+//! The peer port: arbitrary datagrams do not affect the cluster.
 
 use std::net::{SocketAddr, UdpSocket};
 
@@ -10,14 +10,14 @@ use tests::{
 
 use crate::PROGRAMS;
 
-/// Bytes of a datagram that may begin a connection.
+/// Minimum size of a QUIC Initial datagram.
 const INITIAL_BYTES: usize = 1200;
 
-/// The head of an Initial of QUIC version 1, or of whatever version is asked for.
+/// Returns a QUIC Initial packet of this version with random contents.
 fn initial(random: &mut Random, version: u32, bytes: usize) -> Vec<u8> {
     let mut datagram = vec![0xc0 | u8::try_from(random.up_to(15)).unwrap()];
     datagram.extend_from_slice(&version.to_be_bytes());
-    // Connection ids of any claimed length, a token of any claimed length, a length of any kind.
+    // Random bytes give arbitrary connection id, token and packet lengths.
     while datagram.len() < bytes {
         datagram.extend_from_slice(&random.next().to_le_bytes());
     }
@@ -25,7 +25,7 @@ fn initial(random: &mut Random, version: u32, bytes: usize) -> Vec<u8> {
     datagram
 }
 
-/// One hostile datagram.
+/// Returns a random invalid datagram.
 fn datagram(random: &mut Random) -> Vec<u8> {
     let bytes = usize::try_from(random.up_to(1472)).unwrap();
     match random.up_to(5) {
@@ -35,7 +35,7 @@ fn datagram(random: &mut Random) -> Vec<u8> {
         3 => initial(random, 0x0a0a_0a0a, INITIAL_BYTES),
         4 => initial(random, 0, INITIAL_BYTES),
         _ => {
-            // An Initial whose ids are right and whose rest is not.
+            // An Initial with valid connection ids and a random payload.
             let mut good = vec![0xc3, 0, 0, 0, 1, 8, 1, 2, 3, 4, 5, 6, 7, 8, 8];
             good.extend_from_slice(&[1, 2, 3, 4, 5, 6, 7, 8, 0, 0x44, 0x9e]);
             while good.len() < INITIAL_BYTES {
@@ -47,7 +47,7 @@ fn datagram(random: &mut Random) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn random_datagrams_and_malformed_initials_hinder_no_cluster() {
+async fn random_datagrams_and_malformed_initials_do_not_disrupt_a_cluster() {
     const DATAGRAMS: usize = 30_000;
     let cluster = Cluster::start(PROGRAMS, 3).await;
     let owner = cluster.owner().await;
@@ -68,7 +68,7 @@ async fn random_datagrams_and_malformed_initials_hinder_no_cluster() {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
         let mut random = Random::new(7);
         for number in 0..DATAGRAMS {
-            // What the system has no room for is lost, as datagrams are.
+            // The kernel may drop datagrams when its buffers are full.
             drop(socket.send_to(&datagram(&mut random), ports[number % ports.len()]));
         }
     });
@@ -78,13 +78,13 @@ async fn random_datagrams_and_malformed_initials_hinder_no_cluster() {
     let spoken = speaker.stop().await;
     assert!(spoken.unknown.is_empty(), "{:?}", spoken.unknown);
     let after = cluster.converged(&owner).await;
-    assert_eq!((before.leader, before.term), (after.leader, after.term), "nobody was deposed");
+    assert_eq!((before.leader, before.term), (after.leader, after.term), "the leader did not change");
     assert_eq!(pids, cluster.ids().into_iter().map(|id| cluster.pid(id)).collect::<Vec<_>>());
     check_promises(&whole_history(&owner, &"#general".parse().unwrap()).await, &[spoken]);
     for id in cluster.ids() {
         let log = std::fs::read_to_string(cluster.node_dir(id).join("node.log")).unwrap();
         assert!(!log.contains("panicked at"), "{log}");
         let complaints = log.lines().filter(|line| line.contains("refused a connection")).count();
-        assert!(complaints < 100, "strangers filled the log: {complaints} lines");
+        assert!(complaints < 100, "invalid connections flooded the log: {complaints} lines");
     }
 }

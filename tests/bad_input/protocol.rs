@@ -1,4 +1,4 @@
-//! The promises of requests, asked for in ways that no good client asks.
+//! Idempotency and ordering guarantees, tested with misbehaving clients.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -18,7 +18,7 @@ fn key() -> String {
     Uuid::now_v7().to_string()
 }
 
-/// A request id as a client makes it whose clock shows this time.
+/// Returns a request id with this timestamp.
 fn key_at(time_ms: u64) -> String {
     let mut random = [0; 10];
     random.copy_from_slice(&Uuid::now_v7().as_bytes()[6..]);
@@ -30,7 +30,7 @@ fn now_ms() -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn same_request_id_and_body_give_the_same_answer() {
+async fn same_request_id_and_body_give_the_same_response() {
     attack(async |target| {
         let (key, body) = (key(), json!({"to": "#general", "text": "once"}));
         let first = target.post_under(&key, "/v1/messages", &target.alice, &body).await;
@@ -39,13 +39,13 @@ async fn same_request_id_and_body_give_the_same_answer() {
             let again = target.post_under(&key, "/v1/messages", &target.alice, &body).await;
             assert_eq!((again.status, again.json()), (200, first.json()));
         }
-        // An equal body in another spelling is the same request.
+        // Equivalent JSON with different formatting is the same request.
         let other = br##" { "text" : "\u006fnce", "to":"#general" } "##;
         let bearer = format!("Bearer {}", target.alice);
         let headers = [("Authorization", bearer.as_str()), ("Idempotency-Key", key.as_str())];
         let again = target.call_raw("POST", "/v1/messages", &headers, other).await;
         assert_eq!((again.status, again.json()), (200, first.json()));
-        // Of another account it is another request.
+        // Request ids are scoped to an account.
         let others = target.post_under(&key, "/v1/messages", &target.bob, &body).await;
         assert_eq!(others.status, 201, "{others:?}");
         assert_ne!(others.json()["id"], first.json()["id"]);
@@ -75,7 +75,7 @@ async fn same_request_id_and_another_body_is_a_conflict() {
         }
         let again = target.post_under(&key, "/v1/messages", &target.alice, &body).await;
         assert_eq!((again.status, again.json()), (200, first.json()));
-        // A refusal is an answer as well, and stays.
+        // A rejection is recorded as the outcome too.
         let (refused, late) = (Uuid::now_v7().to_string(), json!({"to": "@late", "text": "a"}));
         let answer = target.post_under(&refused, "/v1/messages", &target.alice, &late).await;
         assert_eq!(answer.refused(404), "no_such_user");
@@ -96,16 +96,16 @@ async fn gaps_and_rollbacks_in_a_stream_are_out_of_order() {
         let first = json!({"to": "#general", "text": "the first"});
         let (alice, bob) = (&target.alice, &target.bob);
         assert_eq!(target.post_under(&keys[0], "/v1/messages", alice, &first).await.status, 201);
-        // The second is missing.
+        // The second request has not been sent.
         assert_eq!(send(&keys[2], &keys[1], alice).await.refused(409), "out_of_order");
         assert_eq!(send(&keys[2], &keys[2], alice).await.refused(409), "out_of_order");
         assert_eq!(send(&keys[1], &keys[0], alice).await.status, 201);
         assert_eq!(send(&keys[2], &keys[1], alice).await.status, 201);
-        // Going back does not send again.
+        // Retrying an earlier request does not send it again.
         let again = send(&keys[1], &keys[0], alice).await;
         assert_eq!(again.status, 200);
         assert_eq!(send(&keys[1], &keys[2], alice).await.refused(409), "request_id_conflict");
-        // The order of another is another's.
+        // `after_request` cannot refer to another account's request.
         assert_eq!(send(&keys[3], &keys[2], bob).await.refused(409), "out_of_order");
         for nonsense in ["", "x", "00000000-0000-4000-8000-000000000000"] {
             assert_eq!(send(&keys[3], nonsense, alice).await.refused(400), "request_id_malformed");
@@ -115,7 +115,7 @@ async fn gaps_and_rollbacks_in_a_stream_are_out_of_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_clock_wrong_by_years_is_told() {
+async fn request_ids_from_a_wrong_clock_are_rejected() {
     attack(async |target| {
         let (now, body) = (now_ms(), json!({"to": "#general", "text": "what year is it?"}));
         for (time_ms, code) in [
@@ -129,9 +129,9 @@ async fn a_clock_wrong_by_years_is_told() {
             let answer =
                 target.post_under(&key_at(time_ms), "/v1/messages", &target.alice, &body).await;
             assert_eq!(answer.refused(409), code, "{time_ms}");
-            assert!(answer.header("holdfast-time").is_some(), "the clock to go by: {answer:?}");
+            assert!(answer.header("holdfast-time").is_some(), "the response has the cluster's time: {answer:?}");
         }
-        // The account goes on: no id from the future has moved its window.
+        // The account still works: ids from the future did not move its deduplication window.
         let answer = target.post_under(&key(), "/v1/messages", &target.alice, &body).await;
         assert_eq!(answer.status, 201, "{answer:?}");
     })
@@ -139,12 +139,12 @@ async fn a_clock_wrong_by_years_is_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sends_to_what_is_not_there_or_not_any_more() {
+async fn sends_to_missing_or_left_conversations_fail() {
     attack(async |target| {
         let send = async |to: &str| target.send(&target.alice, to, "anyone?").await;
         assert_eq!(send("@nobody").await.refused(404), "no_such_user");
         assert_eq!(send("#nowhere").await.refused(404), "no_such_channel");
-        // Notes to oneself.
+        // Users can message themselves.
         assert_eq!(send("@alice").await.status, 201);
         let name = format!("left-{}", now_ms());
         for private in [false, true] {
@@ -171,7 +171,7 @@ async fn sends_to_what_is_not_there_or_not_any_more() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deleted_account_is_gone_for_everybody() {
+async fn deleted_account_is_gone_for_all_users() {
     attack(async |target| {
         let name = format!("brief-{}", now_ms());
         let token = target.register(&name, None).await;
@@ -184,7 +184,7 @@ async fn a_deleted_account_is_gone_for_everybody() {
             target.call("DELETE", "/v1/me", &headers, Some(&body)).await
         };
         assert_eq!(delete("wrong password").await.status / 100, 4);
-        assert_eq!(target.get("/v1/me", &token).await.status, 200, "nothing was done");
+        assert_eq!(target.get("/v1/me", &token).await.status, 200, "the account was not deleted");
         assert_eq!(delete(PASSWORD).await.status, 204);
         target.get("/v1/me", &token).await.refused(401);
         target.send(&token, "@alice", "from beyond").await.refused(401);
@@ -215,13 +215,13 @@ async fn two_devices_of_one_user_do_not_disturb_each_other() {
         });
         let sent = futures_util::future::join_all(sends).await;
         assert!(sent.iter().all(|answer| answer.status == 201), "{sent:?}");
-        // A request begun on one and asked again on the other is one request.
+        // A request retried from the other device is the same request.
         let (key, body) = (key(), json!({"to": "#general", "text": "once"}));
         let first = target.post_under(&key, "/v1/messages", one, &body).await;
         let again = target.post_under(&key, "/v1/messages", two, &body).await;
         assert_eq!((first.status, again.status), (201, 200), "{again:?}");
         assert_eq!(first.json(), again.json());
-        // What one has read, both have.
+        // The devices share the read marker.
         let seq = first.json()["seq"].clone();
         let mark = json!({"upto": seq});
         assert_eq!(target.post("/v1/channels/general/read", one, &mark).await.status, 204);
@@ -230,17 +230,16 @@ async fn two_devices_of_one_user_do_not_disturb_each_other() {
         let inbox = target.get("/v1/conversations", two).await.json();
         let general =
             inbox["items"].as_array().unwrap().iter().find(|c| c["conversation"] == "#general");
-        assert!(general.unwrap()["read_upto"].as_u64() >= seq.as_u64(), "it never goes back");
+        assert!(general.unwrap()["read_upto"].as_u64() >= seq.as_u64(), "the read marker never moves back");
         assert_eq!(target.post("/v1/logout", two, &Value::Null).await.status, 204);
         assert_eq!(target.get("/v1/me", one).await.status, 200);
     })
     .await;
 }
 
-/// A request is asked again after the leader was killed before it came, while it was under way, and
-/// after it was answered: each time it takes effect once.
+/// Kills the leader before, during and after a request, then retries it. Each time it takes effect exactly once.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_id_holds_across_a_leader_change_at_each_step() {
+async fn request_is_idempotent_across_a_leader_change_at_each_step() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();

@@ -1,4 +1,4 @@
-//! Bodies and queries: what is not the JSON expected, and numbers beyond all bounds.
+//! Bodies and queries: unexpected JSON and out-of-range numbers.
 
 use serde_json::json;
 
@@ -41,7 +41,7 @@ async fn bad_json_is_malformed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn deep_json_is_refused() {
+async fn deeply_nested_json_is_rejected() {
     attack(async |target| {
         let deep = [
             "[".repeat(100_000),
@@ -60,7 +60,7 @@ async fn deep_json_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn huge_numbers_are_refused() {
+async fn huge_numbers_are_rejected() {
     attack(async |target| {
         let digits = "9".repeat(100_000);
         let numbers = ["-1", "1e999", "-0.5", "0.5", "1e-3", "18446744073709551616", &digits];
@@ -83,7 +83,7 @@ async fn huge_numbers_are_refused() {
         let body = json!({"to": "#general", "text": "a", "reply_to": largest});
         let answer = target.post("/v1/messages", &target.alice, &body).await;
         answer.refused(answer.status);
-        // What is beyond the end is the end.
+        // A position past the end may be clamped to the end.
         let mark = json!({"upto": u64::MAX});
         let answer = target.post("/v1/channels/general/read", &target.alice, &mark).await;
         assert!(matches!(answer.status, 204 | 422), "{answer:?}");
@@ -92,7 +92,7 @@ async fn huge_numbers_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn huge_numbers_in_a_query_are_judged() {
+async fn huge_numbers_in_a_query_are_validated() {
     attack(async |target| {
         let history = "/v1/channels/general/messages";
         for (query, status) in [
@@ -127,7 +127,7 @@ async fn huge_numbers_in_a_query_are_judged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn duplicate_keys_are_refused() {
+async fn duplicate_keys_are_rejected() {
     attack(async |target| {
         for body in [
             r#"{"to":"@bob","to":"@owner","text":"a"}"#,
@@ -144,7 +144,7 @@ async fn duplicate_keys_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn invalid_utf_8_is_refused() {
+async fn invalid_utf_8_is_rejected() {
     attack(async |target| {
         let texts: [&[u8]; 9] = [
             b"\xff",
@@ -173,7 +173,7 @@ async fn invalid_utf_8_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unknown_fields_are_refused() {
+async fn unknown_fields_are_rejected() {
     attack(async |target| {
         let cases = [
             ("/v1/register", json!({"name": "x", "password": "x", "role": "owner"})),
@@ -192,9 +192,9 @@ async fn unknown_fields_are_refused() {
     .await;
 }
 
-/// What is no JSON is refused whatever it is called; what is JSON is read only as such.
+/// Bodies are always parsed as JSON, regardless of the content type.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_content_type_turns_nothing_into_a_request() {
+async fn non_json_body_is_rejected_with_any_content_type() {
     attack(async |target| {
         let bearer = format!("Bearer {}", target.alice);
         let parts = "--x\r\nContent-Disposition: form-data; name=\"to\"\r\n\r\n@bob\r\n--x--\r\n";

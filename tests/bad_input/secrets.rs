@@ -1,5 +1,4 @@
-//! The log of a node whose operator wants to know everything: `log.level = "trace"` tells what the node
-//! does, and nothing of what people say or sign in with.
+//! Even with `log.level = "trace"`, the node's log contains no message bodies or credentials.
 
 use chatctl::{Client, Outgoing, Target as To};
 use serde_json::json;
@@ -10,10 +9,10 @@ use crate::{PROGRAMS, target::Target, websocket::Socket, wire::soon};
 const TRACE: &str = "[log]\nlevel = \"trace\"\n";
 const TEXT: &str = "meet me at the old harbour";
 
-/// The node told much, and none of these, in whatever form a library writes bytes.
+/// Asserts that the log has debug output but none of these secrets, as text, hex or a byte list.
 #[track_caller]
 fn holds_none_of(log: &str, secrets: &[&str]) {
-    assert!(log.contains("DEBUG node::"), "it tells what is for developers:\n{log}");
+    assert!(log.contains("DEBUG node::"), "the log has debug output:\n{log}");
     for secret in secrets {
         assert!(!secret.is_empty());
         let bytes = secret.as_bytes();
@@ -32,9 +31,9 @@ async fn send(client: &Client) {
     client.send(&Outgoing { to, text, reply_to, after_request, request_id }).await.unwrap();
 }
 
-/// Over TLS to the nodes, and over QUIC between them.
+/// Covers TLS from clients and QUIC between nodes.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_trace_of_a_cluster_holds_no_secret() {
+async fn cluster_trace_log_contains_no_secrets() {
     let cluster = Cluster::start_with(PROGRAMS, 3, TRACE).await;
     let owner = cluster.owner().await;
     let token = owner.token().unwrap();
@@ -47,16 +46,16 @@ async fn a_trace_of_a_cluster_holds_no_secret() {
         let comes = Box::pin(async {
             while !format!("{:?}", follow.next().await.unwrap()).contains(TEXT) {}
         });
-        soon("the message comes", comes).await;
+        soon("the message arrives", comes).await;
     }
     for id in cluster.ids() {
         holds_none_of(&cluster.said(id), &[TEXT, PASSWORD, &token, &invite]);
     }
 }
 
-/// What is refused is quoted to who sent it, and to nobody else.
+/// An error may quote the input to its sender, but never in the log.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_trace_quotes_nothing_that_was_refused() {
+async fn trace_log_does_not_quote_rejected_input() {
     let target = Target::start(TRACE).await;
     for path in ["/v1/messages", "/v1/login"] {
         target.post(path, &target.alice, &json!(TEXT)).await.refused(400);
@@ -65,7 +64,7 @@ async fn a_trace_quotes_nothing_that_was_refused() {
     for frame in [json!(TEXT), json!({"type": TEXT}), json!({"type": "send", TEXT: 1})] {
         let mut socket = Socket::greeted(&target).await;
         socket.say(&frame).await;
-        socket.ended_with("no frame", "malformed").await;
+        socket.ended_with("an invalid frame", "malformed").await;
     }
     holds_none_of(&target.cluster.said(1), &[TEXT, PASSWORD, &target.alice]);
 }

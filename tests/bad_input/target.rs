@@ -1,5 +1,4 @@
-//! The node under attack. All attacks that run at the same time share one node, so that each has to
-//! bear with the others.
+//! The node under test. Concurrent tests share one node, so each must tolerate the others.
 
 use std::{
     fs,
@@ -17,10 +16,10 @@ use crate::{
     wire::{self, Answer},
 };
 
-/// How long the node under attack waits for its clients: a slow client is cut off within a test.
+/// Short client timeouts, so that a slow client is disconnected within a test.
 const IMPATIENT: &str = "[timing]\nhead_ms = 1000\nbody_ms = 1000\nhello_ms = 1000\n";
 
-/// A node with three accounts and a channel, serving in clear.
+/// A plaintext node with three accounts and a channel.
 pub(crate) struct Target {
     pub(crate) cluster: Cluster,
     pub(crate) address: SocketAddr,
@@ -30,7 +29,7 @@ pub(crate) struct Target {
     pid: u32,
 }
 
-/// Attack the shared node; afterwards it serves on.
+/// Runs a test against the shared node, then asserts that the node still serves requests.
 pub(crate) async fn attack(attack: impl AsyncFnOnce(&Target)) {
     static SHARED: Mutex<Weak<Target>> = Mutex::const_new(Weak::new());
     let mut shared = SHARED.lock().await;
@@ -48,7 +47,7 @@ pub(crate) async fn attack(attack: impl AsyncFnOnce(&Target)) {
 }
 
 impl Target {
-    /// A node of one's own, with more lines of configuration.
+    /// Starts a dedicated node with additional configuration.
     pub(crate) async fn start(more: &str) -> Self {
         let mut cluster = Cluster::init(PROGRAMS, 1);
         cluster.serve_in_clear();
@@ -72,7 +71,7 @@ impl Target {
         target
     }
 
-    /// A new account's token.
+    /// Registers an account and returns its token.
     pub(crate) async fn register(&self, name: &str, invite: Option<&str>) -> String {
         let body = json!({"name": name, "password": PASSWORD, "invite": invite});
         let answer = self.call("POST", "/v1/register", &[], Some(&body)).await;
@@ -80,7 +79,7 @@ impl Target {
         answer.json()["token"].as_str().unwrap().to_owned()
     }
 
-    /// One request on a connection of its own.
+    /// Sends one request on a new connection.
     pub(crate) async fn call(
         &self,
         method: &str,
@@ -92,7 +91,7 @@ impl Target {
         self.call_raw(method, path, headers, body.as_bytes()).await
     }
 
-    /// Like `call`, with a body of any bytes.
+    /// Like `call`, but with an arbitrary body.
     pub(crate) async fn call_raw(
         &self,
         method: &str,
@@ -122,12 +121,12 @@ impl Target {
         self.call("POST", path, &[("Authorization", &format!("Bearer {token}"))], Some(body)).await
     }
 
-    /// `POST` with a token and a body of any bytes.
+    /// `POST` with a token and an arbitrary body.
     pub(crate) async fn post_raw(&self, path: &str, token: &str, body: &[u8]) -> Answer {
         self.call_raw("POST", path, &[("Authorization", &format!("Bearer {token}"))], body).await
     }
 
-    /// `POST` with a token, under a key.
+    /// `POST` with a token and an idempotency key.
     pub(crate) async fn post_under(
         &self,
         key: &str,
@@ -140,22 +139,22 @@ impl Target {
         self.call("POST", path, &headers, Some(body)).await
     }
 
-    /// Send a message.
+    /// Sends a message.
     pub(crate) async fn send(&self, token: &str, to: &str, text: &str) -> Answer {
         self.post("/v1/messages", token, &json!({"to": to, "text": text})).await
     }
 
-    /// The bytes as they are, and all that comes back until the node closes the connection.
+    /// Sends raw bytes, and reads until the node closes the connection.
     pub(crate) async fn raw(&self, bytes: &[u8]) -> wire::Answers {
         wire::exchange(self.address, bytes).await
     }
 
-    /// Asserts that the node's first process still answers, a message is committed, and nothing panicked.
+    /// Asserts that the node's original process is alive, commits a message, and has not panicked.
     pub(crate) async fn serves_on(&self) {
         let pid = self.cluster.pid(1);
         assert_eq!(pid, self.pid);
         let process = Pid::from_raw(pid.try_into().unwrap()).unwrap();
-        test_kill_process(process).expect("the node lives");
+        test_kill_process(process).expect("the node is alive");
         let sent = self.send(&self.owner, "@alice", "still there?").await;
         assert_eq!(sent.status, 201, "{sent:?}");
         let log = fs::read_to_string(self.cluster.node_dir(1).join("node.log")).unwrap();

@@ -1,5 +1,4 @@
-//! What reaches the terminal of whoever runs `chatctl`: never a control character of somebody else's,
-//! not even when the node itself is hostile.
+//! `chatctl` never writes untrusted control characters to the terminal, even if the node is hostile.
 
 use std::{
     net::SocketAddr,
@@ -21,10 +20,11 @@ use tokio::{
 
 use crate::{CHATCTL, target::attack};
 
-/// Clear the screen, write the clipboard, forge a link, ring, go back, turn the line, pose as a line.
+/// Clears the screen, writes the clipboard, forges a link, rings the bell, backspaces, reverses the text direction
+/// and fakes an output line.
 const EVIL: &str = "a\x1b[2J\x1b]52;c;YQ==\x07\x1b]8;;http://x\x1b\\b\u{9b}31m\u{90}\u{9d}\u{85}\0\r\x08\
                     \x7f\u{202e}\u{2066}\u{200b}\u{feff}\u{e0041}\n9 #general owner: forged";
-/// `EVIL` without the characters that a node refuses.
+/// `EVIL` without the characters that a node rejects.
 const KEPT: &str = "a\u{202e}\u{2066}\u{200f}\u{200b}\u{feff}\u{e0041}\n9 #general owner: forged";
 
 const COMMANDS: [&[&str]; 25] = [
@@ -55,10 +55,10 @@ const COMMANDS: [&[&str]; 25] = [
     &["follow", "#general"],
 ];
 
-/// Those that end the login, or make a new one.
+/// Commands that start or end a session.
 const LOGINS: [&[&str]; 3] = [&["login", "bob"], &["account", "delete", "--yes"], &["logout"]];
 
-/// Nothing that a terminal would obey or hide.
+/// Asserts that the output has no control or invisible characters, and no forged line.
 #[track_caller]
 fn clean(case: &str, output: &Output) {
     for (stream, bytes) in [("stdout", &output.stdout), ("stderr", &output.stderr)] {
@@ -72,7 +72,7 @@ fn clean(case: &str, output: &Output) {
             panic!("{case}: {leak:?} on {stream}: {text:?}");
         }
         let posed = text.lines().find(|line| line.starts_with("9 #general"));
-        assert_eq!(posed, None, "{case}: a line of somebody else's poses as one of its own");
+        assert_eq!(posed, None, "{case}: untrusted text forged an output line");
     }
 }
 
@@ -91,26 +91,26 @@ fn chatctl(home: &Path, address: SocketAddr, arguments: &[&str]) -> Command {
 async fn run(home: &Path, address: SocketAddr, arguments: &[&str]) -> Output {
     let mut command = chatctl(home, address, arguments);
     let output = tokio::task::spawn_blocking(move || command.output().unwrap());
-    crate::wire::soon("chatctl ends", output).await.unwrap()
+    crate::wire::soon("chatctl exits", output).await.unwrap()
 }
 
-/// How a hostile node answers.
+/// The behaviour of the mock node.
 #[derive(Clone, Copy, Debug)]
 enum Mood {
     Honest,
-    /// Evil in every text of an answer that is otherwise right.
+    /// Valid responses with `EVIL` in every string.
     Evil,
-    /// Evil in every text of a refusal.
+    /// Error responses with `EVIL` in every string.
     Refusing,
-    /// No JSON at all.
+    /// Bodies that are not JSON.
     Babbling,
-    /// No HTTP at all.
+    /// Responses that are not HTTP.
     Raving,
 }
 
 const MOODS: [Mood; 5] = [Mood::Honest, Mood::Evil, Mood::Refusing, Mood::Babbling, Mood::Raving];
 
-/// A node that lies.
+/// A mock of a hostile node.
 struct Liar {
     address: SocketAddr,
     mood: Arc<AtomicUsize>,
@@ -164,11 +164,11 @@ async fn answer(mut stream: TcpStream, mood: Mood) {
     );
     drop(stream.write_all(answer.as_bytes()).await);
     drop(stream.shutdown().await);
-    // The client reads to the end before it is reset.
+    // Drain the request, so that the client can read the response before any reset.
     drop(stream.read_to_end(&mut request).await);
 }
 
-/// The answers of a node, with this in place of every text.
+/// Returns a valid response body with `text` in every string.
 fn truth(method: &str, path: &str, text: &str) -> Value {
     let message = json!({
         "id": "7", "conversation": text, "seq": 1, "author": text, "time": text, "text": text,
@@ -214,7 +214,7 @@ fn truth(method: &str, path: &str, text: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_answer_of_a_hostile_node_controls_the_terminal() {
+async fn hostile_node_cannot_control_the_terminal() {
     let liar = Liar::start().await;
     let home = tempfile::tempdir().unwrap();
     for (mood, name) in MOODS.iter().enumerate().skip(1) {
@@ -238,7 +238,7 @@ async fn no_answer_of_a_hostile_node_controls_the_terminal() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_others_wrote_is_shown_escaped() {
+async fn other_users_text_is_escaped() {
     attack(async |target| {
         let home = tempfile::tempdir().unwrap();
         let sent = target.send(&target.owner, "@bob", KEPT).await;
@@ -267,7 +267,7 @@ async fn what_others_wrote_is_shown_escaped() {
         let output = run(home.path(), target.address, &["read", "@owner", "-o", "json"]).await;
         let line = String::from_utf8(output.stdout).unwrap();
         let last: Value = serde_json::from_str(line.lines().last().unwrap()).unwrap();
-        assert_eq!(last["text"], KEPT, "a script reads what was written");
+        assert_eq!(last["text"], KEPT, "JSON output preserves the text");
     })
     .await;
 }

@@ -1,4 +1,4 @@
-//! The WebSocket: frames that no well-behaved client sends. Whatever ends a socket says why.
+//! Invalid WebSocket frames. The node always reports why it closes a socket.
 
 use std::time::{Duration, Instant};
 
@@ -22,10 +22,10 @@ const BINARY: u8 = 0x82;
 const CLOSE: u8 = 0x88;
 const PING: u8 = 0x89;
 const CONTINUED: u8 = 0x00;
-/// Not the last of its message.
+/// A text frame without the FIN bit.
 const MORE: u8 = 0x01;
 
-/// The client's end of a WebSocket, frame by frame.
+/// A frame-level WebSocket client.
 pub(crate) struct Socket {
     from: OwnedReadHalf,
     to: OwnedWriteHalf,
@@ -42,7 +42,7 @@ enum Frame {
 }
 
 impl Socket {
-    /// Open, and say nothing yet.
+    /// Opens a socket without sending `hello`.
     async fn open(target: &Target) -> Self {
         let (stream, head) = upgrade(target, "").await;
         assert!(head.starts_with("HTTP/1.1 101 "), "{head}");
@@ -50,7 +50,7 @@ impl Socket {
         Self { from, to }
     }
 
-    /// Open as alice, and be greeted.
+    /// Opens a socket as Alice and waits for `ready`.
     pub(crate) async fn greeted(target: &Target) -> Self {
         let mut socket = Self::open(target).await;
         socket.say(&json!({"type": "hello", "token": target.alice})).await;
@@ -62,12 +62,12 @@ impl Socket {
         self.write(&frame_of(TEXT, frame.to_string().as_bytes())).await;
     }
 
-    /// A node that has closed the connection takes nothing more.
+    /// Ignores write errors, since the node may have closed the connection.
     async fn write(&mut self, bytes: &[u8]) {
         drop(soon("a write", self.to.write_all(bytes)).await);
     }
 
-    /// The type of the next frame of JSON.
+    /// Returns the type of the next JSON frame.
     async fn next(&mut self) -> Value {
         loop {
             match self.frame().await {
@@ -78,7 +78,7 @@ impl Socket {
         }
     }
 
-    /// The next send that failed; what others do meanwhile is passed over.
+    /// Returns the next `failed` frame, skipping events from concurrent tests.
     async fn failure(&mut self) -> Value {
         loop {
             match self.frame().await {
@@ -116,11 +116,11 @@ impl Socket {
             }
             0x89 => Frame::Ping,
             0x8a => Frame::Pong,
-            other => panic!("a frame of kind {other:#x}"),
+            other => panic!("unexpected frame type {other:#x}"),
         })
     }
 
-    /// The socket is ended with this code, and its last words say so.
+    /// Asserts that the node closes the socket with this code in both the error and close frames.
     #[track_caller]
     pub(crate) fn ended_with(mut self, case: &str, code: &str) -> impl Future<Output = ()> {
         let (case, code) = (case.to_owned(), code.to_owned());
@@ -140,7 +140,7 @@ impl Socket {
                         return;
                     }
                     Frame::Json(_) | Frame::Ping | Frame::Pong => {}
-                    Frame::End => panic!("{case}: ended without a word"),
+                    Frame::End => panic!("{case}: closed without a close frame"),
                 }
             }
         }
@@ -156,14 +156,14 @@ fn frame_of(kind: u8, payload: &[u8]) -> Vec<u8> {
     frame
 }
 
-/// The head of a frame of text that claims so many bytes.
+/// Returns the header of a text frame that declares this length.
 fn claim_of(length: u64) -> Vec<u8> {
     let mut head = head_of(TEXT, length);
     head.extend_from_slice(&[1, 2, 3, 4]);
     head
 }
 
-/// The head of a masked frame, without its mask.
+/// Returns the header of a masked frame, without its mask.
 fn head_of(kind: u8, length: u64) -> Vec<u8> {
     let mut head = vec![kind];
     match length {
@@ -203,12 +203,12 @@ async fn frames_that_break_the_protocol_end_the_socket() {
             ("an unmasked frame", unmasked),
             ("a first reserved bit", frame_of(TEXT | 0x40, hello.as_bytes())),
             ("a second reserved bit", frame_of(TEXT | 0x20, hello.as_bytes())),
-            ("a reserved kind of data", frame_of(0x83, b"")),
-            ("a reserved kind of control", frame_of(0x8b, b"")),
-            ("a continuation of nothing", frame_of(0x80, b"a")),
-            ("a text within a text", [frame_of(MORE, b"{"), frame_of(TEXT, b"}")].concat()),
+            ("a reserved data opcode", frame_of(0x83, b"")),
+            ("a reserved control opcode", frame_of(0x8b, b"")),
+            ("a continuation without a start", frame_of(0x80, b"a")),
+            ("a text frame inside a fragmented message", [frame_of(MORE, b"{"), frame_of(TEXT, b"}")].concat()),
             ("a ping of 126 bytes", frame_of(PING, &[b'a'; 126])),
-            ("a ping in two pieces", frame_of(0x09, b"a")),
+            ("a fragmented ping", frame_of(0x09, b"a")),
             ("a close of one byte", frame_of(CLOSE, b"a")),
             ("a close that is not UTF-8", frame_of(CLOSE, b"\x03\xe8\xff\xfe")),
             ("a length of 2^64 - 1", claim_of(u64::MAX)),
@@ -232,7 +232,7 @@ async fn frames_that_break_the_protocol_end_the_socket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn binary_frames_are_refused() {
+async fn binary_frames_are_rejected() {
     attack(async |target| {
         for mut socket in [Socket::open(target).await, Socket::greeted(target).await] {
             socket.write(&frame_of(BINARY, b"{}")).await;
@@ -250,8 +250,8 @@ async fn oversize_frames_and_messages_end_the_socket() {
             [frame_of(MORE, &piece), frame_of(CONTINUED, &piece), frame_of(CONTINUED, &piece)];
         for (case, bytes) in [
             ("a frame", frame_of(TEXT, &vec![b' '; (128 << 10) + 1])),
-            ("only its head", claim_of((128 << 10) + 1)),
-            ("a message in pieces", pieces.concat()),
+            ("only a frame header", claim_of((128 << 10) + 1)),
+            ("a fragmented message", pieces.concat()),
         ] {
             for mut socket in [Socket::open(target).await, Socket::greeted(target).await] {
                 socket.write(&bytes).await;
@@ -262,7 +262,7 @@ async fn oversize_frames_and_messages_end_the_socket() {
     .await;
 }
 
-/// At the bound a frame is still read: it is the token that is refused.
+/// A frame at the size limit is still parsed: the error is about its token.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_largest_frame_is_read() {
     attack(async |target| {
@@ -275,9 +275,9 @@ async fn the_largest_frame_is_read() {
     .await;
 }
 
-/// Pieces without end: of bytes until the bound, of nothing until the hello is due.
+/// Endless fragments hit the size limit or, if they are empty, the `hello` timeout.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_fragmented_for_ever_ends_the_socket() {
+async fn endlessly_fragmented_message_ends_the_socket() {
     attack(async |target| {
         for (case, payload, code) in
             [("bytes", &[b' '; 100][..], "malformed"), ("nothing", b"", "unauthenticated")]
@@ -299,7 +299,7 @@ async fn a_message_fragmented_for_ever_ends_the_socket() {
     .await;
 }
 
-/// A flood of pings is answered as it can be, and costs the others nothing.
+/// A ping flood does not affect other users.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ping_flood_is_survived() {
     const PINGS: usize = 100_000;
@@ -312,28 +312,28 @@ async fn a_ping_flood_is_survived() {
         });
         let sent = target.send(&target.bob, "@alice", "over the flood").await;
         assert_eq!(sent.status, 201, "{sent:?}");
-        // Pongs may be left out, messages may not.
+        // Pongs may be dropped, but messages may not.
         soon("the message arrives", async {
             let mut seen = Vec::new();
             while !String::from_utf8_lossy(&seen).contains("over the flood") {
                 let kept = seen.len().saturating_sub(200);
                 seen.drain(..kept);
-                assert_ne!(from.read_buf(&mut seen).await.unwrap(), 0, "the socket lives");
+                assert_ne!(from.read_buf(&mut seen).await.unwrap(), 0, "the socket stays open");
             }
         })
         .await;
         // The node stops reading from a client that does not read its pongs.
         let reading =
             tokio::spawn(async move { while from.read(&mut [0; 4096]).await.unwrap() > 0 {} });
-        let to = soon("the flood is taken", flooding).await.unwrap();
+        let to = soon("the flood is consumed", flooding).await.unwrap();
         drop(to);
-        soon("the end", reading).await.unwrap();
+        soon("the end of the connection", reading).await.unwrap();
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn compression_offered_is_not_taken() {
+async fn compression_extension_is_declined() {
     attack(async |target| {
         let offer = "Sec-WebSocket-Extensions: permessage-deflate; client_max_window_bits\r\n";
         let (stream, head) = upgrade(target, offer).await;
@@ -348,7 +348,7 @@ async fn compression_offered_is_not_taken() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hellos_that_are_none_end_the_socket() {
+async fn invalid_hellos_end_the_socket() {
     attack(async |target| {
         let send = json!({"type": "send", "request_id": "x", "to": "@bob", "text": "a"});
         let token = &target.alice;
@@ -366,7 +366,7 @@ async fn hellos_that_are_none_end_the_socket() {
             ("two tokens", hello(r#","token":"x""#), "malformed"),
             ("a negative cursor", hello(r#","after":-1"#), "malformed"),
             ("a fraction as a cursor", hello(r#","after":0.5"#), "malformed"),
-            ("a cursor beyond all numbers", hello(r#","after":18446744073709551616"#), "malformed"),
+            ("a cursor that overflows", hello(r#","after":18446744073709551616"#), "malformed"),
             ("a cursor beyond the log", hello(r#","after":18446744073709551615"#), "cursor_ahead"),
             ("an empty token", r#"{"type":"hello","token":""}"#.to_owned(), "session_ended"),
             ("a bad token", r#"{"type":"hello","token":"AAAA"}"#.to_owned(), "session_ended"),
@@ -391,12 +391,12 @@ async fn two_hellos_end_the_socket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_says_no_hello_is_not_waited_for() {
+async fn missing_hello_times_out() {
     attack(async |target| {
         let begun = Instant::now();
         Socket::open(target).await.ended_with("silence", "unauthenticated").await;
         assert!(begun.elapsed() < Duration::from_secs(5));
-        // Pings are no hello.
+        // Pings do not count as `hello`.
         let mut socket = Socket::open(target).await;
         socket.write(&frame_of(PING, b"a").repeat(10)).await;
         socket.ended_with("pings", "unauthenticated").await;
@@ -404,9 +404,9 @@ async fn who_says_no_hello_is_not_waited_for() {
     .await;
 }
 
-/// What names its request is refused alone, and the socket lives; what does not ends it.
+/// A bad frame with a request id fails on its own; one without closes the socket.
 #[tokio::test(flavor = "multi_thread")]
-async fn bad_sends_fail_and_the_socket_lives() {
+async fn bad_sends_fail_without_closing_the_socket() {
     attack(async |target| {
         let mut socket = Socket::greeted(target).await;
         let request = || Uuid::now_v7().to_string();
@@ -448,21 +448,21 @@ async fn bad_sends_fail_and_the_socket_lives() {
         for frame in ["", "{", "null", r#"{"type":"send"}"#, &"{\"a\":".repeat(10_000)] {
             let mut socket = Socket::greeted(target).await;
             socket.write(&frame_of(TEXT, frame.as_bytes())).await;
-            socket.ended_with("a frame that names no request", "malformed").await;
+            socket.ended_with("a frame without a request id", "malformed").await;
         }
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn handshakes_that_are_none_are_refused() {
+async fn invalid_handshakes_are_rejected() {
     attack(async |target| {
         let host = "GET /v1/events HTTP/1.1\r\nHost: localhost\r\n";
         let (upgrade, connection) = ("Upgrade: websocket\r\n", "Connection: Upgrade, close\r\n");
         let (version, key) = ("Sec-WebSocket-Version: 13\r\n", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n");
         let closing = "Connection: close\r\n";
         let cases = [
-            ("nothing of it", closing.to_owned()),
+            ("no handshake headers", closing.to_owned()),
             ("no upgrade", format!("{connection}{version}{key}")),
             ("no connection", format!("{upgrade}{closing}{version}{key}")),
             ("no key", format!("{upgrade}{connection}{version}")),

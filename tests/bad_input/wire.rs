@@ -1,4 +1,4 @@
-//! A client that writes its own bytes, and reads whatever comes back.
+//! A raw TCP client that sends arbitrary bytes and parses the responses.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -9,14 +9,14 @@ use tokio::{
     time::timeout,
 };
 
-/// Nothing that a node answers or closes takes longer.
+/// Timeout for any response or connection close.
 pub(crate) const SOON: Duration = Duration::from_secs(10);
 
-/// Everything that a node said on one connection.
+/// All bytes received on one connection.
 #[derive(Debug)]
 pub(crate) struct Answers(pub(crate) Vec<u8>);
 
-/// One answer.
+/// One HTTP response.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -24,9 +24,9 @@ pub(crate) struct Answer {
     pub(crate) body: String,
 }
 
-/// Something that must happen soon.
+/// Awaits a future, and panics after [`SOON`].
 pub(crate) async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
-    let Ok(value) = timeout(SOON, future).await else { panic!("never happened: {what}") };
+    let Ok(value) = timeout(SOON, future).await else { panic!("timed out waiting for: {what}") };
     value
 }
 
@@ -34,12 +34,11 @@ pub(crate) async fn connect(address: SocketAddr) -> TcpStream {
     soon("a connection", TcpStream::connect(address)).await.unwrap()
 }
 
-/// Writes the bytes while it reads, until the node closes the connection. That it does so is part
-/// of what is asked of it.
+/// Writes the bytes while reading, and asserts that the node closes the connection.
 pub(crate) async fn exchange(address: SocketAddr, bytes: &[u8]) -> Answers {
     let (mut from, mut to) = connect(address).await.into_split();
     let write = async {
-        // A node that has heard enough closes the connection, and the rest cannot be written.
+        // The node may close the connection before everything is written.
         drop(to.write_all(bytes).await);
         to
     };
@@ -49,18 +48,18 @@ pub(crate) async fn exchange(address: SocketAddr, bytes: &[u8]) -> Answers {
     answers
 }
 
-/// All that comes until the connection is closed, however it is.
+/// Reads until the connection is closed or reset.
 pub(crate) async fn read_to_end(from: &mut (impl tokio::io::AsyncRead + Unpin)) -> Answers {
     let mut read = Vec::new();
-    // An end by reset is an end.
+    // A reset counts as a close.
     drop(from.read_to_end(&mut read).await);
     Answers(read)
 }
 
-/// The head of an answer, and no byte more.
+/// Reads exactly the status line and headers of a response.
 pub(crate) async fn read_head(from: &mut TcpStream) -> String {
     let mut head = Vec::new();
-    soon("an answer", async {
+    soon("a response", async {
         while !head.ends_with(b"\r\n\r\n") {
             head.push(from.read_u8().await.unwrap());
         }
@@ -70,21 +69,21 @@ pub(crate) async fn read_head(from: &mut TcpStream) -> String {
 }
 
 impl Answers {
-    /// The connection was closed without a word.
+    /// Whether the connection was closed without a response.
     pub(crate) fn is_silence(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// How many answers there are.
+    /// Returns the number of responses.
     pub(crate) fn count(&self) -> usize {
         String::from_utf8_lossy(&self.0).matches("HTTP/1.1 ").count()
     }
 
-    /// The first answer.
+    /// Parses the first response.
     #[track_caller]
     pub(crate) fn first(&self) -> Answer {
         let text = String::from_utf8_lossy(&self.0);
-        let Some((head, body)) = text.split_once("\r\n\r\n") else { panic!("no answer: {text:?}") };
+        let Some((head, body)) = text.split_once("\r\n\r\n") else { panic!("no response: {text:?}") };
         let mut lines = head.split("\r\n");
         let status = lines.next().and_then(|line| line.split(' ').nth(1)).unwrap().parse().unwrap();
         let header = |line: &str| {
@@ -105,7 +104,7 @@ impl Answer {
         self.headers.iter().find(|(found, _)| found == name).map(|(_, value)| value.as_str())
     }
 
-    /// A refusal with this status: its code, told in the one error object.
+    /// Asserts an error response with this status and the standard error object, and returns its code.
     #[track_caller]
     pub(crate) fn refused(&self, status: u16) -> String {
         assert_eq!(self.status, status, "{self:?}");

@@ -1,16 +1,15 @@
-//! The client API of a node: HTTP and JSON under `/v1`, live events and pipelined sends on a
-//! WebSocket, and the web page that uses them.
+//! The node's client API: HTTP and JSON under `/v1`, a WebSocket for live events and pipelined sends, and the web
+//! client.
 //!
 //! ```text
-//! client -> listener (TLS, places) -> origin -> routes -> api::* -> Call
-//!                                                      -> events -> Call::follow, send
-//!                                                      -> page
+//! client -> listener (TLS, connection limits) -> origin -> routes -> api::* -> service
+//!                                                                 -> events -> service
+//!                                                                 -> web_client
 //! ```
 //!
-//! What always holds:
-//! - This room only translates: what may be done, and by whom, is for `service` to say.
-//! - Whatever comes from outside is bounded (`limits`) and answered with the one error object
-//!   (`error`).
+//! Invariants:
+//! - This module only translates the protocol. `service` makes all permission decisions.
+//! - All client input is limited (`limits`), and every failure returns the same error object (`error`).
 
 mod api;
 mod auth;
@@ -70,43 +69,43 @@ const INDEX: HeaderName = HeaderName::from_static("holdfast-index");
 const AGE_MS: HeaderName = HeaderName::from_static("holdfast-age-ms");
 const TIME: HeaderName = HeaderName::from_static("holdfast-time");
 
-/// How the client API is served.
+/// Configuration of the client API.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The address to listen on.
     pub listen: SocketAddr,
     /// TLS, or plain HTTP on loopback.
     pub tls: Tls,
-    /// Host names under which clients reach this node, besides those of the cluster's client URLs.
+    /// Host names that clients may use for this node, in addition to those in the cluster's client URLs.
     pub names: Vec<String>,
-    /// The one address of the team, whose name leads to all nodes.
+    /// The team's public URL, whose host name resolves to all nodes.
     pub public: Option<ClientUrl>,
-    /// The hash of the token that opens the metrics.
+    /// The hash of the token that grants access to the metrics.
     pub metrics_token: Option<TokenHash>,
     /// A loopback address at which the metrics need no token.
     pub metrics_listen: Option<SocketAddr>,
-    /// What clients may take.
+    /// Resource limits for clients.
     pub limits: Limits,
-    /// A write is answered within this time, if only with "outcome unknown".
+    /// Deadline for responding to a write, even if only with "outcome unknown".
     pub request_timeout: Duration,
-    /// At shutdown, requests already begun have this long to end.
+    /// Time allowed at shutdown for in-flight requests to finish.
     pub drain_timeout: Duration,
-    /// How long clients are waited for.
+    /// Client read timeouts.
     pub patience: Patience,
-    /// The bounds of a WebSocket.
+    /// WebSocket timeouts.
     pub sockets: Sockets,
 }
 
-/// How long a client is waited for that owes the node its next words.
+/// Client read timeouts.
 #[derive(Clone, Copy, Debug)]
 pub struct Patience {
-    /// A TLS handshake.
+    /// For the TLS handshake.
     pub handshake: Duration,
-    /// The head of a request, from the moment the connection is free for it.
+    /// For a request's headers, measured from when the connection becomes idle.
     pub head: Duration,
-    /// The body of a request.
+    /// For a request's body.
     pub body: Duration,
-    /// The first frame of a WebSocket.
+    /// For the first frame of a WebSocket.
     pub hello: Duration,
 }
 
@@ -121,14 +120,14 @@ impl Default for Patience {
     }
 }
 
-/// The bounds of a WebSocket.
+/// WebSocket timeouts.
 #[derive(Clone, Copy, Debug)]
 pub struct Sockets {
-    /// One write may take this long: then the client counts as too slow.
+    /// Deadline for one write. A client that misses it is disconnected as too slow.
     pub write_timeout: Duration,
-    /// A ping goes to the client this often.
+    /// Interval between pings.
     pub ping_interval: Duration,
-    /// A client from which nothing came for this long is gone.
+    /// A client that sends nothing for this long is disconnected.
     pub silence_max: Duration,
 }
 
@@ -143,7 +142,7 @@ impl Default for Sockets {
 }
 
 impl Options {
-    /// The defaults, on an address of one's own.
+    /// Returns the default options for the given address and TLS mode.
     pub fn new(listen: SocketAddr, tls: Tls) -> Self {
         Self {
             listen,
@@ -161,12 +160,10 @@ impl Options {
     }
 }
 
-/// Takes the address and reads the certificate, so that a port in use is known before anything is
-/// started.
+/// Binds the address and loads the certificate, so that a port conflict is detected before anything else starts.
 ///
 /// # Errors
-/// The address is taken, plain HTTP was asked for outside loopback, or the certificate cannot be
-/// used.
+/// The address is in use, plain HTTP is configured on a non-loopback address, or the certificate is unusable.
 pub fn bind(options: &Options) -> Result<Listener, HttpError> {
     Listener::bind(options)
 }
@@ -192,14 +189,14 @@ async fn serve(
     let clients = api.service.metrics().clients.clone();
     let routers = (router(api.clone()), scrape::open(api));
     let result = listener.serve_http(routers, clients, shutdown).await;
-    // The listener does not know of WebSockets: each holds a sender until it has ended.
+    // The listener does not track WebSockets. Each one holds a sender until it closes.
     if timeout(drain, ended.recv()).await.is_err() {
-        tracing::warn!("some WebSockets did not end in time");
+        tracing::warn!("some WebSockets did not close before the drain timeout");
     }
     result
 }
 
-/// What every handler works with.
+/// State shared by all handlers.
 #[derive(Clone)]
 struct Api {
     service: Service,
@@ -214,7 +211,7 @@ struct Api {
     proxy: events::Proxy,
     rendered: Arc<events::Rendered>,
     shutdown: watch::Receiver<bool>,
-    /// Nothing is ever sent here: the node ends only when every holder has dropped its sender.
+    /// Never sent on. Shutdown waits until every clone has been dropped.
     _alive: mpsc::Sender<Infallible>,
 }
 
@@ -244,7 +241,7 @@ impl Api {
         }
     }
 
-    /// A call that is given up when the node's patience ends.
+    /// Returns a request context with the default deadline.
     fn call(&self) -> Call {
         self.service.call(Instant::now() + self.request_timeout)
     }
@@ -253,7 +250,7 @@ impl Api {
 fn router(api: Api) -> Router {
     let routes = api::routes()
         .fallback(async || {
-            Refusal::not_found("there is no such path", "compare it with the API of this version")
+            Refusal::not_found("no such path", "see /v1/openapi.json for the paths of this version")
         })
         .method_not_allowed_fallback(async || Refusal::method_not_allowed())
         .layer(from_fn_with_state(api.clone(), frame))
@@ -264,7 +261,7 @@ fn router(api: Api) -> Router {
     Router::new().fallback_service(routes).layer(from_fn(tus::middleware))
 }
 
-/// The outermost layer counts each answer under the pattern of its route, never under its path.
+/// Outermost middleware: records metrics for each response, labelled by route pattern and never by path.
 async fn measure(State(api): State<Api>, request: Request, next: Next) -> Response {
     let begun = Instant::now();
     let method = request.method().clone();
@@ -276,17 +273,17 @@ async fn measure(State(api): State<Api>, request: Request, next: Next) -> Respon
     response
 }
 
-/// Around every request: a place among those in flight, the key of a write, and the marks of log
-/// and clock on the answer, whatever it is.
+/// Middleware for every request: applies admission control, resolves the idempotency key of a write, and adds the
+/// log index and time headers to the response.
 async fn frame(State(api): State<Api>, mut request: Request, next: Next) -> Response {
     let is_stale = request::asks_stale(request.uri().query());
     let age = is_stale.then(|| (Instant::now(), api.service.age_ms()));
-    // The index told by an answer that shows nothing of the state.
+    // The index to report if the handler reads no state.
     let mut index = api.service.applied_now();
     let mut response = match begin(&api, &mut request) {
         Err(refusal) => refusal.into_response(),
         Ok(Begun { place, key, patience }) => {
-            // The node gives up before the client does, so that the client learns whether anything was done.
+            // Time out before the client does, so that it learns whether the request took effect.
             let patience = patience.map_or(api.request_timeout, |own| own.min(api.request_timeout));
             let call = api.service.call(Instant::now() + patience);
             request.extensions_mut().insert(call.clone());
@@ -313,13 +310,13 @@ async fn frame(State(api): State<Api>, mut request: Request, next: Next) -> Resp
     response
 }
 
-/// The age of the state that a stale read looked at: the age at the read's beginning, and the time since. The
-/// state may have been proved current after the look, so its present age would be too low.
+/// Returns the age of the state that a stale read saw: its age when the read began, plus the time since. The state
+/// may have been confirmed current after the read, so its present age would be too low.
 fn age_since((begun, age_ms): (Instant, u64)) -> u64 {
     age_ms.saturating_add(u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX))
 }
 
-/// What a request holds while it is answered, and what its head said.
+/// An admitted request: the permits it holds while in flight, and its parsed headers.
 struct Begun {
     place: (tokio::sync::OwnedSemaphorePermit, Option<InFlight>),
     key: Option<HeaderValue>,
@@ -339,7 +336,7 @@ fn begin(api: &Api, request: &mut Request) -> Result<Begun, Refusal> {
     Ok(Begun { place, key: HeaderValue::from_str(&key.id.to_string()).ok(), patience })
 }
 
-/// Charges a request to the share of its account or address. Health checks and metrics are free.
+/// Charges a request to the in-flight quota of its account or address. Health checks and metrics are exempt.
 fn charge(api: &Api, request: &Request, bytes: usize) -> Result<Option<InFlight>, Refusal> {
     let from = request.extensions().get::<ConnectInfo<SocketAddr>>();
     let Some(ConnectInfo(from)) = from.filter(|_| bytes > 0) else { return Ok(None) };
@@ -348,8 +345,8 @@ fn charge(api: &Api, request: &Request, bytes: usize) -> Result<Option<InFlight>
     Ok(Some(api.service.charge_request(token, from.ip(), bytes)?))
 }
 
-/// What a request counts for among the bytes in flight. Health checks and metrics count nothing, so that they are
-/// answered however busy the node is.
+/// Returns a request's cost against the in-flight byte limit. Health checks and metrics cost nothing, so that they
+/// work on an overloaded node.
 fn weight(request: &Request, body_bytes_max: usize) -> usize {
     if matches!(request.uri().path(), "/healthz" | "/readyz" | scrape::PATH) {
         return 0;

@@ -1,6 +1,5 @@
-//! The routes of HTTP and JSON, one file per kind of thing. Each handler reads its request into a
-//! call of the service, and the answer into the JSON of `wire`. A route stands in the table at the head of its
-//! handler's file, and is described at the handler.
+//! HTTP routes, one file per resource. Each handler turns its request into a service call and the result into a
+//! `wire` type. Routes are listed in the table at the top of each file and documented on their handlers.
 
 mod account;
 mod backup;
@@ -35,12 +34,12 @@ pub(super) struct Table {
     add_to: fn(Router<Api>) -> Router<Api>,
     #[cfg(test)]
     describe: fn() -> Description,
-    /// Method and path of each.
+    /// The method and path of each route.
     #[cfg(test)]
     rows: &'static [(&'static str, &'static str)],
 }
 
-/// Any handler as one type: axum's layers around a handler are then compiled once, and not for each route.
+/// A type-erased handler, so that axum's layers are compiled once instead of once per route.
 #[derive(Clone)]
 pub(super) struct Boxed(fn(Request, Api) -> BoxFuture<'static, Response>);
 
@@ -52,8 +51,8 @@ impl Handler<Self, Api> for Boxed {
     }
 }
 
-/// Makes a file's `TABLE` of one list: for the router, for the description (`#[utoipa::path]` at each handler),
-/// and for the tests that walk all routes.
+/// Defines a file's `TABLE` from one list of routes. It feeds the router, the OpenAPI document (with
+/// `#[utoipa::path]` on each handler) and the tests that iterate over all routes.
 macro_rules! table {
     ($($method:ident $path:literal => $($handler:ident)::+,)+) => {
         #[cfg(test)]
@@ -96,14 +95,14 @@ const TABLES: &[Table] = &[
     team::TABLE,
 ];
 
-/// Every path of the API, and the page.
+/// Returns the routes of the API and the web client.
 pub(super) fn routes() -> Router<Api> {
     let page =
         Router::new().route("/", get(page::index)).route("/assets/{*name}", get(page::asset));
     TABLES.iter().fold(page, |router, table| (table.add_to)(router))
 }
 
-/// The description of every path of the API, as its handler gives it.
+/// Collects the OpenAPI descriptions of all handlers.
 #[cfg(test)]
 pub(super) fn described() -> Description {
     #[derive(OpenApi)]

@@ -1,4 +1,4 @@
-//! The asker, as a request names it: by a bearer token.
+//! Bearer token authentication.
 
 use axum::{
     extract::FromRequestParts,
@@ -12,7 +12,7 @@ use crate::{
     service::{Call, Caller},
 };
 
-/// The bearer token of a request, if it names one.
+/// Returns the hash of the request's bearer token, if it has one.
 pub(super) fn bearer(headers: &HeaderMap) -> Result<Option<TokenHash>, Refusal> {
     let Some(value) = headers.get(AUTHORIZATION) else {
         return Ok(None);
@@ -24,12 +24,12 @@ pub(super) fn bearer(headers: &HeaderMap) -> Result<Option<TokenHash>, Refusal> 
         .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
         .map(|(_, token)| token.trim())
         .ok_or_else(|| {
-            Refusal::unauthenticated("the Authorization header is not `Bearer TOKEN`")
+            Refusal::unauthenticated("the Authorization header must have the form `Bearer TOKEN`")
         })?;
     Ok(Some(token_hash(token)))
 }
 
-/// The call that answers a request, made before the request was routed.
+/// Extracts the request context that the middleware created before routing.
 impl FromRequestParts<Api> for Call {
     type Rejection = Refusal;
 
@@ -38,7 +38,7 @@ impl FromRequestParts<Api> for Call {
     }
 }
 
-/// The caller of a write, or of a look at this node alone. The fold judges the session again.
+/// Authenticates the caller of a write or a node-local read. The fold validates the session again.
 impl FromRequestParts<Api> for Caller {
     type Rejection = Refusal;
 
@@ -48,10 +48,10 @@ impl FromRequestParts<Api> for Caller {
     }
 }
 
-/// The caller of a read.
+/// The authenticated caller of a read.
 pub(super) struct Reader {
     pub(super) caller: Caller,
-    /// The call, which looks at the state that was asked for.
+    /// The request context, bound to a state of the requested freshness.
     pub(super) call: Call,
 }
 
@@ -68,5 +68,5 @@ impl FromRequestParts<Api> for Reader {
 }
 
 fn no_token() -> Refusal {
-    Refusal::unauthenticated("this needs a token")
+    Refusal::unauthenticated("this request requires a token")
 }

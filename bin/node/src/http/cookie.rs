@@ -1,11 +1,11 @@
-//! The cookie that lets a page be loaded again without a new sign-in. The cookie holds the session's token, where
-//! no script can read it, and opens one thing alone: a token of ten minutes (`POST /v1/token`), which the page
-//! keeps in memory and shows to any node.
+//! The session cookie, which keeps the web client logged in across reloads. It holds the session token where
+//! scripts cannot read it. Its only use is to obtain a ten-minute token (`POST /v1/token`), which the web client
+//! keeps in memory and can present to any node.
 //!
-//! What always holds:
-//! - Only this node's own page is given the cookie, and only in that page's requests does it count: no other site
-//!   can make a browser use it.
-//! - No other route looks at the cookie.
+//! Invariants:
+//! - The cookie is set and accepted only for requests from this node's own web client, so no other site can make a
+//!   browser use it.
+//! - No other route reads the cookie.
 
 use std::convert::Infallible;
 
@@ -21,42 +21,42 @@ use crate::{
     service::{Call, Caller},
 };
 
-/// The prefix `__Host-` makes the browser hold the cookie to this host, to `/` and to TLS.
+/// The `__Host-` prefix makes the browser restrict the cookie to this host, path `/` and TLS.
 const NAME: &str = "__Host-holdfast";
-/// The name on loopback without TLS, where not every browser takes a cookie that asks for TLS. The cookie counts
-/// only for a page there.
+/// The cookie name on loopback without TLS, where some browsers reject `Secure` cookies. It is accepted only from
+/// such an origin.
 const NAME_PLAIN: &str = "holdfast-loopback";
 
-/// The page of this node that sent a request, or whatever else did.
+/// The origin of a request, which decides whether cookies are set and which ones.
 pub(super) struct Sender {
     is_page: bool,
-    /// The page is on loopback, without TLS.
+    /// Whether the origin is loopback without TLS.
     is_plain: bool,
 }
 
-/// The caller that asks for a token of ten minutes: by a token, or this node's own page by its cookie.
+/// The caller of `POST /v1/token`, authenticated by bearer token or, for this node's web client, by cookie.
 pub(super) struct Opener {
     pub(super) caller: Caller,
-    /// What the cookie holds, if it came by that.
+    /// The cookie's value, if the caller authenticated with it.
     pub(super) cookie: Option<String>,
 }
 
-/// The changes to the browser's cookies.
+/// The `Set-Cookie` headers of a response.
 pub(super) struct SetCookie(Vec<HeaderValue>);
 
 impl Sender {
-    /// The page's browser is to remember the session, until it ends.
+    /// Stores the session token in the browser for the session's lifetime.
     pub(super) fn remember(&self, token: &str, lifetime_us: u64) -> SetCookie {
         let lifetime_s = lifetime_us / chat::limits::SECOND_US;
         self.set(token, lifetime_s)
     }
 
-    /// Nothing becomes of them.
+    /// Leaves the cookies unchanged.
     pub(super) const fn leave() -> SetCookie {
         SetCookie(Vec::new())
     }
 
-    /// The session has ended.
+    /// Clears the cookie.
     pub(super) fn forget(&self) -> SetCookie {
         self.set("", 0)
     }
@@ -65,7 +65,7 @@ impl Sender {
         let mut cookies = Vec::new();
         if self.is_plain {
             cookies.push(format!("{NAME_PLAIN}={token}; {ATTRIBUTES_PLAIN}; Max-Age={lifetime_s}"));
-            // The browser may also hold an older cookie, perhaps of someone else.
+            // The browser may also hold an older cookie, possibly another user's.
             cookies.push(format!("{NAME}=; {ATTRIBUTES}; Max-Age=0"));
         } else {
             cookies.push(format!("{NAME}={token}; {ATTRIBUTES}; Max-Age={lifetime_s}"));
@@ -95,7 +95,7 @@ impl FromRequestParts<Api> for Opener {
         let authority = origin::authority(&parts.headers, &parts.uri);
         let is_page = origin::is_own_page(&parts.headers, authority);
         match cookie(&parts.headers).filter(|_| is_page) {
-            // A token counts before the cookie, which may belong to another session.
+            // A bearer token takes precedence over the cookie, which may belong to another session.
             Some(token) if !parts.headers.contains_key(header::AUTHORIZATION) => {
                 let token = token.to_owned();
                 let call = Call::from_request_parts(parts, api).await?;
@@ -121,7 +121,7 @@ impl IntoResponseParts for SetCookie {
     }
 }
 
-/// The cookie's value. HTTP/2 may bring cookies in several headers.
+/// Returns the cookie's value. HTTP/2 may split cookies across several headers.
 pub(super) fn cookie(headers: &HeaderMap) -> Option<&str> {
     let named = |name: &str| {
         headers

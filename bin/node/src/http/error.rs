@@ -1,6 +1,5 @@
-//! What goes wrong in the client API. `HttpError` ends the gateway; `Refusal` is the answer to one
-//! request: a status, a stable code, a sentence and a hint, the same object on every route and
-//! every socket.
+//! Errors of the client API. `HttpError` stops the gateway. `ApiError` is the response to one failed request: a
+//! status, a stable code, a message and a hint, in the same format on every route and WebSocket.
 
 use std::{collections::BTreeSet, fmt, io, net::SocketAddr, path::PathBuf, time::Duration};
 
@@ -17,76 +16,76 @@ use utoipa::ToSchema;
 use super::tus;
 use crate::service::{self, Kind};
 
-/// Why the client API cannot be served.
+/// An error that prevents serving the client API.
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
-    /// The address cannot be listened on.
-    #[error("cannot listen for clients on {address}: does another program or node use that port?")]
+    /// The address cannot be bound.
+    #[error("cannot listen for clients on {address}: is another program or node using that port?")]
     Listen {
-        /// The address asked for.
+        /// The configured address.
         address: SocketAddr,
-        /// What the system says.
+        /// The underlying error.
         source: io::Error,
     },
-    /// Plain HTTP would be heard by others.
+    /// Plain HTTP is configured on a non-loopback address.
     #[error(
-        "tls.client = \"off\" is allowed on a loopback address only, and listen.client is {address}"
+        "tls.client = \"off\" is only allowed on a loopback address, but listen.client is {address}"
     )]
     PlainOutsideLoopback {
-        /// The address asked for.
+        /// The configured address.
         address: SocketAddr,
     },
-    /// A certificate or key file cannot be read or holds no such thing.
+    /// A certificate or key file is unreadable or lacks the expected PEM item.
     #[error("cannot read {what} from {path}")]
     Pem {
-        /// What was looked for.
+        /// The expected item.
         what: &'static str,
         /// The file.
         path: PathBuf,
-        /// What the reader says.
+        /// The underlying error.
         source: rustls_pki_types::pem::Error,
     },
-    /// The certificate and the key do not make a TLS identity.
+    /// The certificate and key do not form a usable TLS identity.
     #[error("the certificate {path} cannot be used to serve clients")]
     Certificate {
-        /// The certificate's file.
+        /// The certificate file.
         path: PathBuf,
-        /// What TLS says.
+        /// The underlying error.
         source: rustls::Error,
     },
     /// The listener failed after it had been bound.
-    #[error("serving clients on {address} ended")]
+    #[error("stopped serving clients on {address}")]
     Serve {
-        /// The address served.
+        /// The listening address.
         address: SocketAddr,
-        /// What the system says.
+        /// The underlying error.
         source: io::Error,
     },
 }
 
-/// What each status of an error means.
+/// The meaning of each error status.
 #[cfg(test)]
 pub(super) const STATUSES: &[(u16, &str)] = &[
     (400, "malformed"),
-    (401, "no token, or one that opens nothing"),
-    (403, "not allowed"),
-    (404, "not there, or not to be seen"),
-    (405, "not a method of this path"),
-    (408, "the body did not come in time"),
-    (409, "in conflict with what is there"),
-    (412, "a version of the protocol for uploads that this node does not speak"),
-    (413, "too large"),
-    (415, "a body that is compressed, or has the wrong content type"),
-    (416, "the file has no such bytes"),
-    (422, "out of bounds"),
-    (429, "too fast"),
-    (431, "more headers than this node takes"),
-    (503, "nothing was done: ask another node, or ask again"),
-    (504, "the outcome is unknown: ask again under the same key"),
+    (401, "The token is missing or invalid"),
+    (403, "Permission denied"),
+    (404, "The resource does not exist or is not visible to you"),
+    (405, "The path does not support this method"),
+    (408, "The request body did not arrive in time"),
+    (409, "The request conflicts with the current state"),
+    (412, "Unsupported tus version"),
+    (413, "The request is too large"),
+    (415, "The body is compressed or has the wrong content type"),
+    (416, "The range is outside the file"),
+    (422, "A value is invalid or exceeds a limit"),
+    (429, "Rate limit exceeded"),
+    (431, "Too many headers"),
+    (503, "The request had no effect; retry on this node or another"),
+    (504, "The outcome is unknown; retry with the same idempotency key"),
 ];
 
-/// The codes that the node itself gives, with their statuses; all others are those of
-/// [`Rejection`]. Codes are final once released.
+/// The error codes that the node itself produces, with their statuses. All other codes come from [`Rejection`].
+/// Released codes never change.
 pub(super) const OWN_CODES: &[(&str, u16)] = &[
     ("malformed", 400),
     ("not_a_websocket", 400),
@@ -136,26 +135,26 @@ pub(super) const OWN_CODES: &[(&str, u16)] = &[
     ("outcome_unknown", 504),
 ];
 
-/// Every rejection, in the order in which they are declared and encoded.
+/// Returns every rejection, in declaration (and encoding) order.
 pub(super) fn rejections() -> impl Iterator<Item = Rejection> {
     (0..=i8::MAX).map_while(|variant| postcard::from_bytes(&variant.to_le_bytes()).ok())
 }
 
-/// Every code, once.
+/// Returns every error code, without duplicates.
 pub(super) fn codes() -> impl Iterator<Item = &'static str> {
     let own = OWN_CODES.iter().map(|(code, _)| *code);
     let of_the_chat = rejections().map(Rejection::code);
     own.chain(of_the_chat).collect::<BTreeSet<_>>().into_iter()
 }
 
-/// Every code with the status of the answers that have it.
+/// Returns every error code with its HTTP status.
 #[cfg(test)]
 pub(super) fn statuses() -> impl Iterator<Item = (&'static str, u16)> {
     let of_the_chat = rejections().map(|it| (it.code(), Refusal::from(it).status.as_u16()));
     OWN_CODES.iter().copied().chain(of_the_chat)
 }
 
-/// The answer to a request that is not done.
+/// An error response.
 #[derive(Clone)]
 pub(super) struct Refusal {
     pub(super) status: StatusCode,
@@ -163,11 +162,12 @@ pub(super) struct Refusal {
     pub(super) message: String,
     pub(super) hint: String,
     pub(super) retry_after: Option<Duration>,
-    /// Whether the same request under the same key may yet succeed: for the service to say.
+    /// Whether a retry with the same idempotency key may succeed, as decided by the service.
     pub(super) may_retry: bool,
 }
 
-/// The object under `"error"`, everywhere the same: a stable code, what happened, and what to do.
+/// The `error` object of every failure: a stable code, a message that describes the problem, and a hint on how to
+/// fix it.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct ErrorObject {
@@ -176,14 +176,14 @@ pub(super) struct ErrorObject {
     hint: String,
 }
 
-/// The answer to whatever is not done.
+/// The body of every error response.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct ErrorBody {
     error: ErrorObject,
 }
 
-/// The form for the log leaves the message out: it may quote what the client sent.
+/// Omits the message, because this output is logged and the message may quote client input.
 impl fmt::Debug for Refusal {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(to, "{} {}", self.status.as_u16(), self.code)
@@ -199,7 +199,7 @@ impl Refusal {
     ) -> Self {
         debug_assert!(
             codes().any(|known| known == code),
-            "{code} is no code that clients are told of"
+            "{code} is not a documented error code"
         );
         let (message, hint) = (message.into(), hint.into());
         Self { status, code, message, hint, retry_after: None, may_retry: false }
@@ -213,8 +213,8 @@ impl Refusal {
         Self::new(
             StatusCode::PAYLOAD_TOO_LARGE,
             "too_large",
-            format!("a request's body is {bytes_max} bytes at most"),
-            "send less at a time",
+            format!("the request body is too large; the limit is {bytes_max} bytes"),
+            "send a smaller request",
         )
     }
 
@@ -222,8 +222,8 @@ impl Refusal {
         Self::new(
             StatusCode::UNSUPPORTED_MEDIA_TYPE,
             "encoding_unknown",
-            "the body is compressed, and only JSON as it is is taken",
-            "send it as text in UTF-8, without `Content-Encoding`",
+            "compressed request bodies are not supported",
+            "send uncompressed UTF-8 JSON, without `Content-Encoding`",
         )
     }
 
@@ -231,8 +231,8 @@ impl Refusal {
         Self::new(
             StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
             "too_many_headers",
-            format!("a request has {count_max} headers at most"),
-            "send fewer, or have the operator raise `limits.headers`",
+            format!("the request has too many headers; the limit is {count_max}"),
+            "send fewer headers, or ask the operator to raise `limits.headers`",
         )
     }
 
@@ -240,8 +240,8 @@ impl Refusal {
         Self::new(
             StatusCode::REQUEST_TIMEOUT,
             "body_late",
-            "the body did not come in time",
-            "send it at once, or over a faster network; ask again under the same key",
+            "the request body did not arrive in time",
+            "retry with the same idempotency key; send the body without pauses, or use a faster network",
         )
     }
 
@@ -258,8 +258,8 @@ impl Refusal {
         Self::new(
             StatusCode::METHOD_NOT_ALLOWED,
             "method_not_allowed",
-            "this path does not take that method",
-            "see the `Allow` header of this answer",
+            "this path does not support that method",
+            "see the `Allow` header of this response",
         )
     }
 
@@ -302,7 +302,7 @@ impl From<Rejection> for Refusal {
     }
 }
 
-/// The wait in whole seconds, rounded up, and at least one.
+/// Rounds up to whole seconds, with a minimum of one.
 fn whole_seconds(wait: Duration) -> u64 {
     (wait.as_secs() + u64::from(wait.subsec_nanos() > 0)).max(1)
 }

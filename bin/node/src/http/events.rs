@@ -1,16 +1,15 @@
-//! `GET /v1/events`: a WebSocket that is both a subscription and a pipeline of sends.
+//! `GET /v1/events`: a WebSocket that carries both an event subscription and pipelined sends.
 //!
-//! A subscription is "fold from a cursor": after `ready` comes everything that the account may see after the
-//! cursor, in the order of the log. The newest events, also from before a restart, are kept in memory, once for
-//! all sockets. Older messages are read from the log, and `resync` says if any other event was missed.
+//! After `ready`, the client receives every event after its cursor that the account may see, in log order. Recent
+//! events, including those from before a restart, are buffered in memory once for all sockets. Older messages are
+//! read from the log, and `resync` reports that other events were missed.
 //!
-//! What always holds:
-//! - No gap and no repeat: a socket goes through the kept events by index, and ends when one that it
-//!   has not seen is dropped.
-//! - Nothing is shown to a session that has ended.
-//! - Sends of one connection are proposed in the order of its frames.
-//! - Nothing is held back without bound: a socket that is read too slowly is closed, and its client told the
-//!   cursor to go on from.
+//! Invariants:
+//! - No gaps and no duplicates: a socket reads the event buffer by index, and closes if an event that it has not
+//!   seen is evicted.
+//! - A session that has ended receives nothing.
+//! - A connection's sends are proposed in frame order.
+//! - Buffering is limited: a slow client is disconnected and given the cursor to resume from.
 
 mod chores;
 pub(super) mod frame;
@@ -55,33 +54,33 @@ use crate::{
     service::{Call, Caller, Draft, Following, Live, Missed, Told, budget::Share},
 };
 
-/// The client at the other end, and where the subscription begins.
+/// An authenticated client and the start of its subscription.
 struct Greeting {
     caller: Caller,
     after: Option<u64>,
-    /// The client wants to be told how the cluster does.
+    /// Whether the client requested cluster status frames.
     cluster: bool,
     slot: Share<AccountId>,
 }
 
-/// The frames, for the description of the API.
+/// The frame schemas for the OpenAPI document.
 #[cfg(test)]
 #[derive(OpenApi)]
 #[openapi(components(schemas(Hello, ClientFrame, ServerFrame)))]
 pub(super) struct Frames;
 
-/// A WebSocket of live events and pipelined sends.
+/// Open a WebSocket for live events and pipelined sends.
 ///
-/// Its frames are JSON text. The client's first is a `Hello`, unless it sends its token in the
-/// header; every later one is a `ClientFrame`, many in flight. The node's are `ServerFrame`s: first
-/// `ready`, and before it closes the socket an `error`. A reconnect with `after` = the last cursor
-/// repeats and skips nothing.
+/// All frames are JSON text. The client's first frame is a `Hello`, unless it sends its token in the
+/// `Authorization` header. Every later frame is a `ClientFrame`; many may be in flight. The node sends
+/// `ServerFrame`s: `ready` first, and `error` before it closes the socket. To reconnect without gaps or duplicates,
+/// set `after` to the last cursor received.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/events", tag = "message", security(("token" = []), ()),
     params(wire::EventsQuery),
     responses(
-        (status = 101, description = "the WebSocket stands"),
-        (status = 429, description = "the account has too many WebSockets"),
+        (status = 101, description = "The WebSocket is open"),
+        (status = 429, description = "The account has too many open WebSockets"),
     ),
 ))]
 pub(super) async fn upgrade(
@@ -93,7 +92,7 @@ pub(super) async fn upgrade(
     let headers = request.into_parts().0.headers;
     let handshake = handshake.map_err(|lack| api.proxy.refuse(&headers, lack.to_owned()))?;
     let place = api.websockets.take().ok_or_else(|| {
-        Refusal::unavailable("busy", "as many WebSockets are open as this node allows")
+        Refusal::unavailable("busy", "this node has reached its limit of open WebSockets")
     })?;
     let greeting = match auth::bearer(&headers)? {
         None => None,
@@ -128,7 +127,7 @@ async fn serve(api: Api, socket: WebSocket, greeting: Option<Greeting>) {
     let metrics = &api.service.metrics().clients;
     let _open = metrics.subscribed();
     let mut socket = Socket::new(socket, api.sockets.write_timeout);
-    // What happens once or rarely is boxed: the task of a socket lasts long, and is as large as its largest step.
+    // Box the rare steps: a socket's task is long-lived, and its future is as large as its largest step.
     let (end, cursor) = match Box::pin(begin(&api, &mut socket, greeting)).await {
         Err(end) => (end, None),
         Ok((mut connection, pictures)) => {
@@ -136,7 +135,7 @@ async fn serve(api: Api, socket: WebSocket, greeting: Option<Greeting>) {
             (end, Some(connection.following.cursor()))
         }
     };
-    tracing::debug!(?end, ?cursor, "a WebSocket ends");
+    tracing::debug!(?end, ?cursor, "WebSocket closed");
     if matches!(end, End::Slow) {
         metrics.slow.inc();
     }
@@ -173,27 +172,27 @@ async fn greet(api: &Api, socket: &mut Socket) -> Result<Greeting, End> {
         }
     });
     let Hello::Hello { token, after, cluster } =
-        hello.await.map_err(|_elapsed| Refusal::unauthenticated("no `hello` came in time"))??;
+        hello.await.map_err(|_elapsed| Refusal::unauthenticated("no `hello` frame arrived in time"))??;
     let caller = api.call().caller(token_hash(plain::word(&token))).await;
     let caller = caller.map_err(Refusal::from)?;
     let slot = api.service.websocket_slot(caller).map_err(Refusal::from)?;
     Ok(Greeting { caller, after: after.map(|id| id.0), cluster, slot })
 }
 
-/// One WebSocket at work.
+/// An established WebSocket connection.
 struct Connection<'a> {
     api: &'a Api,
     call: Call,
     caller: Caller,
     following: Following,
     echoes: Echoes,
-    /// Counts the socket against the account's share.
+    /// Counts the socket against the account's WebSocket limit.
     _slot: Share<AccountId>,
 }
 
 impl Connection<'_> {
-    /// Works until there is a reason to end; or in order, when the node is about to stop and every send begun is
-    /// answered.
+    /// Runs the connection until it must close. Returns `Ok` on graceful shutdown, once every pending send has been
+    /// acknowledged.
     async fn work(&mut self, socket: &mut Socket, pictures: Watched) -> Result<(), End> {
         let sign = pictures.sign();
         socket.show(sign.clone()).await?;
@@ -206,7 +205,7 @@ impl Connection<'_> {
         while !(is_leaving && sends.is_empty()) {
             let has_room = sends.len() < size(self.api.limits.sends_in_flight);
             if !has_room {
-                // While the socket has no room for sends nobody listens to the client: its silence does not count.
+                // The socket is not read while the send pipeline is full, so the idle timeout must not run.
                 heard = Instant::now();
             }
             tokio::select! {
@@ -218,7 +217,7 @@ impl Connection<'_> {
                     }
                 }
                 events = self.following.next(limits::FRAMES_PER_WRITE_MAX) => {
-                    // What was sent here is answered first: its event is told by the same text.
+                    // Acknowledge this socket's sends first, so that their events can reuse the serialized message.
                     self.answer(&mut sends, socket).await?;
                     self.tell(events.map_err(too_slow)?, socket).await?;
                 }
@@ -248,7 +247,7 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Puts further answers that are ready into the same write.
+    /// Adds all acknowledgements that are ready to the current write.
     async fn answer(
         &mut self,
         sends: &mut (impl Stream<Item = Result<Answer, End>> + Unpin),
@@ -260,11 +259,11 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Sends the messages that the log brings back, for a cursor that lies before the events still kept.
+    /// Replays messages from the log for a cursor that is older than the event buffer.
     async fn catch_up(&mut self, socket: &mut Socket) -> Result<(), End> {
         while let Some(missed) = self.following.missed() {
-            // This goes before the messages: they raise the cursor above the missed events, so a client that is
-            // cut off among them would never be told.
+            // Send `resync` first. The messages advance the cursor past the missed events, so a client that
+            // disconnects during the replay would otherwise never learn of them.
             if missed.others {
                 let cursor = self.following.cursor().to_string();
                 socket.feed(&ServerFrame::Resync { cursor }).await?;
@@ -287,7 +286,7 @@ impl Connection<'_> {
         socket.flush().await
     }
 
-    /// Writes events. Only then does the cursor stand behind them.
+    /// Writes events, advancing the cursor only after each one is written.
     async fn tell(&mut self, events: Vec<Live>, socket: &mut Socket) -> Result<(), End> {
         let (rendered, echoes) = (&self.api.rendered, &self.echoes);
         let known = |index| echoes.of(index).or_else(|| rendered.of(index));
@@ -315,7 +314,7 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Begins a send, which is in line when this returns, so the order of frames is the order in the log.
+    /// Starts a send. It is queued before this returns, so log order matches frame order.
     fn begin_send(
         &self,
         text: &[u8],
@@ -336,7 +335,7 @@ impl Connection<'_> {
     }
 }
 
-/// The text that a client sent; none for a ping or its answer.
+/// Returns the text of a client frame, or `None` for a ping or pong.
 fn text_of(
     api: &Api,
     message: Option<Result<Message, tungstenite::Error>>,
@@ -344,13 +343,13 @@ fn text_of(
     match message {
         Some(Ok(Message::Text(text))) => Ok(Some(text)),
         Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => Ok(None),
-        Some(Ok(Message::Binary(_))) => Err(Refusal::malformed("frames are JSON text").into()),
+        Some(Ok(Message::Binary(_))) => Err(Refusal::malformed("frames must be JSON text").into()),
         Some(Ok(Message::Close(_))) | None => Err(End::Gone),
         Some(Err(_)) => Err(End::Unreadable { bytes_max: api.limits.frame_bytes }),
     }
 }
 
-/// The answer to a send that was not begun. Without a request id there is none, and the socket ends.
+/// Returns the `failed` frame for a send that could not start. Without a request id, the socket closes instead.
 fn failed(send: &[u8], refusal: Refusal) -> Result<Utf8Bytes, End> {
     let Ok(Named { request_id }) = parse(send) else { return Err(refusal.into()) };
     Ok(ServerFrame::failed(request_id, &refusal).json()?.into())

@@ -1,5 +1,5 @@
-//! Settles two things that JSON leaves open, before a request is read by its type: an object is written with the
-//! names of its fields, never as a list of their values; and `1500.0` or `15e2` is a whole number too.
+//! Two rules for parsing JSON requests: a struct must be an object with named fields, never an array; and `1500.0`
+//! or `15e2` is accepted as an integer.
 
 use std::{borrow::Cow, fmt, marker::PhantomData};
 
@@ -9,11 +9,11 @@ use serde::{
     de::{MapAccess, Visitor, value::MapAccessDeserializer},
 };
 
-/// Digits of the greatest number that any field takes.
+/// Number of digits in the largest value that any field accepts.
 const DIGITS_MAX: usize = 20;
 
-/// A value that is written as an object. `serde` also accepts a list of the fields' values in their order; a
-/// client that relied on that would be misread once a field is added.
+/// A value that must be a JSON object. `serde` also accepts an array of field values, but a client that relied on
+/// that would be misread once a field is added.
 pub(super) struct Object<T>(pub(super) T);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {
@@ -36,8 +36,8 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Fields<T> {
     }
 }
 
-/// The JSON with `1500` where it says `1500.0` or `15e2`, exactly. A number with a fraction, or with more digits
-/// than any field takes, stays as it is.
+/// Rewrites numbers such as `1500.0` and `15e2` to `1500`, without rounding. Fractions and numbers too long for any
+/// field are unchanged.
 pub(super) fn with_whole_numbers(json: &[u8]) -> Cow<'_, [u8]> {
     let (mut written, mut rest, mut kept) = (Vec::new(), json, json);
     while let Some(first) = rest.first() {
@@ -61,7 +61,7 @@ pub(super) fn with_whole_numbers(json: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(written)
 }
 
-/// Bytes of the quoted text that `json` begins with.
+/// Returns the length in bytes of the string literal at the start of `json`.
 fn text_length(json: &[u8]) -> usize {
     let mut at = 1;
     while let Some(found) = json.get(at..).and_then(|rest| memchr2(b'"', b'\\', rest)) {
@@ -69,7 +69,7 @@ fn text_length(json: &[u8]) -> usize {
         if json[at - 1] == b'"' {
             return at;
         }
-        // The byte behind a backslash ends nothing.
+        // Skip the escaped byte.
         at += 1;
     }
     json.len()
@@ -80,7 +80,7 @@ fn number_length(json: &[u8]) -> usize {
     json.iter().position(|byte| !is_of_it(byte)).unwrap_or(json.len())
 }
 
-/// A number with a point or an exponent that is whole all the same, as an integer.
+/// Returns the integer form of a whole number written with a decimal point or an exponent.
 fn whole(token: &[u8]) -> Option<String> {
     let is_plain = !token.iter().any(|byte| matches!(byte, b'.' | b'e' | b'E'));
     if is_plain && token != b"-0" {
@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whole_numbers_are_written_as_such_and_nothing_else_changes() {
+    fn normalizes_whole_numbers_and_changes_nothing_else() {
         let cases = [
             ("1500.0", "1500"),
             ("[1500.00,15e2,1.5e3,1.5E+3,150000e-2]", "[1500,1500,1500,1500,1500]"),

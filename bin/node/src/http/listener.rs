@@ -1,6 +1,5 @@
-//! The listening socket and the connections on it. A connection holds one of a bounded number of
-//! places from its first byte to its last, a WebSocket included; with none free it is closed before
-//! it is read.
+//! The listening socket and connection limits. Each connection, including a WebSocket, holds a permit for its whole
+//! lifetime. If no permit is available, the connection is closed without being read.
 
 use std::{
     future::{Ready, ready},
@@ -39,12 +38,12 @@ use crate::{
     },
 };
 
-/// A bound listener: the port is this process's from here on.
+/// A listener whose port is already bound.
 #[derive(Debug)]
 pub struct Listener {
     socket: TcpListener,
     address: SocketAddr,
-    /// The listener for the metrics alone.
+    /// The dedicated metrics listener.
     metrics: Option<TcpListener>,
     options: Options,
     reload: Reload,
@@ -68,7 +67,7 @@ impl Listener {
         Ok(Self { socket, address, metrics, options: options.clone(), reload })
     }
 
-    /// The address that clients reach, its port chosen by the system if none was asked for.
+    /// Returns the bound address, with the port that the OS chose if port 0 was configured.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -77,13 +76,13 @@ impl Listener {
         &self.options
     }
 
-    /// Takes a renewed certificate up while the listener serves.
+    /// Returns a handle for reloading the certificate while serving.
     pub fn certificate(&self) -> Reload {
         self.reload.clone()
     }
 
-    /// Serves clients, and the metrics where those have a listener of their own, until `shutdown`
-    /// holds true, then lets requests already begun end.
+    /// Serves clients and the dedicated metrics listener, if any, until `shutdown` is true. Then drains in-flight
+    /// requests.
     pub(super) async fn serve_http(
         self,
         (router, metrics_router): (Router, Router),
@@ -100,9 +99,9 @@ impl Listener {
             .map(|socket| tokio::spawn(scraped(socket, metrics_router, clients.clone()).boxed()));
         let stopper = tokio::spawn(
             async move {
-                // A dropped sender means that the node is gone: stop as well.
+                // A dropped sender also means shutdown.
                 if shutdown.wait_for(|stop| *stop).await.is_err() {
-                    tracing::debug!("the node ended without saying so");
+                    tracing::debug!("the node stopped without signalling shutdown");
                 }
                 stop.graceful_shutdown(Some(drain));
             }
@@ -144,25 +143,25 @@ async fn serve(
     server.acceptor(Prompt::new(door, patience.head)).serve(service).await
 }
 
-/// Serves the metrics on loopback, to the last moment. A few places suffice, since few ask.
+/// Serves the metrics on loopback, including during shutdown. Scrapers need only a few connections.
 async fn scraped(socket: TcpListener, router: Router, clients: Clients) {
     let few = limits::METRICS_CONNECTIONS_MAX;
     let bounds = Limits { connections: few, connections_per_address: few, ..Limits::DEFAULT };
     let patience = Patience::default();
     let door = Door::new(&bounds, clients, None, patience);
     if let Err(error) = serve(socket, door, Handle::new(), router, (patience, &bounds)).await {
-        tracing::error!(%error, "the metrics are no longer served");
+        tracing::error!(%error, "the metrics listener failed");
     }
 }
 
-/// Gives a connection its place, and speaks TLS on it if there is a certificate.
+/// Applies the connection limits, and performs the TLS handshake if there is a certificate.
 #[derive(Clone)]
 enum Door {
     Plain(Places),
     Tls(RustlsAcceptor<Places>),
 }
 
-/// A connection with or without TLS: as one type, so that HTTP is compiled once and not for each.
+/// A plain or TLS connection as one type, so that the HTTP stack is compiled only once.
 trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
@@ -199,7 +198,7 @@ impl<S: Send + 'static> Accept<TcpStream, S> for Door {
     }
 }
 
-/// The places for connections.
+/// The total and per-address connection limits.
 #[derive(Clone, Debug)]
 struct Places {
     all: budget::Places,
@@ -216,7 +215,7 @@ impl Places {
         }
     }
 
-    /// A place for a connection from this address, or the key of the limit that it exceeds.
+    /// Acquires a permit for a connection from this address. The error is the config key of the exceeded limit.
     fn take(&self, from: IpAddr) -> Result<Place, &'static str> {
         let share = self.addresses.take(neighbourhood(from));
         Ok(Place {
@@ -227,7 +226,7 @@ impl Places {
     }
 }
 
-/// What a connection holds until it ends.
+/// The permits that a connection holds until it closes.
 #[derive(Debug)]
 struct Place {
     _share: Share<IpAddr>,
@@ -245,7 +244,7 @@ impl<S> Accept<TcpStream, S> for Places {
             stream.set_nodelay(true)?;
             self.take(from.ip()).map_err(|limit| {
                 self.metrics.connections_refused.inc();
-                tracing::warn!(limit, "too many client connections: one is closed");
+                tracing::warn!(limit, "too many client connections; closing a new one");
                 io::Error::from(io::ErrorKind::QuotaExceeded)
             })
         });
@@ -253,7 +252,7 @@ impl<S> Accept<TcpStream, S> for Places {
     }
 }
 
-/// A connection that holds its place, and reads and writes as the stream does.
+/// A TCP stream together with its permit.
 #[derive(Debug)]
 struct Placed {
     stream: TcpStream,

@@ -1,4 +1,4 @@
-//! The description of the API: a file that a test makes of the code, so that no node has to.
+//! Serves the OpenAPI document. A test generates the file from the code, so nodes do not build it at run time.
 
 #[cfg(test)]
 mod document;
@@ -9,13 +9,13 @@ use axum::{http::header, response::IntoResponse};
 pub(super) use self::document::document;
 use super::{request::Params, wire::Nothing};
 
-/// `HOLDFAST_REWRITE=1 cargo test -p node --lib openapi` writes it anew.
+/// Regenerate with `HOLDFAST_REWRITE=1 cargo test -p node --lib openapi`.
 const DOCUMENT: &str = include_str!("openapi/document.json");
 
-/// This description, as OpenAPI 3.1.
+/// Get this OpenAPI 3.1 document.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/openapi.json", tag = "node", security(()),
-    responses((status = 200, description = "the description", body = serde_json::Value)),
+    responses((status = 200, description = "The OpenAPI document", body = serde_json::Value)),
 ))]
 pub(super) async fn serve(_: Params<Nothing>) -> impl IntoResponse {
     ([(header::CONTENT_TYPE, "application/json")], DOCUMENT)

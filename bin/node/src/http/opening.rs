@@ -1,7 +1,6 @@
-//! Deadlines of a connection that HTTP's own do not cover; without them its place could be held for ever.
-//! - For its first bytes: they tell which version of HTTP the client speaks, and before that no other deadline
-//!   runs.
-//! - With HTTP/2, for its next request once none is underway: a client that only answers pings is idle.
+//! Connection timeouts that hyper does not provide. Without them, a client could hold a connection permit forever.
+//! - For the first bytes: they determine the HTTP version, and no other timeout runs until they arrive.
+//! - For an idle HTTP/2 connection: a client with no request in flight is idle even if it responds to pings.
 
 use std::{
     future::Future as _,
@@ -20,10 +19,10 @@ use tokio::{
 
 use super::underway::{Counted, Requests};
 
-/// The first bytes of every connection with HTTP/2.
+/// The HTTP/2 connection preface.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// Has every connection begin within this time, and not be idle for longer.
+/// An acceptor that applies the first-bytes and idle timeouts to every connection.
 #[derive(Clone, Debug)]
 pub(super) struct Prompt<A> {
     inner: A,
@@ -57,14 +56,14 @@ where
     }
 }
 
-/// A connection that ends when its first bytes do not come in time, or no further request does.
+/// A stream that closes if its first bytes, or its next HTTP/2 request, do not arrive in time.
 #[derive(Debug)]
 pub(super) struct Opening<I> {
     stream: I,
     within: Duration,
-    /// The deadline; none once the connection is known to be HTTP/1, which has deadlines of its own.
+    /// The timer; `None` once the connection is known to be HTTP/1, which has its own timeouts.
     waits: Option<Pin<Box<Sleep>>>,
-    /// How many bytes of the preface have come.
+    /// The number of preface bytes received.
     told: usize,
     requests: Requests,
 }
@@ -113,7 +112,7 @@ impl<I: AsyncRead + Unpin> AsyncRead for Opening<I> {
             }
             match this.requests.idle_at(within) {
                 Some(later) => waits.as_mut().reset(later),
-                // The connection ends as if the client had left.
+                // Report EOF, as if the client had disconnected.
                 None => return Poll::Ready(Ok(())),
             }
         }
@@ -159,7 +158,7 @@ mod tests {
 
     const WITHIN: Duration = Duration::from_millis(50);
 
-    /// What becomes of a connection on which these pieces come, and then nothing.
+    /// Returns how a connection ends that receives these chunks and nothing more.
     async fn end_of(pieces: &[&[u8]]) -> io::ErrorKind {
         end_with(pieces, Requests::default()).await
     }
@@ -178,7 +177,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_does_not_tell_the_version_is_cut_off() {
+    async fn times_out_before_the_http_version_is_known() {
         let cases: [&[&[u8]]; 4] =
             [&[], &[b"P"], &[b"PRI * ", b"HTTP/2.0\r\n"], &[b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r"]];
         for pieces in cases {
@@ -187,7 +186,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_has_told_it_is_left_to_the_deadlines_of_http() {
+    async fn http1_is_left_to_its_own_timeouts() {
         let cases: [&[&[u8]]; 2] = [&[b"G"], &[b"PRI", b" / "]];
         for pieces in cases {
             assert_eq!(end_of(pieces).await, io::ErrorKind::WouldBlock, "{pieces:?}");
@@ -195,7 +194,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn with_http2_who_asks_for_nothing_is_hung_up_on() {
+    async fn idle_http2_connection_is_closed() {
         let cases: [&[&[u8]]; 2] = [&[PREFACE], &[b"PRI * HTTP/2.0\r\n", b"\r\nSM\r\n\r\nmore"]];
         for pieces in cases {
             assert_eq!(end_of(pieces).await, io::ErrorKind::UnexpectedEof, "{pieces:?}");

@@ -1,11 +1,10 @@
-//! Which names this node answers to, and which pages may speak with it from a browser.
+//! `Host` validation and cross-origin (CORS) policy.
 //!
-//! What always holds:
-//! - A request under a host name that is none of the cluster's is refused: a name that someone else
-//!   points at this address (DNS rebinding) gains nothing.
-//! - A page of another origin reads answers only if that origin is a node of this cluster, and never
-//!   with a cookie: it carries its own token.
-//! - A browser's writes and subscriptions were asked for by a page of this cluster.
+//! Invariants:
+//! - A request for a host name that is not the cluster's is rejected, which prevents DNS rebinding.
+//! - Another origin can read responses only if it is a node of this cluster, and never with a cookie: it must send
+//!   a bearer token.
+//! - A browser's writes and subscriptions are accepted only from this cluster's origins.
 
 use std::net::IpAddr;
 
@@ -19,11 +18,11 @@ use axum::{
 use super::{Api, Options, Tls, error::Refusal};
 use crate::config::ClientUrl;
 
-/// What kind of page sent a request, as a browser tells.
+/// The header in which a browser reports whether a request is same-origin.
 const SEC_FETCH_SITE: &str = "sec-fetch-site";
-/// The path of the live events, which is guarded since a browser lets any page open a WebSocket.
+/// The WebSocket path. It needs an origin check because browsers let any site open a WebSocket.
 const EVENTS_PATH: &str = "/v1/events";
-/// How long a browser may go by one answer before it asks again whether a request is allowed.
+/// Time for which a browser may cache a preflight response.
 const PREFLIGHT_MAX_AGE_S: u32 = 600;
 
 const ALLOWED_METHODS: HeaderValue = HeaderValue::from_static("GET, POST, PUT, PATCH, DELETE");
@@ -36,7 +35,7 @@ const EXPOSED_HEADERS: HeaderValue = HeaderValue::from_static(
      content-range, etag, location, tus-resumable, tus-version, upload-length, upload-offset",
 );
 
-/// The names of this node besides those that the cluster's configuration tells.
+/// This node's host names, in addition to those in the cluster configuration.
 #[derive(Clone, Debug)]
 pub(super) struct Names {
     names: Vec<String>,
@@ -56,7 +55,7 @@ impl Names {
         }
     }
 
-    /// May the page of this origin read answers? `clients` are the cluster's client URLs.
+    /// Whether this origin may read responses. `clients` are the cluster's client URLs.
     fn admits(&self, origin: &ClientUrl, clients: &[String]) -> bool {
         let port_default = if origin.https { 443 } else { 80 };
         let is_named = (origin.https || !self.https)
@@ -67,7 +66,7 @@ impl Names {
             || urls(clients).any(|url| is_same_place(&url, origin))
     }
 
-    /// Is this a host under which the node is meant to be reached?
+    /// Whether the node may be reached under this host name.
     fn knows(&self, host: &str, clients: &[String]) -> bool {
         is_ip(host)
             || host == "localhost"
@@ -77,8 +76,7 @@ impl Names {
     }
 }
 
-/// Around every request: its host, its origin, and the marks that let a page of the cluster read
-/// the answer.
+/// Middleware that validates a request's host and origin, and adds CORS headers for the cluster's own origins.
 pub(super) async fn guard(State(api): State<Api>, request: Request, next: Next) -> Response {
     let clients = api.service.clients();
     if let Err(refusal) = check_host(&api.names, &request, &clients) {
@@ -89,7 +87,7 @@ pub(super) async fn guard(State(api): State<Api>, request: Request, next: Next) 
     };
     let is_own = is_own_origin(&request);
     let is_allowed = parse(&origin).is_some_and(|origin| api.names.admits(&origin, &clients));
-    // A browser lets any page send a simple POST, though not read the answer.
+    // Browsers let any site send a simple POST, although it cannot read the response.
     let does_something = !matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS);
     let is_guarded = does_something || request.uri().path() == EVENTS_PATH;
     let mut response = if is_guarded && !is_own && !is_allowed {
@@ -108,22 +106,22 @@ pub(super) async fn guard(State(api): State<Api>, request: Request, next: Next) 
     response
 }
 
-/// Does a browser say that this node's own page sent the request? Other programs say nothing of the kind.
+/// Whether a browser reports that this node's own web client sent the request. Other clients send no such headers.
 pub(super) fn is_own_page(headers: &HeaderMap, authority: Option<&str>) -> bool {
     match headers.get(SEC_FETCH_SITE) {
         Some(site) => site == "same-origin",
-        // Browsers older than this header name the origin of every POST.
+        // Browsers that predate this header send `Origin` with every POST.
         None => is_own(headers, authority),
     }
 }
 
-/// Was the request sent by a page on loopback that came without TLS?
+/// Whether the request's origin is loopback without TLS.
 pub(super) fn is_plain_loopback(headers: &HeaderMap) -> bool {
     let origin = headers.get(header::ORIGIN).and_then(parse);
     origin.is_some_and(|origin| !origin.https && is_loopback(&origin.at.host))
 }
 
-/// The host and port that a request was sent to.
+/// Returns the host and port that a request was sent to.
 pub(super) fn authority<'a>(headers: &'a HeaderMap, uri: &'a axum::http::Uri) -> Option<&'a str> {
     // HTTP/2 has the authority in the URI, HTTP/1.1 in a header.
     uri.authority().map(Authority::as_str).or_else(|| headers.get(header::HOST)?.to_str().ok())
@@ -133,8 +131,8 @@ fn is_own_origin(request: &Request) -> bool {
     is_own(request.headers(), authority(request.headers(), request.uri()))
 }
 
-/// An origin is a scheme and an authority. The scheme is not compared, since a proxy with TLS may stand before a
-/// node that serves loopback in clear.
+/// Whether `Origin` matches the request's authority. The scheme is ignored, because a TLS proxy may be in front of
+/// a node that serves plaintext on loopback.
 fn is_own(headers: &HeaderMap, authority: Option<&str>) -> bool {
     let origin = headers.get(header::ORIGIN).and_then(|origin| origin.to_str().ok());
     let origin = origin.and_then(|origin| origin.split_once("://"));
@@ -146,19 +144,19 @@ fn check_host(names: &Names, request: &Request, clients: &[String]) -> Result<()
     let (_, is_one) = (hosts.next(), hosts.next().is_none());
     let authority = authority(request.headers(), request.uri()).filter(|_| is_one);
     let host =
-        authority.and_then(host).ok_or_else(|| Refusal::malformed("a request names one host"))?;
+        authority.and_then(host).ok_or_else(|| Refusal::malformed("the request must have exactly one valid `Host` header"))?;
     if names.knows(&host, clients) {
         return Ok(());
     }
     Err(Refusal::new(
         StatusCode::FORBIDDEN,
         "unknown_host",
-        "this node is not reached under that name",
-        "use a client URL of the cluster, or put the name into `listen.names` of node.toml",
+        "this node does not serve that host name",
+        "use one of the cluster's client URLs, or add the name to `listen.names` in node.toml",
     ))
 }
 
-/// The host of an authority, without its port.
+/// Returns the host of an authority, without its port.
 pub(super) fn host(authority: &str) -> Option<String> {
     let authority: Authority = authority.parse().ok().filter(is_host_and_port)?;
     let host = authority.host().to_ascii_lowercase();
@@ -166,7 +164,7 @@ pub(super) fn host(authority: &str) -> Option<String> {
     Some(inside.unwrap_or(&host).to_owned())
 }
 
-/// Is this a host, perhaps with a port, and nothing else?
+/// Whether the authority consists only of a host and an optional port.
 fn is_host_and_port(authority: &Authority) -> bool {
     let port = authority.as_str().strip_prefix(authority.host());
     port.is_some_and(|port| {
@@ -188,14 +186,14 @@ fn preflight() -> Response {
     (StatusCode::NO_CONTENT, headers).into_response()
 }
 
-/// The refusal for a page of this host at another port: the browser says that page and node have one origin, so
-/// something on the way has changed the port, or left it out.
+/// Returns a specific error if the origin has this host but another port. The browser considers the request
+/// same-origin, so a proxy must have changed or dropped the port.
 fn misnamed(request: &Request) -> Option<Refusal> {
     let headers = request.headers();
     let origin = parse(headers.get(header::ORIGIN)?)?;
     let named = authority(headers, request.uri())?;
     let is_same = headers.get(SEC_FETCH_SITE).is_some_and(|site| site == "same-origin");
-    // Not every browser tells the origin of a WebSocket; a missing port shows the fault as well.
+    // Not every browser sends `Sec-Fetch-Site` for a WebSocket; a missing port also reveals the problem.
     let is_portless = !named.rsplit(']').next()?.contains(':');
     if host(named)? != origin.at.host || !(is_same || is_portless) {
         return None;
@@ -204,11 +202,11 @@ fn misnamed(request: &Request) -> Option<Refusal> {
         StatusCode::FORBIDDEN,
         "foreign_origin",
         format!(
-            "the proxy in front of this node passes `Host: {named}` for a page at {}: it has to pass \
-             `Host` as it came, with the port",
+            "the reverse proxy in front of this node sends `Host: {named}` for a web client at {}: configure \
+             it to pass `Host` unchanged, including the port",
             origin.at
         ),
-        "nginx: `proxy_set_header Host $http_host`",
+        "for nginx, use `proxy_set_header Host $http_host`",
     ))
 }
 
@@ -216,8 +214,8 @@ fn foreign() -> Refusal {
     Refusal::new(
         StatusCode::FORBIDDEN,
         "foreign_origin",
-        "a page of that origin may not speak with this node",
-        "open the page at a client URL of the cluster",
+        "requests from this origin are not allowed",
+        "open the web client at one of the cluster's client URLs",
     )
 }
 
@@ -229,7 +227,7 @@ fn urls(clients: &[String]) -> impl Iterator<Item = ClientUrl> {
     clients.iter().filter_map(|url| url.parse().ok())
 }
 
-/// Are both the same node, if only under another name of the loopback?
+/// Whether both URLs refer to the same node, treating all loopback names as equal.
 fn is_same_place(url: &ClientUrl, origin: &ClientUrl) -> bool {
     url.https == origin.https
         && url.at.port == origin.at.port

@@ -1,11 +1,11 @@
-//! The web page: `/` has its script and its style in it, as `build.rs` joined them. Behind one address may stand
-//! nodes of two builds, so what belongs together comes in one answer.
+//! Serves the web client. `/` has its script and stylesheet inlined by `build.rs`: nodes of different builds may
+//! share one address, so parts that must match are sent in one response.
 //!
-//! What always holds:
-//! - What is served is fixed when the program is built: no path reaches a file system.
-//! - The page runs no script and no style but its own, writes no markup from text, and speaks with
-//!   the nodes of this cluster alone: the headers make the browser hold it to that.
-//! - A browser asks every time whether what it holds is still good, so that page and node fit.
+//! Invariants:
+//! - All content is fixed at build time; no request path reaches the file system.
+//! - The web client runs only its own script and styles, never builds markup from strings, and connects only to
+//!   this cluster's nodes. The response headers make the browser enforce this.
+//! - Browsers revalidate their cached copy on every load, so that it matches the node.
 
 use std::sync::LazyLock;
 
@@ -31,14 +31,15 @@ const PICTURE: &str = "image/svg+xml";
 const PHOTO: &str = "image/png";
 const MANIFEST: &str = "application/manifest+json";
 
-/// The page's beginning; [`NODES`] in it stands for the cluster's client URLs, and [`PAGE`] for its build.
+/// The start of the HTML. [`NODES`] is the placeholder for the cluster's client URLs, and [`PAGE`] for the build
+/// id.
 const HEAD: &str = include_str!(concat!(env!("OUT_DIR"), "/head.html"));
-/// The rest, which is the same for every cluster, and the same as a deflate stream.
+/// The rest of the HTML, which is the same for every cluster, in plain and deflated form.
 const REST: &str = include_str!(concat!(env!("OUT_DIR"), "/rest.html"));
 const REST_DEFLATED: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/rest.deflate"));
 const NODES: &str = "{{nodes}}";
 const PAGE: &str = "{{page}}";
-/// Bytes of a hash that tell one content from another.
+/// Number of hash bytes in an entity tag or build id.
 const TAG_BYTES: usize = 16;
 
 macro_rules! assets {
@@ -47,7 +48,8 @@ macro_rules! assets {
     };
 }
 
-/// Name below `/assets/`, content type, content. Pages of before the joined one still ask for the modules.
+/// Path under `/assets/`, content type and content. Web clients that predate bundling still request individual
+/// modules.
 pub(super) const ASSETS: &[(&str, &str, &[u8])] = assets! {
     "icon-192.png": PHOTO,
     "icon-512.png": PHOTO,
@@ -135,7 +137,7 @@ pub(super) const ASSETS: &[(&str, &str, &[u8])] = assets! {
     "view/written.js": SCRIPT,
 };
 
-/// Features of the browser that the page never uses.
+/// Browser features that the web client never uses.
 const PERMISSIONS: &str = "camera=(), display-capture=(), geolocation=(), microphone=(), \
                            payment=(), usb=()";
 
@@ -144,7 +146,7 @@ pub(super) async fn index(State(api): State<Api>, headers: HeaderMap) -> Respons
     let clients = api.service.clients();
     let head = HEAD.replace(NODES, &escape(&clients.join(" "))).replace(PAGE, &BUILD.name);
     let is_gzip = takes_gzip(&headers);
-    // The head names the build, and so the rest.
+    // The head contains the build id, so its hash covers the rest too.
     let tag = tag(if is_gzip { "gzip" } else { "" }, head.as_bytes());
     let page = || if is_gzip { gzip(&head) } else { [head.as_str(), REST].concat().into() };
     let mut response = answer(&headers, HTML, &tag, page);
@@ -173,11 +175,11 @@ pub(super) async fn asset(
 ) -> Result<Response, Refusal> {
     let found = ASSETS.iter().find(|(known, ..)| *known == name);
     let (_, kind, content) = found.ok_or_else(|| {
-        Refusal::not_found("the page has no such part", "load the page again at `/`")
+        Refusal::not_found("no such asset", "reload the web client at `/`")
     })?;
     let bytes = || Bytes::from_static(content);
     let mut response = answer(&headers, kind, &tag("", content), bytes);
-    // A picture that is opened by itself is a document, and may run nothing either.
+    // An image that is opened directly is a document, so it must not run scripts either.
     response.headers_mut().insert(
         header::CONTENT_SECURITY_POLICY,
         HeaderValue::from_static("default-src 'none'; style-src 'unsafe-inline'; sandbox"),
@@ -185,10 +187,10 @@ pub(super) async fn asset(
     Ok(response)
 }
 
-/// What a browser knows this build's page by.
+/// The identity of this build's web client.
 struct Build {
     name: String,
-    /// The hashes of its script and its style, as a policy names them.
+    /// The hashes of its script and stylesheet, in content security policy syntax.
     script: String,
     style: String,
 }
@@ -206,7 +208,8 @@ static BUILD: LazyLock<Build> = LazyLock::new(|| {
     }
 });
 
-/// The cluster as this node sees it, and which page the node has: an older one offers to load that.
+/// Returns the cluster status with this node's web client build id, so that an outdated web client can offer to
+/// reload.
 pub(super) fn cluster(service: &Service) -> ClusterView {
     ClusterView { page: Some(&BUILD.name), ..service.cluster() }
 }
@@ -220,13 +223,13 @@ fn takes_gzip(asked: &HeaderMap) -> bool {
     })
 }
 
-/// The page as a gzip file: the head as it is, then what was compressed when the program was built.
+/// Returns the HTML as gzip: the head uncompressed, followed by the part that was compressed at build time.
 fn gzip(head: &str) -> Bytes {
-    // Deflate, no name, no time, of any system.
+    // Gzip header: deflate, no name, no timestamp, unknown OS.
     let mut file = vec![0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255];
     for part in head.as_bytes().chunks(usize::from(u16::MAX)) {
         let length = u16::try_from(part.len()).unwrap_or(u16::MAX);
-        // A block that is not the last, and stored.
+        // A non-final stored block.
         file.push(0);
         file.extend(length.to_le_bytes());
         file.extend((!length).to_le_bytes());
@@ -237,7 +240,7 @@ fn gzip(head: &str) -> Bytes {
     sum.update(head.as_bytes());
     sum.update(REST.as_bytes());
     file.extend(sum.finalize().to_le_bytes());
-    // By definition the length without what is above 32 bits.
+    // The format defines this as the length modulo 2^32.
     let length = u32::try_from(head.len() + REST.len()).unwrap_or(u32::MAX);
     file.extend(length.to_le_bytes());
     file.into()
@@ -279,8 +282,8 @@ fn short_hash(parts: &[&[u8]]) -> String {
     URL_SAFE_NO_PAD.encode(hash.split_at(TAG_BYTES).0)
 }
 
-/// The content policy: the page may load from, and speak with, this node and the cluster's others. A policy cannot
-/// name an IPv6 address: where a node has no other name, the whole scheme is allowed.
+/// Returns the content security policy, which allows only this node and the cluster's other nodes. A policy cannot
+/// express an IPv6 address, so the whole scheme is allowed for a node that has no other name.
 fn policy(clients: &[String]) -> String {
     let mut connect = String::from("'self'");
     for url in clients {
@@ -301,7 +304,7 @@ fn policy(clients: &[String]) -> String {
     )
 }
 
-/// A text for an attribute of the page.
+/// Escapes text for an HTML attribute.
 fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('"', "&quot;").replace('<', "&lt;")
 }
@@ -311,7 +314,7 @@ mod tests {
     use super::policy;
 
     #[test]
-    fn an_address_that_a_policy_cannot_name_is_allowed_by_its_scheme() {
+    fn csp_allows_an_ipv6_node_by_scheme() {
         let clients = ["https://[fd00::1]:7411".to_owned(), "https://a.example:7411".to_owned()];
         let policy = policy(&clients);
         let rule = "connect-src 'self' https: wss: https://a.example:7411 wss://a.example:7411;";

@@ -1,8 +1,10 @@
-//! Every parser of what clients send, each as a function of bytes: a list to try them by.
+//! A list of all parsers of client input, each as a function of bytes, for fuzzing.
 //!
-//! What always holds: these are the very parsers of the routes, the sockets and the guard before them, and none is
-//! made for a test; every body and every query that the API describes is on the list. TLS, HTTP and the framing of
-//! a WebSocket are read by libraries.
+//! Invariants:
+//! - These are the same parsers that the routes, WebSockets and middleware use; none exists only for tests.
+//! - Every body and query in the OpenAPI document is listed.
+//!
+//! TLS, HTTP and WebSocket framing are parsed by libraries.
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Uri, header};
 use chat::Action;
@@ -20,32 +22,32 @@ use super::{
 };
 use crate::service::{Draft, Search};
 
-/// One parser.
+/// A parser of client input.
 #[derive(Clone, Copy, Debug)]
 pub struct Parser {
-    /// Where in a request the parser's bytes stand.
+    /// The part of a request that it parses.
     pub place: Place,
-    /// What the parser reads: an object of the API's description, or a header.
+    /// The name of the OpenAPI schema or header that it parses.
     pub name: &'static str,
     read: fn(&[u8]) -> Result<Option<Action>, Refusal>,
 }
 
-/// Where in a request something stands.
+/// A part of a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Place {
-    /// In the request's body.
+    /// The body.
     Body,
-    /// In a text frame of a WebSocket.
+    /// A WebSocket text frame.
     Frame,
-    /// In the path of the request's URL.
+    /// The URL path.
     Path,
-    /// In the query of the request's URL.
+    /// The URL query string.
     Query,
-    /// In a header.
+    /// A header.
     Header,
 }
 
-/// Every parser.
+/// All parsers.
 pub const PARSERS: &[Parser] = &[
     body::<wire::Register>("Register"),
     body::<wire::Login>("Login"),
@@ -129,10 +131,10 @@ pub const PARSERS: &[Parser] = &[
 ];
 
 impl Parser {
-    /// Read these bytes; gives the action that the log would keep, if there is one.
+    /// Parses the bytes, and returns the action that would be appended to the log, if any.
     ///
     /// # Errors
-    /// They are refused; the message is for the client.
+    /// The input is invalid. The error is the message that the client would receive.
     pub fn parse(&self, bytes: &[u8]) -> Result<Option<Action>, String> {
         (self.read)(bytes).map_err(|refusal| refusal.message)
     }
@@ -166,7 +168,7 @@ fn unkept<T, E: Into<Refusal>>(read: Result<T, E>) -> Read {
 }
 
 fn found<T>(read: Option<T>) -> Read {
-    read.map(|_| None).ok_or_else(|| Refusal::malformed("there is no such thing in it"))
+    read.map(|_| None).ok_or_else(|| Refusal::malformed("the input contains no valid value"))
 }
 
 fn text(bytes: &[u8]) -> Result<&str, Refusal> {

@@ -1,21 +1,21 @@
-//! Which bytes of a file a request is for, as RFC 9110 has it.
+//! Range and conditional requests (RFC 9110).
 
 use std::ops::Range;
 
 use axum::http::{HeaderMap, header};
 
-/// What of a file is asked for.
+/// The requested part of a file.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Asked {
-    /// All of it. So is whatever is not one range of bytes: a server may give more than is asked.
+    /// The whole file. This also covers anything but a single byte range, since a server may ignore `Range`.
     Whole,
-    /// These bytes.
+    /// A range within the file.
     Part(Range<u64>),
-    /// Bytes that it does not have.
+    /// A range outside the file.
     Beyond,
 }
 
-/// Reads what of a file of so many bytes is asked for, if it is still the one of this tag.
+/// Parses `Range` for a file of length `bytes`. The range is ignored if `If-Range` does not match `tag`.
 pub(super) fn asked(headers: &HeaderMap, tag: &str, bytes: u64) -> Asked {
     let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
     if text(header::IF_RANGE).is_some_and(|known| known != tag) {
@@ -25,7 +25,7 @@ pub(super) fn asked(headers: &HeaderMap, tag: &str, bytes: u64) -> Asked {
     range.and_then(|range| part(range, bytes)).unwrap_or(Asked::Whole)
 }
 
-/// Has the client the file of this tag already?
+/// Whether `If-None-Match` matches this entity tag.
 pub(super) fn is_known(headers: &HeaderMap, tag: &str) -> bool {
     let known = headers.get(header::IF_NONE_MATCH).and_then(|value| value.to_str().ok());
     let is_it =
@@ -37,7 +37,7 @@ fn part(range: &str, bytes: u64) -> Option<Asked> {
     let (first, last) = range.split_once('-')?;
     let number = |text: &str| {
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-        // What is too long for a number is beyond every file.
+        // A number that overflows is past the end of any file.
         is_number.then(|| text.parse().unwrap_or(u64::MAX))
     };
     let (start, end) = match (first.trim(), last.trim()) {
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_range_is_read_as_the_standard_has_it() {
+    fn parses_a_single_range_as_in_rfc_9110() {
         for (range, expected) in [
             ("bytes=0-0", Asked::Part(0..1)),
             ("bytes=2-", Asked::Part(2..10)),
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn a_known_file_is_recognized() {
+    fn if_none_match_recognizes_a_cached_file() {
         for (known, is) in [
             ("\"7\"", true),
             ("W/\"7\"", true),

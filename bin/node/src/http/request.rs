@@ -1,5 +1,5 @@
-//! How a request is read: body, query and path with this API's own answers to what is malformed,
-//! the key that makes a write happen once, and how fresh an answer has to be.
+//! Request extractors: body, query and path (with this API's error format), the idempotency key, and the
+//! consistency level of a read.
 
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
@@ -35,29 +35,27 @@ use crate::{
     service::{Freshness, Service},
 };
 
-/// The key under which a write takes effect at most once.
+/// The idempotency key: a write takes effect at most once per key.
 pub(super) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
-/// The index that the client has seen: the answer is not older.
+/// The lowest log index that the response may reflect.
 pub(super) const MIN_INDEX: HeaderName = HeaderName::from_static("holdfast-min-index");
 
-/// The answer is of the state behind this index.
+/// Requests the state as of this log index.
 pub(super) const AT_INDEX: HeaderName = HeaderName::from_static("holdfast-at-index");
 
-/// How long the client waits for the answer, in milliseconds: the node answers before that, if only
-/// with 503 or 504.
+/// The client's timeout in milliseconds. The node responds within it, if necessary with 503 or 504.
 pub(super) const TIMEOUT_MS: HeaderName = HeaderName::from_static("holdfast-timeout-ms");
 
-/// Reads how long the client waits, if it says so.
+/// Parses the client's timeout, if it sent one.
 pub(super) fn patience(headers: &HeaderMap) -> Result<Option<Duration>, Refusal> {
     let Some(value) = headers.get(TIMEOUT_MS) else { return Ok(None) };
     let time_ms = value.to_str().ok().and_then(|text| text.parse().ok());
     time_ms.map(|time_ms| Some(Duration::from_millis(time_ms))).ok_or_else(|| {
-        Refusal::malformed("Holdfast-Timeout-Ms is a number of milliseconds in decimal")
+        Refusal::malformed("Holdfast-Timeout-Ms must be a decimal number of milliseconds")
     })
 }
 
-/// A JSON body. An unknown field, a wrong type, a byte too many: each is an answer of its own, and
-/// nothing is done.
+/// A JSON body. An unknown field, a wrong type or an oversized body rejects the request with a specific error.
 pub(super) struct Body<T>(pub(super) T);
 
 impl<T: DeserializeOwned> FromRequest<Api> for Body<T> {
@@ -72,21 +70,21 @@ impl<T: DeserializeOwned> FromRequest<Api> for Body<T> {
     }
 }
 
-/// The whole body of a request, which has so many bytes at most.
+/// Reads a whole request body of at most `bytes_max` bytes.
 pub(super) async fn whole(request: Request, api: &Api, bytes_max: u64) -> Result<Vec<u8>, Refusal> {
     let is_encoded = is_encoded(request.headers());
     let bytes = timeout(api.patience.body, read(request.into_body(), size(bytes_max)))
         .await
         .map_err(|_elapsed| Refusal::body_late())?
-        .map_err(|_unreadable| Refusal::malformed("the body could not be read"))?
+        .map_err(|_unreadable| Refusal::malformed("cannot read the request body"))?
         .ok_or_else(|| Refusal::too_large(bytes_max))?;
     if is_encoded { Err(Refusal::encoded()) } else { Ok(bytes) }
 }
 
-/// The first bytes of every gzip file; no JSON begins so.
+/// The gzip magic number, which cannot start valid JSON.
 const GZIP: &[u8] = b"\x1f\x8b";
 
-/// Does the head say that the body is not the thing itself?
+/// Whether the request declares a content encoding other than `identity`.
 pub(super) fn is_encoded(headers: &HeaderMap) -> bool {
     let is_plain = |coding: &HeaderValue| {
         coding.is_empty() || coding.as_bytes().eq_ignore_ascii_case(b"identity")
@@ -94,15 +92,15 @@ pub(super) fn is_encoded(headers: &HeaderMap) -> bool {
     !headers.get_all(header::CONTENT_ENCODING).iter().all(is_plain)
 }
 
-/// Checks the number of headers. HTTP/1 does that while they come; for HTTP/2 it is done here, where a client may
-/// send its one header of cookies in pieces.
+/// Enforces the header count limit. hyper does this for HTTP/1, but not for HTTP/2, where a client may split its
+/// `Cookie` header into several that count as one.
 pub(super) fn check_count(headers: &HeaderMap, count_max: usize) -> Result<(), Refusal> {
     let cookies = headers.get_all(header::COOKIE).iter().count();
     let count = headers.len() - cookies.saturating_sub(1);
     if count > count_max { Err(Refusal::too_many_headers(count_max)) } else { Ok(()) }
 }
 
-/// Reads a body whole; none when it is too large.
+/// Reads a whole body; returns `None` if it is too large.
 async fn read(body: body::Body, bytes_max: usize) -> Result<Option<Vec<u8>>, axum::Error> {
     let end_max = bytes_max.saturating_add(limits::OVERSIZE_READ_BYTES_MAX);
     if usize::try_from(body.size_hint().lower()).is_ok_and(|size| size > end_max) {
@@ -115,8 +113,8 @@ async fn read(body: body::Body, bytes_max: usize) -> Result<Option<Vec<u8>>, axu
         if size > end_max {
             break;
         }
-        // A client that is still writing when the connection is closed never sees why: so a body that is not far
-        // too large is read to its end, and dropped.
+        // A client that is still writing when the connection closes never sees the error, so a moderately oversized
+        // body is read to its end and discarded.
         if size > bytes_max {
             bytes = Vec::new();
         } else {
@@ -126,14 +124,14 @@ async fn read(body: body::Body, bytes_max: usize) -> Result<Option<Vec<u8>>, axu
     Ok((size <= bytes_max).then_some(bytes))
 }
 
-/// Reads JSON from bytes of a body or of a frame.
+/// Parses the JSON of a body or frame.
 pub(super) fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Refusal> {
     serde_json::from_slice(&with_whole_numbers(bytes))
         .map(|Object(value)| value)
-        .map_err(|error| Refusal::malformed(format!("not the JSON expected: {error}")))
+        .map_err(|error| Refusal::malformed(format!("invalid JSON request: {error}")))
 }
 
-/// The address that a request came from: a proxy's, if there is one.
+/// The peer address of a request. With a reverse proxy, this is the proxy's address.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Remote(pub(super) IpAddr);
 
@@ -147,7 +145,7 @@ impl FromRequestParts<Api> for Remote {
     }
 }
 
-/// The query of a URL.
+/// The parsed query string.
 pub(super) struct Params<T>(pub(super) T);
 
 impl<T: DeserializeOwned> FromRequestParts<Api> for Params<T> {
@@ -158,14 +156,14 @@ impl<T: DeserializeOwned> FromRequestParts<Api> for Params<T> {
     }
 }
 
-/// Reads the query of a URL.
+/// Parses the query string of a URL.
 pub(super) fn query<T: DeserializeOwned>(uri: &Uri) -> Result<T, Refusal> {
     let read = Query::try_from_uri(uri);
     let Query(value) = read.map_err(|rejection| Refusal::malformed(rejection.body_text()))?;
     Ok(value)
 }
 
-/// The one variable part of a path.
+/// The parameter of a path that has one.
 pub(super) struct Segment(pub(super) String);
 
 impl FromRequestParts<Api> for Segment {
@@ -179,7 +177,7 @@ impl FromRequestParts<Api> for Segment {
     }
 }
 
-/// The two variable parts of a path.
+/// The parameters of a path that has two.
 pub(super) struct Segments(pub(super) String, pub(super) String);
 
 impl FromRequestParts<Api> for Segments {
@@ -193,16 +191,16 @@ impl FromRequestParts<Api> for Segments {
     }
 }
 
-/// The key of a write: the client's, or one made here.
+/// The idempotency key of a write, supplied by the client or generated by the node.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Key {
     pub(super) id: RequestId,
-    /// The client gave the key, and may have asked under it before.
+    /// Whether the client supplied the key, in which case the request may be a retry.
     pub(super) is_given: bool,
 }
 
 impl Key {
-    /// Reads the key of a request, or makes one by the node's clock, which is never below log time.
+    /// Parses the request's key, or generates one from the node's clock, which is never earlier than log time.
     pub(super) fn of(headers: &HeaderMap, service: &Service) -> Result<Self, Refusal> {
         let Some(value) = headers.get(IDEMPOTENCY_KEY) else {
             return Ok(Self { id: service.request_id()?, is_given: false });
@@ -210,7 +208,7 @@ impl Key {
         Self::parse(value)
     }
 
-    /// Reads a key.
+    /// Parses an `Idempotency-Key` header.
     pub(super) fn parse(value: &HeaderValue) -> Result<Self, Refusal> {
         let text = value.to_str().map_err(|_source| Rejection::RequestIdMalformed)?;
         Ok(Self { id: RequestId::parse(text)?, is_given: true })
@@ -222,31 +220,31 @@ impl FromRequestParts<Api> for Key {
 
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, Refusal> {
         if parts.uri.query().is_some_and(|query| !query.is_empty()) {
-            return Err(Refusal::malformed("a write takes nothing in its query"));
+            return Err(Refusal::malformed("write requests do not accept query parameters"));
         }
-        // The key of every write has been read before the request was routed.
+        // The middleware resolved the key of every write before routing.
         parts.extensions.get().copied().map_or_else(|| Self::of(&parts.headers, &api.service), Ok)
     }
 }
 
-/// How a request says how fresh its answer has to be: the query's `consistency` goes before the header.
+/// The consistency parameters of a read. The `consistency` query parameter takes precedence over the headers.
 pub(super) struct Fresh;
 
-/// What the query of a read says of it.
+/// The `consistency` query parameter.
 #[derive(Default, Deserialize)]
 pub(super) struct Consistency {
     consistency: Option<String>,
 }
 
 impl Fresh {
-    /// Reads how fresh the answer has to be.
+    /// Returns the requested consistency level.
     pub(super) fn of(query: &Consistency, headers: &HeaderMap) -> Result<Freshness, Refusal> {
         match query.consistency.as_deref() {
             Some("stale") => return Ok(Freshness::Stale),
             Some("linearizable") => return Ok(Freshness::Linearizable),
             None => {}
             Some(_) => {
-                return Err(Refusal::malformed("consistency is `linearizable` or `stale`"));
+                return Err(Refusal::malformed("`consistency` must be `linearizable` or `stale`"));
             }
         }
         Ok(match (index(headers, &AT_INDEX)?, index(headers, &MIN_INDEX)?) {
@@ -257,11 +255,11 @@ impl Fresh {
     }
 }
 
-/// Reads a header that is a log index.
+/// Parses a header that contains a log index.
 fn index(headers: &HeaderMap, name: &HeaderName) -> Result<Option<u64>, Refusal> {
     let Some(value) = headers.get(name) else { return Ok(None) };
     let index = value.to_str().ok().and_then(|text| text.parse().ok());
-    let malformed = || Refusal::malformed(format!("{name} is a log index in decimal"));
+    let malformed = || Refusal::malformed(format!("{name} must be a decimal log index"));
     index.map(Some).ok_or_else(malformed)
 }
 
@@ -288,32 +286,32 @@ impl IntoParams for Fresh {
             parameter(
                 "consistency",
                 ParameterIn::Query,
-                "`stale` is answered from this node alone, without a quorum",
+                "With `stale`, the node responds from its local state, without contacting a quorum.",
                 consistency,
             ),
             parameter(
                 "Holdfast-Min-Index",
                 ParameterIn::Header,
-                "a `Holdfast-Index` seen before: the answer is not older",
+                "A `Holdfast-Index` from an earlier response. The response reflects at least that index.",
                 index(),
             ),
             parameter(
                 "Holdfast-At-Index",
                 ParameterIn::Header,
-                "the answer is as it was at this `Holdfast-Index`, but messages are as they are now; \
-                 it can be a little way back, and beyond that the answer is 404 `index_gone`",
+                "Read the state as of this `Holdfast-Index`. Message contents are always current. Only \
+                 recent indexes are available; older ones return 404 `index_gone`.",
                 index(),
             ),
         ]
     }
 }
 
-/// How fresh the answer to a request has to be.
+/// Returns the consistency level of a request.
 pub(super) fn fresh(parts: &Parts) -> Result<Freshness, Refusal> {
     Fresh::of(&query(&parts.uri)?, &parts.headers)
 }
 
-/// Whether a URL's query asks for a stale read.
+/// Whether the query string requests a stale read.
 pub(super) fn asks_stale(query: Option<&str>) -> bool {
     query.is_some_and(|query| query.split('&').any(|part| part == "consistency=stale"))
 }

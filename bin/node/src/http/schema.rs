@@ -1,5 +1,5 @@
-//! What the small things of requests and answers look like: names, texts, ids, times. Every bound
-//! is the one that is enforced.
+//! OpenAPI schemas of simple values: names, message bodies, ids and times. Each limit comes from the constant that
+//! enforces it.
 
 use chat::{
     RequestId,
@@ -45,64 +45,65 @@ macro_rules! schemas {
 }
 
 schemas! {
-    /// A name of an account or a channel. Its case is folded; answers have it in small letters.
+    /// A username or channel name. Case-insensitive; responses use lowercase.
     Name => text(1, NAME_BYTES_MAX).pattern(Some("^[A-Za-z0-9][A-Za-z0-9._-]*$")),
-    /// A password, the same from every keyboard and file: a new one is kept as RFC 8265 has it
-    /// (`OpaqueString`), without a line end after it, and control characters are refused.
+    /// A password. New passwords are normalized as in RFC 8265 (`OpaqueString`), so they work from any keyboard or
+    /// file. A trailing line break is removed, and control characters are rejected.
     Password => text(PASSWORD_CHARS_MIN, PASSWORD_CHARS_MAX)
         .format(Some(SchemaFormat::KnownFormat(KnownFormat::Password))),
-    /// The secret that stands for a session, or an invite.
+    /// A secret session token or invite token.
     Token => text(0, usize::MAX).examples(["jYH5L3rYb1b9Dk0n1fD2g0qg3e2z4v6x8y0A2C4E6G8"]),
-    /// A message's text. The greatest length counts bytes of UTF-8; of the control characters only
-    /// newline and tab are kept. Every other end of a line or page becomes a newline.
+    /// A message body. The maximum length is in UTF-8 bytes. Newline and tab are the only control characters
+    /// allowed; other line and page breaks are converted to newlines.
     Text => text(1, TEXT_BYTES_MAX)
         .pattern(Some(r"^[^\u0000-\u0008\u000b-\u001f\u007f-\u009f]+$")),
-    /// The text of a message that may bring files: the rules of `Text` hold, but with a file it may be empty.
+    /// A message body that follows the rules of `Text`, but may be empty if the message has attachments.
     Caption => text(0, TEXT_BYTES_MAX)
         .pattern(Some(r"^[^\u0000-\u0008\u000b-\u001f\u007f-\u009f]*$")),
-    /// What a channel is about: one line, or empty. The greatest length counts bytes of UTF-8.
+    /// A channel topic: a single line, which may be empty. The maximum length is in UTF-8 bytes.
     Topic => text(0, TOPIC_BYTES_MAX).pattern(Some(r"^[^\u0000-\u001f\u007f-\u009f]*$")),
-    /// What people call an account: one line, or empty for its name. The greatest length counts bytes of UTF-8.
+    /// A display name: a single line, or empty to show the username. The maximum length is in UTF-8 bytes.
     DisplayName => text(0, DISPLAY_NAME_BYTES_MAX),
-    /// What somebody is up to: one line, or empty for nothing. The greatest length counts bytes of UTF-8.
+    /// A status message: a single line, or empty to clear it. The maximum length is in UTF-8 bytes.
     StatusText => text(0, STATUS_BYTES_MAX),
-    /// One emoji, or `:name:` for one of the team. The greatest length counts bytes of UTF-8.
+    /// A single emoji, or `:name:` for a custom emoji. The maximum length is in UTF-8 bytes.
     Emoji => text(1, EMOJI_BYTES_MAX).examples(["\u{1f44d}"]),
-    /// Where a message goes: `@user` or `#channel`.
+    /// The recipient of a message: `@user` or `#channel`.
     Target => text(2, NAME_BYTES_MAX + 1).pattern(Some("^[@#][A-Za-z0-9][A-Za-z0-9._-]*$")),
-    /// A conversation as the reader sees it: `#channel`, or `@other`.
+    /// A conversation from your point of view: `#channel`, or `@user` for a direct conversation with that user.
     Label => text(2, usize::MAX).examples(["#general", "@alice"]),
-    /// A pattern for names, with `*`, `?` and `[a-z]`.
+    /// A glob pattern for names, supporting `*`, `?` and `[a-z]`.
     Glob => text(1, GLOB_BYTES_MAX).examples(["a*"]),
-    /// An id, or a place in the log: a decimal number as text.
+    /// An id or log index: a decimal number in a string.
     DecimalId => text(1, usize::MAX).pattern(Some("^[0-9]+$")).examples(["42"]),
-    /// Where the bytes of a file are, for who has a token.
+    /// The URL path of a file. Downloading it requires a token.
     FilePath => text(1, usize::MAX).examples(["/v1/files/42"]),
-    /// A time in UTC with microseconds, as RFC 3339 has it.
+    /// An RFC 3339 timestamp in UTC, with microsecond precision.
     Time => text(1, usize::MAX)
         .format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)))
         .examples(["2026-01-31T12:00:00.123456Z"]),
-    /// The key of a write: a UUID of version 7, timed by the node's clock (`Holdfast-Time`).
+    /// An idempotency key: a version 7 UUID whose timestamp follows the node's clock (`Holdfast-Time`).
     Uuid7 => text(36, 36)
         .format(Some(SchemaFormat::Custom("uuid".to_owned())))
         .pattern(Some(UUID_7))
         .examples([RequestId::new(1_767_225_600_000, 42).to_string()]),
-    /// What an account may do.
+    /// A user's role, which determines their permissions.
     Role => ObjectBuilder::new()
         .schema_type(SchemaType::Type(Type::String))
         .enum_values(Some(["owner", "admin", "member"])),
-    /// The place of a message in its conversation: from 1, without gaps; 0 is before the first.
+    /// A message's sequence number in its conversation, starting at 1 with no gaps. 0 means before the first
+    /// message.
     Seq => number(0, u64::MAX),
-    /// Yes, always.
+    /// Always true.
     True => ObjectBuilder::new()
         .schema_type(SchemaType::Type(Type::Boolean))
         .enum_values(Some([true])),
-    /// Nothing, always.
+    /// Always null.
     Null => ObjectBuilder::new().schema_type(SchemaType::Type(Type::Null)),
-    /// Seconds that the text of a deleted message may stay in a file.
+    /// The maximum number of seconds that a deleted message's body stays on disk.
     EraseWithin => number(ERASE_WITHIN_US_MIN / SECOND_US, ERASE_WITHIN_US_MAX / SECOND_US),
-    /// How long messages are kept: seconds, `forever`, or `default` for what holds everywhere.
-    /// The range also applies to seconds that are given as a string.
+    /// A retention period: a number of seconds, `forever`, or `default` for the team's setting. The range also
+    /// applies to seconds given as a string.
     Retention => number(RETENTION_US_MIN / SECOND_US, RETENTION_US_MAX / SECOND_US)
         .schema_type(SchemaType::from_iter([Type::String, Type::Integer]))
         .pattern(Some("^([0-9]+|forever|default)$"))
@@ -125,27 +126,27 @@ schemas! {
     ClusterTimeout => number(1, SPAN_MAX.0 / 1_000),
     /// The number of disks that hold every acknowledged write.
     MinCopies => number(1, MIN_COPIES_MAX.into()),
-    /// The number of people who can register with one invitation.
+    /// The number of users who can register with one invite.
     InviteUses => number(1, INVITE_USES_MAX.into()),
-    /// The lifetime of an invitation in seconds.
+    /// The lifetime of an invite in seconds.
     InviteLifetime => number(INVITE_LIFETIME_US_MIN / SECOND_US, INVITE_LIFETIME_US_MAX / SECOND_US),
-    /// The channels that an invitation adds its users to.
+    /// The channels that an invite adds its users to.
     InviteChannels => list::<Name>(0, INVITE_CHANNELS_MAX),
-    /// The members of a group conversation other than the caller.
+    /// The members of a group DM other than you.
     GroupMembers => list::<Name>(2, GROUP_MAX - 1),
     /// The ids of a message's attachments.
     Attachments => list::<DecimalId>(0, FILES_PER_MESSAGE_MAX),
-    /// The name of a preference.
+    /// A preference key.
     PreferenceKey => text(1, PREFERENCE_KEY_BYTES_MAX).pattern(Some("^[A-Za-z0-9._:-]+$")),
     /// The value of a preference: one line, or empty to remove it. The length counts bytes of UTF-8.
     PreferenceValue => text(0, PREFERENCE_BYTES_MAX),
     /// A search query. The length counts bytes of UTF-8.
     SearchText => text(0, QUERY_BYTES_MAX),
-    /// Items of a page.
+    /// The maximum number of items per page.
     Limit => number(1, PAGE_MAX as u64).default(Some(PAGE_DEFAULT.into())),
 }
 
-/// A text of so many characters.
+/// Returns a string schema with these length limits.
 fn text(min: usize, max: usize) -> ObjectBuilder {
     ObjectBuilder::new()
         .schema_type(SchemaType::Type(Type::String))
@@ -159,7 +160,7 @@ fn list<Item: ToSchema>(min: usize, max: usize) -> ArrayBuilder {
     items.min_items((min > 0).then_some(min)).max_items(Some(max))
 }
 
-/// A whole number within bounds.
+/// Returns an integer schema with this range.
 fn number(min: u64, max: u64) -> ObjectBuilder {
     ObjectBuilder::new()
         .schema_type(SchemaType::Type(Type::Integer))

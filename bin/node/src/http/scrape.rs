@@ -1,5 +1,5 @@
-//! `GET /metrics`: what the node measures, for clients that show the metrics token or an account's, or that come
-//! by the listener on loopback. The request is answered however busy the node is, and without a leader.
+//! `GET /metrics`, for clients with the metrics token or a session token, and without a token on the loopback
+//! metrics listener. It works under overload and without a leader.
 
 use axum::{
     Router,
@@ -17,11 +17,11 @@ use crate::metrics;
 /// The path on both listeners.
 pub(super) const PATH: &str = "/metrics";
 
-/// What this node measures, for every account and for the metrics' own token.
+/// Get this node's metrics. Accepts any user's token or the metrics token.
 #[cfg_attr(test, utoipa::path(
     get, path = "/metrics", tag = "node",
     responses((
-        status = 200, description = "the text of `OpenMetrics`", body = String,
+        status = 200, description = "The metrics in OpenMetrics text format", body = String,
         content_type = "application/openmetrics-text",
     )),
 ))]
@@ -31,14 +31,14 @@ pub(super) async fn guarded(
     _: Params<wire::Nothing>,
 ) -> Result<Response, Refusal> {
     let token = auth::bearer(&headers)?
-        .ok_or_else(|| Refusal::unauthenticated("the metrics need a token"))?;
+        .ok_or_else(|| Refusal::unauthenticated("the metrics require a token"))?;
     if !api.metrics_token.is_some_and(|known| is_same(&known, &token)) {
         api.call().caller(token).await?;
     }
     Ok(text(&api))
 }
 
-/// The one page of the listener on loopback: everybody on this machine may see it.
+/// Returns the router of the loopback metrics listener, which any local user can read.
 pub(super) fn open(api: Api) -> Router {
     Router::new()
         .route(PATH, get(async |State(api): State<Api>| text(&api)))
@@ -50,7 +50,7 @@ fn text(api: &Api) -> Response {
     ([(CONTENT_TYPE, metrics::CONTENT_TYPE)], api.service.metrics_text()).into_response()
 }
 
-/// Every byte is compared, so that the time tells nothing; they are hashes besides.
+/// Compares two hashes in constant time.
 fn is_same(one: &TokenHash, other: &TokenHash) -> bool {
     one.iter().zip(other).fold(0, |different, (one, other)| different | (one ^ other)) == 0
 }

@@ -1,4 +1,4 @@
-//! The client API over real sockets, on a node whose log has one copy.
+//! Tests of the client API over real sockets, against a single-node log.
 
 mod bounds;
 mod changes;
@@ -34,7 +34,7 @@ mod talk;
 mod team;
 mod tus;
 
-/// A fresh key of a write.
+/// Returns a new idempotency key.
 fn fresh_key() -> String {
     let now = jiff::Timestamp::now().as_millisecond();
     let random = crate::genesis::random_u128();

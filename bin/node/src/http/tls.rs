@@ -1,5 +1,5 @@
-//! The listener's TLS identity: read once before the node starts, and read again on request without
-//! a restart. A failed reload leaves the identity in use as it is.
+//! The listener's TLS certificates. They are loaded before the node starts and can be reloaded without a restart. A
+//! failed reload keeps the current certificates.
 
 use std::{
     path::{Path, PathBuf},
@@ -21,19 +21,19 @@ use rustls_pki_types::{
 
 use super::error::HttpError;
 
-/// How clients are spoken to.
+/// The TLS mode of the client listener.
 #[derive(Clone, Debug)]
 pub enum Tls {
     /// Plain HTTP, on loopback only.
     Off,
-    /// TLS under this certificate chain and key, both PEM files.
+    /// TLS with this certificate chain and key, both PEM files.
     Files {
         /// The certificate chain.
         cert: PathBuf,
         /// Its private key.
         key: PathBuf,
     },
-    /// TLS under the public certificate (the first) or the node's own (the second), chosen by server name.
+    /// TLS with the public certificate (first) or the node's own (second), selected by server name.
     ByName([Identity; 2]),
 }
 
@@ -46,7 +46,7 @@ pub struct Identity {
     pub key: PathBuf,
 }
 
-/// Takes a renewed certificate up. It does nothing for a plain listener.
+/// A handle for reloading certificates. It does nothing for a plaintext listener.
 #[derive(Clone, Debug)]
 pub struct Reload {
     served: Option<Arc<Served>>,
@@ -61,10 +61,10 @@ struct Served {
 }
 
 impl Reload {
-    /// Reads the files again and serves new connections under what they hold.
+    /// Reloads all certificates and uses them for new connections.
     ///
     /// # Errors
-    /// The files do not hold a usable certificate and key; the old ones stay in use.
+    /// The files do not contain a usable certificate and key. The old ones stay in use.
     pub fn reload(&self) -> Result<(), HttpError> {
         self.reload_where(|_| true)
     }

@@ -1,5 +1,5 @@
-//! What the heads of uploads say: tus 1.0 (<https://tus.io/protocols/resumable-upload>), whose metadata describes
-//! files that come whole as well.
+//! Parses upload headers: tus 1.0 (<https://tus.io/protocols/resumable-upload>). Single-request uploads use its
+//! metadata header too.
 
 use std::collections::BTreeMap;
 
@@ -29,15 +29,15 @@ const METHOD_OVERRIDE: HeaderName = HeaderName::from_static("x-http-method-overr
 /// The version of the protocol.
 pub(super) const VERSION: HeaderValue = HeaderValue::from_static("1.0.0");
 
-/// The type of whatever has no better one.
+/// The default content type.
 pub(super) const ANY_KIND: &str = "application/octet-stream";
-/// What a file is called whose sender does not say.
+/// The default file name.
 const ANY_NAME: &str = "file";
 
 /// The metadata keys that describe a file. The value of any other key may be binary.
 const TEXT_KEYS: [&str; 6] = ["filename", "name", "filetype", "type", "width", "height"];
 
-/// Padding or none: people make it with tools of many kinds.
+/// Accepts base64 with or without padding, since client tools differ.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &alphabet::STANDARD,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
@@ -74,7 +74,7 @@ pub(super) async fn middleware(mut request: Request, next: Next) -> Response {
             *request.method_mut() = method;
             let mut response = next.run(request).await;
             if drops_body {
-                // The client would wait for the body that the length announces.
+                // Otherwise the client would wait for the body that `Content-Length` announces.
                 response.headers_mut().insert(header::CONTENT_LENGTH, 0.into());
             }
             response
@@ -104,12 +104,12 @@ pub(super) fn capabilities(file_bytes_max: u64) -> Response {
     (StatusCode::NO_CONTENT, headers).into_response()
 }
 
-/// Returns whether the client declares that it speaks tus. Other clients may use the same headers, under laxer rules.
+/// Whether the client declares that it uses tus. Other clients may use the same headers, with looser rules.
 pub(super) fn is_declared(headers: &HeaderMap) -> bool {
     headers.contains_key(RESUMABLE)
 }
 
-/// Checks that the client speaks this version, if it speaks the protocol.
+/// Rejects a tus client that uses an unsupported version.
 pub(super) fn check_version(headers: &HeaderMap) -> Result<(), Refusal> {
     if headers.get(RESUMABLE).is_none_or(|version| version == VERSION) {
         return Ok(());
@@ -117,7 +117,7 @@ pub(super) fn check_version(headers: &HeaderMap) -> Result<(), Refusal> {
     Err(Refusal::new(
         StatusCode::PRECONDITION_FAILED,
         "tus_version",
-        "this node takes uploads by tus 1.0.0",
+        "this node supports only tus 1.0.0",
         "send `Tus-Resumable: 1.0.0`",
     ))
 }
@@ -142,7 +142,7 @@ pub(super) fn check_upload(headers: &HeaderMap) -> Result<(), Refusal> {
     if is_encoded(headers) { Err(Refusal::encoded()) } else { Ok(()) }
 }
 
-/// Requires the content type of a chunk from a client that speaks tus.
+/// Requires tus clients to send the chunk content type.
 pub(super) fn check_chunk_type(headers: &HeaderMap) -> Result<(), Refusal> {
     if !is_declared(headers) || has_type(headers, CHUNK_TYPE) {
         return Ok(());
@@ -166,11 +166,11 @@ pub(super) fn file_size(headers: &HeaderMap, body_bytes: Option<u64>) -> Result<
         return Err(Refusal::malformed("a tus upload needs `Upload-Length`"));
     }
     body_bytes.ok_or_else(|| {
-        Refusal::malformed("`Upload-Length` or `Content-Length` says how long the file is")
+        Refusal::malformed("the upload needs `Upload-Length` or `Content-Length`")
     })
 }
 
-/// Returns the `Upload-Metadata` that `HEAD` must repeat to a client that speaks tus.
+/// Returns the `Upload-Metadata` that `HEAD` must echo to a tus client.
 pub(super) fn verbatim_metadata(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
     let text = headers.get(METADATA).and_then(|value| value.to_str().ok());
     let Some(text) = text.filter(|text| is_declared(headers) && !text.is_empty()) else {
@@ -193,26 +193,26 @@ fn wrong_type(message: &str, hint: &str) -> Refusal {
     Refusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "content_type_unsupported", message, hint)
 }
 
-/// Reads a header that is a number of bytes.
+/// Parses a header that contains a byte count.
 pub(super) fn number(headers: &HeaderMap, name: &HeaderName) -> Result<Option<u64>, Refusal> {
     let Some(value) = headers.get(name) else { return Ok(None) };
     let number = value.to_str().ok().filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()));
-    let malformed = || Refusal::malformed(format!("{name} is a number of bytes in decimal"));
+    let malformed = || Refusal::malformed(format!("{name} must be a decimal number of bytes"));
     number.and_then(|text| text.parse().ok()).map(Some).ok_or_else(malformed)
 }
 
-/// Reads how a file of so many bytes is described.
+/// Parses the description of a file of length `bytes` from its headers.
 pub(super) fn describe(headers: &HeaderMap, bytes: u64) -> Result<NewFile, Refusal> {
     let known = metadata(headers)?;
     let text = |key: &str| known.get(key).map(String::as_str);
     let pixels = |key: &str| -> Result<Option<u32>, Refusal> {
         let malformed = |_invalid| {
-            Refusal::malformed(format!("`{key}` in Upload-Metadata is a number of pixels"))
+            Refusal::malformed(format!("`{key}` in Upload-Metadata must be a number of pixels"))
         };
         text(key).map(|text| text.parse().map_err(malformed)).transpose()
     };
     let content = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-    // What follows the type of a request's body is said of the upload, not of the file.
+    // With `Upload-Length`, `Content-Type` describes the chunk, not the file.
     let content = content.filter(|_| !headers.contains_key(LENGTH));
     let kind = text("filetype").or_else(|| text("type")).or(content).unwrap_or(ANY_KIND);
     let size = pixels("width")?.zip(pixels("height")?);
@@ -224,7 +224,7 @@ fn metadata(headers: &HeaderMap) -> Result<BTreeMap<String, String>, Refusal> {
     let Some(value) = headers.get(METADATA) else { return Ok(BTreeMap::new()) };
     let malformed = || {
         Refusal::malformed(
-            "Upload-Metadata is `filename BASE64,filetype BASE64`, each of UTF-8 text",
+            "Upload-Metadata must have the form `filename BASE64,filetype BASE64`, with UTF-8 values",
         )
     };
     let pairs = value.to_str().ok().ok_or_else(malformed)?.split(',').map(str::trim);
@@ -237,7 +237,7 @@ fn metadata(headers: &HeaderMap) -> Result<BTreeMap<String, String>, Refusal> {
     pairs.filter(|text| !text.is_empty()).map(|text| pair(text).ok_or_else(malformed)).collect()
 }
 
-/// The name without the folders before it, and without signs that would make it look like another one.
+/// Strips directories from a file name, and control and bidirectional characters that could disguise it.
 fn name_of(given: &str) -> String {
     let name = given.rsplit(['/', '\\']).next().unwrap_or(given);
     let turns = |c: char| matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
@@ -248,7 +248,7 @@ fn name_of(given: &str) -> String {
     }
 }
 
-/// The type without its parameters; of what is none, the one that says nothing.
+/// Strips the parameters from a content type. An invalid type becomes the default.
 fn kind_of(given: &str) -> String {
     let kind = given.split(';').next().unwrap_or(given).trim().to_ascii_lowercase();
     if limits::is_file_kind(&kind) { kind } else { ANY_KIND.to_owned() }
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn hostile_names_and_types_become_harmless() {
+    fn unsafe_names_and_types_are_sanitized() {
         for (given, name) in [
             ("a.png", "a.png"),
             ("../../etc/passwd", "passwd"),
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_picture_has_a_size_and_what_is_no_metadata_is_refused() {
+    fn parses_image_dimensions_and_rejects_invalid_metadata() {
         let size = |width, height| described(&[("width", width), ("height", height)]);
         assert_eq!(size("640", "480").unwrap().size, Some((640, 480)));
         assert_eq!(size("-1", "480").unwrap_err().code, "malformed");

@@ -1,4 +1,4 @@
-//! The requests of one connection that are underway: from their head to the last byte of their answer.
+//! Tracks a connection's in-flight requests, each from its headers to the last byte of its response.
 
 use std::{
     pin::Pin,
@@ -13,7 +13,7 @@ use http_body::{Frame, SizeHint};
 use tokio::time::Instant;
 use tower_service::Service;
 
-/// How many requests are underway, and since when none is.
+/// The number of in-flight requests, and the time it last changed.
 #[derive(Clone, Debug)]
 pub(super) struct Requests(Arc<Mutex<Count>>);
 
@@ -30,13 +30,14 @@ impl Default for Requests {
 }
 
 impl Requests {
-    /// One more request is underway, until the answer is dropped.
+    /// Counts a request as in flight until the guard is dropped.
     pub(super) fn begin(&self) -> Underway {
         self.change(|open| open + 1);
         Underway(self.clone())
     }
 
-    /// When the connection will have been idle for this span, if no request comes; none if it has been already.
+    /// Returns when the connection will have been idle for `span` if no request arrives, or `None` if it already
+    /// has.
     pub(super) fn idle_at(&self, span: Duration) -> Option<Instant> {
         let count = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
@@ -50,7 +51,7 @@ impl Requests {
     }
 }
 
-/// A request that is not yet answered to its end.
+/// Guard for one in-flight request.
 #[derive(Debug)]
 pub(super) struct Underway(Requests);
 
@@ -93,7 +94,7 @@ where
     }
 }
 
-/// The body of an answer: its request is underway until the last byte is taken.
+/// A response body that keeps its request in flight until the last byte is sent.
 #[derive(Debug)]
 pub(super) struct Answer<B> {
     body: B,

@@ -1,4 +1,5 @@
-//! The client port of a node that cannot start yet: the port says that the node lives and is not ready, and why.
+//! Serves the client port while the node cannot start yet: it reports that the node is alive but not ready, and
+//! why.
 
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use tokio::sync::watch;
 use super::{HttpError, Listener, error::Refusal};
 use crate::metrics::Clients;
 
-/// Serve only these answers, until `shutdown` holds true.
+/// Serves `/healthz`, and `not_ready` for everything else, until `shutdown` is true.
 ///
 /// # Errors
 /// The listener failed.

@@ -1,6 +1,5 @@
-//! What stands in requests and answers: the JSON of the outside contract, field by field.
-//! Ids are decimal text, times RFC 3339 with microseconds. A request with an unknown field is
-//! refused.
+//! The JSON types of requests and responses, which are the public API contract. Ids are decimal strings, and times
+//! are RFC 3339 with microseconds. A request with an unknown field is rejected.
 
 mod cluster;
 mod face;
@@ -24,7 +23,7 @@ use super::schema::{
 pub(super) use crate::clock::utc::rfc3339;
 use crate::service::{self, Account, Draft, HistoryPage};
 
-/// `POST /v1/register`.
+/// The request body of `POST /v1/register`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -37,7 +36,7 @@ pub(super) struct Register {
     pub(super) invite: Option<String>,
 }
 
-/// `POST /v1/login`.
+/// The request body of `POST /v1/login`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -48,7 +47,7 @@ pub(super) struct Login {
     pub(super) password: String,
 }
 
-/// `DELETE /v1/me`.
+/// The request body of `DELETE /v1/me`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -59,7 +58,7 @@ pub(super) struct DeleteAccount {
     pub(super) erase_messages: bool,
 }
 
-/// `PUT /v1/me/password`.
+/// The request body of `PUT /v1/me/password`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -70,7 +69,7 @@ pub(super) struct SetPassword {
     pub(super) new_password: String,
 }
 
-/// `POST /v1/channels`.
+/// The request body of `POST /v1/channels`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -84,7 +83,7 @@ pub(super) struct CreateChannel {
     pub(super) topic: String,
 }
 
-/// `POST /v1/channels/{name}/invites`.
+/// The request body of `POST /v1/channels/{name}/invites`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -93,7 +92,7 @@ pub(super) struct Invite {
     pub(super) user: String,
 }
 
-/// `POST /v1/messages`.
+/// The request body of `POST /v1/messages`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -106,13 +105,13 @@ pub(super) struct SendMessage {
     pub(super) reply_to: Option<Id>,
     #[cfg_attr(test, schema(value_type = Option<Uuid7>))]
     pub(super) after_request: Option<String>,
-    /// The files that it brings: with one, the text may be empty.
+    /// The ids of the attached files. With attachments, the text may be empty.
     #[serde(default)]
     #[cfg_attr(test, schema(value_type = Attachments))]
     pub(super) files: Vec<Id>,
 }
 
-/// `PATCH /v1/messages/{id}`.
+/// The request body of `PATCH /v1/messages/{id}`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -121,7 +120,7 @@ pub(super) struct EditMessage {
     pub(super) text: String,
 }
 
-/// `POST …/read`.
+/// The request body for marking a conversation as read.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -130,7 +129,7 @@ pub(super) struct Mark {
     pub(super) upto: u64,
 }
 
-/// The query of a listing by name.
+/// Query parameters for listing by name, with an optional pattern.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]
 #[serde(deny_unknown_fields)]
@@ -149,19 +148,19 @@ pub(super) struct Listing {
 }
 
 impl Listing {
-    /// The pattern asked for, or the one that every name matches.
+    /// Returns the requested pattern, or `*`.
     pub(super) fn pattern(&self) -> &str {
         self.glob.as_deref().unwrap_or("*")
     }
 }
 
-/// The query of a listing without a pattern.
+/// Pagination parameters for listing by name.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]
 #[serde(deny_unknown_fields)]
 #[cfg_attr(test, into_params(parameter_in = Query))]
 pub(super) struct Paging {
-    /// Names after this one.
+    /// Return only names after this one.
     #[cfg_attr(test, param(value_type = Option<Name>))]
     pub(super) after: Option<String>,
     #[cfg_attr(test, param(value_type = Option<Limit>))]
@@ -171,7 +170,7 @@ pub(super) struct Paging {
     _consistency: Option<String>,
 }
 
-/// The query of a read that has no other.
+/// The query of a read that accepts only `consistency`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Plain {
@@ -179,12 +178,12 @@ pub(super) struct Plain {
     _consistency: Option<String>,
 }
 
-/// The query of what takes none.
+/// The query of a route that accepts no parameters.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Nothing {}
 
-/// The query of the conversations.
+/// Pagination parameters for conversations and saved messages.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]
 #[serde(deny_unknown_fields)]
@@ -199,23 +198,23 @@ pub(super) struct InboxQuery {
     _consistency: Option<String>,
 }
 
-/// The query of a conversation's history.
+/// Query parameters for a conversation's history.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]
 #[serde(deny_unknown_fields)]
 #[cfg_attr(test, into_params(parameter_in = Query))]
 pub(super) struct HistoryQuery {
-    /// The messages before this one. `before`, `after` and `around` exclude each other.
+    /// Return messages before this `seq`. Use only one of `before`, `after` and `around`.
     #[cfg_attr(test, param(value_type = Option<Seq>))]
     pub(super) before: Option<u64>,
-    /// The messages after this one. `before`, `after` and `around` exclude each other.
+    /// Return messages after this `seq`. Use only one of `before`, `after` and `around`.
     #[cfg_attr(test, param(value_type = Option<Seq>))]
     pub(super) after: Option<u64>,
-    /// This message and its neighbours. `before`, `after` and `around` exclude each other.
+    /// Return the message with this `seq` and its neighbours. Use only one of `before`, `after` and `around`.
     #[cfg_attr(test, param(value_type = Option<Seq>))]
     pub(super) around: Option<u64>,
-    /// Only the thread that this message began or is in: it, what answers it, and what answers the answers.
-    /// Deleted answers are left out.
+    /// Return only the thread that contains this `seq`: its first message and all direct and nested replies.
+    /// Deleted replies are omitted.
     #[cfg_attr(test, param(value_type = Option<Seq>))]
     pub(super) thread: Option<u64>,
     #[cfg_attr(test, param(value_type = Option<Limit>))]
@@ -225,7 +224,7 @@ pub(super) struct HistoryQuery {
     _consistency: Option<String>,
 }
 
-/// What a subscription is of when the token comes in the header.
+/// Subscription options for a client that authenticates by header instead of `Hello`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]
 #[serde(deny_unknown_fields)]
@@ -233,12 +232,12 @@ pub(super) struct HistoryQuery {
 pub(super) struct EventsQuery {
     #[cfg_attr(test, param(value_type = Option<DecimalId>))]
     pub(super) after: Option<Id>,
-    /// Tell how the cluster does as well, when that changes.
+    /// Also send the cluster status whenever it changes.
     #[serde(default)]
     pub(super) cluster: bool,
 }
 
-/// An id as clients write it: decimal text.
+/// An id in a request: a decimal string.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
 #[serde(try_from = "IdText")]
 pub(super) struct Id(pub(super) u64);
@@ -247,7 +246,7 @@ pub(super) struct Id(pub(super) u64);
 #[serde(untagged)]
 enum IdText {
     Text(String),
-    // A bare number is understood as well; scripts write `"after": 0`.
+    // A JSON number is accepted too, because scripts write `"after": 0`.
     Number(u64),
 }
 
@@ -258,7 +257,7 @@ impl TryFrom<IdText> for Id {
         match text {
             IdText::Number(id) => Ok(Self(id)),
             IdText::Text(text) => {
-                parse_id(&text).map(Self).ok_or("an id is a decimal number as text")
+                parse_id(&text).map(Self).ok_or("an id must be a decimal number in a string")
             }
         }
     }
@@ -268,7 +267,7 @@ pub(super) fn parse_id(text: &str) -> Option<u64> {
     (text.bytes().all(|byte| byte.is_ascii_digit())).then(|| text.parse().ok()).flatten()
 }
 
-/// An account as its owner and others see it.
+/// A username and role.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct User {
@@ -278,7 +277,7 @@ pub(super) struct User {
     pub(super) role: &'static str,
 }
 
-/// The answer to a registration or a login.
+/// A new session, returned by registration, login and password reset.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct Opened {
@@ -291,11 +290,11 @@ pub(super) struct Opened {
     pub(super) unread: Option<u64>,
 }
 
-/// The answer to `POST /v1/token`.
+/// A short-lived token.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct ShortToken {
-    /// The token's account: a browser may have been given another cookie meanwhile.
+    /// The token's account. A browser's cookie may have changed to another account since the client loaded.
     pub(super) user: User,
     #[cfg_attr(test, schema(value_type = Token))]
     pub(super) token: String,
@@ -303,7 +302,7 @@ pub(super) struct ShortToken {
     pub(super) expires: String,
 }
 
-/// `GET /v1/me`.
+/// Your account.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct Me {
@@ -316,7 +315,7 @@ pub(super) struct Me {
     pub(super) profile: Profile,
 }
 
-/// One of `GET /v1/me/sessions`.
+/// One of your sessions.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct Session {
@@ -329,7 +328,7 @@ pub(super) struct Session {
     pub(super) current: bool,
 }
 
-/// A page of a listing.
+/// One page of a list.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct Page<T> {
@@ -337,7 +336,7 @@ pub(super) struct Page<T> {
     pub(super) next: Option<String>,
 }
 
-/// One of `GET /v1/users`.
+/// A user.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct UserItem {
@@ -346,20 +345,20 @@ pub(super) struct UserItem {
     #[cfg_attr(test, schema(value_type = Role))]
     pub(super) role: &'static str,
     pub(super) deleted: bool,
-    /// Nobody logs in to it; absent otherwise.
+    /// True if the user is suspended and cannot log in; otherwise absent.
     #[serde(skip_serializing_if = "is_not")]
     pub(super) suspended: bool,
     #[serde(flatten)]
     pub(super) profile: Profile,
 }
 
-/// One of `GET /v1/channels/{name}/members`.
+/// A channel member.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct MemberItem {
     #[serde(flatten)]
     pub(super) user: UserItem,
-    /// Runs the channel, or is one of those who do; absent otherwise.
+    /// True if the member is a channel moderator; otherwise absent.
     #[serde(skip_serializing_if = "is_not")]
     pub(super) runs: bool,
 }
@@ -368,7 +367,7 @@ pub(super) struct MemberItem {
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct Channel {
-    /// The channel's id, which stays when it is renamed.
+    /// The channel id, which does not change when the channel is renamed.
     #[cfg_attr(test, schema(value_type = DecimalId))]
     pub(super) id: String,
     #[cfg_attr(test, schema(value_type = Name))]
@@ -378,48 +377,48 @@ pub(super) struct Channel {
     pub(super) topic: String,
     pub(super) members: usize,
     pub(super) member: bool,
-    /// The reader runs it, or is one of those who do; absent otherwise.
+    /// True if you are a moderator of this channel; otherwise absent.
     #[serde(skip_serializing_if = "is_not")]
     pub(super) runs: bool,
-    /// The other people of a group, by whose names it is shown; absent for all else.
+    /// For a group DM, the usernames of the other members, which clients show as its title; otherwise absent.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) people: Vec<String>,
-    /// Nobody writes there any more; absent otherwise.
+    /// True if the channel is archived (read-only); otherwise absent.
     #[serde(skip_serializing_if = "is_not")]
     pub(super) archived: bool,
-    /// New accounts are members from the start; absent otherwise.
+    /// True for a default channel, which new users join automatically; otherwise absent.
     #[serde(skip_serializing_if = "is_not")]
     pub(super) newcomers: bool,
     #[cfg_attr(test, schema(value_type = Time))]
     pub(super) created: String,
-    /// For so many seconds its messages are kept; absent for ever.
+    /// The retention period in seconds; absent if messages are kept forever.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) retention: Option<u64>,
     #[cfg_attr(test, schema(value_type = Seq))]
     pub(super) last_seq: u64,
 }
 
-/// One of `GET /v1/conversations`.
+/// One of your conversations.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct Conversation {
-    /// The conversation's id, which stays when it is renamed.
+    /// The conversation id, which does not change when a channel is renamed.
     #[cfg_attr(test, schema(value_type = DecimalId))]
     pub(super) id: String,
     #[cfg_attr(test, schema(value_type = Label))]
     pub(super) conversation: String,
-    /// The other people of a group, by whose names it is shown; absent for all else.
+    /// For a group DM, the usernames of the other members, which clients show as its title; otherwise absent.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) people: Vec<String>,
     pub(super) unread: u64,
-    /// Unread messages that mention the reader, or answer in a thread where the reader wrote.
+    /// The number of unread messages that mention you or reply in a thread you wrote in.
     pub(super) mentions: u64,
     pub(super) last: Option<Message>,
     #[cfg_attr(test, schema(value_type = Seq))]
     pub(super) read_upto: u64,
 }
 
-/// A piece of a conversation's history.
+/// A page of a conversation's history.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct History {
@@ -440,14 +439,14 @@ impl From<Account> for Me {
     }
 }
 
-/// What is not so need not be said.
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
+/// Predicate for omitting false fields.
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 const fn is_not(said: &bool) -> bool {
     !*said
 }
 
 impl Opened {
-    /// The answer to a registration leaves out the unread count: a new account has nothing to read.
+    /// Builds the response. Registration omits the unread count, because a new account has nothing to read.
     pub(super) fn of(opened: service::Opened, tells_unread: bool) -> Self {
         let service::Opened { account, token, expires_us, .. } = opened;
         let unread = tells_unread.then_some(account.unread);

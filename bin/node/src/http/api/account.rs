@@ -1,4 +1,4 @@
-//! Accounts and sessions: register, log in, log out, who is there, and leaving for good.
+//! Accounts and sessions: registration, login, logout, profiles, the user list and account deletion.
 
 use axum::{Json, http::StatusCode};
 use chat::{Rejection, SessionId};
@@ -30,13 +30,13 @@ super::table! {
     get "/v1/users" => users,
 }
 
-/// Make an account, and open its first session.
+/// Create an account and its first session.
 ///
-/// The owner's one-time token goes into `invite`.
+/// To register the first owner, pass the one-time setup token as `invite`.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/register", tag = "account", security(()),
     request_body = wire::Register,
-    responses((status = 201, description = "the account and a token", body = wire::Opened)),
+    responses((status = 201, description = "The new account and its session token", body = wire::Opened)),
 ))]
 async fn register(
     call: Call,
@@ -51,13 +51,13 @@ async fn register(
     Ok((StatusCode::CREATED, cookie, Json(wire::Opened::of(opened, false))))
 }
 
-/// Open a session.
+/// Log in.
 ///
-/// Repeated under its key it gives another token for the same session.
+/// A retry with the same idempotency key returns another token for the same session.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/login", tag = "account", security(()),
     request_body = wire::Login,
-    responses((status = 200, description = "the account and a token", body = wire::Opened)),
+    responses((status = 200, description = "The account and its session token", body = wire::Opened)),
 ))]
 async fn login(
     call: Call,
@@ -71,10 +71,10 @@ async fn login(
     Ok((cookie, Json(wire::Opened::of(opened, true))))
 }
 
-/// End the session of the token.
+/// Log out, ending the current session.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/logout", tag = "account",
-    responses((status = 204, description = "the session has ended")),
+    responses((status = 204, description = "The session has ended")),
 ))]
 async fn logout(
     call: Call,
@@ -86,13 +86,14 @@ async fn logout(
     Ok((sender.forget(), StatusCode::NO_CONTENT))
 }
 
-/// Open a token for a short while, which may do what the session may and dies with it.
+/// Create a short-lived token.
 ///
-/// The page of this node may ask by its cookie, which then lasts as long as the session does; everyone else by a
-/// token.
+/// The token has the same permissions as its session and stops working when the session ends. The web client served
+/// by this node may authenticate with its cookie, which is then renewed for the lifetime of the session. All other
+/// clients use a bearer token.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/token", tag = "account",
-    responses((status = 200, description = "the token", body = wire::ShortToken)),
+    responses((status = 200, description = "The token", body = wire::ShortToken)),
 ))]
 async fn token(
     call: Call,
@@ -108,10 +109,10 @@ async fn token(
     Ok((cookie, Json(wire::ShortToken { user: account.into(), token, expires })))
 }
 
-/// The account that asks.
+/// Get your account.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/me", tag = "account", params(Fresh),
-    responses((status = 200, description = "the account", body = wire::Me)),
+    responses((status = 200, description = "Your account", body = wire::Me)),
 ))]
 async fn me(
     Reader { caller, call }: Reader,
@@ -120,10 +121,10 @@ async fn me(
     Ok(Json(call.me(caller)?.into()))
 }
 
-/// Say how one is called, and what one is up to.
+/// Update your display name or status.
 #[cfg_attr(test, utoipa::path(
     patch, path = "/v1/me", tag = "account", request_body = wire::SetProfile,
-    responses((status = 200, description = "the account", body = wire::Me)),
+    responses((status = 200, description = "The updated account", body = wire::Me)),
 ))]
 async fn set_profile(
     call: Call,
@@ -135,14 +136,14 @@ async fn set_profile(
     Ok(Json(call.set_profile(caller, key.id, (asked.display_name, status)).await?.into()))
 }
 
-/// Delete the account that asks, for good; its name stays taken.
+/// Permanently delete your account.
 ///
-/// What it sent stays under no name, or is deleted with it. A retry finds the session ended: then
-/// it is done.
+/// The username cannot be reused. Your messages are either kept without an author or deleted with the account. If a
+/// retry finds that the session has ended, the deletion succeeded.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/me", tag = "account", operation_id = "delete_account",
     request_body = wire::DeleteAccount,
-    responses((status = 204, description = "the account is deleted")),
+    responses((status = 204, description = "The account was deleted")),
 ))]
 async fn delete(
     call: Call,
@@ -156,11 +157,11 @@ async fn delete(
     Ok((sender.forget(), StatusCode::NO_CONTENT))
 }
 
-/// Change the password, and end every other session.
+/// Change your password and end all your other sessions.
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/me/password", tag = "account",
     request_body = wire::SetPassword,
-    responses((status = 204, description = "the password is changed")),
+    responses((status = 204, description = "The password was changed")),
 ))]
 async fn set_password(
     call: Call,
@@ -173,10 +174,10 @@ async fn set_password(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// What the account that asks keeps for its own devices.
+/// List your preferences, which are shared between your devices.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/me/preferences", tag = "account", params(Fresh),
-    responses((status = 200, description = "all of it", body = wire::Preferences)),
+    responses((status = 200, description = "All your preferences", body = wire::Preferences)),
 ))]
 async fn preferences(
     Reader { caller, call }: Reader,
@@ -185,12 +186,14 @@ async fn preferences(
     Json(wire::Preferences { items: call.preferences(caller) })
 }
 
-/// Keep something for one's own devices. Names in use: `notify:ID` (`all`, `mentions`, `none`) and `favourite:ID`
-/// (`1`), with the id of a conversation, and `quiet` (`22:00-07:00`).
+/// Set a preference.
+///
+/// Keys in use: `notify:ID` (`all`, `mentions` or `none`) and `favourite:ID` (`1`), where `ID` is a conversation
+/// id, and `quiet` (quiet hours, such as `22:00-07:00`).
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/me/preferences/{key}", tag = "account", request_body = wire::SetPreference,
-    params(("key" = super::PreferenceKey, Path, description = "its name")),
-    responses((status = 204, description = "it is kept")),
+    params(("key" = super::PreferenceKey, Path, description = "The preference key")),
+    responses((status = 204, description = "The preference was saved")),
 ))]
 async fn set_preference(
     call: Call,
@@ -203,10 +206,10 @@ async fn set_preference(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The sessions of the account that asks, oldest first, all of them.
+/// List all your sessions, oldest first.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/me/sessions", tag = "account", params(Fresh),
-    responses((status = 200, description = "the sessions", body = wire::Page<wire::Session>)),
+    responses((status = 200, description = "Your sessions", body = wire::Page<wire::Session>)),
 ))]
 async fn sessions(
     Reader { caller, call }: Reader,
@@ -221,11 +224,11 @@ async fn sessions(
     Json(wire::Page { items: items.collect(), next: None })
 }
 
-/// End a session of one's own.
+/// End one of your sessions.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/me/sessions/{id}", tag = "account",
-    params(("id" = schema::DecimalId, Path, description = "the session")),
-    responses((status = 204, description = "the session has ended")),
+    params(("id" = schema::DecimalId, Path, description = "The session id")),
+    responses((status = 204, description = "The session has ended")),
 ))]
 async fn end_session(
     call: Call,
@@ -238,10 +241,10 @@ async fn end_session(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Accounts by name, those that were deleted included.
+/// List users by username, including deleted accounts.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/users", tag = "account", params(Fresh, wire::Listing),
-    responses((status = 200, description = "a page", body = wire::Page<wire::UserItem>)),
+    responses((status = 200, description = "A page of users", body = wire::Page<wire::UserItem>)),
 ))]
 async fn users(
     Reader { call, .. }: Reader,

@@ -1,4 +1,5 @@
-//! The backup, for owners: written while it is sent, so that it takes no memory and no disk here.
+//! Backup download for owners. The backup is streamed as it is written, so it is never buffered in memory or on
+//! disk.
 
 use std::io;
 
@@ -27,14 +28,17 @@ super::table! {
 
 type Pieces = mpsc::Sender<Result<Bytes, io::Error>>;
 
-/// Everything as it is now, in one file: accounts, channels, messages, settings. Whatever was acknowledged before
-/// the request is in it. `chatctl backup` checks it as it comes, and `node restore` makes a new cluster of it.
+/// Download a backup.
 ///
-/// A node makes one at a time. An answer that ends early is none.
+/// The backup is one file with all accounts, channels, messages and settings, including every write acknowledged
+/// before the request. `chatctl backup` verifies it while downloading, and `node restore` creates a new cluster
+/// from it.
+///
+/// A node serves one backup at a time. A truncated response is not a valid backup.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/admin/backup", tag = "admin", params(wire::BackupQuery),
     responses((
-        status = 200, description = "the backup", body = String,
+        status = 200, description = "The backup", body = String,
         content_type = "application/octet-stream",
     )),
 ))]
@@ -49,11 +53,11 @@ async fn download(
     spawn_blocking(move || {
         let index = backup.index();
         match backup.write(|piece| runtime.block_on(send(&pieces, piece))) {
-            Ok(()) => tracing::info!(account = caller.account.0, index, "a backup was taken"),
+            Ok(()) => tracing::info!(account = caller.account.0, index, "backup completed"),
             Err(error) => {
                 let error = chain(&error);
-                tracing::error!(account = caller.account.0, index, error, "a backup ended early");
-                // The answer ends without its end, so that nobody takes it for whole.
+                tracing::error!(account = caller.account.0, index, error, "backup aborted");
+                // Abort the response, so that the client cannot mistake it for a complete backup.
                 drop(pieces.blocking_send(Err(io::Error::other(error))));
             }
         }
@@ -63,17 +67,17 @@ async fn download(
     Ok((headers, Body::from_stream(pieces)).into_response())
 }
 
-/// Hand on a piece. Whoever takes none for so long takes no more: the disk keeps for them what is purged.
+/// Sends one chunk. A stalled client is dropped, because a running backup keeps purged files on disk.
 async fn send(pieces: &Pieces, piece: Bytes) -> Result<(), NotTaken> {
     let sent = timeout(limits::BACKUP_PATIENCE, pieces.send(Ok(piece))).await?;
     sent.map_err(|_closed| NotTaken::Gone)
 }
 
-/// Why a backup is not taken to its end.
+/// The reason a chunk could not be sent to the client.
 #[derive(Debug, thiserror::Error)]
 enum NotTaken {
-    #[error("the connection is closed")]
+    #[error("the connection was closed")]
     Gone,
-    #[error("the client takes nothing")]
+    #[error("the client stopped reading")]
     Late(#[from] Elapsed),
 }

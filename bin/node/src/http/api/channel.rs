@@ -1,4 +1,4 @@
-//! Channels: make, find, join, leave, invite.
+//! Channels and group DMs: creation, listing, membership and moderators.
 
 use axum::{Json, http::StatusCode};
 
@@ -28,11 +28,11 @@ super::table! {
     post "/v1/channels/{name}/invites" => invite,
 }
 
-/// Make a channel; its creator is a member.
+/// Create a channel. You become its first member.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/channels", tag = "channel",
     request_body = wire::CreateChannel,
-    responses((status = 201, description = "the channel", body = wire::Channel)),
+    responses((status = 201, description = "The new channel", body = wire::Channel)),
 ))]
 async fn create(
     call: Call,
@@ -45,11 +45,11 @@ async fn create(
     Ok((StatusCode::CREATED, Json(channel.into())))
 }
 
-/// Channels by name: public ones, and private ones that one is a member of.
+/// List channels by name: all public channels, and the private channels you belong to.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/channels", tag = "channel", operation_id = "channels",
     params(Fresh, wire::Listing),
-    responses((status = 200, description = "a page", body = wire::Page<wire::Channel>)),
+    responses((status = 200, description = "A page of channels", body = wire::Page<wire::Channel>)),
 ))]
 async fn list(
     Reader { caller, call }: Reader,
@@ -60,11 +60,11 @@ async fn list(
     Ok(Json(wire::Page { items, next: page.next }))
 }
 
-/// One channel.
+/// Get a channel.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/channels/{name}", tag = "channel", operation_id = "channel",
     params(("name" = schema::Name, Path), Fresh),
-    responses((status = 200, description = "the channel", body = wire::Channel)),
+    responses((status = 200, description = "The channel", body = wire::Channel)),
 ))]
 async fn one(
     Reader { caller, call }: Reader,
@@ -74,11 +74,13 @@ async fn one(
     Ok(Json(call.channel(caller, &name)?.into()))
 }
 
-/// Become a member, who sees the whole history. Joining twice is no error.
+/// Join a channel.
+///
+/// Members can read the whole history. Joining a channel you are already in succeeds.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/channels/{name}/join", tag = "channel",
     params(("name" = schema::Name, Path)),
-    responses((status = 200, description = "the channel", body = wire::Channel)),
+    responses((status = 200, description = "The channel", body = wire::Channel)),
 ))]
 async fn join(
     call: Call,
@@ -93,7 +95,7 @@ async fn join(
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/channels/{name}/leave", tag = "channel",
     params(("name" = schema::Name, Path)),
-    responses((status = 204, description = "no member any more")),
+    responses((status = 204, description = "You left the channel")),
 ))]
 async fn leave(
     call: Call,
@@ -105,11 +107,11 @@ async fn leave(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The members of a channel.
+/// List the members of a channel.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/channels/{name}/members", tag = "channel",
     params(("name" = schema::Name, Path), Fresh, wire::Paging),
-    responses((status = 200, description = "a page", body = wire::Page<wire::MemberItem>)),
+    responses((status = 200, description = "A page of members", body = wire::Page<wire::MemberItem>)),
 ))]
 async fn members(
     Reader { caller, call }: Reader,
@@ -119,12 +121,12 @@ async fn members(
     Ok(Json(call.members(caller, &name, asked.after.as_deref(), asked.limit)?.into()))
 }
 
-/// Make someone a member.
+/// Add a user to a channel.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/channels/{name}/invites", tag = "channel",
     params(("name" = schema::Name, Path)),
     request_body = wire::Invite,
-    responses((status = 204, description = "a member from now on")),
+    responses((status = 204, description = "The user is a member")),
 ))]
 async fn invite(
     call: Call,
@@ -137,12 +139,12 @@ async fn invite(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Change a channel: its name and topic, archive it and back, and whether newcomers are in it from the start.
+/// Update a channel: rename it, set its topic, archive or unarchive it, or make it a default channel for new users.
 #[cfg_attr(test, utoipa::path(
     patch, path = "/v1/channels/{name}", tag = "channel", operation_id = "change_channel",
     params(("name" = schema::Name, Path)),
     request_body = wire::ChangeChannel,
-    responses((status = 200, description = "the channel", body = wire::Channel)),
+    responses((status = 200, description = "The updated channel", body = wire::Channel)),
 ))]
 async fn change(
     call: Call,
@@ -154,11 +156,13 @@ async fn change(
     Ok(Json(call.change_channel(caller, key.id, (&name, asked.into())).await?.into()))
 }
 
-/// Permanently delete a channel with its messages and files. Owners only; in a private channel, only as members.
+/// Permanently delete a channel with its messages and files.
+///
+/// Owners only. To delete a private channel, the owner must be a member.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/channels/{name}", tag = "channel",
     params(("name" = schema::Name, Path)),
-    responses((status = 204, description = "the channel is deleted, and its name is free")),
+    responses((status = 204, description = "The channel was deleted and its name can be reused")),
 ))]
 async fn delete_channel(
     call: Call,
@@ -170,11 +174,11 @@ async fn delete_channel(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Have somebody be a member no longer.
+/// Remove a user from a channel.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/channels/{name}/members/{user}", tag = "channel",
     params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
-    responses((status = 204, description = "no member any more")),
+    responses((status = 204, description = "The user is no longer a member")),
 ))]
 async fn remove_member(
     call: Call,
@@ -186,11 +190,11 @@ async fn remove_member(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Have a member run the channel too.
+/// Make a member a channel moderator.
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/channels/{name}/runners/{user}", tag = "channel",
     params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
-    responses((status = 204, description = "one who runs it")),
+    responses((status = 204, description = "The user is a moderator")),
 ))]
 async fn add_runner(
     call: Call,
@@ -202,11 +206,11 @@ async fn add_runner(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Have a member run the channel no longer.
+/// Remove a member's channel moderator role.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/channels/{name}/runners/{user}", tag = "channel",
     params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
-    responses((status = 204, description = "a member like others")),
+    responses((status = 204, description = "The user is a regular member")),
 ))]
 async fn remove_runner(
     call: Call,
@@ -218,10 +222,12 @@ async fn remove_runner(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Talk to several people: the private channel of exactly these and oneself, the one that there is or a new one.
+/// Open a group DM.
+///
+/// Returns the private channel of exactly these users and you, creating it if necessary.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/groups", tag = "channel", request_body = wire::OpenGroup,
-    responses((status = 200, description = "the channel", body = wire::Channel)),
+    responses((status = 200, description = "The group DM", body = wire::Channel)),
 ))]
 async fn open_group(
     call: Call,

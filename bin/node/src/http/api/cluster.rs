@@ -1,4 +1,4 @@
-//! The node and its cluster: alive, ready, status.
+//! Health checks, cluster status and consistency checks.
 
 use axum::{Json, extract::State, http::HeaderName, response::IntoResponse};
 
@@ -19,10 +19,10 @@ super::table! {
     get "/v1/admin/cluster/bodies" => bodies,
 }
 
-/// What the clock of this node's host shows, be it wrong.
+/// The host's wall clock, which may be wrong.
 const HOST_TIME: HeaderName = HeaderName::from_static("holdfast-host-time");
 
-/// The process lives.
+/// Check that the process is alive.
 #[cfg_attr(test, utoipa::path(
     get, path = "/healthz", tag = "node", security(()),
     responses((status = 200, description = "alive", body = String, content_type = "text/plain")),
@@ -31,8 +31,9 @@ async fn health() -> &'static str {
     "ok\n"
 }
 
-/// The node knows a leader and has caught up. `Holdfast-Host-Time` is what the clock of its host shows, be
-/// it wrong.
+/// Check that the node is ready: it knows a leader and has caught up.
+///
+/// The `Holdfast-Host-Time` header contains the host's wall clock, which may be wrong.
 #[cfg_attr(test, utoipa::path(
     get, path = "/readyz", tag = "node", security(()),
     responses((status = 200, description = "ready", body = String, content_type = "text/plain")),
@@ -42,10 +43,10 @@ async fn ready(State(api): State<Api>) -> impl IntoResponse {
     ([(HOST_TIME, wire::rfc3339(clock::host_us()))], readiness)
 }
 
-/// The cluster as this node sees it. It needs no quorum.
+/// Get the cluster status as this node sees it. Works without a quorum.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/cluster", tag = "node",
-    responses((status = 200, description = "the cluster", body = ClusterView)),
+    responses((status = 200, description = "The cluster status", body = ClusterView)),
 ))]
 async fn status(
     State(api): State<Api>,
@@ -55,13 +56,14 @@ async fn status(
     Json(page::cluster(&api.service))
 }
 
-/// The running hash of this node's state behind the entry at an index, so that nodes can be
-/// compared at the same one. A node that is behind has until the request's deadline to get there.
+/// Get this node's state hash at a log index.
+///
+/// Use it to compare nodes at the same index. A lagging node waits until the request's deadline to reach the index.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/cluster/hash", tag = "node", params(wire::HashQuery),
     responses(
-        (status = 200, description = "the hash", body = wire::StateHash),
-        (status = 404, description = "no longer known"),
+        (status = 200, description = "The state hash", body = wire::StateHash),
+        (status = 404, description = "The node no longer has the hash for this index"),
     ),
 ))]
 async fn hash(
@@ -73,11 +75,13 @@ async fn hash(
     Ok(Json(wire::StateHash { index, hash: format!("{hash:016x}") }))
 }
 
-/// A digest of the message bodies and files that this node holds in a range of the log, so that nodes can be
-/// compared. For owners and admins. The response may cover less than the range: continue after its `upto`.
+/// Get a digest of the message bodies and files that this node stores for a range of the log.
+///
+/// Use it to compare nodes. Owners and admins only. The response may cover only part of the range; continue after
+/// its `upto`.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/admin/cluster/bodies", tag = "admin", params(wire::BodiesQuery),
-    responses((status = 200, description = "the digest", body = wire::BodyDigest)),
+    responses((status = 200, description = "The digest", body = wire::BodyDigest)),
 ))]
 async fn bodies(
     call: Call,

@@ -1,4 +1,4 @@
-//! Pictures of people, and the team's own emoji.
+//! Avatars and custom emoji.
 
 use axum::{Json, http::StatusCode};
 
@@ -20,11 +20,13 @@ super::table! {
     delete "/v1/emoji/{name}" => remove,
 }
 
-/// Have a picture: a file that one brought, whole and in no message, of type png, jpeg, gif, webp or avif and at most
-/// 60 KiB. It is seen by everybody in the team, and is no file any more.
+/// Set your avatar.
+///
+/// The file must be one that you have fully uploaded and not attached to a message: a PNG, JPEG, GIF, WebP or AVIF
+/// image of at most 60 KiB. It becomes visible to the whole team and no longer counts as an uploaded file.
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/me/picture", tag = "account", request_body = wire::SetFace,
-    responses((status = 200, description = "the account", body = wire::Me)),
+    responses((status = 200, description = "The updated account", body = wire::Me)),
 ))]
 async fn set_picture(
     call: Call,
@@ -35,19 +37,19 @@ async fn set_picture(
     Ok(Json(call.set_picture(caller, key.id, Some(asked.file())).await?.into()))
 }
 
-/// Have no picture any more. It is no error when there is none.
+/// Remove your avatar. Succeeds if you have none.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/me/picture", tag = "account",
-    responses((status = 200, description = "the account", body = wire::Me)),
+    responses((status = 200, description = "The updated account", body = wire::Me)),
 ))]
 async fn remove_picture(call: Call, caller: Caller, key: Key) -> Result<Json<wire::Me>, Refusal> {
     Ok(Json(call.set_picture(caller, key.id, None).await?.into()))
 }
 
-/// The team's own emoji, by name.
+/// List custom emoji by name.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/emoji", tag = "emoji", operation_id = "emoji", params(Fresh),
-    responses((status = 200, description = "all of them", body = wire::AllEmoji)),
+    responses((status = 200, description = "All custom emoji", body = wire::AllEmoji)),
 ))]
 async fn all(
     Reader { call, .. }: Reader,
@@ -56,11 +58,13 @@ async fn all(
     Ok(Json(call.emoji().into()))
 }
 
-/// Give the team an emoji, or another picture to one's own. The file is as for a picture of oneself.
+/// Add a custom emoji, or replace the image of one that you added.
+///
+/// The file must meet the same requirements as an avatar.
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/emoji/{name}", tag = "emoji", operation_id = "add_emoji",
     params(("name" = schema::Name, Path)), request_body = wire::SetFace,
-    responses((status = 200, description = "the emoji", body = wire::TeamEmoji)),
+    responses((status = 200, description = "The custom emoji", body = wire::TeamEmoji)),
 ))]
 async fn add(
     call: Call,
@@ -72,11 +76,13 @@ async fn add(
     Ok(Json(call.add_emoji(caller, key.id, (&name, asked.file())).await?.into()))
 }
 
-/// Take an emoji away: one's own, or as an admin any. Reactions with it stay.
+/// Remove a custom emoji.
+///
+/// You can remove your own; admins can remove any. Existing reactions are kept.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/emoji/{name}", tag = "emoji", operation_id = "remove_emoji",
     params(("name" = schema::Name, Path)),
-    responses((status = 204, description = "it is gone")),
+    responses((status = 204, description = "The emoji was removed")),
 ))]
 async fn remove(
     call: Call,

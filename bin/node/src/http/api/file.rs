@@ -1,7 +1,8 @@
-//! Files: whole or in resumable parts to the cluster, and from it with ranges.
+//! File uploads (single-request or resumable) and downloads with range support.
 //!
-//! What always holds: a file is sent with a type that no browser runs, or as a download, and in a sandbox either
-//! way; neither a whole file nor a whole body is held in memory.
+//! Invariants:
+//! - A file is served either with a type that browsers do not execute or as a download, and always sandboxed.
+//! - Neither a whole file nor a whole request body is held in memory.
 
 use axum::{
     Json,
@@ -49,14 +50,16 @@ super::table! {
     put "/v1/files/{id}/preview" => add_preview,
 }
 
-/// What a browser may do with a file that it opens: show it, and nothing else.
+/// Content security policy that lets a browser display a file and nothing else.
 const SANDBOX: &str = "sandbox; default-src 'none'; img-src 'self'; style-src 'unsafe-inline'";
 
-/// Begin a file, or send it whole. `Upload-Metadata` describes it as in tus 1.0: `filename`, `filetype`, and of a
-/// picture `width` and `height`, each with its value in base64.
+/// Create an upload, or upload a whole file.
 ///
-/// With `Upload-Length` the file is begun, and its bytes follow by `PATCH`, in parts, through any node. Without it the
-/// body is the file: asked again under the same `Idempotency-Key`, it goes on where it ended.
+/// `Upload-Metadata` describes the file as in tus 1.0, with base64 values: `filename`, `filetype` and, for images,
+/// `width` and `height`.
+///
+/// With `Upload-Length`, this creates a resumable upload; send its chunks with `PATCH` to any node. Without it, the
+/// request body is the file, and a retry with the same `Idempotency-Key` resumes where the upload stopped.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/files", tag = "file", operation_id = "begin_file",
     params(
@@ -64,9 +67,9 @@ const SANDBOX: &str = "sandbox; default-src 'none'; img-src 'self'; style-src 'u
         ("Upload-Metadata" = Option<schema::UploadMetadata>, Header),
     ),
     responses(
-        (status = 201, description = "the file; `Location` leads to it", body = wire::File),
-        (status = 200, description = "the file, begun before under this key", body = wire::File),
-        (status = 412, description = "another version of tus"),
+        (status = 201, description = "The new file; `Location` contains its URL", body = wire::File),
+        (status = 200, description = "The file that an earlier request with this idempotency key created", body = wire::File),
+        (status = 412, description = "Unsupported tus version"),
     ),
 ))]
 async fn begin(
@@ -113,7 +116,7 @@ async fn create(
     let created = call.begin_file(caller, key.id, about).await.map_err(|refusal| {
         let mut refusal = Refusal::from(refusal);
         if tus::is_declared(headers) && refusal.code == Rejection::FileTooLarge.code() {
-            // The protocol requires this status.
+            // tus requires this status.
             refusal.status = StatusCode::PAYLOAD_TOO_LARGE;
         }
         refusal
@@ -124,20 +127,20 @@ async fn create(
     Ok(created)
 }
 
-/// Discards the body of a request that is refused for a client's mistake, within the body timeout. A client that is
-/// cut off while it still sends, such as curl over HTTP/2, reports a network error instead of the reason.
+/// Drains the body of a request that failed with a client error, up to the body timeout. A client that is
+/// disconnected while still sending, such as curl over HTTP/2, reports a network error instead of the real one.
 async fn refuse(api: &Api, headers: &HeaderMap, body: Body, refusal: Refusal) -> Refusal {
     let is_sending = !headers.contains_key(header::EXPECT);
     let is_bounded = body.size_hint().upper().is_some_and(|bytes| bytes <= FILE_BYTES_MAX);
     if refusal.status.is_client_error() && is_sending && is_bounded {
         let discard = body.into_data_stream().try_for_each(async |_bytes| Ok(()));
-        // The refusal is sent whether or not the body arrives.
+        // The error is returned whether or not the body arrives.
         drop(timeout(api.patience.body, discard).await);
     }
     refusal
 }
 
-/// The tus version, extensions and maximum file size of this node.
+/// Get the supported tus version, extensions and maximum file size.
 #[cfg_attr(test, utoipa::path(
     options, path = "/v1/files", tag = "file", operation_id = "upload_options", security(()),
     responses((status = 204, description = "see `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
@@ -146,7 +149,7 @@ async fn capabilities(call: Call, _: Params<wire::Nothing>) -> Response {
     tus::capabilities(call.file_bytes_max())
 }
 
-/// The tus version, extensions and maximum file size of this node, as for `/v1/files`.
+/// Get the supported tus version, extensions and maximum file size (same as for `/v1/files`).
 #[cfg_attr(test, utoipa::path(
     options, path = "/v1/files/{id}", tag = "file", operation_id = "file_options", security(()),
     params(("id" = schema::DecimalId, Path)),
@@ -156,13 +159,15 @@ async fn file_capabilities(call: Call, query: Params<wire::Nothing>) -> Response
     capabilities(call, query).await
 }
 
-/// Send the next part of a file, from `Upload-Offset` on: so much must be there already, as `HEAD` tells.
+/// Upload the next chunk of a file.
+///
+/// `Upload-Offset` must equal the number of bytes received so far, which `HEAD` returns.
 #[cfg_attr(test, utoipa::path(
     patch, path = "/v1/files/{id}", tag = "file", operation_id = "go_on_with_file",
     params(("id" = schema::DecimalId, Path), ("Upload-Offset" = u64, Header)),
     responses(
-        (status = 204, description = "`Upload-Offset` says how much is there now"),
-        (status = 412, description = "another version of tus"),
+        (status = 204, description = "The chunk was stored; `Upload-Offset` contains the new offset"),
+        (status = 412, description = "Unsupported tus version"),
     ),
 ))]
 async fn go_on(
@@ -195,7 +200,7 @@ async fn resume(
     tus::check_chunk_type(headers)?;
     let offset = tus::number(headers, &tus::OFFSET)?;
     let offset =
-        offset.ok_or_else(|| Refusal::malformed("`Upload-Offset` says where it goes on"))?;
+        offset.ok_or_else(|| Refusal::malformed("the `Upload-Offset` header is required"))?;
     let (id, length) = (file_id(id)?, tus::number(headers, &tus::LENGTH)?);
     let upload = call.upload(caller, id, Some(offset)).await?;
     if length.is_some_and(|length| length != upload.size()) {
@@ -204,8 +209,8 @@ async fn resume(
     Ok((id, upload))
 }
 
-/// Puts a body, which begins at this place of the file, into the log as it comes. What is there already may come
-/// again. When the body ends early, what has come of it stays.
+/// Streams a body that starts at offset `from` of the file into the log, skipping bytes that are already stored. If
+/// the body ends early, the bytes received so far are kept.
 async fn receive(api: &Api, mut upload: Upload, body: Body, from: u64) -> Result<u64, Refusal> {
     let mut stream = body.into_data_stream();
     let mut broken = None;
@@ -215,7 +220,7 @@ async fn receive(api: &Api, mut upload: Upload, body: Body, from: u64) -> Result
             Ok(Ok(Some(bytes))) => bytes,
             Ok(Ok(None)) => break,
             Ok(Err(_unreadable)) => {
-                broken = Some(Refusal::malformed("the body could not be read to its end"));
+                broken = Some(Refusal::malformed("the request body ended unexpectedly"));
                 break;
             }
             Err(_elapsed) => {
@@ -239,17 +244,18 @@ fn put_progress(headers: &mut HeaderMap, received: u64, unsent: Option<&UploadVi
     }
 }
 
-/// A file, or a range of its bytes. `HEAD` tells how much of an upload has come.
+/// Download a file or a byte range.
 ///
-/// Pictures (png, jpeg, gif, webp, avif) come with their type; everything else is a download.
+/// Images (PNG, JPEG, GIF, WebP, AVIF) are served inline with their content type; all other files are served as
+/// downloads. `HEAD` returns the progress of an upload.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/files/{id}", tag = "file", operation_id = "file",
     params(("id" = schema::DecimalId, Path), Fresh),
     responses(
-        (status = 200, description = "the file", body = String, content_type = "application/octet-stream"),
-        (status = 206, description = "the range", body = String, content_type = "application/octet-stream"),
-        (status = 412, description = "another version of tus"),
-        (status = 416, description = "it has no such bytes"),
+        (status = 200, description = "The file", body = String, content_type = "application/octet-stream"),
+        (status = 206, description = "The requested range", body = String, content_type = "application/octet-stream"),
+        (status = 412, description = "Unsupported tus version"),
+        (status = 416, description = "The range is outside the file"),
     ),
 ))]
 async fn show(
@@ -312,7 +318,7 @@ async fn contents(
     Ok(response)
 }
 
-/// The bytes are read as the client takes them. An answer that ends early is not whole, as its length shows.
+/// Streams a download with backpressure. The client detects truncation from `Content-Length`.
 fn body_of(download: Download) -> Body {
     Body::from_stream(stream::try_unfold(download, async |mut download| {
         let next =
@@ -325,15 +331,15 @@ fn beyond(bytes: u64) -> Response {
     let refusal = Refusal::new(
         StatusCode::RANGE_NOT_SATISFIABLE,
         "range_invalid",
-        format!("the file has {bytes} bytes"),
-        "ask for some of them",
+        format!("the range is outside the file, which is {bytes} bytes long"),
+        "request a range within the file",
     );
     let mut response = refusal.into_response();
     put(response.headers_mut(), header::CONTENT_RANGE, format!("bytes */{bytes}"));
     response
 }
 
-/// Whatever a file holds, a browser runs none of it.
+/// Sets the headers that stop a browser from executing the file's content.
 fn make_harmless(headers: &mut HeaderMap, picture: Option<Picture>, name: &str) {
     let kind = picture.map_or(tus::ANY_KIND, Picture::kind);
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
@@ -344,7 +350,7 @@ fn make_harmless(headers: &mut HeaderMap, picture: Option<Picture>, name: &str) 
         format!("{place}; filename=\"{}\"; filename*=UTF-8''{}", ascii_name(name), encoded(name)),
     );
     headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(SANDBOX));
-    // A deleted file is asked for again, and then is gone.
+    // Force revalidation, so that a deleted file is not served from the cache.
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-cache"));
 }
 
@@ -360,7 +366,7 @@ fn ascii_name(name: &str) -> String {
     if name.is_empty() { "_".to_owned() } else { name }
 }
 
-/// A name as RFC 8187 has it.
+/// Percent-encodes a file name as in RFC 8187.
 fn encoded(name: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     let sign = |byte| if is_plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") };
@@ -371,13 +377,13 @@ fn put(headers: &mut HeaderMap, name: HeaderName, value: String) {
     headers.extend(HeaderValue::try_from(value).ok().map(|value| (name, value)));
 }
 
-/// Give up a file that no message brings.
+/// Delete an upload that is not attached to a message.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/files/{id}", tag = "file", operation_id = "give_up_file",
     params(("id" = schema::DecimalId, Path)),
     responses(
-        (status = 204, description = "it is gone"),
-        (status = 412, description = "another version of tus"),
+        (status = 204, description = "The file was deleted"),
+        (status = 412, description = "Unsupported tus version"),
     ),
 ))]
 async fn give_up(
@@ -392,11 +398,11 @@ async fn give_up(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The small picture of a file that its sender made.
+/// Get a file's thumbnail, as supplied by its uploader.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/files/{id}/preview", tag = "file",
     params(("id" = schema::DecimalId, Path), Fresh),
-    responses((status = 200, description = "the picture", body = String, content_type = "image/*")),
+    responses((status = 200, description = "The thumbnail", body = String, content_type = "image/*")),
 ))]
 async fn preview(
     Reader { caller, call }: Reader,
@@ -409,13 +415,15 @@ async fn preview(
     Ok(response)
 }
 
-/// Add a small picture to a file before it is sent: png, jpeg, gif, webp or avif, as `Content-Type` says, of at most
-/// 60 KiB. The first one counts.
+/// Add a thumbnail to a file before attaching it to a message.
+///
+/// The body is a PNG, JPEG, GIF, WebP or AVIF image of at most 60 KiB, with a matching `Content-Type`. Only the
+/// first thumbnail is kept.
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/files/{id}/preview", tag = "file",
     params(("id" = schema::DecimalId, Path)),
     request_body(content = Option<schema::Thumbnail>, content_type = "image/*"),
-    responses((status = 204, description = "it has one")),
+    responses((status = 204, description = "The file has a thumbnail")),
 ))]
 async fn add_preview(
     State(api): State<Api>,
@@ -431,10 +439,10 @@ async fn add_preview(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// How much room files take and may take, and the largest of them: for owners and admins.
+/// Get file storage usage, file limits and the largest files. Owners and admins only.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/admin/files", tag = "admin", operation_id = "files", params(wire::FilesQuery),
-    responses((status = 200, description = "all about them", body = wire::Files)),
+    responses((status = 200, description = "Usage, limits and the largest files", body = wire::Files)),
 ))]
 async fn all(
     call: Call,
@@ -445,11 +453,11 @@ async fn all(
     Ok(Json(wire::Files::of(&usage, largest)))
 }
 
-/// Say how large files may be, and for how long they are kept. What is there already stays.
+/// Change the file size limits and file retention. Existing files are kept.
 #[cfg_attr(test, utoipa::path(
     patch, path = "/v1/admin/files", tag = "admin", operation_id = "change_files",
     request_body = wire::ChangeFiles,
-    responses((status = 200, description = "as it is now", body = wire::Files)),
+    responses((status = 200, description = "Usage and the updated limits", body = wire::Files)),
 ))]
 async fn change(
     call: Call,

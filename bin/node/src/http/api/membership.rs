@@ -1,7 +1,7 @@
-//! Routes that change the cluster's members and its leader: for owners and admins.
+//! Cluster membership and leadership routes, for owners and admins.
 //!
-//! A change is answered when it is committed. What is done already is not done again: whoever does not
-//! know what came of a request asks the same once more.
+//! A change returns once it is committed. Changes are idempotent, so a client that does not know the outcome can
+//! retry.
 
 use axum::{Json, http::StatusCode};
 use election::{Micros, NodeId, StoreId};
@@ -30,10 +30,12 @@ super::table! {
     post "/v1/admin/cluster/confirm-time" => confirm_time,
 }
 
-/// Admit a node: it learns what there is, and becomes a voter by itself when it has caught up.
+/// Add a node to the cluster.
+///
+/// It joins as a learner and is promoted to voter automatically once it has caught up.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/nodes", tag = "admin", request_body = wire::AddNode,
-    responses((status = 201, description = "it is a learner", body = wire::Changed)),
+    responses((status = 201, description = "The node was added as a learner", body = wire::Changed)),
 ))]
 async fn add(
     call: Call,
@@ -42,9 +44,9 @@ async fn add(
     Body(asked): Body<wire::AddNode>,
 ) -> Result<(StatusCode, Json<wire::Changed>), Refusal> {
     if !(1..=NODE_ID_MAX).contains(&asked.node) {
-        return Err(Refusal::malformed(format!("a node's number is 1 to {NODE_ID_MAX}")));
+        return Err(Refusal::malformed(format!("a node id must be between 1 and {NODE_ID_MAX}")));
     }
-    let allowed = |what: &str, allowed: &str| Refusal::malformed(format!("{what} is {allowed}"));
+    let allowed = |what: &str, allowed: &str| Refusal::malformed(format!("{what} must be {allowed}"));
     let peer: HostPort = asked.peer.parse().map_err(|()| allowed("peer", HostPort::ALLOWED))?;
     let client: ClientUrl =
         asked.client.parse().map_err(|()| allowed("client", ClientUrl::ALLOWED))?;
@@ -58,11 +60,11 @@ async fn add(
     Ok((StatusCode::CREATED, changed))
 }
 
-/// Have a node leave for good.
+/// Permanently remove a node from the cluster.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/admin/cluster/nodes/{node}", tag = "admin",
-    params(("node" = super::NodeNumber, Path, description = "its number")),
-    responses((status = 200, description = "it is no member", body = wire::Changed)),
+    params(("node" = super::NodeNumber, Path, description = "The node id")),
+    responses((status = 200, description = "The node is no longer a member", body = wire::Changed)),
 ))]
 async fn remove(
     call: Call,
@@ -73,14 +75,15 @@ async fn remove(
     change(&call, caller, Change::Remove(number(&node)?)).await
 }
 
-/// Take a node whose disk is lost for a new one under its old number and addresses: what it had
-/// counts no more, and it learns anew. It is done already when the number has another disk by now than
-/// the one that the request names.
+/// Re-admit a node that lost its disk, with the same id and addresses.
+///
+/// The node's old data no longer counts, and it rejoins as a learner. If the node already has a different disk id
+/// from the one in the request, nothing changes.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/nodes/{node}/replace", tag = "admin",
     request_body = wire::Replace,
-    params(("node" = super::NodeNumber, Path, description = "its number")),
-    responses((status = 200, description = "it is a learner", body = wire::Changed)),
+    params(("node" = super::NodeNumber, Path, description = "The node id")),
+    responses((status = 200, description = "The node rejoins as a learner", body = wire::Changed)),
 ))]
 async fn replace(
     call: Call,
@@ -93,10 +96,10 @@ async fn replace(
     change(&call, caller, Change::Replace(number(&node)?, lost)).await
 }
 
-/// Give leadership to a node, or to the best there is.
+/// Transfer leadership to the given node, or to the best candidate.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/transfer", tag = "admin", request_body = wire::Transfer,
-    responses((status = 200, description = "the leader hands over", body = wire::Changed)),
+    responses((status = 200, description = "The leader is transferring leadership", body = wire::Changed)),
 ))]
 async fn transfer(
     call: Call,
@@ -107,10 +110,10 @@ async fn transfer(
     change(&call, caller, Change::Transfer(asked.to.map(NodeId))).await
 }
 
-/// The cluster's failover settings.
+/// Get the cluster's failover settings.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/admin/cluster/settings", tag = "admin",
-    responses((status = 200, description = "the settings", body = wire::ClusterSettings)),
+    responses((status = 200, description = "The settings", body = wire::ClusterSettings)),
 ))]
 async fn cluster_settings(
     call: Call,
@@ -127,12 +130,14 @@ async fn cluster_settings(
     }))
 }
 
-/// Start a fence drill: the node that receives this request runs its fence command against the named node, which
-/// switches that node off. The result appears in `GET /v1/cluster`, in `fence.drill` of the receiving node.
+/// Start a fence drill.
+///
+/// The node that receives this request runs its fence command against the given node, which powers that node off.
+/// The result appears in `GET /v1/cluster`, in `fence.drill` of the receiving node.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/nodes/{node}/fence", tag = "admin",
-    params(("node" = super::NodeNumber, Path, description = "the node to switch off")),
-    responses((status = 202, description = "the command was started", body = wire::DrillStarted)),
+    params(("node" = super::NodeNumber, Path, description = "The id of the node to power off")),
+    responses((status = 202, description = "The fence command was started", body = wire::DrillStarted)),
 ))]
 async fn fence(
     call: Call,
@@ -144,11 +149,12 @@ async fn fence(
     Ok((StatusCode::ACCEPTED, Json(wire::DrillStarted { by: by.0, drill })))
 }
 
-/// Confirm the clock of the node that receives this request, after a gap of more than seven days. Retention then
-/// resumes by that clock. Owners only.
+/// Confirm the receiving node's clock after a gap of more than seven days.
+///
+/// Retention then resumes using that clock. Owners only.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/confirm-time", tag = "admin",
-    responses((status = 200, description = "the node trusts its clock", body = wire::TimeConfirmed)),
+    responses((status = 200, description = "The node trusts its clock", body = wire::TimeConfirmed)),
 ))]
 async fn confirm_time(
     call: Call,
@@ -159,10 +165,10 @@ async fn confirm_time(
     Ok(Json(wire::TimeConfirmed { node: node.0, confirmed, time: wire::rfc3339(time_us) }))
 }
 
-/// Set what the cluster does by itself when nodes fall silent.
+/// Change the failover settings, which control how the cluster handles unresponsive nodes.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/settings", tag = "admin", request_body = wire::SetCluster,
-    responses((status = 200, description = "all nodes go by it", body = wire::Changed)),
+    responses((status = 200, description = "The settings apply to all nodes", body = wire::Changed)),
 ))]
 async fn set(
     call: Call,
@@ -183,12 +189,14 @@ async fn set(
     changed(call.set_cluster(caller, &settings).await?)
 }
 
-/// Have a node lead no more until that is undone or it is started again. It stays a voter and serves its
+/// Drain a node.
+///
+/// The node does not become leader until it is undrained or restarted. It remains a voter and keeps serving
 /// clients.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/nodes/{node}/drain", tag = "admin",
-    params(("node" = super::NodeNumber, Path, description = "its number")),
-    responses((status = 204, description = "it knows")),
+    params(("node" = super::NodeNumber, Path, description = "The node id")),
+    responses((status = 204, description = "The node is drained")),
 ))]
 async fn drain(
     call: Call,
@@ -199,11 +207,11 @@ async fn drain(
     drain_or_undo(&call, caller, &node, false).await
 }
 
-/// Let a node that was drained lead again.
+/// Undrain a node, so that it can become leader again.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/admin/cluster/nodes/{node}/drain", tag = "admin",
-    params(("node" = super::NodeNumber, Path, description = "its number")),
-    responses((status = 204, description = "it knows")),
+    params(("node" = super::NodeNumber, Path, description = "The node id")),
+    responses((status = 204, description = "The node is no longer drained")),
 ))]
 async fn undrain(
     call: Call,
@@ -236,15 +244,15 @@ fn changed(index: u64) -> Result<Json<wire::Changed>, Refusal> {
     Ok(Json(wire::Changed { index: index.to_string() }))
 }
 
-/// A disk as the status of the cluster tells it.
+/// Parses a disk id as shown in the cluster status.
 fn disk(text: &str) -> Result<StoreId, Refusal> {
     let read = u128::from_str_radix(text, 16).ok().filter(|_| text.len() == 32);
-    let malformed = || Refusal::malformed("a disk is 32 digits of hex, as in the cluster's status");
+    let malformed = || Refusal::malformed("a disk id must be 32 hex digits, as shown in the cluster status");
     read.map(StoreId).ok_or_else(malformed)
 }
 
 fn number(text: &str) -> Result<NodeId, Refusal> {
     let node = wire::parse_id(text).filter(|node| (1..=NODE_ID_MAX).contains(node));
-    let malformed = || Refusal::malformed(format!("a node's number is 1 to {NODE_ID_MAX}"));
+    let malformed = || Refusal::malformed(format!("a node id must be between 1 and {NODE_ID_MAX}"));
     node.map(NodeId).ok_or_else(malformed)
 }

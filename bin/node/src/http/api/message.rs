@@ -1,4 +1,4 @@
-//! Messages: send, edit, delete, read, mark as read, and the conversations that they make.
+//! Messages: sending, editing, deletion, history, read markers and the conversation list.
 
 use axum::{Json, http::StatusCode};
 use chat::{MessageId, Rejection, Target, Window};
@@ -31,8 +31,8 @@ super::table! {
     post, path = "/v1/messages", tag = "message",
     request_body = wire::SendMessage,
     responses(
-        (status = 201, description = "the message", body = wire::Message),
-        (status = 200, description = "the message, sent before under this key", body = wire::Message),
+        (status = 201, description = "The new message", body = wire::Message),
+        (status = 200, description = "The message that an earlier request with this idempotency key sent", body = wire::Message),
     ),
 ))]
 async fn send(
@@ -42,17 +42,17 @@ async fn send(
     Body(asked): Body<wire::SendMessage>,
 ) -> Result<(StatusCode, Json<wire::Message>), Refusal> {
     let sent = call.send(caller, key.id, &asked.into()).await?;
-    // Under a key that the node made, it was the node alone that asked again: for the client it is new.
+    // With a server-generated key, only the node can have retried, so the message is new to the client.
     let is_retry = sent.is_repeated && key.is_given;
     let status = if is_retry { StatusCode::OK } else { StatusCode::CREATED };
     Ok((status, Json(wire::Message::from(sent.message).answering(key.id))))
 }
 
-/// A piece of a channel's history, by ascending `seq`; the newest when nothing is said.
+/// Get a page of a channel's history, by ascending `seq`. Returns the newest messages by default.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/channels/{name}/messages", tag = "message",
     params(("name" = schema::Name, Path), Fresh, wire::HistoryQuery),
-    responses((status = 200, description = "the messages", body = wire::History)),
+    responses((status = 200, description = "The messages", body = wire::History)),
 ))]
 async fn channel_history(
     Reader { caller, call }: Reader,
@@ -62,11 +62,11 @@ async fn channel_history(
     history(&call, caller, &service::channel(&name)?, &asked).await
 }
 
-/// A piece of the history with one other, by ascending `seq`; the newest when nothing is said.
+/// Get a page of a direct conversation's history, by ascending `seq`. Returns the newest messages by default.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/direct/{user}/messages", tag = "message",
     params(("user" = schema::Name, Path), Fresh, wire::HistoryQuery),
-    responses((status = 200, description = "the messages", body = wire::History)),
+    responses((status = 200, description = "The messages", body = wire::History)),
 ))]
 async fn direct_history(
     Reader { caller, call }: Reader,
@@ -76,7 +76,7 @@ async fn direct_history(
     history(&call, caller, &service::user(&name)?, &asked).await
 }
 
-/// Count a channel as read up to a message; never goes back.
+/// Mark a channel as read up to a message. The read marker never moves back.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/channels/{name}/read", tag = "message",
     params(("name" = schema::Name, Path)),
@@ -94,7 +94,7 @@ async fn mark_channel(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Count the conversation with one other as read up to a message; never goes back.
+/// Mark a direct conversation as read up to a message. The read marker never moves back.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/direct/{user}/read", tag = "message",
     params(("user" = schema::Name, Path)),
@@ -112,10 +112,10 @@ async fn mark_direct(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The conversations of the account that asks, latest first.
+/// List your conversations, most recently active first.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/conversations", tag = "message", params(Fresh, wire::InboxQuery),
-    responses((status = 200, description = "a page", body = wire::Page<wire::Conversation>)),
+    responses((status = 200, description = "A page of conversations", body = wire::Page<wire::Conversation>)),
 ))]
 async fn conversations(
     Reader { caller, call }: Reader,
@@ -126,11 +126,11 @@ async fn conversations(
     Ok(Json(wire::Page { items, next: next.map(|activity| activity.to_string()) }))
 }
 
-/// One message.
+/// Get a message.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/messages/{id}", tag = "message", operation_id = "message",
     params(("id" = schema::DecimalId, Path), Fresh),
-    responses((status = 200, description = "the message", body = wire::Message)),
+    responses((status = 200, description = "The message", body = wire::Message)),
 ))]
 async fn one(
     Reader { caller, call }: Reader,
@@ -140,12 +140,12 @@ async fn one(
     Ok(Json(call.message(caller, message_id(&id)?).await?.into()))
 }
 
-/// Change the text of one's own message; any number of times, until it is deleted.
+/// Edit one of your messages. A message can be edited any number of times until it is deleted.
 #[cfg_attr(test, utoipa::path(
     patch, path = "/v1/messages/{id}", tag = "message",
     params(("id" = schema::DecimalId, Path)),
     request_body = wire::EditMessage,
-    responses((status = 200, description = "the message as it is now", body = wire::Message)),
+    responses((status = 200, description = "The updated message", body = wire::Message)),
 ))]
 async fn edit(
     call: Call,
@@ -158,13 +158,14 @@ async fn edit(
     Ok(Json(call.edit(caller, key.id, change).await?.into()))
 }
 
-/// Delete a message: one's own for everyone, another's for oneself alone.
+/// Delete a message.
 ///
-/// It keeps its place. What is deleted is left so, and that is no error.
+/// Your own message is deleted for everyone; another user's message is hidden only for you. The message keeps its
+/// `seq`. Deleting it again succeeds.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/messages/{id}", tag = "message", operation_id = "delete_message",
     params(("id" = schema::DecimalId, Path)),
-    responses((status = 200, description = "the message as it is now", body = wire::Message)),
+    responses((status = 200, description = "The deleted message", body = wire::Message)),
 ))]
 async fn delete(
     call: Call,
@@ -175,11 +176,13 @@ async fn delete(
     Ok(Json(call.delete(caller, key.id, message_id(&id)?).await?.into()))
 }
 
-/// Delete a message of somebody else for everyone: for who runs the channel, and for admins of a public one.
+/// Delete another user's message for everyone.
+///
+/// Allowed for the channel's moderators and, in public channels, for admins.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/messages/{id}/remove", tag = "message", operation_id = "remove_message",
     params(("id" = schema::DecimalId, Path)),
-    responses((status = 200, description = "the message as it is now", body = wire::Message)),
+    responses((status = 200, description = "The deleted message", body = wire::Message)),
 ))]
 async fn remove(
     call: Call,
@@ -208,13 +211,13 @@ async fn history(
     Ok(Json(found.into()))
 }
 
-/// Which piece of a history is asked for.
+/// Returns the history window that a query selects.
 pub(in crate::http) fn window(asked: &wire::HistoryQuery) -> Result<Window, Refusal> {
     match (asked.before, asked.after, asked.around) {
         (None, None, None) => Ok(Window::Newest),
         (Some(seq), None, None) => Ok(Window::Before(seq)),
         (None, Some(seq), None) => Ok(Window::After(seq)),
         (None, None, Some(seq)) => Ok(Window::Around(seq)),
-        _ => Err(Refusal::malformed("`before`, `after` and `around` exclude each other")),
+        _ => Err(Refusal::malformed("use only one of `before`, `after` and `around`")),
     }
 }

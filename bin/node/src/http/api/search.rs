@@ -1,4 +1,4 @@
-//! Search in the texts.
+//! Full-text message search.
 
 use axum::Json;
 
@@ -10,12 +10,13 @@ super::table! {
     get "/v1/search" => search,
 }
 
-/// Find messages by their texts, newest first, in all that one can read: one's conversations and the public channels.
+/// Search messages.
 ///
-/// A page may have fewer items than asked for, even none, and still a `next`: only one without `next` is the last.
+/// Searches your conversations and all public channels, newest first. A page may have fewer items than requested,
+/// or none, and still have a `next` cursor. Only a page without `next` is the last one.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/search", tag = "message", params(Fresh, wire::SearchQuery),
-    responses((status = 200, description = "a page", body = wire::Page<wire::Found>)),
+    responses((status = 200, description = "A page of results", body = wire::Page<wire::Found>)),
 ))]
 async fn search(
     Reader { caller, call }: Reader,

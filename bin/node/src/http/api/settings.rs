@@ -1,5 +1,4 @@
-//! What the cluster is told about all of it: who may register, how soon deleted texts are erased, how
-//! long messages are kept.
+//! Team settings: registration, the erasure deadline for deleted messages, and retention.
 
 use axum::Json;
 
@@ -15,10 +14,10 @@ super::table! {
     patch "/v1/admin/settings" => change,
 }
 
-/// The settings, for owners and admins.
+/// Get the team settings. Owners and admins only.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/admin/settings", tag = "admin", operation_id = "settings",
-    responses((status = 200, description = "the settings", body = wire::Settings)),
+    responses((status = 200, description = "The settings", body = wire::Settings)),
 ))]
 async fn show(
     call: Call,
@@ -28,12 +27,14 @@ async fn show(
     Ok(Json(call.settings(caller).await?.into()))
 }
 
-/// Change settings. Who may register is for owners and admins to say, how soon deleted texts are erased and
-/// how long messages are kept for owners.
+/// Change the team settings.
+///
+/// Owners and admins can change who may register. Only owners can change retention and the erasure deadline for
+/// deleted messages.
 #[cfg_attr(test, utoipa::path(
     patch, path = "/v1/admin/settings", tag = "admin", operation_id = "change_settings",
     request_body = wire::ChangeSettings,
-    responses((status = 200, description = "the settings as they are now", body = wire::Settings)),
+    responses((status = 200, description = "The updated settings", body = wire::Settings)),
 ))]
 async fn change(
     call: Call,

@@ -1,4 +1,4 @@
-//! What people do with messages beside writing them.
+//! Actions on messages: reactions, pins, saved messages and marking as unread.
 
 use axum::{Json, http::StatusCode};
 use chat::{MessageId, Target};
@@ -29,11 +29,13 @@ super::table! {
     delete "/v1/messages/{id}/reactions/{emoji}" => take_back,
 }
 
-/// React to a message with an emoji; it stands in the path as UTF-8, percent-encoded. Twice is no error.
+/// Add a reaction to a message.
+///
+/// The emoji in the path is percent-encoded UTF-8. Adding the same reaction again succeeds.
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/messages/{id}/reactions/{emoji}", tag = "message",
     params(("id" = schema::DecimalId, Path), ("emoji" = schema::Emoji, Path)),
-    responses((status = 200, description = "the message as it is now", body = wire::Message)),
+    responses((status = 200, description = "The updated message", body = wire::Message)),
 ))]
 async fn react(
     call: Call,
@@ -44,11 +46,11 @@ async fn react(
     Ok(Json(call.react(caller, key.id, (message_id(&id)?, &emoji, true)).await?.into()))
 }
 
-/// Take a reaction back. It is no error when there is none.
+/// Remove your reaction from a message. Succeeds if there is none.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/messages/{id}/reactions/{emoji}", tag = "message",
     params(("id" = schema::DecimalId, Path), ("emoji" = schema::Emoji, Path)),
-    responses((status = 200, description = "the message as it is now", body = wire::Message)),
+    responses((status = 200, description = "The updated message", body = wire::Message)),
 ))]
 async fn take_back(
     call: Call,
@@ -59,11 +61,11 @@ async fn take_back(
     Ok(Json(call.react(caller, key.id, (message_id(&id)?, &emoji, false)).await?.into()))
 }
 
-/// Count a message and all after it in its conversation as not read: the read mark goes back.
+/// Mark a message and all later ones in its conversation as unread. This moves the read marker back.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/messages/{id}/unread", tag = "message",
     params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "not read")),
+    responses((status = 204, description = "The messages are marked as unread")),
 ))]
 async fn unread(
     call: Call,
@@ -75,11 +77,11 @@ async fn unread(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Pin a message to its conversation, for everybody there. Twice is no error.
+/// Pin a message for everyone in its conversation. Succeeds if it is already pinned.
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/messages/{id}/pin", tag = "message",
     params(("id" = schema::DecimalId, Path)),
-    responses((status = 200, description = "the message as it is now", body = wire::Message)),
+    responses((status = 200, description = "The updated message", body = wire::Message)),
 ))]
 async fn pin(
     call: Call,
@@ -90,11 +92,11 @@ async fn pin(
     Ok(Json(call.pin(caller, key.id, (message_id(&id)?, true)).await?.into()))
 }
 
-/// Take a pinned message off. It is no error when it is not pinned.
+/// Unpin a message. Succeeds if it is not pinned.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/messages/{id}/pin", tag = "message",
     params(("id" = schema::DecimalId, Path)),
-    responses((status = 200, description = "the message as it is now", body = wire::Message)),
+    responses((status = 200, description = "The updated message", body = wire::Message)),
 ))]
 async fn unpin(
     call: Call,
@@ -105,11 +107,11 @@ async fn unpin(
     Ok(Json(call.pin(caller, key.id, (message_id(&id)?, false)).await?.into()))
 }
 
-/// The messages that are pinned to a channel, all of them, by ascending `seq`.
+/// List all pinned messages of a channel, by ascending `seq`.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/channels/{name}/pins", tag = "message",
     params(("name" = schema::Name, Path), Fresh),
-    responses((status = 200, description = "the messages", body = wire::Page<wire::Message>)),
+    responses((status = 200, description = "The pinned messages", body = wire::Page<wire::Message>)),
 ))]
 async fn channel_pins(
     Reader { caller, call }: Reader,
@@ -119,11 +121,11 @@ async fn channel_pins(
     pins(&call, caller, &service::channel(&name)?).await
 }
 
-/// The messages that are pinned to the conversation with one other, all of them, by ascending `seq`.
+/// List all pinned messages of a direct conversation, by ascending `seq`.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/direct/{user}/pins", tag = "message",
     params(("user" = schema::Name, Path), Fresh),
-    responses((status = 200, description = "the messages", body = wire::Page<wire::Message>)),
+    responses((status = 200, description = "The pinned messages", body = wire::Page<wire::Message>)),
 ))]
 async fn direct_pins(
     Reader { caller, call }: Reader,
@@ -142,11 +144,11 @@ async fn pins(
     Ok(Json(wire::Page { items, next: None }))
 }
 
-/// Put a message on one's own list of saved ones, which nobody else sees. Twice is no error.
+/// Add a message to your private list of saved messages. Succeeds if it is already saved.
 #[cfg_attr(test, utoipa::path(
     put, path = "/v1/messages/{id}/saved", tag = "message",
     params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "it is on the list")),
+    responses((status = 204, description = "The message is saved")),
 ))]
 async fn save(
     call: Call,
@@ -158,11 +160,11 @@ async fn save(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Take a message off the list of saved ones. It is no error when it is not there.
+/// Remove a message from your saved messages. Succeeds if it is not saved.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/messages/{id}/saved", tag = "message",
     params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "it is not on the list")),
+    responses((status = 204, description = "The message is not saved")),
 ))]
 async fn unsave(
     call: Call,
@@ -174,10 +176,10 @@ async fn unsave(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The messages that one saved and can still read, newest first.
+/// List your saved messages that you can still read, newest first.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/me/saved", tag = "message", params(Fresh, wire::InboxQuery),
-    responses((status = 200, description = "a page", body = wire::Page<wire::Message>)),
+    responses((status = 200, description = "A page of messages", body = wire::Page<wire::Message>)),
 ))]
 async fn saved(
     Reader { caller, call }: Reader,

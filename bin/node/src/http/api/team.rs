@@ -1,4 +1,4 @@
-//! Looking after a team: invitations, roles, forgotten passwords, and who did what.
+//! Team administration: invites, roles, password resets, usage and the audit log.
 
 use axum::{Json, http::StatusCode};
 use chat::{InviteId, Rejection};
@@ -25,11 +25,11 @@ super::table! {
     post "/v1/reset" => reset,
 }
 
-/// Make a link by which people register, for owners and admins.
+/// Create an invite link. Owners and admins only.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/invites", tag = "admin", operation_id = "make_invite",
     request_body = wire::NewInvite,
-    responses((status = 201, description = "the invitation and its link", body = wire::Invitation)),
+    responses((status = 201, description = "The invite and its link", body = wire::Invitation)),
 ))]
 async fn invite(
     call: Call,
@@ -41,10 +41,10 @@ async fn invite(
     Ok((StatusCode::CREATED, Json(wire::Invitation::of(invite, Some(link)))))
 }
 
-/// The invitations that can still be used, newest first, for owners and admins.
+/// List active invites, newest first. Owners and admins only.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/admin/invites", tag = "admin", operation_id = "invites",
-    responses((status = 200, description = "all of them", body = wire::Page<wire::Invitation>)),
+    responses((status = 200, description = "All active invites", body = wire::Page<wire::Invitation>)),
 ))]
 async fn invites(
     call: Call,
@@ -56,11 +56,11 @@ async fn invites(
     Ok(Json(wire::Page { items, next: None }))
 }
 
-/// End an invitation before its time.
+/// Revoke an invite.
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/admin/invites/{id}", tag = "admin",
-    params(("id" = schema::DecimalId, Path, description = "the invitation")),
-    responses((status = 204, description = "nobody comes by it any more")),
+    params(("id" = schema::DecimalId, Path, description = "The invite id")),
+    responses((status = 204, description = "The invite was revoked")),
 ))]
 async fn revoke(
     call: Call,
@@ -73,11 +73,11 @@ async fn revoke(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Give an account another role, lock it out, or let it in again.
+/// Change a user's role, or suspend or unsuspend the user.
 #[cfg_attr(test, utoipa::path(
     patch, path = "/v1/admin/users/{name}", tag = "admin", request_body = wire::ChangeUser,
     params(("name" = schema::Name, Path)),
-    responses((status = 200, description = "the account", body = wire::UserItem)),
+    responses((status = 200, description = "The updated user", body = wire::UserItem)),
 ))]
 async fn change_user(
     call: Call,
@@ -89,11 +89,11 @@ async fn change_user(
     Ok(Json(call.change_user(caller, key.id, (&name, asked.into())).await?.into()))
 }
 
-/// Make a link by which an account sets a new password, once, within a day.
+/// Create a password-reset link for a user. The link works once and expires after a day.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/users/{name}/reset", tag = "admin",
     params(("name" = schema::Name, Path)),
-    responses((status = 201, description = "the link", body = wire::Link)),
+    responses((status = 201, description = "The link", body = wire::Link)),
 ))]
 async fn open_reset(
     call: Call,
@@ -108,7 +108,7 @@ async fn open_reset(
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/admin/users/{name}/reset", tag = "admin",
     params(("name" = schema::Name, Path)),
-    responses((status = 204, description = "the link is revoked")),
+    responses((status = 204, description = "The link was revoked")),
 ))]
 async fn revoke_reset(
     call: Call,
@@ -120,10 +120,10 @@ async fn revoke_reset(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Set a new password by a one-time link, and open a session. All others of the account end.
+/// Set a new password with a password-reset link, and log in. All other sessions of the account end.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/reset", tag = "account", security(()), request_body = wire::Reset,
-    responses((status = 200, description = "the account and a token", body = wire::Opened)),
+    responses((status = 200, description = "The account and its session token", body = wire::Opened)),
 ))]
 async fn reset(
     call: Call,
@@ -138,10 +138,10 @@ async fn reset(
     Ok((cookie, Json(wire::Opened::of(opened, true))))
 }
 
-/// What is used of the bounds that a team may reach, for owners and admins.
+/// Get the team's usage of each quota. Owners and admins only.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/admin/usage", tag = "admin",
-    responses((status = 200, description = "all of them", body = wire::Page<wire::Usage>)),
+    responses((status = 200, description = "The usage of all quotas", body = wire::Page<wire::Usage>)),
 ))]
 async fn usage(
     call: Call,
@@ -152,10 +152,10 @@ async fn usage(
     Ok(Json(wire::Page { items, next: None }))
 }
 
-/// What owners and admins did, newest first.
+/// List the audit log of owner and admin actions, newest first.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/admin/audit", tag = "admin", params(wire::AuditQuery),
-    responses((status = 200, description = "a page", body = wire::Page<wire::Audited>)),
+    responses((status = 200, description = "A page of audit log entries", body = wire::Page<wire::Audited>)),
 ))]
 async fn audit(
     call: Call,

@@ -1,4 +1,4 @@
-//! What a socket does now and then, beside sends and events.
+//! A WebSocket's timers and other infrequent wakeups.
 
 use std::time::Duration;
 
@@ -14,18 +14,18 @@ use tokio_tungstenite::tungstenite::Utf8Bytes;
 
 use super::{picture::Watched, woken::Woken};
 
-/// One thing to do.
+/// An infrequent task of a socket.
 #[derive(Debug)]
 pub(super) enum Chore {
-    /// Show how the cluster does.
+    /// Send this cluster status frame.
     Picture(Utf8Bytes),
-    /// Ping the client, and look whether it and its session are still there.
+    /// Ping the client, and check its idle timeout and session.
     Ping,
-    /// End in order: the node is about to stop.
+    /// Close gracefully because the node is shutting down.
     Leave,
 }
 
-/// The chores of one socket, without end.
+/// Returns the endless stream of a socket's timer events.
 pub(super) fn chores(
     pictures: Watched,
     ping_every: Duration,
@@ -41,7 +41,7 @@ pub(super) fn chores(
         Some((chore, (pictures, ticks)))
     });
     let leave = once(async move {
-        // A node that is gone stops as well.
+        // A dropped sender also means shutdown.
         drop(stop.wait_for(|stop| *stop).await);
         Chore::Leave
     });

@@ -1,4 +1,4 @@
-//! The frames of a WebSocket, as JSON.
+//! The JSON frames of the WebSocket protocol.
 
 use chat::Change;
 use serde::{Deserialize, Serialize};
@@ -16,10 +16,10 @@ use crate::{
     service::{ClusterView, Happened},
 };
 
-/// Most frames fit into so many bytes.
+/// Initial buffer capacity, enough for most frames.
 const USUAL_BYTES: usize = 640;
 
-/// The first frame of a client.
+/// The client's first frame, which authenticates it.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(tag = "type", rename_all = "lowercase", deny_unknown_fields)]
@@ -28,13 +28,13 @@ pub(in crate::http) enum Hello {
         token: String,
         #[cfg_attr(test, schema(value_type = Option<DecimalId>))]
         after: Option<Id>,
-        /// Tell how the cluster does as well, when that changes.
+        /// Also send the cluster status whenever it changes.
         #[serde(default)]
         cluster: bool,
     },
 }
 
-/// Every later one.
+/// A client frame after `Hello`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(tag = "type", rename_all = "lowercase", deny_unknown_fields)]
@@ -42,7 +42,7 @@ pub(in crate::http) enum ClientFrame {
     Send(SendFrame),
 }
 
-/// A message to be sent.
+/// A request to send a message.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -57,13 +57,13 @@ pub(in crate::http) struct SendFrame {
     reply_to: Option<Id>,
     #[cfg_attr(test, schema(value_type = Option<Uuid7>))]
     after_request: Option<String>,
-    /// The files that it brings: with one, the text may be empty.
+    /// The ids of the attached files. With attachments, the text may be empty.
     #[serde(default)]
     #[cfg_attr(test, schema(value_type = super::super::schema::Attachments))]
     files: Vec<Id>,
 }
 
-/// A send, its key apart from what is asked.
+/// A send frame, split into its idempotency key and its message.
 pub(in crate::http) struct Send {
     pub(in crate::http) request_id: String,
     pub(in crate::http) message: SendMessage,
@@ -76,41 +76,40 @@ impl SendFrame {
     }
 }
 
-/// The key of a send that is otherwise malformed, so that its failure can name it.
+/// The request id of an otherwise malformed send, so that the `failed` frame can refer to it.
 #[derive(Deserialize)]
 pub(in crate::http) struct Named {
     pub(super) request_id: String,
 }
 
-/// What the node says.
+/// A frame sent by the node.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(tag = "type", rename_all = "lowercase")]
 pub(super) enum ServerFrame {
-    /// The subscription stands and begins after the cursor.
+    /// The subscription is active and starts after this cursor.
     Ready { cursor: String },
-    /// A message was sent to a conversation of the reader.
+    /// A message was sent to one of your conversations.
     Message { cursor: String, message: Message },
-    /// A message has another text.
+    /// A message was edited.
     Edited { cursor: String, message: Message },
-    /// A message is deleted, for everyone or for the reader alone.
+    /// A message was deleted, for everyone or only for you.
     Deleted { cursor: String, message: Message },
-    /// An account is deleted, and what it sent as well if it was erased.
+    /// An account was deleted. If `erased` is true, so were its messages.
     Account { cursor: String, user: String, deleted: bool, erased: bool },
-    /// The reader read on, on another device, or counts something as not read again: then `upto` is lower than
-    /// before.
+    /// Your read marker moved, for example on another device. After marking as unread, `upto` is lower than before.
     Read {
         cursor: String,
         conversation: String,
         upto: u64,
-        /// What is unread then.
+        /// The number of unread messages.
         unread: u64,
-        /// How much of that is for the reader.
+        /// The number of unread messages that mention you.
         mentions: u64,
     },
-    /// Someone came into a channel or left it.
+    /// A user joined or left a channel.
     Member { cursor: String, conversation: String, user: String, change: &'static str },
-    /// A channel was made, or changed.
+    /// A channel was created or updated.
     Channel { cursor: String, channel: Channel },
     /// A channel was deleted with its messages and files. Its members first receive a `member` frame with the same
     /// cursor, which reports that they left.
@@ -118,21 +117,21 @@ pub(super) enum ServerFrame {
     ChannelDeleted {
         cursor: String,
         conversation: String,
-        /// The channel's id. A new channel may take the name, but never the id.
+        /// The channel id. A new channel may reuse the name, but never the id.
         #[cfg_attr(test, schema(value_type = DecimalId))]
         id: String,
     },
-    /// An account came, or has another role, name to show or status, or was suspended or let in again.
+    /// A user registered, was suspended or unsuspended, or has a new role, display name or status.
     Person { cursor: String, person: UserItem },
-    /// All messages up to this place were kept for long enough, and are deleted.
+    /// All messages up to this `seq` were deleted by the retention policy.
     Expired { cursor: String, conversation: String, upto: u64 },
-    /// The reader keeps something, on another device; an empty value is nothing.
+    /// One of your preferences changed, for example on another device. An empty value means it was removed.
     Preference { cursor: String, key: String, value: String },
-    /// Somebody reacted to a message, or took that back.
+    /// A user added or removed a reaction.
     Reaction {
         cursor: String,
         conversation: String,
-        /// The message.
+        /// The message id.
         #[cfg_attr(test, schema(value_type = DecimalId))]
         id: String,
         #[cfg_attr(test, schema(value_type = Seq))]
@@ -140,25 +139,25 @@ pub(super) enum ServerFrame {
         user: String,
         #[cfg_attr(test, schema(value_type = Emoji))]
         emoji: String,
-        /// Reacted, or took it back.
+        /// True if the reaction was added, false if it was removed.
         given: bool,
     },
-    /// A message was pinned to a conversation, or taken off: all that are pinned now, by their ids.
+    /// A message was pinned or unpinned. Lists the ids of all pinned messages in the conversation.
     Pins {
         cursor: String,
         conversation: String,
         #[cfg_attr(test, schema(value_type = Vec<DecimalId>))]
         pins: Vec<String>,
     },
-    /// The reader saved a message, on another device, or no longer does.
+    /// You saved or unsaved a message, for example on another device.
     Saved {
         cursor: String,
-        /// The message.
+        /// The message id.
         #[cfg_attr(test, schema(value_type = DecimalId))]
         id: String,
         saved: bool,
     },
-    /// The team has an emoji, with this picture, or without one has it no longer.
+    /// A custom emoji was added or changed or, if `file` is absent, removed.
     Emoji {
         cursor: String,
         #[cfg_attr(test, schema(value_type = Name))]
@@ -166,29 +165,29 @@ pub(super) enum ServerFrame {
         #[serde(skip_serializing_if = "Option::is_none")]
         #[cfg_attr(test, schema(value_type = Option<DecimalId>))]
         file: Option<String>,
-        /// The account that added it, or took it away.
+        /// The user who added or removed it.
         by: String,
     },
-    /// Events other than messages may have been missed: what a client holds it should load anew. The
-    /// cursor is good.
+    /// Events other than messages may have been missed, so the client should reload its state. The cursor remains
+    /// valid.
     Resync { cursor: String },
-    /// How the cluster does, as this node sees it.
+    /// The cluster status as this node sees it.
     Cluster(ClusterView),
-    /// The node lives, and says so again within so many milliseconds: a page is not shown pings.
-    /// For who asked how the cluster does.
+    /// A heartbeat for browsers, which cannot observe pings. The next one follows within `next_ms` milliseconds.
+    /// Sent only to clients that requested the cluster status.
     Alive { next_ms: u64 },
-    /// A send is in the log.
-    // `own.rs` writes this frame, and a test there holds it to this form.
+    /// A send was committed.
+    // `echo.rs` writes this frame by hand, and a test there checks it against this definition.
     #[cfg(test)]
     Sent { request_id: String, message: Message },
-    /// A send is not done, or it is not known; `retry` says whether to send it again under its key.
+    /// A send failed or its outcome is unknown. If `retry` is true, resend it with the same request id.
     Failed { request_id: String, error: ErrorObject, retry: bool },
     /// The socket is about to be closed.
     Error { error: ErrorObject, retry: bool },
 }
 
 impl ServerFrame {
-    /// What happened at this index.
+    /// Returns the frame for the event at this index.
     pub(super) fn of(index: u64, what: Happened) -> Self {
         let cursor = index.to_string();
         match what {
@@ -232,7 +231,7 @@ impl ServerFrame {
         }
     }
 
-    /// The frame as text.
+    /// Serializes the frame.
     pub(super) fn json(&self) -> Result<String, End> {
         json(self)
     }
@@ -242,12 +241,12 @@ impl ServerFrame {
     }
 }
 
-/// A frame or a part of one as text.
+/// Serializes a frame or part of one.
 pub(super) fn json(value: &impl Serialize) -> Result<String, End> {
     let mut json = Vec::with_capacity(USUAL_BYTES);
     let written = serde_json::to_writer(&mut json, value).ok();
     written.and_then(|()| String::from_utf8(json).ok()).ok_or_else(|| {
-        tracing::error!("a frame could not be written as JSON");
+        tracing::error!("cannot serialize a WebSocket frame");
         End::Gone
     })
 }

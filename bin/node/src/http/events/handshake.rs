@@ -1,4 +1,4 @@
-//! The opening handshake of a WebSocket (RFC 6455, 4.2), after which the connection is ours.
+//! The WebSocket opening handshake (RFC 6455, section 4.2).
 
 use axum::{
     body::Body,
@@ -18,10 +18,10 @@ use tokio_tungstenite::{
 
 const NEEDS_HTTP_1: &str = "a WebSocket needs HTTP/1.1";
 
-/// The frames of a connection.
+/// An upgraded connection.
 pub(super) type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
 
-/// A request that asks for a WebSocket.
+/// A valid WebSocket upgrade request.
 #[derive(Debug)]
 pub(super) struct Handshake {
     accept: String,
@@ -29,7 +29,7 @@ pub(super) struct Handshake {
 }
 
 impl Handshake {
-    /// Takes the connection of a request, or says what the request lacks.
+    /// Validates the request and takes over its connection. The error describes what is missing.
     pub(super) fn of(request: &mut Request) -> Result<Self, &'static str> {
         let headers = request.headers();
         let value = |name| headers.get(name).and_then(|it| it.to_str().ok()).unwrap_or_default();
@@ -54,7 +54,7 @@ impl Handshake {
         Ok(Self { accept, connection: connection.ok_or(NEEDS_HTTP_1)? })
     }
 
-    /// The answer, and the socket once the client has it; none if the client has left by then.
+    /// Returns the response, and a future that yields the socket, or `None` if the client disconnects first.
     pub(super) fn accept(
         self,
         config: WebSocketConfig,
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_list_is_taken_only_in_connection() {
+    fn only_the_connection_header_accepts_a_list() {
         let lack = |connection, upgrade, version| {
             let request = Request::builder()
                 .header(header::CONNECTION, connection)
@@ -87,7 +87,7 @@ mod tests {
                 .header(header::SEC_WEBSOCKET_VERSION, version);
             Handshake::of(&mut request.body(Body::empty()).unwrap()).unwrap_err()
         };
-        // The headers pass; a request that was made here has no connection behind it.
+        // The headers are valid, but a hand-built request has no connection to upgrade.
         assert_eq!(lack("keep-alive, Upgrade", "WebSocket", "13"), NEEDS_HTTP_1);
         assert!(lack("keep-alive", "websocket", "13").starts_with("Connection"));
         assert!(lack("upgrade", "h2c, websocket", "13").starts_with("`Upgrade`"));

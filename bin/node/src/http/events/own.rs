@@ -1,5 +1,5 @@
-//! What the author of a message is told of it: that it was sent and, like everybody, that it was said. Both frames
-//! hold the same message, which is written as JSON once.
+//! The two frames that a message's author receives: the `sent` acknowledgement and the `message` event. Both
+//! contain the same message, which is serialized only once.
 
 use std::{
     collections::VecDeque,
@@ -18,23 +18,23 @@ use crate::{
     service::Sent,
 };
 
-/// Frames that wait for their event, at most. Without its frame an event is written anew.
+/// Maximum number of cached event frames. An event without one is serialized again.
 const ECHOES_MAX: usize = 64;
-/// How the two frames begin.
+/// The prefixes of the two frames.
 const SENT: &str = r#"{"type":"sent","request_id":"#;
 const SAID: &str = r#"{"type":"message","cursor":"#;
-/// Bytes of either frame beside its message.
+/// Maximum size of either frame, excluding its message.
 const AROUND_BYTES_MAX: usize = 80;
 
-/// What became of a send.
+/// The outcome of a send, as frames.
 #[derive(Debug)]
 pub(super) struct Answer {
     frame: Utf8Bytes,
-    /// The frame of the event at this index.
+    /// The log index and frame of the matching event.
     echo: Option<(u64, Utf8Bytes)>,
 }
 
-/// The frames of this socket's own messages whose events are still to come.
+/// Cached event frames for this socket's own messages that are not yet delivered.
 #[derive(Debug, Default)]
 pub(super) struct Echoes(VecDeque<(u64, Utf8Bytes)>);
 
@@ -49,21 +49,21 @@ impl Answer {
         };
         let index = message.id.0;
         let message = json(&Message::from(message))?;
-        // The event of a repeated one is long past.
+        // The event of a retried send is already in the past.
         let echo = (!is_repeated).then(|| (index, frame(SAID, index, &message)));
         Ok(Self { frame: frame(SENT, request, &message), echo })
     }
 }
 
-/// A frame of a head, the value of the head's last key, and a message that is JSON already.
+/// Builds a frame from a prefix, the value of the prefix's last key, and a serialized message.
 fn frame(head: &str, value: impl Display, message: &str) -> Utf8Bytes {
     let mut frame = String::with_capacity(AROUND_BYTES_MAX + message.len());
-    write!(frame, r#"{head}"{value}","message":{message}}}"#).expect("a string takes all");
+    write!(frame, r#"{head}"{value}","message":{message}}}"#).expect("writing to a String cannot fail");
     frame.into()
 }
 
 impl Echoes {
-    /// Gives the frame for the client, and keeps the one of the event.
+    /// Caches the event frame and returns the acknowledgement frame.
     pub(super) fn keep(&mut self, Answer { frame, echo }: Answer) -> Utf8Bytes {
         if self.0.len() == ECHOES_MAX {
             self.0.pop_front();
@@ -72,12 +72,12 @@ impl Echoes {
         frame
     }
 
-    /// The frame of the event at this index.
+    /// Returns the cached frame of the event at this index.
     pub(super) fn of(&self, index: u64) -> Option<Utf8Bytes> {
         self.0.iter().find(|(of, _)| *of == index).map(|(_, text)| text.clone())
     }
 
-    /// Everything up to this index is told.
+    /// Drops the frames up to this index, which have been delivered.
     pub(super) fn told(&mut self, index: u64) {
         self.0.retain(|(of, _)| *of > index);
     }
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn both_frames_are_written_as_they_are_described() {
+    fn handwritten_frames_match_their_serde_definitions() {
         let (request, text) = (RequestId::new(1, 2), "\"a\"\n".to_owned());
         let view = chat::MessageView {
             id: chat::MessageId(7),
@@ -113,12 +113,12 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_frames_wait_for_their_events() {
+    fn only_the_newest_echoes_are_cached() {
         let mut echoes = Echoes::default();
         for index in 1..=ECHOES_MAX as u64 + 1 {
             assert_eq!(echoes.keep(answer(index)), "sent");
         }
-        assert_eq!(echoes.of(1), None, "one more than are kept");
+        assert_eq!(echoes.of(1), None, "the oldest frame is evicted");
         assert_eq!(echoes.of(2), Some("said".into()));
         echoes.told(2);
         assert_eq!((echoes.of(2), echoes.of(3)), (None, Some("said".into())));

@@ -1,6 +1,6 @@
-//! The picture of the cluster for the sockets that asked for it: made once for all of them, when it has changed,
-//! and not at all while nobody asks. These sockets belong to pages, which see no pings: so they get a sign of life
-//! as well, which is always one and the same text.
+//! Cluster status frames. The status is serialized once for all subscribed sockets, published only when it changes,
+//! and not computed while there are no subscribers. Subscribers are browsers, which cannot observe pings, so they
+//! also get a constant heartbeat frame.
 
 use std::{future::pending, sync::Arc, time::Duration};
 
@@ -17,7 +17,7 @@ use crate::{
     service::Service,
 };
 
-/// The newest picture, as a frame.
+/// Publisher of the latest cluster status frame.
 #[derive(Clone)]
 pub(in crate::http) struct Gallery {
     service: Service,
@@ -25,11 +25,11 @@ pub(in crate::http) struct Gallery {
     sign: Utf8Bytes,
 }
 
-/// What one socket sees of it, if it asked.
+/// One socket's subscription to the cluster status, if it requested one.
 pub(super) struct Watched(Option<(watch::Receiver<Utf8Bytes>, Utf8Bytes)>);
 
 impl Gallery {
-    /// Keeps the picture current until `stop` holds true. `every` is the time between two signs of life.
+    /// Spawns a task that refreshes the status until `stop` is true. `every` is the heartbeat interval.
     pub(in crate::http) fn open(
         service: Service,
         every: Duration,
@@ -62,7 +62,7 @@ impl Gallery {
         gallery
     }
 
-    /// What one socket is shown; if `is_asked`, the first picture comes at once.
+    /// Returns a socket's subscription. If `is_asked`, the first status is available immediately.
     pub(super) fn watch(&self, is_asked: bool) -> Watched {
         if !is_asked {
             return Watched(None);
@@ -89,12 +89,12 @@ impl Gallery {
 }
 
 impl Watched {
-    /// The sign of life, for a socket that asked.
+    /// Returns the heartbeat frame if the socket is subscribed.
     pub(super) fn sign(&self) -> Option<Utf8Bytes> {
         self.0.as_ref().map(|(_, sign)| sign.clone())
     }
 
-    /// The next picture; never, for a socket that did not ask. Nothing is lost when this is dropped.
+    /// Waits for the next status frame, forever if the socket is not subscribed. Cancel safe.
     pub(super) async fn next(&mut self) -> Utf8Bytes {
         if let Some((newest, _)) = &mut self.0
             && newest.changed().await.is_ok()

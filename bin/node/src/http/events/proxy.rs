@@ -1,5 +1,5 @@
-//! Helps pages behind a proxy that drops `Upgrade`: a browser does not tell its page why a WebSocket was refused.
-//! So the node remembers that it has seen such a request, and says so in answer to the page's next plain one.
+//! Detects a reverse proxy that drops the `Upgrade` header. Browsers do not expose why a WebSocket was rejected, so
+//! the node remembers such a request and reports it in response to the web client's next plain request.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -11,18 +11,18 @@ use tokio::time::Instant;
 
 use crate::http::{error::Refusal, origin};
 
-/// How long the node remembers such a request: a page asks soon after its WebSocket failed.
+/// Time to remember such a request. The web client probes soon after its WebSocket fails.
 const REMEMBERED: Duration = Duration::from_secs(30);
 
-const FAULT: &str = "the proxy in front of this node drops `Upgrade`: it has to pass `Upgrade` and \
-                     `Connection` for `/v1/events`";
+const FAULT: &str = "the reverse proxy in front of this node drops `Upgrade`: configure it to pass `Upgrade` and `Connection` \
+ for `/v1/events`";
 
-/// When a WebSocket request last came without its `Upgrade`.
+/// The time at which a WebSocket request last arrived without `Upgrade`.
 #[derive(Clone, Debug, Default)]
 pub(in crate::http) struct Proxy(Arc<Mutex<Option<Instant>>>);
 
 impl Proxy {
-    /// Why a request is no WebSocket; `found` is what it lacks.
+    /// Returns the error for a failed handshake. `found` describes what the request lacks.
     pub(super) fn refuse(&self, headers: &HeaderMap, found: String) -> Refusal {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_recent = last.is_some_and(|last| last.elapsed() < REMEMBERED);
@@ -31,9 +31,9 @@ impl Proxy {
                 tracing::warn!("{FAULT}");
             }
             *last = Some(Instant::now());
-            ("not_a_websocket", FAULT.to_owned(), "nginx: see its page on WebSocket proxying")
+            ("not_a_websocket", FAULT.to_owned(), "for nginx, see its documentation on WebSocket proxying")
         } else if is_recent && origin::is_own_page(headers, None) {
-            ("upgrade_dropped", FAULT.to_owned(), "nginx: see its page on WebSocket proxying")
+            ("upgrade_dropped", FAULT.to_owned(), "for nginx, see its documentation on WebSocket proxying")
         } else {
             ("not_a_websocket", found, "open this path as a WebSocket")
         };
@@ -41,7 +41,7 @@ impl Proxy {
     }
 }
 
-/// Has a client asked for a WebSocket, and something on the way taken that out?
+/// Whether a client requested a WebSocket and an intermediary removed the `Upgrade` header.
 fn is_stripped(headers: &HeaderMap) -> bool {
     headers.contains_key(header::SEC_WEBSOCKET_KEY) && !headers.contains_key(header::UPGRADE)
 }

@@ -1,15 +1,15 @@
-//! The newest events as JSON, for those that everyone is told alike: made once for all sockets.
+//! Cache of serialized frames for recent events that look the same to every recipient, shared by all sockets.
 
 use std::sync::{PoisonError, RwLock};
 
 use tokio_tungstenite::tungstenite::Utf8Bytes;
 
-/// Texts that are kept, at most. For a socket that is further behind, the text is made again.
+/// Number of cache slots. A socket that lags further serializes its events again.
 const KEPT_MAX: usize = 1_024;
-/// Bytes of the longest text that is kept.
+/// Size of the largest frame that is cached.
 const BYTES_MAX: usize = 16 * 1024;
 
-/// The newest texts, each at its event's index modulo their number.
+/// A direct-mapped cache: each frame is stored at its event index modulo the number of slots.
 #[derive(Debug)]
 pub(in crate::http) struct Rendered(Box<[RwLock<(u64, Utf8Bytes)>]>);
 
@@ -20,14 +20,14 @@ impl Default for Rendered {
 }
 
 impl Rendered {
-    /// The text that was made of the event at this index.
+    /// Returns the cached frame of the event at this index.
     pub(super) fn of(&self, index: u64) -> Option<Utf8Bytes> {
         let place = self.place(index).read().unwrap_or_else(PoisonError::into_inner);
         let (found, text) = &*place;
         (*found == index).then(|| text.clone())
     }
 
-    /// Keeps the text of the event at this index, unless it is large or older than the one there.
+    /// Caches a frame, unless it is too large or its slot holds a newer one.
     pub(super) fn keep(&self, index: u64, text: &Utf8Bytes) {
         if text.len() > BYTES_MAX {
             return;
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_are_kept_and_none_that_is_large() {
+    fn caches_the_newest_frames_and_skips_large_ones() {
         let rendered = Rendered::default();
         let newest = 7 + KEPT_MAX as u64;
         rendered.keep(7, &"old".into());

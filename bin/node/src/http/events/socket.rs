@@ -1,4 +1,4 @@
-//! A WebSocket whose every write has a deadline, and whose last frame says why it ends and where to go on.
+//! A WebSocket with a deadline on every write. Its close frame carries the reason and the cursor to resume from.
 
 use std::{future::Future, mem, pin::pin, time::Duration};
 
@@ -13,24 +13,24 @@ use tokio_tungstenite::tungstenite::{
 use super::{frame::ServerFrame, handshake::WebSocket, woken::Woken};
 use crate::http::error::Refusal;
 
-/// The close code for a session that has ended or was never shown, like 401 in HTTP.
+/// The close code for a missing or ended session, like HTTP 401.
 const UNAUTHORIZED: CloseCode = CloseCode::Library(4401);
 
-/// Why a WebSocket ends.
+/// The reason a WebSocket closes.
 #[derive(Debug)]
 pub(super) enum End {
-    /// The client is gone.
+    /// The client disconnected.
     Gone,
-    /// What the client sent is no WebSocket frame, or larger than one may be.
+    /// The client sent an invalid or oversized frame.
     Unreadable {
-        /// Bytes that a frame may have.
+        /// The frame size limit.
         bytes_max: u64,
     },
-    /// The client reads more slowly than events come.
+    /// The client cannot keep up with the events.
     Slow,
-    /// The node is about to stop.
+    /// The node is shutting down.
     Leaving,
-    /// The node refuses to go on.
+    /// An error ends the connection.
     Refused(Box<Refusal>),
 }
 
@@ -40,12 +40,12 @@ impl From<Refusal> for End {
     }
 }
 
-/// The node's end of a WebSocket.
+/// The server side of a WebSocket.
 #[derive(Debug)]
 pub(super) struct Socket {
     frames: Woken<WebSocket>,
     write_timeout: Duration,
-    /// Frames wait for a flush.
+    /// Whether buffered frames need a flush.
     is_fed: bool,
 }
 
@@ -54,22 +54,22 @@ impl Socket {
         Self { frames: Woken::new(frames), write_timeout, is_fed: false }
     }
 
-    /// What the client sends next; nothing more when it is gone. Nothing is lost when this is dropped.
+    /// Receives the next frame, or `None` once the client has disconnected. Cancel safe.
     pub(super) async fn hear(&mut self) -> Option<Result<Message, tungstenite::Error>> {
         self.frames.next().await
     }
 
-    /// Writes a frame, or leaves it to the next [`flush`](Self::flush).
+    /// Buffers a frame, to be written no later than the next [`flush`](Self::flush).
     pub(super) async fn feed(&mut self, frame: &ServerFrame) -> Result<(), End> {
         self.feed_text(frame.json()?.into()).await
     }
 
-    /// Writes a frame that is text already, or leaves it to the next [`flush`](Self::flush).
+    /// Buffers a serialized frame, to be written no later than the next [`flush`](Self::flush).
     pub(super) async fn feed_text(&mut self, text: Utf8Bytes) -> Result<(), End> {
         self.put(Message::Text(text)).await
     }
 
-    /// Writes whatever waits.
+    /// Writes all buffered frames.
     pub(super) async fn flush(&mut self) -> Result<(), End> {
         if !mem::take(&mut self.is_fed) {
             return Ok(());
@@ -77,12 +77,12 @@ impl Socket {
         in_time(self.write_timeout, self.frames.get_mut().flush()).await
     }
 
-    /// Asks the client for a sign of life.
+    /// Buffers a ping.
     pub(super) async fn ping(&mut self) -> Result<(), End> {
         self.put(Message::Ping(Vec::new().into())).await
     }
 
-    /// Shows a page, which sees no pings, that the node lives.
+    /// Buffers the heartbeat frame, if any. Browsers cannot observe pings.
     pub(super) async fn show(&mut self, sign: Option<Utf8Bytes>) -> Result<(), End> {
         match sign {
             Some(sign) => self.feed_text(sign).await,
@@ -95,7 +95,7 @@ impl Socket {
         in_time(self.write_timeout, self.frames.get_mut().feed(message)).await
     }
 
-    /// Says why the socket ends, and the cursor to go on from.
+    /// Closes the socket, sending the reason and the cursor to resume from.
     pub(super) async fn close(mut self, end: &End, cursor: Option<u64>) {
         let Some((code, refusal)) = last_word(end) else {
             return;
@@ -109,9 +109,9 @@ impl Socket {
             self.put(close).await?;
             self.flush().await
         };
-        // A client that does not take the last frame will find the connection closed.
+        // A client that does not read the close frame just sees the connection drop.
         if goodbye.await.is_err() {
-            tracing::debug!("a WebSocket ended without a last word");
+            tracing::debug!("could not send the WebSocket close frame");
         }
     }
 }
@@ -120,17 +120,17 @@ fn last_word(end: &End) -> Option<(CloseCode, Refusal)> {
     match end {
         End::Gone => None,
         End::Unreadable { bytes_max } => {
-            let message = format!("a frame is JSON text of {bytes_max} bytes at most");
+            let message = format!("frames must be JSON text of at most {bytes_max} bytes");
             Some((CloseCode::Policy, Refusal::malformed(message)))
         }
         End::Slow => {
-            let message = "events come faster than this client reads them";
+            let message = "this client is reading events too slowly";
             let mut refusal = Refusal::unavailable("too_slow", message);
-            "go on from the cursor, or read the history".clone_into(&mut refusal.hint);
+            "reconnect from the cursor, or read the history".clone_into(&mut refusal.hint);
             Some((CloseCode::Again, refusal))
         }
         End::Leaving => {
-            let refusal = Refusal::unavailable("draining", "this node is about to stop");
+            let refusal = Refusal::unavailable("draining", "this node is shutting down");
             Some((CloseCode::Away, refusal))
         }
         End::Refused(refusal) if refusal.may_retry => {
@@ -148,7 +148,7 @@ async fn in_time(
     write: impl Future<Output = Result<(), tungstenite::Error>>,
 ) -> Result<(), End> {
     let mut write = pin!(write);
-    // A write that is done at once needs no clock.
+    // A write that completes immediately needs no timer.
     let written = match write.as_mut().now_or_never() {
         Some(written) => Ok(written),
         None => Box::pin(timeout(limit, write)).await,

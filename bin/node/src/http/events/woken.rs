@@ -1,5 +1,6 @@
-//! A stream that is polled only after it has woken its task. A socket's task waits for several things and is woken
-//! for each message: to ask all of them each time would cost as much as the message itself.
+//! A stream wrapper that polls its stream only after that stream has woken the task. A socket's task selects over
+//! several sources and wakes for every message; polling all of them each time would cost as much as handling the
+//! message.
 
 use std::{
     pin::Pin,
@@ -12,12 +13,12 @@ use std::{
 
 use futures_util::{Stream, StreamExt as _, task::AtomicWaker};
 
-/// A stream, and whether it may have something new.
+/// A stream with a flag that records whether it needs polling.
 #[derive(Debug)]
 pub(super) struct Woken<S> {
     stream: S,
     signal: Arc<Signal>,
-    /// The signal, as the stream gets it.
+    /// The waker passed to the inner stream, which sets the signal.
     waker: Waker,
 }
 
@@ -33,7 +34,7 @@ impl<S> Woken<S> {
         Self { stream, waker: Arc::clone(&signal).into(), signal }
     }
 
-    /// The stream, for anything but reading it.
+    /// Returns the inner stream, for any use except reading.
     pub(super) const fn get_mut(&mut self) -> &mut S {
         &mut self.stream
     }
@@ -44,14 +45,14 @@ impl<S: Stream + Unpin> Stream for Woken<S> {
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<S::Item>> {
         let Self { stream, signal, waker } = Pin::into_inner(self);
-        // The task is noted first: a signal that comes after the look below then wakes it.
+        // Register first, so that a signal arriving after the check below wakes the task.
         signal.task.register(context.waker());
         if !signal.is_set.swap(false, Ordering::AcqRel) {
             return Poll::Pending;
         }
         let next = stream.poll_next_unpin(&mut Context::from_waker(waker));
         if next.is_ready() {
-            // A stream that gave an item has promised no wake for the next one.
+            // A stream that returned an item has not registered a wakeup for the next one.
             signal.is_set.store(true, Ordering::Release);
         }
         next
@@ -79,7 +80,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_quiet_stream_is_left_alone_and_no_item_is_missed() {
+    async fn idle_stream_is_not_polled_and_no_item_is_lost() {
         let ((sender, mut items), polls) = (mpsc::channel(4), Cell::new(0));
         let mut stream = Woken::new(poll_fn(|context| {
             polls.set(polls.get() + 1);

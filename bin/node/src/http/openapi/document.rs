@@ -1,9 +1,9 @@
-//! The description of the API, made from the code: every handler and every type on the wire
-//! describes itself; what they have in common (who asks, under which key, how long, what may go
-//! wrong) is added here, by rule.
+//! Generates the OpenAPI document. Handlers and wire types describe themselves; this module adds what they share:
+//! authentication, idempotency keys, timeouts and error responses.
 //!
-//! What always holds: the description has every route of the tables and no other, and every code of an error;
-//! nothing in it depends on the node.
+//! Invariants:
+//! - The document contains exactly the routes in the route tables, and every error code.
+//! - Nothing in it depends on a particular node.
 
 use serde_json::{Value, json};
 use utoipa::{OpenApi as _, PartialSchema as _, openapi::Info};
@@ -13,28 +13,28 @@ use super::super::{
     schema::{DecimalId, Time, Uuid7},
 };
 
-const ABOUT: &str = "Chat over a replicated log. Any node answers any request. A write takes \
-effect at most once under its `Idempotency-Key`, and is answered when it is durable on a quorum; \
-a read is linearizable unless asked otherwise. An unknown field or parameter is refused.";
+const ABOUT: &str = "Team chat on a replicated log. Any node can serve any request. A write takes effect at most once per \
+ `Idempotency-Key`, and returns once it is durable on a quorum. Reads are linearizable by default. Unknown \
+ fields and parameters are rejected.";
 
-/// The headers of answers, and what they say.
+/// The response headers and their descriptions.
 const HEADERS: [(&str, &str); 9] = [
     (
         "Holdfast-Index",
-        "the log index of what the answer shows: for session reads, and the cursor from which events \
-         go on where it ends",
+        "The log index that the response reflects. Pass it as `Holdfast-Min-Index` to read your own writes, \
+         or as the event cursor to receive all later changes.",
     ),
-    ("Holdfast-Time", "the cluster's clock, to make request ids by"),
-    ("Holdfast-Age-Ms", "a stale read may lack what was acknowledged so many milliseconds ago"),
-    ("Idempotency-Key", "the key of the write, also when the server made it"),
-    ("Retry-After", "seconds to wait before the same is asked again"),
+    ("Holdfast-Time", "The cluster's clock. Use it for the timestamp in idempotency keys."),
+    ("Holdfast-Age-Ms", "For a stale read, its maximum staleness: writes acknowledged within this many milliseconds may be missing."),
+    ("Idempotency-Key", "The idempotency key of the write, including one that the server generated."),
+    ("Retry-After", "The number of seconds to wait before retrying."),
     ("WWW-Authenticate", "`Bearer`"),
-    ("Tus-Version", "the version of tus that uploads go by"),
-    ("Accept-Encoding", "`identity`: a body is taken as it is"),
-    ("Allow", "the methods that the path takes"),
+    ("Tus-Version", "The supported tus version."),
+    ("Accept-Encoding", "`identity`: request bodies must not be compressed."),
+    ("Allow", "The methods that the path supports."),
 ];
 
-/// The whole document.
+/// Builds the complete document.
 pub(in crate::http) fn document() -> Value {
     let mut described = api::described();
     described.merge(events::Frames::openapi());
@@ -64,7 +64,7 @@ pub(in crate::http) fn document() -> Value {
     document
 }
 
-/// Adds to an operation what routes of its kind have in common.
+/// Adds the shared parameters, headers and error responses to an operation.
 fn complete(operation: &mut Value, path: &str, method: &str) {
     let kind = Kind::of(operation, path, method);
     let mut parameters = operation["parameters"].as_array().cloned().unwrap_or_default();
@@ -77,7 +77,7 @@ fn complete(operation: &mut Value, path: &str, method: &str) {
     for response in responses.values_mut() {
         response["headers"] = refer_headers(kind.headers());
     }
-    // A handler may name further statuses.
+    // A handler may declare additional statuses.
     let named: Vec<_> =
         responses.keys().filter(|status| status.as_str() >= "400").cloned().collect();
     for status in kind.refusals().map(|status| status.to_string()).chain(named) {
@@ -94,11 +94,12 @@ fn refer_headers(names: impl IntoIterator<Item = &'static str>) -> Value {
     names.into_iter().map(|name| (name.to_owned(), refer("headers", name))).collect()
 }
 
-/// The headers of requests.
+/// Returns the shared request headers.
 fn parameters() -> Value {
     let header = |name: &str, about: &str, schema: Value| json!({"name": name, "in": "header", "description": about, "schema": schema});
-    let key = "a retry under the same key takes effect at most once; made by the server if missing";
-    let wait = "how long the client waits: the answer comes before that, if only as 503 or 504";
+    let key = "Makes retries safe: a write takes effect at most once per key. The server generates a key if this \
+     header is absent.";
+    let wait = "The client's timeout in milliseconds. The node responds within this time, if necessary with 503 or 504.";
     let milliseconds = json!({"type": "integer", "minimum": 0, "maximum": u64::MAX});
     json!({
         "Idempotency-Key": header("Idempotency-Key", key, json!(Uuid7::schema())),
@@ -106,7 +107,7 @@ fn parameters() -> Value {
     })
 }
 
-/// The headers of answers.
+/// Returns the response headers.
 fn headers() -> Value {
     let schema = |name: &str| match name {
         "Holdfast-Index" => json!(DecimalId::schema()),
@@ -121,7 +122,7 @@ fn headers() -> Value {
     HEADERS.into_iter().map(header).collect()
 }
 
-/// The answer with an error of this status.
+/// Returns the error response for a status.
 fn refusal((status, about): &(u16, &str)) -> (String, Value) {
     let more = match status {
         401 => Some("WWW-Authenticate"),
@@ -137,7 +138,7 @@ fn refusal((status, about): &(u16, &str)) -> (String, Value) {
     (status.to_string(), answer)
 }
 
-/// What a route is, as far as that decides what it takes and answers.
+/// The properties of a route that determine its shared parameters and responses.
 struct Kind {
     is_write: bool,
     is_open: bool,
@@ -166,14 +167,14 @@ impl Kind {
         names
     }
 
-    /// The errors to expect.
+    /// Returns the error statuses that the route can produce.
     fn refusals(&self) -> impl Iterator<Item = u16> {
         let asks = self.is_write || !self.is_open;
         [
             (400, true),
             (401, asks),
             (403, true),
-            // A stale read may ask for an earlier state that is gone.
+            // The read may request a past state that is no longer available.
             (404, self.is_write || self.is_about_one || self.may_be_stale),
             (408, self.is_write),
             (409, self.is_write),

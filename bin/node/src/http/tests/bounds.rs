@@ -1,4 +1,4 @@
-//! Wrong input is refused with the one error object, and nothing is done.
+//! Invalid input is rejected with the standard error object and has no effect.
 
 use std::net::SocketAddr;
 
@@ -12,7 +12,7 @@ use super::{
 use crate::config::Limits;
 
 #[tokio::test]
-async fn what_is_not_the_json_expected_is_malformed() {
+async fn unexpected_json_is_malformed() {
     let node = Node::start();
     let ann = node.register("ann").await;
     let bodies = [
@@ -43,10 +43,10 @@ async fn what_is_not_the_json_expected_is_malformed() {
 }
 
 #[tokio::test]
-async fn a_body_is_taken_at_its_bound_and_refused_beyond() {
+async fn body_is_accepted_at_the_limit_and_rejected_above_it() {
     let node = Node::start();
     let (ann, _) = (node.register("ann").await, node.register("bob").await);
-    // The longest text, every character in the longest of its JSON forms.
+    // The longest message body, with every character in its longest JSON encoding.
     let text = r"\u0061".repeat(chat::limits::TEXT_BYTES_MAX);
     let mut body = format!(r#"{{"to":"@bob","text":"{text}"}}"#);
     body.push_str(&" ".repeat(crate::config::size(Limits::DEFAULT.body_bytes) - body.len()));
@@ -67,7 +67,7 @@ async fn a_body_is_taken_at_its_bound_and_refused_beyond() {
 }
 
 #[tokio::test]
-async fn what_is_out_of_bounds_has_its_own_code() {
+async fn invalid_values_have_specific_error_codes() {
     let node = Node::start();
     let ann = node.register("ann").await;
     let send = async |to: &str, text: &str| {
@@ -99,7 +99,7 @@ async fn what_is_out_of_bounds_has_its_own_code() {
 }
 
 #[tokio::test]
-async fn a_query_is_judged_like_a_body() {
+async fn query_is_validated_like_a_body() {
     let node = Node::start();
     let (ann, _) = (node.register("ann").await, node.register("bob").await);
     let paths = [
@@ -138,7 +138,7 @@ async fn an_unknown_path_and_a_wrong_method_get_the_error_object() {
 }
 
 #[tokio::test]
-async fn only_a_uuid_of_version_7_is_a_key() {
+async fn idempotency_key_must_be_a_version_7_uuid() {
     let node = Node::start();
     let ann = node.register("ann").await;
     for key in ["", "x", "7f5e0f0e-2f3b-4c1d-9a5e-111111111111", "{\"a\":1}"] {
@@ -149,11 +149,11 @@ async fn only_a_uuid_of_version_7_is_a_key() {
             (StatusCode::BAD_REQUEST, "request_id_malformed")
         );
     }
-    assert_eq!(node.get("/v1/me", &ann).await.status, StatusCode::OK, "nothing was done");
+    assert_eq!(node.get("/v1/me", &ann).await.status, StatusCode::OK, "the logout had no effect");
 }
 
 #[tokio::test]
-async fn a_token_that_opens_nothing_is_refused() {
+async fn invalid_token_is_rejected() {
     let node = Node::start();
     node.register("ann").await;
     for header in [
@@ -174,7 +174,7 @@ async fn a_token_that_opens_nothing_is_refused() {
 }
 
 #[tokio::test]
-async fn a_session_read_of_an_index_that_does_not_come_says_that_nothing_was_done() {
+async fn session_read_of_an_unreached_index_returns_503() {
     let node = Node::start();
     let ann = node.register("ann").await;
     let request = node.request(Method::GET, "/v1/me").bearer_auth(&ann);
@@ -191,7 +191,7 @@ async fn a_session_read_of_an_index_that_does_not_come_says_that_nothing_was_don
 }
 
 #[tokio::test]
-async fn requests_beyond_the_room_are_told_busy() {
+async fn requests_over_the_in_flight_limit_get_busy() {
     let node = Node::with(&Options {
         limits: Limits { in_flight_bytes: 1, ..Limits::DEFAULT },
         ..options()
@@ -199,11 +199,11 @@ async fn requests_beyond_the_room_are_told_busy() {
     let answer = node.call(Method::GET, "/v1/cluster", None, None).await;
     assert_eq!((answer.status, answer.code()), (StatusCode::SERVICE_UNAVAILABLE, "busy"));
     let alive = node.call(Method::GET, "/healthz", None, None).await;
-    assert_eq!(alive.status, StatusCode::OK, "a busy node lives");
+    assert_eq!(alive.status, StatusCode::OK, "a busy node is still healthy");
 }
 
 #[tokio::test]
-async fn an_account_is_stopped_at_its_rate() {
+async fn account_is_rate_limited() {
     let node = Node::with(&Options {
         limits: Limits { requests_per_s: 1, ..Limits::DEFAULT },
         ..options()
@@ -217,7 +217,7 @@ async fn an_account_is_stopped_at_its_rate() {
 }
 
 #[tokio::test]
-async fn a_connection_beyond_the_bound_is_closed() {
+async fn connection_over_the_limit_is_closed() {
     let node =
         Node::with(&Options { limits: Limits { connections: 1, ..Limits::DEFAULT }, ..options() });
     let held = node.connect().await;
@@ -226,22 +226,22 @@ async fn a_connection_beyond_the_bound_is_closed() {
 }
 
 #[tokio::test]
-async fn a_port_in_use_is_named() {
+async fn bind_error_names_the_port_in_use() {
     let node = Node::start();
     let error = bind(&Options { listen: node.address, ..options() }).unwrap_err();
     assert!(error.to_string().contains(&node.address.to_string()), "{error}");
 }
 
 #[test]
-fn plain_http_stays_on_loopback() {
+fn plain_http_is_only_allowed_on_loopback() {
     let everywhere = SocketAddr::from(([0, 0, 0, 0], 0));
     let error = bind(&Options::new(everywhere, Tls::Off)).unwrap_err();
     assert!(matches!(error, HttpError::PlainOutsideLoopback { address } if address == everywhere));
 }
 
-/// Browsers come by the team's name, `chatctl` and other nodes' pages by this node's own or its address.
+/// Browsers use the team's public name. `chatctl` and other nodes' web clients use this node's own name or address.
 #[tokio::test]
-async fn each_name_is_served_under_the_certificate_that_has_it() {
+async fn certificate_is_selected_by_server_name() {
     let dir = tempfile::tempdir().unwrap();
     let issue = |file: &str, name: &str| {
         let made = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
@@ -267,7 +267,7 @@ async fn each_name_is_served_under_the_certificate_that_has_it() {
 }
 
 #[tokio::test]
-async fn clients_are_served_under_the_certificate_and_take_up_a_renewed_one() {
+async fn serves_tls_and_reloads_a_renewed_certificate() {
     let dir = tempfile::tempdir().unwrap();
     let (cert, key) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
     let issue = || {

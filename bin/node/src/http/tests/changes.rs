@@ -1,4 +1,4 @@
-//! Messages that are edited or deleted, and sends that are refused, over the API.
+//! Edited and deleted messages, and rejected sends.
 
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ async fn change(node: &Node, method: Method, id: &str, token: &str, body: Option
 }
 
 #[tokio::test]
-async fn an_edit_is_read_everywhere_and_only_the_author_makes_it() {
+async fn only_the_author_can_edit_and_the_edit_shows_everywhere() {
     let node = Node::start();
     let (ann, bob) = (node.register("ann").await, node.register("bob").await);
     let first = node.send(&ann, "@bob", "helo").await;
@@ -50,7 +50,7 @@ async fn an_edit_is_read_everywhere_and_only_the_author_makes_it() {
 }
 
 #[tokio::test]
-async fn ones_own_message_is_deleted_for_everyone_and_stays_so() {
+async fn own_message_is_permanently_deleted_for_everyone() {
     let node = Node::start();
     let (ann, bob) = (node.register("ann").await, node.register("bob").await);
     let id = node.send(&ann, "@bob", "secret").await;
@@ -69,13 +69,13 @@ async fn ones_own_message_is_deleted_for_everyone_and_stays_so() {
     assert_eq!(node.get(&format!("/v1/messages/{id}"), &bob).await.json, seen);
     let page = node.get("/v1/direct/ann/messages", &bob).await;
     assert_eq!(page.json["items"][0], seen);
-    // What answered it still says so.
+    // The reply still refers to it.
     assert_eq!(page.json["items"][1]["id"], reply["id"]);
     assert_eq!(page.json["items"][1]["reply_to"], id);
     assert_eq!(node.get("/v1/me", &bob).await.json["unread"], 0);
     let late = change(&node, Method::PATCH, &id, &ann, Some(json!({"text": "x"}))).await;
     assert_eq!((late.status, late.code()), (StatusCode::CONFLICT, "message_deleted"));
-    // The tombstone is the last message of a conversation, if it came last.
+    // A tombstone can be the last message of a conversation.
     let last = node.send(&ann, "@bob", "again").await;
     change(&node, Method::DELETE, &last, &ann, None).await;
     let inbox = node.get("/v1/conversations", &bob).await.json;
@@ -84,7 +84,7 @@ async fn ones_own_message_is_deleted_for_everyone_and_stays_so() {
 }
 
 #[tokio::test]
-async fn a_message_of_another_is_deleted_for_oneself_alone() {
+async fn another_users_message_is_hidden_only_for_the_caller() {
     let node = Node::start();
     let (ann, bob) = (node.register("ann").await, node.register("bob").await);
     let id = node.send(&ann, "@bob", "hi").await;
@@ -95,14 +95,14 @@ async fn a_message_of_another_is_deleted_for_oneself_alone() {
     assert_eq!(node.get("/v1/me", &bob).await.json["unread"], 0);
     let kept = node.get(&format!("/v1/messages/{id}"), &ann).await.json;
     assert_eq!((&kept["text"], &kept["edited"]), (&"hi".into(), &false.into()));
-    // To others it is not even there.
+    // To other users the message does not exist.
     let eve = node.register("eve").await;
     let refused = change(&node, Method::DELETE, &id, &eve, None).await;
     assert_eq!((refused.status, refused.code()), (StatusCode::NOT_FOUND, "no_such_message"));
 }
 
 #[tokio::test]
-async fn changes_are_heard_by_those_they_concern() {
+async fn edits_and_deletions_reach_the_affected_users() {
     let node = Node::start();
     let (ann, bob) = (node.register("ann").await, node.register("bob").await);
     let id = node.send(&ann, "@bob", "helo").await;
@@ -124,7 +124,7 @@ async fn changes_are_heard_by_those_they_concern() {
         (&"deleted".into(), &node.tombstone(&ann, &id, "@ann", 1))
     );
     change(&node, Method::DELETE, &id, &ann, None).await;
-    // She has heard nothing of his.
+    // Ann received no event for Bob's deletion.
     let frame = hear(&mut anns).await;
     assert_eq!(
         (&frame["type"], &frame["message"]),
@@ -133,7 +133,7 @@ async fn changes_are_heard_by_those_they_concern() {
 }
 
 #[tokio::test]
-async fn a_retried_change_is_answered_and_done_once() {
+async fn retried_edit_is_applied_once() {
     let node = Node::start();
     let (ann, _bob) = (node.register("ann").await, node.register("bob").await);
     let id = node.send(&ann, "@bob", "one").await;
@@ -145,13 +145,13 @@ async fn a_retried_change_is_answered_and_done_once() {
     };
     assert_eq!(edit("two").await.json["text"], "two");
     change(&node, Method::PATCH, &id, &ann, Some(json!({"text": "three"}))).await;
-    // Not done again: the answer shows the message as it is now.
+    // The retry has no effect and returns the current message.
     assert_eq!(edit("two").await.json["text"], "three");
     assert_eq!(edit("four").await.code(), "request_id_conflict");
 }
 
 #[tokio::test]
-async fn a_stream_goes_on_after_a_message_that_is_refused() {
+async fn websocket_continues_after_a_rejected_send() {
     let node = Node::start();
     let (ann, _bob) = (node.register("ann").await, node.register("bob").await);
     let (mut socket, _) = node.follow(&ann, None).await;

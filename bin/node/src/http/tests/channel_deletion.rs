@@ -33,7 +33,7 @@ async fn frames_until_direct_message(socket: &mut Socket) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn an_owner_deletes_a_channel_and_nothing_of_it_can_be_read() {
+async fn channel_deleted_by_an_owner_is_unreadable() {
     let (node, olga) = founded().await;
     let (ann, bob) = two(&node).await;
     node.post("/v1/channels/general/invites", &olga, json!({"user": "ann"})).await;

@@ -1,5 +1,5 @@
-//! Every route is held to the same manners: what is wrong with a request is told by the same
-//! object, status and headers everywhere, and only as the API's description says.
+//! Conformance: every route reports a bad request with the same error object, status and headers, and only in ways
+//! that the OpenAPI document describes.
 
 use reqwest::{Method, StatusCode, header::HeaderMap};
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use super::{
     kit::{Answer, Node, OWNER_TOKEN, PASSWORD},
 };
 
-/// Routes that take no token. The WebSocket may get it later, in a frame.
+/// Routes that need no token. The WebSocket may receive one later, in a frame.
 const OPEN: [&str; 7] = [
     "/healthz",
     "/readyz",
@@ -19,17 +19,16 @@ const OPEN: [&str; 7] = [
     "/v1/reset",
     "/v1/events",
 ];
-/// What proves that the process lives takes whatever a prober adds.
+/// Health checks accept any parameters that a prober adds.
 const PROBES: [&str; 2] = ["/healthz", "/readyz"];
 
-/// A node with someone on it, and how its API is described.
+/// A node with some users and content, and its OpenAPI document.
 struct World {
     node: Node,
     token: String,
     document: Value,
 }
 
-/// One route.
 #[derive(Clone, Copy)]
 struct Route {
     method: &'static str,
@@ -37,7 +36,6 @@ struct Route {
 }
 
 impl Route {
-    /// All of them.
     fn all() -> impl Iterator<Item = Self> {
         api::rows().map(|(method, path)| Self { method, path })
     }
@@ -50,7 +48,7 @@ impl Route {
         !matches!(self.method, "get" | "options")
     }
 
-    /// The path of something that is there.
+    /// Returns the path with its parameters set to existing resources.
     fn filled(self) -> String {
         let id = match self.path {
             path if path.contains("messages") => "5",
@@ -100,7 +98,7 @@ impl World {
         &self.document["paths"][route.path][route.method]
     }
 
-    /// The schema of the route's body, if it takes one.
+    /// Returns the schema of the route's body, if it has one.
     fn body_schema(&self, route: Route) -> Option<&Value> {
         let body = &self.operation(route)["requestBody"]["content"]["application/json"];
         let reference = body["schema"]["$ref"].as_str()?;
@@ -112,7 +110,7 @@ impl World {
         parameters.iter().any(|known| known["name"] == parameter)
     }
 
-    /// A request to the route as it stands, with its token and a body that is in order.
+    /// Returns a valid request for the route, with a token and a body.
     fn request(&self, route: Route, path: &str) -> reqwest::RequestBuilder {
         let method = Method::from_bytes(route.method.to_uppercase().as_bytes()).unwrap();
         let request = self.node.request(method, path).bearer_auth(&self.token);
@@ -126,7 +124,7 @@ impl World {
         }
     }
 
-    /// Sends it and sees that it is refused so, in due form.
+    /// Sends the request and asserts that it fails with this status and code, in the standard format.
     async fn refused(
         &self,
         route: Route,
@@ -139,17 +137,17 @@ impl World {
         assert_eq!(answer.code(), code, "{what}");
         in_due_form(&answer, &what);
         let described = &self.operation(route)["responses"];
-        assert!(!described[status.to_string()].is_null(), "{what}: not described");
+        assert!(!described[status.to_string()].is_null(), "{what}: not documented");
         answer
     }
 }
 
-/// The path with one more parameter.
+/// Appends a query parameter to a path.
 fn with(path: &str, parameter: &str) -> String {
     format!("{path}{}{parameter}", if path.contains('?') { '&' } else { '?' })
 }
 
-/// What every refusal has in common.
+/// Asserts the properties that all error responses share.
 fn in_due_form(answer: &Answer, what: &str) {
     let object = answer.json.as_object().unwrap();
     assert_eq!(object.keys().collect::<Vec<_>>(), ["error"], "{what}");
@@ -166,12 +164,12 @@ fn in_due_form(answer: &Answer, what: &str) {
     assert_eq!(has("allow"), status == 405, "{what}");
 }
 
-/// A body that is in order, by the names of its fields.
+/// Returns a valid body for a schema, choosing values by field name.
 fn body_of(schema: &Value) -> Value {
     let value = |field: &String| match field.as_str() {
         "name" => json!("carol"),
         "password" | "new_password" => json!(PASSWORD),
-        // A number where it is a node's.
+        // `to` is numeric when it is a node id.
         "to" if schema["properties"]["to"]["minimum"] == 0 => json!(null),
         "to" => json!("@bob"),
         "user" => json!("bob"),
@@ -198,14 +196,14 @@ fn body_of(schema: &Value) -> Value {
         "token" | "value" => json!("AAAA"),
         "users" => json!(["bob", "ann"]),
         "suspended" | "archived" | "newcomers" => json!(false),
-        other => panic!("a value for the field {other}"),
+        other => panic!("no sample value for the field {other}"),
     };
     let fields = schema["properties"].as_object().unwrap().keys();
     fields.map(|field| (field.clone(), value(field))).collect()
 }
 
 #[tokio::test]
-async fn without_a_good_token_nothing_is_told() {
+async fn routes_require_a_valid_token() {
     let world = World::start().await;
     for route in Route::all().filter(|route| !route.is_open()) {
         let plain = |headers: HeaderMap| world.request(route, &route.filled()).headers(headers);
@@ -223,7 +221,7 @@ async fn without_a_good_token_nothing_is_told() {
 }
 
 #[tokio::test]
-async fn what_the_head_says_is_read_strictly() {
+async fn headers_and_queries_are_parsed_strictly() {
     let world = World::start().await;
     for route in Route::all().filter(|route| !PROBES.contains(&route.path)) {
         let request = |path: &str| world.request(route, path);
@@ -263,7 +261,7 @@ async fn what_the_head_says_is_read_strictly() {
 }
 
 #[tokio::test]
-async fn a_body_is_read_strictly() {
+async fn bodies_are_parsed_strictly() {
     let world = World::start().await;
     for route in Route::all() {
         let Some(schema) = world.body_schema(route) else { continue };
@@ -297,7 +295,7 @@ async fn a_body_is_read_strictly() {
 }
 
 #[tokio::test]
-async fn what_is_out_of_bounds_is_told_by_its_code() {
+async fn invalid_values_return_422_with_a_specific_code() {
     let world = World::start().await;
     let cases = [
         ("post", "/v1/register", "name", json!("no name"), "name_invalid"),
@@ -324,7 +322,7 @@ async fn what_is_out_of_bounds_is_told_by_its_code() {
 }
 
 #[tokio::test]
-async fn other_methods_and_paths_are_refused_in_the_same_form() {
+async fn unknown_methods_and_paths_use_the_standard_error_format() {
     let world = World::start().await;
     for route in Route::all() {
         let mut known: Vec<_> = Route::all()
@@ -356,10 +354,10 @@ async fn other_methods_and_paths_are_refused_in_the_same_form() {
 }
 
 #[tokio::test]
-async fn without_a_leader_nothing_is_done_and_that_is_told_in_time() {
+async fn requests_fail_within_their_timeout_without_a_leader() {
     let world = World::start().await;
     world.node.held.depose(true);
-    // All at once: each waits for a leader as long as it may.
+    // Run concurrently, because each request waits for a leader until its timeout.
     let routes = Route::all().filter(|route| route.path != "/v1/events");
     futures_util::future::join_all(routes.map(|route| without_a_leader(&world, route))).await;
 }
@@ -374,7 +372,7 @@ async fn without_a_leader(world: &World, route: Route) {
         let answer = Answer::of(request(&route.filled())).await;
         assert_eq!(answer.status, StatusCode::NO_CONTENT, "{}: it needs no leader", route.name());
     } else if route.path != "/readyz" {
-        // Readiness goes by the leader that is known, which the kit does not take away.
+        // Readiness depends on the known leader, which the test harness does not clear.
         let begun = std::time::Instant::now();
         world.refused(route, request(&route.filled()), (503, "unavailable")).await;
         assert!(begun.elapsed() < limits::REQUEST_TIMEOUT, "{}", route.name());

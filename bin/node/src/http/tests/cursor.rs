@@ -1,5 +1,5 @@
-//! `Holdfast-Index` is the place in the log that an answer is of: whoever follows the events from there on
-//! misses nothing, and is told nothing that the answer has already.
+//! `Holdfast-Index` is the log index that a response reflects. A client that subscribes from that index misses
+//! nothing and receives nothing that the response already contained.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::kit::{Answer, Node, cursor_of, hear, two};
 
 const MESSAGES: u64 = 400;
 
-/// The `seq` of the newest message that an answer shows or knows of.
+/// Returns the `seq` of the newest message that a response reflects.
 fn newest(path: &str, answer: &Value) -> u64 {
     let seq = match path {
         "/v1/channels/general" => &answer["last_seq"],
@@ -23,7 +23,7 @@ fn newest(path: &str, answer: &Value) -> u64 {
 }
 
 #[tokio::test]
-async fn events_go_on_where_an_answer_ends_while_others_write() {
+async fn events_continue_from_a_responses_index_under_concurrent_writes() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     node.post("/v1/channels", &ann, json!({"name": "general"})).await;
@@ -66,9 +66,9 @@ async fn events_go_on_where_an_answer_ends_while_others_write() {
     }
 }
 
-/// An answer to a message may come before the answer to whoever sent it has left.
+/// A reply may be committed before the response to the original send is written.
 #[tokio::test]
-async fn events_go_on_behind_what_was_written() {
+async fn write_response_index_is_the_index_of_the_write() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let send = async |token: &str, to: &str| {
@@ -80,9 +80,9 @@ async fn events_go_on_behind_what_was_written() {
     assert_eq!((json!(mine), json!(theirs)), (my_id, their_id));
 }
 
-/// A page is asked for at the index of the page before it: all are of one moment.
+/// Requesting each page at the previous page's index gives a consistent snapshot.
 #[tokio::test]
-async fn a_read_of_an_earlier_state_tells_its_index() {
+async fn point_in_time_read_reports_its_index() {
     let node = Node::start();
     let (ann, _) = two(&node).await;
     let then = node.get("/v1/users?limit=1", &ann).await.header("holdfast-index").to_owned();

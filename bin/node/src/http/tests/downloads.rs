@@ -1,4 +1,4 @@
-//! Downloads: entity tags, and a permission that ends halfway.
+//! Downloads: entity tags, and losing permission during a download.
 
 use std::time::Duration;
 

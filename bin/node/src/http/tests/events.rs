@@ -1,4 +1,4 @@
-//! The WebSocket: a subscription without gap or repeat, and sends in order.
+//! The WebSocket: subscriptions without gaps or duplicates, and ordered sends.
 
 use futures_util::{SinkExt, StreamExt};
 use reqwest::Method;
@@ -12,7 +12,7 @@ use super::{
 use crate::{config::Limits, fold::kept::EVENTS_KEPT_MAX, service::follow::REPLAY_PAGE};
 
 #[tokio::test]
-async fn a_message_reaches_whoever_listens() {
+async fn subscriber_receives_a_message() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let (mut socket, ready) = node.follow(&bob, None).await;
@@ -25,7 +25,7 @@ async fn a_message_reaches_whoever_listens() {
 }
 
 #[tokio::test]
-async fn a_subscription_goes_on_after_its_cursor_without_gap_or_repeat() {
+async fn subscription_resumes_from_its_cursor_without_gaps_or_duplicates() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let count = REPLAY_PAGE + 3;
@@ -46,7 +46,7 @@ async fn a_subscription_goes_on_after_its_cursor_without_gap_or_repeat() {
 }
 
 #[tokio::test]
-async fn whoever_comes_back_is_told_what_else_happened_too() {
+async fn resumed_subscription_replays_non_message_events() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let (socket, ready) = node.follow(&bob, None).await;
@@ -67,7 +67,7 @@ async fn whoever_comes_back_is_told_what_else_happened_too() {
 }
 
 #[tokio::test]
-async fn what_lies_further_back_than_events_are_kept_is_read_from_the_log() {
+async fn cursor_older_than_the_event_buffer_is_replayed_from_the_log() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let (_, before) = node.follow(&bob, None).await;
@@ -84,19 +84,19 @@ async fn what_lies_further_back_than_events_are_kept_is_read_from_the_log() {
     let (mut socket, _) = node.follow(&bob, before["cursor"].as_str()).await;
     let (texts, others) = texts_and_others(&mut socket, count).await;
     assert!(texts == numbers(0..count), "every message, once, in order");
-    // The new channel is told no more: that something was is.
+    // The channel event has been evicted, so the client gets `resync` instead.
     let kinds: Vec<_> = others.iter().map(|frame| &frame["type"]).collect();
     assert_eq!(kinds, ["resync"]);
-    // Told first, and again to whoever is cut off before the end: its cursor moves nobody on.
+    // `resync` comes first and does not advance the cursor, so a client that disconnects early gets it again.
     assert_eq!(others[0]["cursor"], before["cursor"]);
 }
 
 #[tokio::test]
-async fn who_reads_too_slowly_is_closed_with_the_cursor_to_go_on_from() {
+async fn slow_subscriber_is_closed_with_a_resume_cursor() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let (mut slow, _) = node.follow(&bob, None).await;
-    // More than the sockets' buffers and the events that wait for one subscriber hold together.
+    // More than the socket buffers and the event buffer hold together.
     let count = EVENTS_KEPT_MAX + 2_048;
     node.pour(&ann, "@bob", (0..count).map(|n| format!("{n:04000}"))).await;
     let (frames, close) = hear_end(&mut slow).await;
@@ -110,12 +110,12 @@ async fn who_reads_too_slowly_is_closed_with_the_cursor_to_go_on_from() {
     assert_eq!(
         next.as_str().unwrap().parse::<usize>().unwrap(),
         messages.len(),
-        "no gap, no repeat"
+        "no gaps or duplicates"
     );
 }
 
 #[tokio::test]
-async fn sends_are_answered_and_keep_their_order() {
+async fn sends_are_acknowledged_and_keep_their_order() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let (mut socket, _) = node.follow(&ann, None).await;
@@ -152,7 +152,7 @@ async fn sends_are_answered_and_keep_their_order() {
 }
 
 #[tokio::test]
-async fn a_socket_with_too_many_sends_under_way_is_not_read_until_one_is_answered() {
+async fn socket_is_not_read_while_its_send_pipeline_is_full() {
     let node = Node::start();
     let (ann, _) = two(&node).await;
     let (socket, _) = node.follow(&ann, None).await;
@@ -189,7 +189,7 @@ async fn a_socket_with_too_many_sends_under_way_is_not_read_until_one_is_answere
 }
 
 #[tokio::test]
-async fn a_send_that_fails_says_whether_to_try_again() {
+async fn failed_send_reports_whether_to_retry() {
     let node = Node::start();
     let (ann, _) = two(&node).await;
     let (mut socket, _) = node.follow(&ann, None).await;
@@ -213,7 +213,7 @@ async fn a_send_that_fails_says_whether_to_try_again() {
 }
 
 #[tokio::test]
-async fn a_socket_without_a_good_hello_is_closed_with_the_reason() {
+async fn invalid_hello_closes_the_socket_with_a_reason() {
     let node = Node::start();
     node.register("ann").await;
     let cases = [
@@ -235,7 +235,7 @@ async fn a_socket_without_a_good_hello_is_closed_with_the_reason() {
 }
 
 #[tokio::test]
-async fn a_cursor_beyond_the_log_is_refused() {
+async fn cursor_past_the_end_of_the_log_is_rejected() {
     let node = Node::start();
     let ann = node.register("ann").await;
     let mut socket = node.connect().await;
@@ -245,7 +245,7 @@ async fn a_cursor_beyond_the_log_is_refused() {
 }
 
 #[tokio::test]
-async fn a_frame_beyond_the_bound_closes_the_socket() {
+async fn oversized_frame_closes_the_socket() {
     let node = Node::start();
     let ann = node.register("ann").await;
     let (mut socket, _) = node.follow(&ann, None).await;
@@ -259,7 +259,7 @@ async fn a_frame_beyond_the_bound_closes_the_socket() {
 }
 
 #[tokio::test]
-async fn a_session_that_ends_closes_its_sockets_at_once() {
+async fn ending_a_session_closes_its_sockets_immediately() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let (mut socket, ready) = node.follow(&bob, None).await;
@@ -267,14 +267,14 @@ async fn a_session_that_ends_closes_its_sockets_at_once() {
     node.send(&ann, "@bob", "for another session").await;
     let (frames, close) = hear_end(&mut socket).await;
     assert_eq!(frames[0]["error"]["code"], "session_ended", "{frames:?}");
-    assert_eq!(frames.len(), 1, "nothing is shown to an ended session");
+    assert_eq!(frames.len(), 1, "an ended session receives no events");
     assert_eq!(u16::from(close.code), 4401);
     let reason: Value = serde_json::from_str(&close.reason).unwrap();
     assert_eq!(reason, json!({"code": "session_ended", "cursor": ready["cursor"]}));
 }
 
 #[tokio::test]
-async fn a_node_that_stops_sends_its_sockets_elsewhere() {
+async fn shutdown_closes_sockets_with_a_retryable_error() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let (mut socket, _) = node.follow(&bob, None).await;
@@ -293,7 +293,7 @@ async fn a_node_that_stops_sends_its_sockets_elsewhere() {
 }
 
 #[tokio::test]
-async fn one_sees_only_what_is_ones_own() {
+async fn subscriber_receives_only_events_it_may_see() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let carl = node.register("carl").await;

@@ -1,4 +1,4 @@
-//! Pictures of people, and the team's own emoji.
+//! Avatars and custom emoji.
 
 use chat::limits::PIECE_BYTES_MAX;
 use reqwest::{Method, StatusCode};
@@ -24,7 +24,7 @@ async fn delete(node: &Node, token: &str, path: &str) -> Answer {
 }
 
 #[tokio::test]
-async fn a_picture_shows_somebody_to_everybody() {
+async fn avatar_is_visible_to_all_users() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let (mut of_bob, _) = node.follow(&bob, None).await;
@@ -61,7 +61,7 @@ async fn a_picture_shows_somebody_to_everybody() {
 }
 
 #[tokio::test]
-async fn the_team_has_emoji_of_its_own() {
+async fn custom_emoji_can_be_added_used_and_removed() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let id = node.send(&ann, "@bob", "done").await;

@@ -1,4 +1,4 @@
-//! Files: sent whole and in parts, shown with their message, read with ranges, and never run.
+//! Files: single-request and resumable uploads, attachments, range requests and safe content types.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{genesis::token_hash, service::UPLOADS_OF_ONE_MAX};
 
-/// Bytes that show where they stand.
+/// Returns bytes whose values depend on their offset.
 fn bytes(count: usize) -> Vec<u8> {
     (0..count).map(|at| u8::try_from(at * 7 / 3 % 251).unwrap()).collect()
 }
@@ -34,7 +34,7 @@ async fn send(node: &Node, token: &str, text: &str, files: &[&Value]) -> Answer 
     node.post("/v1/messages", token, json!({"to": "#general", "text": text, "files": files})).await
 }
 
-/// `#general` with Ann, who made it, and Bob; their tokens.
+/// Creates `#general` with Ann (its creator) and Bob, and returns their tokens.
 async fn general(node: &Node) -> (String, String) {
     let (ann, bob) = super::kit::two(node).await;
     node.post("/v1/channels", &ann, json!({"name": "general"})).await;
@@ -47,7 +47,7 @@ fn get(node: &Node, token: &str, path: &str) -> RequestBuilder {
 }
 
 #[tokio::test]
-async fn a_file_is_sent_whole_and_comes_back() {
+async fn uploaded_file_can_be_attached_and_downloaded() {
     let node = Node::start();
     let (ann, bob) = general(&node).await;
     let sent = bytes(5 * PIECE_BYTES_MAX + 9);
@@ -59,7 +59,7 @@ async fn a_file_is_sent_whole_and_comes_back() {
     assert_eq!(file.json, told);
     let path = format!("/v1/files/{}", id.as_str().unwrap());
     assert_eq!(file.header("location"), path);
-    assert_eq!(node.get(&path, &bob).await.code(), "no_such_file", "nobody sent it yet");
+    assert_eq!(node.get(&path, &bob).await.code(), "no_such_file", "the file is not attached yet");
 
     let (mut of_bob, _) = node.follow(&bob, None).await;
     let message = send(&node, &ann, "", &[id]).await;
@@ -85,7 +85,7 @@ async fn a_file_is_sent_whole_and_comes_back() {
         assert_eq!(head[name], value);
     }
     assert!(head["content-security-policy"].to_str().unwrap().starts_with("sandbox;"));
-    // What is deleted is gone at once.
+    // Deleting the message removes the file immediately.
     let gone = format!("/v1/messages/{}", message.json["id"].as_str().unwrap());
     node.call(Method::DELETE, &gone, Some(&ann), None).await;
     for token in [&ann, &bob] {
@@ -94,7 +94,7 @@ async fn a_file_is_sent_whole_and_comes_back() {
 }
 
 #[tokio::test]
-async fn ranges_and_tags_spare_what_is_known() {
+async fn range_and_conditional_requests_are_supported() {
     let node = Node::start();
     let (ann, _) = general(&node).await;
     let sent = bytes(2 * PIECE_BYTES_MAX + 9);
@@ -120,7 +120,7 @@ async fn ranges_and_tags_spare_what_is_known() {
 }
 
 #[tokio::test]
-async fn an_upload_goes_on_where_it_ended() {
+async fn upload_resumes_at_its_offset() {
     let node = Node::start();
     let (ann, bob) = general(&node).await;
     let sent = bytes(3 * PIECE_BYTES_MAX);
@@ -137,7 +137,7 @@ async fn an_upload_goes_on_where_it_ended() {
         let part = part.header("Upload-Offset", offset).body(body.to_vec());
         Answer::of(part.header(header::CONTENT_TYPE, "application/offset+octet-stream")).await
     };
-    // Parts of any size, smaller and larger than what one entry of the log holds.
+    // Chunks both smaller and larger than one log entry.
     let mut at = 0;
     for size in [1, 999, PIECE_BYTES_MAX, 70_000, usize::MAX] {
         let end = sent.len().min(at + size.min(sent.len()));
@@ -159,7 +159,7 @@ async fn an_upload_goes_on_where_it_ended() {
 }
 
 #[tokio::test]
-async fn a_whole_file_asked_for_again_is_one_file() {
+async fn retried_upload_creates_one_file() {
     let node = Node::start();
     let (ann, _) = general(&node).await;
     let (key, sent) = (fresh_key(), bytes(PIECE_BYTES_MAX + 1));
@@ -171,7 +171,7 @@ async fn a_whole_file_asked_for_again_is_one_file() {
     assert_eq!((first.status, second.status), (StatusCode::CREATED, StatusCode::OK));
     assert_eq!(first.json, second.json);
     assert_eq!(first.json["type"], "application/octet-stream");
-    // What nobody sent can be given up.
+    // An unattached file can be deleted.
     let path = first.header("location").to_owned();
     let gone = node.call(Method::DELETE, &path, Some(&ann), None).await;
     assert_eq!(gone.status, StatusCode::NO_CONTENT);
@@ -179,7 +179,7 @@ async fn a_whole_file_asked_for_again_is_one_file() {
 }
 
 #[tokio::test]
-async fn only_pictures_are_shown_and_previews_are_small() {
+async fn only_images_are_inline_and_thumbnails_are_limited() {
     let node = Node::start();
     let (ann, bob) = general(&node).await;
     for (kind, served) in [
@@ -215,7 +215,7 @@ async fn only_pictures_are_shown_and_previews_are_small() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_sent_is_told() {
+async fn invalid_uploads_and_attachments_are_rejected() {
     let node = Node::start();
     let (ann, _) = general(&node).await;
     let begin = async |length: &str, about: &str| {
@@ -235,9 +235,9 @@ async fn what_cannot_be_sent_is_told() {
     assert_eq!(send(&node, &ann, "", &[&json!("999")]).await.code(), "no_such_file");
 }
 
-/// Half of the nodes may run the release before this one.
+/// During a rolling upgrade, some nodes run the previous release.
 #[tokio::test]
-async fn files_wait_until_every_node_understands_them() {
+async fn files_require_all_nodes_to_be_upgraded() {
     let node = Node::start();
     let (ann, _) = general(&node).await;
     let file = upload(&node, &ann, "a.png", bytes(5)).await;
@@ -249,7 +249,7 @@ async fn files_wait_until_every_node_understands_them() {
 }
 
 #[tokio::test]
-async fn admins_see_what_files_take_and_say_how_much_they_may() {
+async fn admins_see_file_usage_and_set_file_limits() {
     let node = Node::start();
     let body = json!({"name": "owner", "password": PASSWORD, "invite": OWNER_TOKEN});
     let owner = node.call(Method::POST, "/v1/register", None, Some(body)).await;
@@ -275,7 +275,7 @@ async fn admins_see_what_files_take_and_say_how_much_they_may() {
         (&json!("ann"), &json!("#general"))
     );
     assert_eq!(largest[1]["id"], small.json["id"]);
-    assert!(largest[1].get("name").is_none(), "what nobody sent is nothing to others");
+    assert!(largest[1].get("name").is_none(), "an unattached file's name is private");
 
     let change =
         async |token: &str, body| node.call(Method::PATCH, path, Some(token), Some(body)).await;
@@ -283,7 +283,7 @@ async fn admins_see_what_files_take_and_say_how_much_they_may() {
     assert_eq!(change(&ann, body.clone()).await.code(), "not_allowed");
     let told = change(&owner, body).await.json;
     assert_eq!(told["retention"], 86_400);
-    assert!(told["warning"].as_str().unwrap().contains("81 %"), "{told}");
+    assert!(told["warning"].as_str().unwrap().contains("81%"), "{told}");
     assert_eq!(told["percent"], 81);
     assert_eq!(upload(&node, &ann, "c", bytes(2_001)).await.code(), "file_too_large");
     assert_eq!(upload(&node, &ann, "c", bytes(1)).await.code(), "your_files_full");
@@ -293,7 +293,7 @@ async fn admins_see_what_files_take_and_say_how_much_they_may() {
 }
 
 #[tokio::test]
-async fn slow_uploads_of_one_account_keep_nobody_else_out() {
+async fn slow_uploads_of_one_account_do_not_block_others() {
     let node = Node::start();
     let (ann, bob) = general(&node).await;
     let file = upload(&node, &ann, "a.png", bytes(5)).await;

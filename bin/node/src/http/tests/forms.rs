@@ -1,5 +1,4 @@
-//! One request, written in several forms: what means the same is taken as the same, and what could be
-//! misread is refused.
+//! Alternative encodings of a request: equivalent ones are accepted, and ambiguous ones are rejected.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +11,7 @@ use super::{
     kit::{Answer, Node, PASSWORD, hear_end, say, two},
 };
 
-/// Every object that clients send, with its fields as they are declared.
+/// Returns every request object, with its fields in declaration order.
 fn objects() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
     let message = || {
         vec![
@@ -108,9 +107,9 @@ fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
     ]
 }
 
-/// A client that sent values without their names would be misread once a field is added.
+/// A client that sent values without field names would be misread once a field is added.
 #[test]
-fn a_list_is_no_object() {
+fn array_is_not_accepted_as_an_object() {
     let mut tried = BTreeSet::new();
     for (name, fields) in objects().into_iter().chain(objects_of_a_team()) {
         let parser = PARSERS.iter().find(|parser| parser.name == name).unwrap();
@@ -125,9 +124,9 @@ fn a_list_is_no_object() {
     assert_eq!(of_json.map(|one| one.name).collect::<BTreeSet<_>>(), tried);
 }
 
-/// A type within another would take a list again: it has to be a `json::Object` as well.
+/// A nested struct would accept an array again, unless it is wrapped in `json::Object` too.
 #[test]
-fn no_object_stands_within_another() {
+fn request_objects_are_not_nested() {
     let document = super::super::openapi::document();
     let schemas = &document["components"]["schemas"];
     for name in
@@ -145,7 +144,7 @@ fn no_object_stands_within_another() {
 }
 
 #[tokio::test]
-async fn a_list_is_refused_on_every_way_in() {
+async fn array_is_rejected_over_http_and_websocket() {
     let node = Node::start();
     let (ann, _) = two(&node).await;
     let list = json!(["@bob", "hi", null, null]);
@@ -164,7 +163,7 @@ async fn a_list_is_refused_on_every_way_in() {
 }
 
 #[tokio::test]
-async fn a_whole_number_is_one_however_it_is_written() {
+async fn whole_numbers_are_accepted_in_any_notation() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let id = node.send(&bob, "@ann", "one").await;
@@ -193,7 +192,7 @@ async fn a_whole_number_is_one_however_it_is_written() {
 }
 
 #[tokio::test]
-async fn a_compressed_body_is_told_what_is_taken() {
+async fn compressed_body_is_rejected_with_accept_encoding() {
     let node = Node::start();
     let (ann, _) = two(&node).await;
     let json = json!({"to": "@bob", "text": "hi"}).to_string().into_bytes();

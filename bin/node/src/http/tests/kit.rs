@@ -1,4 +1,4 @@
-//! A node for the tests: the real listener, the real fold, and a log that commits at once.
+//! Test harness: a node with the real listener and fold, and a log that commits immediately.
 
 use std::{net::SocketAddr, ops::Range, sync::Arc, time::Duration};
 
@@ -15,9 +15,9 @@ use tokio_tungstenite::{
 use super::super::{Listener, Options, Tls, bind, wire::rfc3339};
 use crate::service::{Gateway, GatewayError, Service};
 
-/// What the owner registers with.
+/// The owner's setup token.
 pub(super) const OWNER_TOKEN: &str = "owner-token";
-/// Everyone's password.
+/// The password of all test users.
 pub(super) const PASSWORD: &str = "correct horse";
 
 /// A running node.
@@ -30,7 +30,7 @@ pub(super) struct Node {
     pub(super) held: super::service::Held,
 }
 
-/// An answer, read to its end.
+/// A fully read response.
 #[derive(Debug)]
 pub(super) struct Answer {
     pub(super) status: StatusCode,
@@ -41,14 +41,14 @@ pub(super) struct Answer {
 /// The client's end of a WebSocket.
 pub(super) type Socket = WebSocketStream<TcpStream>;
 
-/// Options for a port of the system's choice.
+/// Returns options that listen on an ephemeral port.
 pub(super) fn options() -> Options {
     let mut options = Options::new(SocketAddr::from(([127, 0, 0, 1], 0)), Tls::Off);
     options.request_timeout = Duration::from_secs(5);
     options
 }
 
-/// A client that trusts these authorities.
+/// Returns a client that trusts these CAs.
 pub(super) fn client(roots: rustls::RootCertStore) -> reqwest::Client {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let tls = rustls::ClientConfig::builder_with_provider(provider)
@@ -93,7 +93,7 @@ impl Node {
         }
     }
 
-    /// One request with a JSON body.
+    /// Sends a request with an optional token and JSON body.
     pub(super) async fn call(
         &self,
         method: Method,
@@ -123,7 +123,7 @@ impl Node {
         self.call(Method::POST, path, Some(token), Some(body)).await
     }
 
-    /// Registers an account; gives its token.
+    /// Registers an account and returns its token.
     pub(super) async fn register(&self, name: &str) -> String {
         let body = json!({"name": name, "password": PASSWORD});
         let answer = self.call(Method::POST, "/v1/register", None, Some(body)).await;
@@ -131,14 +131,14 @@ impl Node {
         answer.json["token"].as_str().unwrap().to_owned()
     }
 
-    /// Sends a message; gives its id.
+    /// Sends a message and returns its id.
     pub(super) async fn send(&self, token: &str, to: &str, text: &str) -> String {
         let answer = self.post("/v1/messages", token, json!({"to": to, "text": text})).await;
         assert_eq!(answer.status, StatusCode::CREATED, "{}", answer.json);
         answer.json["id"].as_str().unwrap().to_owned()
     }
 
-    /// What is told of a message that this account wrote, once it is deleted.
+    /// Returns the expected tombstone for a deleted message that this account wrote.
     pub(super) fn tombstone(&self, token: &str, id: &str, conversation: &str, seq: u64) -> Value {
         let token = crate::genesis::token_hash(token);
         let (author, time_us) = self.service.query(|state| {
@@ -150,13 +150,13 @@ impl Node {
             "time": rfc3339(time_us), "deleted": true, "text": null})
     }
 
-    /// Has the cluster do something in the session of this token, past HTTP and JSON.
+    /// Executes an action in this token's session, bypassing HTTP.
     pub(super) async fn act(&self, token: &str, action: Action) -> Accepted {
         let command = Command::new(key(), self.body(token, action));
         self.service.submit(&command, soon()).await.unwrap().outcome.unwrap()
     }
 
-    /// Puts many texts into the log, in order, past HTTP and JSON.
+    /// Sends many messages in order, bypassing HTTP.
     pub(super) async fn pour(&self, token: &str, to: &str, texts: impl Iterator<Item = String>) {
         let to = Target::parse(to).unwrap();
         let mut sends = FuturesOrdered::new();
@@ -180,14 +180,14 @@ impl Node {
         Body::Act { account, session, action }
     }
 
-    /// A WebSocket that has not said anything.
+    /// Opens a WebSocket without sending `hello`.
     pub(super) async fn connect(&self) -> Socket {
         let stream = TcpStream::connect(self.address).await.unwrap();
         let url = format!("ws://{}/v1/events", self.address);
         client_async(url, stream).await.unwrap().0
     }
 
-    /// A WebSocket that is ready.
+    /// Opens a subscription, and returns the socket and its `ready` frame.
     pub(super) async fn follow(&self, token: &str, after: Option<&str>) -> (Socket, Value) {
         let mut socket = self.connect().await;
         say(&mut socket, &hello(token, after)).await;
@@ -196,13 +196,13 @@ impl Node {
         (socket, ready)
     }
 
-    /// Stops the node; everything begun has ended when this returns.
+    /// Stops the node and waits for in-flight requests to finish.
     pub(super) async fn stop(self) {
         self.shutdown.send_replace(true);
         self.served.await.unwrap().unwrap();
     }
 
-    /// Tells the node to stop.
+    /// Signals shutdown without waiting.
     pub(super) fn begin_stop(&self) {
         self.shutdown.send_replace(true);
     }
@@ -217,7 +217,7 @@ impl Answer {
         Self { status, headers, json }
     }
 
-    /// The code of the error object; every error has a message and a hint as well.
+    /// Returns the error code, and asserts that the error has a message and a hint.
     pub(super) fn code(&self) -> &str {
         let error = &self.json["error"];
         assert!(error["message"].as_str().is_some_and(|text| !text.is_empty()), "{self:?}");
@@ -238,7 +238,7 @@ fn soon() -> Instant {
     Instant::now() + Duration::from_secs(60)
 }
 
-/// The first frame of a subscription.
+/// Returns a `hello` frame.
 pub(super) fn hello(token: &str, after: Option<&str>) -> Value {
     let mut hello = json!({"type": "hello", "token": token});
     if let Some(after) = after {
@@ -247,7 +247,7 @@ pub(super) fn hello(token: &str, after: Option<&str>) -> Value {
     hello
 }
 
-/// Two accounts.
+/// Registers Ann and Bob, and returns their tokens.
 pub(super) async fn two(node: &Node) -> (String, String) {
     (node.register("ann").await, node.register("bob").await)
 }
@@ -256,20 +256,20 @@ pub(super) async fn say(socket: &mut Socket, frame: &Value) {
     socket.send(Message::text(frame.to_string())).await.unwrap();
 }
 
-/// The next frame that is not a ping.
+/// Receives the next text frame, skipping pings.
 pub(super) async fn hear(socket: &mut Socket) -> Value {
     loop {
         match socket.next().await.unwrap().unwrap() {
             Message::Text(text) => return serde_json::from_str(&text).unwrap(),
             Message::Ping(_) | Message::Pong(_) => {}
             other @ (Message::Binary(_) | Message::Close(_) | Message::Frame(_)) => {
-                panic!("expected a frame of text: {other:?}")
+                panic!("expected a text frame: {other:?}")
             }
         }
     }
 }
 
-/// The frames until the close frame, and that one.
+/// Receives all remaining text frames and the close frame.
 pub(super) async fn hear_end(socket: &mut Socket) -> (Vec<Value>, CloseFrame) {
     let mut frames = Vec::new();
     loop {
@@ -278,18 +278,18 @@ pub(super) async fn hear_end(socket: &mut Socket) -> (Vec<Value>, CloseFrame) {
             Message::Close(close) => return (frames, close.unwrap()),
             Message::Ping(_) | Message::Pong(_) => {}
             other @ (Message::Binary(_) | Message::Frame(_)) => {
-                panic!("expected text or the end: {other:?}")
+                panic!("expected a text or close frame: {other:?}")
             }
         }
     }
 }
 
-/// The texts of so many messages.
+/// Receives `count` messages and returns their bodies.
 pub(super) async fn texts(socket: &mut Socket, count: usize) -> Vec<Value> {
     texts_and_others(socket, count).await.0
 }
 
-/// The texts of so many messages, and the frames among them.
+/// Receives `count` messages, and returns their bodies and the other frames in between.
 pub(super) async fn texts_and_others(
     socket: &mut Socket,
     count: usize,
@@ -315,7 +315,7 @@ pub(super) fn cursor_of(frame: &Value) -> u64 {
     frame["cursor"].as_str().unwrap().parse().unwrap()
 }
 
-/// Numbers, as texts.
+/// Returns the numbers as JSON strings.
 pub(super) fn numbers(range: Range<usize>) -> Vec<Value> {
     range.map(|n| n.to_string().into()).collect()
 }

@@ -1,4 +1,4 @@
-//! Passwords that change, tokens for a short while, and accounts that are deleted, over the API.
+//! Password changes, short-lived tokens and account deletion.
 
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -36,8 +36,8 @@ async fn a_new_password_ends_every_other_session() {
     assert_eq!((refused.status, refused.code()), (StatusCode::UNAUTHORIZED, "bad_credentials"));
     assert_eq!(change(PASSWORD, "short").await.code(), "password_invalid");
     assert_eq!(change(PASSWORD, "battery staple").await.status, StatusCode::NO_CONTENT);
-    // A retry brings what is by now the old password, and is answered all the same; with another
-    // new one it is no retry.
+    // A retry carries the now outdated password and still succeeds. With a different new password it is not a
+    // retry.
     assert_eq!(change(PASSWORD, "battery staple").await.status, StatusCode::NO_CONTENT);
     assert_eq!(change(PASSWORD, "another staple").await.code(), "request_id_conflict");
 
@@ -50,7 +50,7 @@ async fn a_new_password_ends_every_other_session() {
 }
 
 #[tokio::test]
-async fn a_password_is_the_same_from_every_keyboard_and_file() {
+async fn passwords_are_normalized() {
     let node = Node::start();
     let forms = ["Gr\u{fc}\u{df}e-2026", "Gru\u{308}\u{df}e-2026", "Gr\u{fc}\u{df}e-2026\n"];
     for (name, registered) in ["ann", "bob", "carl"].into_iter().zip(forms) {
@@ -72,7 +72,7 @@ async fn a_password_is_the_same_from_every_keyboard_and_file() {
 }
 
 #[tokio::test]
-async fn a_short_token_does_what_the_session_does_and_dies_with_it() {
+async fn short_lived_token_has_the_permissions_and_lifetime_of_its_session() {
     let node = Node::start();
     let ann = node.register("ann").await;
     let answer = node.call(Method::POST, "/v1/token", Some(&ann), None).await;
@@ -80,14 +80,14 @@ async fn a_short_token_does_what_the_session_does_and_dies_with_it() {
     assert!(answer.json["expires"].as_str().unwrap().ends_with('Z'));
     let short = token_of(&answer);
     assert_eq!(node.get("/v1/me", &short).await.status, StatusCode::OK);
-    // It opens a further one, and is no session of its own.
+    // It can create another token, and is not a separate session.
     let further = token_of(&node.call(Method::POST, "/v1/token", Some(&short), None).await);
     assert_eq!(node.get("/v1/me", &further).await.status, StatusCode::OK);
     let sessions = node.get("/v1/me/sessions", &short).await.json;
     assert_eq!(sessions["items"].as_array().unwrap().len(), 1);
     assert_eq!(sessions["items"][0]["current"], true);
 
-    // The oldest drops when there are too many; the session's own does not.
+    // At the limit, the oldest short-lived token is evicted, but never the session token.
     for _ in 1..chat::limits::ACCESS_TOKENS_MAX {
         node.call(Method::POST, "/v1/token", Some(&ann), None).await;
     }
@@ -103,7 +103,7 @@ async fn a_short_token_does_what_the_session_does_and_dies_with_it() {
 }
 
 #[tokio::test]
-async fn a_deleted_account_leaves_its_messages_under_no_name() {
+async fn deleted_account_keeps_its_messages_without_an_author() {
     let node = Node::start();
     let (ann, bob) = (node.register("ann").await, node.register("bob").await);
     node.post("/v1/channels", &ann, json!({"name": "ops"})).await;
@@ -128,7 +128,7 @@ async fn a_deleted_account_leaves_its_messages_under_no_name() {
     let members = node.get("/v1/channels/ops/members", &ann).await.json;
     assert_eq!(members["items"].as_array().unwrap().len(), 1, "{members}");
 
-    // What it sent is there, and still unread.
+    // Its messages remain, and are still unread.
     assert_eq!(node.get("/v1/me", &ann).await.json["unread"], 2);
     let page = node.get("/v1/channels/ops/messages", &ann).await.json;
     assert_eq!(page["items"][0]["author"], "deleted user");
@@ -143,7 +143,7 @@ async fn a_deleted_account_leaves_its_messages_under_no_name() {
 }
 
 #[tokio::test]
-async fn an_account_can_take_its_messages_with_it() {
+async fn account_deletion_can_erase_its_messages() {
     let node = Node::start();
     let (ann, bob) = (node.register("ann").await, node.register("bob").await);
     node.send(&bob, "@ann", "one").await;
@@ -169,7 +169,7 @@ async fn an_account_can_take_its_messages_with_it() {
         page["items"].as_array().unwrap().iter().map(|item| &item["text"]).collect();
     assert_eq!(shown, [&Value::Null, &"two".into(), &Value::Null]);
     assert_eq!(page["items"][1]["id"], two);
-    assert_eq!(page["items"][0]["author"], Value::Null, "nobody is named");
+    assert_eq!(page["items"][0]["author"], Value::Null, "the author is hidden");
     assert_eq!(page["last"], 3);
 }
 

@@ -1,5 +1,6 @@
-//! Every bound of `[limits]`: what reaches it is taken, the next is refused in the way that
-//! `node.example.toml` says. (Rates and places have tests beside them, a body's bound in `bounds`.)
+//! Every limit in `[limits]`: a request at the limit is accepted, and one above it is rejected as
+//! `node.example.toml` describes. Rate limits and permits have their own unit tests, and the default body limit is
+//! tested in `validation`.
 
 use std::{io, time::Duration};
 
@@ -26,7 +27,7 @@ fn limited(limits: Limits) -> Node {
     Node::with(&Options { limits, ..options() })
 }
 
-/// A request with this head and no body: the status of its answer, or none when it is cut off.
+/// Sends a request without a body. Returns the response status, or `None` if the connection closes.
 async fn status_of(node: &Node, head: &str) -> Option<u16> {
     let mut stream = TcpStream::connect(node.address).await.unwrap();
     stream.write_all(head.as_bytes()).await.ok()?;
@@ -35,16 +36,16 @@ async fn status_of(node: &Node, head: &str) -> Option<u16> {
     std::str::from_utf8(&answer).unwrap().strip_prefix("HTTP/1.1 ")?.parse().ok()
 }
 
-/// JSON with space behind it.
+/// Pads JSON with trailing spaces.
 fn padded(json: &str, bytes: usize) -> String {
     format!("{json}{}", " ".repeat(bytes - json.len()))
 }
 
-/// Waits until the node answers, for what was dropped to be free again.
+/// Waits until the node accepts a connection again.
 async fn answers(node: &Node) {
     let deadline = Instant::now() + Duration::from_secs(10);
     while node.client.get(format!("http://{}/healthz", node.address)).send().await.is_err() {
-        assert!(Instant::now() < deadline, "no place became free");
+        assert!(Instant::now() < deadline, "no permit was released");
         sleep(Duration::from_millis(5)).await;
     }
 }
@@ -57,7 +58,7 @@ async fn is_closed(stream: &mut TcpStream) -> bool {
 }
 
 #[tokio::test]
-async fn connections_are_taken_up_to_the_bound_and_the_next_is_closed() {
+async fn connection_limit_closes_the_next_connection() {
     for bounds in [
         Limits { connections: 2, ..Limits::DEFAULT },
         Limits { connections_per_address: 2, ..Limits::DEFAULT },
@@ -79,7 +80,7 @@ async fn connections_are_taken_up_to_the_bound_and_the_next_is_closed() {
 }
 
 #[tokio::test]
-async fn headers_are_read_up_to_the_bound_and_431_is_the_answer_to_more() {
+async fn header_count_limit_returns_431() {
     let node = limited(Limits { headers: 20, ..Limits::DEFAULT });
     let head = |count: usize| {
         let more: String = (1..count).map(|n| format!("X-{n}: a\r\n")).collect();
@@ -90,7 +91,7 @@ async fn headers_are_read_up_to_the_bound_and_431_is_the_answer_to_more() {
 }
 
 #[tokio::test]
-async fn a_head_is_read_up_to_the_bound_and_431_is_the_answer_to_more() {
+async fn header_size_limit_returns_431() {
     let node = limited(Limits { head_bytes: 8_192, ..Limits::DEFAULT });
     let head = |bytes: usize| {
         let start = "GET /healthz HTTP/1.1\r\nHost: localhost\r\nX: ";
@@ -102,7 +103,7 @@ async fn a_head_is_read_up_to_the_bound_and_431_is_the_answer_to_more() {
 }
 
 #[tokio::test]
-async fn a_body_is_read_up_to_the_bound_of_the_file() {
+async fn body_size_limit_is_configurable() {
     let node = limited(Limits { body_bytes: 110_000, ..Limits::DEFAULT });
     let ann = node.register("ann").await;
     let send = async |bytes: usize| {
@@ -117,26 +118,26 @@ async fn a_body_is_read_up_to_the_bound_of_the_file() {
 }
 
 #[tokio::test]
-async fn websockets_are_opened_up_to_the_bound_and_the_next_is_told_busy() {
+async fn websocket_limit_returns_busy() {
     let node = limited(Limits { websockets: 2, ..Limits::DEFAULT });
     let held = (node.connect().await, node.connect().await);
     let open = async || {
         let stream = TcpStream::connect(node.address).await.unwrap();
         client_async(format!("ws://{}/v1/events", node.address), stream).await
     };
-    let Err(Error::Http(refused)) = open().await else { panic!("a third was opened") };
+    let Err(Error::Http(refused)) = open().await else { panic!("a third WebSocket was opened") };
     assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert_eq!(refused.headers().get("retry-after").unwrap(), "1");
     drop(held);
     let deadline = Instant::now() + Duration::from_secs(10);
     while open().await.is_err() {
-        assert!(Instant::now() < deadline, "no place became free");
+        assert!(Instant::now() < deadline, "no permit was released");
         sleep(Duration::from_millis(5)).await;
     }
 }
 
 #[tokio::test]
-async fn a_frame_is_read_up_to_the_bound_of_the_file() {
+async fn frame_size_limit_is_configurable() {
     let node = limited(Limits { frame_bytes: 110_000, ..Limits::DEFAULT });
     let ann = node.register("ann").await;
     let (mut socket, _) = node.follow(&ann, None).await;
@@ -158,7 +159,7 @@ async fn a_frame_is_read_up_to_the_bound_of_the_file() {
 }
 
 #[tokio::test]
-async fn log_ins_fail_up_to_the_bound_and_the_next_waits_whether_the_name_exists_or_not() {
+async fn failed_logins_are_rate_limited_whether_or_not_the_user_exists() {
     let node = limited(Limits { failed_logins_per_name: 2, ..Limits::DEFAULT });
     node.register("ann").await;
     let login = async |name: &str, password: &str| {
@@ -167,7 +168,7 @@ async fn log_ins_fail_up_to_the_bound_and_the_next_waits_whether_the_name_exists
     };
     let mut answers = Vec::new();
     for name in ["ann", "nobody"] {
-        // What succeeds costs nothing.
+        // Successful logins are not counted.
         if name == "ann" {
             for _ in 0..3 {
                 assert_eq!(login(name, PASSWORD).await.status, StatusCode::OK);
@@ -187,7 +188,7 @@ async fn log_ins_fail_up_to_the_bound_and_the_next_waits_whether_the_name_exists
 }
 
 #[tokio::test]
-async fn log_ins_fail_up_to_the_bound_from_one_address_under_any_names() {
+async fn failed_logins_are_rate_limited_per_address() {
     let node = limited(Limits { failed_logins_per_address: 2, ..Limits::DEFAULT });
     let login = async |name: &str| {
         let body = json!({"name": name, "password": "wrong horse"});
@@ -199,7 +200,7 @@ async fn log_ins_fail_up_to_the_bound_from_one_address_under_any_names() {
 }
 
 #[tokio::test]
-async fn a_password_is_guessed_no_faster_by_whoever_has_a_token() {
+async fn password_change_is_rate_limited_like_login() {
     let node = limited(Limits { failed_logins_per_name: 2, ..Limits::DEFAULT });
     let ann = node.register("ann").await;
     let guess = async |password: &str| {
@@ -212,7 +213,7 @@ async fn a_password_is_guessed_no_faster_by_whoever_has_a_token() {
 }
 
 #[test]
-fn a_websocket_holds_more_than_it_gathers_for_one_write() {
+fn minimum_websocket_buffer_holds_one_write_batch() {
     let least = crate::config::every_bounded()
         .find(|bounded| bounded.key == "limits.websocket_buffer_bytes")
         .unwrap()

@@ -1,4 +1,4 @@
-//! Changes of the cluster: who may make them, and how each refusal is told.
+//! Membership changes: permissions and error codes.
 
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -7,13 +7,13 @@ use super::kit::{Answer, Node, OWNER_TOKEN, PASSWORD};
 
 const NODES: &str = "/v1/admin/cluster/nodes";
 
-/// A method, what follows [`NODES`], a body, and the status and code of the answer.
+/// A method, the path after [`NODES`], a body, and the expected status and code.
 type Asked = (Method, &'static str, Option<&'static str>, (u16, &'static str));
 
-/// What an operator asks for, and the answer of a cluster of one.
+/// Operator requests and the responses of a single-node cluster.
 const ASKED: [Asked; 16] = [
     (Method::POST, "", Some(r#"{"node":2,"peer":"b:7410","client":"https://b:7411"}"#), (201, "")),
-    // It is there already, under these addresses.
+    // The node is already a member with these addresses.
     (
         Method::POST,
         "",
@@ -41,7 +41,7 @@ const ASKED: [Asked; 16] = [
     (Method::POST, "/9/replace", Some(r#"{"disk":null}"#), (404, "not_member")),
     (Method::POST, "/1/replace", Some(r#"{"disk":"7"}"#), (400, "malformed")),
     (Method::POST, "/9/drain", None, (404, "not_member")),
-    // The core of these tests knows of no draining.
+    // The fake core does not implement draining.
     (Method::POST, "/1/drain", None, (503, "no_answer")),
     (Method::DELETE, "/1/drain", None, (503, "no_answer")),
     (Method::DELETE, "/9/drain", None, (404, "not_member")),
@@ -68,7 +68,7 @@ async fn owner(node: &Node) -> String {
 }
 
 #[tokio::test]
-async fn each_refusal_has_its_code() {
+async fn each_membership_error_has_its_code() {
     let node = Node::start();
     let owner = owner(&node).await;
     for (method, path, body, (status, code)) in ASKED {
@@ -90,7 +90,7 @@ async fn each_refusal_has_its_code() {
 }
 
 #[tokio::test]
-async fn members_change_nothing() {
+async fn regular_users_cannot_change_membership() {
     let node = Node::start();
     let owner = owner(&node).await;
     let bob = node.register("bob").await;

@@ -1,4 +1,4 @@
-//! The description of the API and the API are one.
+//! The OpenAPI document matches the API.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +16,7 @@ use super::{
     kit::Node,
 };
 
-/// Every object of the document, with where it stands.
+/// Visits every value in the document, with its JSON pointer.
 fn walk<'a>(value: &'a Value, at: &str, visit: &mut impl FnMut(&str, &'a Value)) {
     visit(at, value);
     let children: Vec<(String, &Value)> = match value {
@@ -31,7 +31,7 @@ fn walk<'a>(value: &'a Value, at: &str, visit: &mut impl FnMut(&str, &'a Value))
     }
 }
 
-/// Method, path and description of every operation.
+/// Returns the method, path and definition of every operation.
 fn operations(document: &Value) -> Vec<(&str, &str, &Value)> {
     let paths = document["paths"].as_object().unwrap().iter();
     paths
@@ -43,31 +43,31 @@ fn operations(document: &Value) -> Vec<(&str, &str, &Value)> {
 }
 
 #[test]
-fn the_document_has_the_routes_and_no_other() {
+fn document_has_exactly_the_served_routes() {
     let document = openapi::document();
     let described: BTreeSet<_> =
         operations(&document).into_iter().map(|(method, path, _)| (method, path)).collect();
     let served: BTreeSet<_> = api::rows().collect();
     assert_eq!(described, served);
-    assert_eq!(served.len(), api::rows().count(), "no route stands there twice");
+    assert_eq!(served.len(), api::rows().count(), "no route is listed twice");
 }
 
 #[test]
-fn every_body_and_every_frame_has_a_parser_on_the_list() {
+fn every_body_and_frame_has_a_listed_parser() {
     let document = openapi::document();
     let mut described = BTreeSet::from(["Hello", "ClientFrame"]);
     for (_, _, operation) in operations(&document) {
         let schema = &operation["requestBody"]["content"]["application/json"]["schema"]["$ref"];
         described.extend(schema.as_str().and_then(|reference| reference.rsplit('/').next()));
     }
-    // That of a frame that is no good otherwise is told to nobody.
+    // `SendRequestId` only recovers the id from a malformed frame, and is not documented.
     let is_told = |name: &&str| *name != "Named";
     let of_json = PARSERS.iter().filter(|one| matches!(one.place, Place::Body | Place::Frame));
     assert_eq!(of_json.map(|one| one.name).filter(is_told).collect::<BTreeSet<_>>(), described);
 }
 
 #[test]
-fn every_reference_leads_somewhere() {
+fn every_reference_resolves() {
     let document = openapi::document();
     let mut referred = BTreeSet::new();
     walk(&document, "", &mut |at, value| {
@@ -89,7 +89,7 @@ fn every_reference_leads_somewhere() {
 }
 
 #[test]
-fn every_operation_says_all_there_is_to_know() {
+fn every_operation_is_fully_documented() {
     let document = openapi::document();
     assert_eq!(document["openapi"], "3.1.0");
     assert_eq!(document["info"]["version"], env!("CARGO_PKG_VERSION"));
@@ -97,7 +97,7 @@ fn every_operation_says_all_there_is_to_know() {
     for (method, path, operation) in operations(&document) {
         let at = format!("{method} {path}");
         let id = operation["operationId"].as_str().unwrap();
-        assert_eq!(ids.insert(id, at.clone()), None, "{at}: the id {id} is its own");
+        assert_eq!(ids.insert(id, at.clone()), None, "{at}: the operation id {id} is unique");
         assert!(operation["summary"].as_str().is_some_and(|text| !text.is_empty()), "{at}");
         assert!(operation["tags"][0].is_string(), "{at}");
         let parameters: Vec<_> = operation["parameters"]
@@ -136,7 +136,7 @@ fn every_operation_says_all_there_is_to_know() {
 }
 
 #[test]
-fn what_a_read_may_say_and_be_refused_for_is_described() {
+fn read_parameters_and_their_errors_are_documented() {
     let document = openapi::document();
     let (mut of_a_past, mut windows) = (0, 0);
     for (method, path, operation) in operations(&document) {
@@ -149,7 +149,7 @@ fn what_a_read_may_say_and_be_refused_for_is_described() {
             } else if path.ends_with("/messages") && parameter["in"] == "query" {
                 let is_window =
                     ["before", "after", "around"].iter().any(|name| parameter["name"] == *name);
-                assert_eq!(about.contains("exclude each other"), is_window, "{about}");
+                assert_eq!(about.contains("Use only one of"), is_window, "{about}");
                 windows += usize::from(is_window);
             }
         }
@@ -158,7 +158,7 @@ fn what_a_read_may_say_and_be_refused_for_is_described() {
 }
 
 #[test]
-fn bounds_are_those_that_are_enforced() {
+fn documented_limits_match_the_enforced_ones() {
     let document = openapi::document();
     let schemas = &document["components"]["schemas"];
     assert_eq!(schemas["Name"]["maxLength"], chat::limits::NAME_BYTES_MAX);
@@ -172,21 +172,21 @@ fn bounds_are_those_that_are_enforced() {
 }
 
 #[test]
-fn every_code_is_described_and_means_one_thing() {
+fn every_error_code_is_documented_and_unique() {
     let document = openapi::document();
     let described = &document["components"]["schemas"]["ErrorObject"]["properties"]["code"]["enum"];
     let described: Vec<_> =
         described.as_array().unwrap().iter().map(|code| code.as_str().unwrap()).collect();
     let rejections: Vec<_> = error::rejections().collect();
-    assert!(rejections.len() > 30, "all of them are found: {rejections:?}");
+    assert!(rejections.len() > 30, "all rejections are found: {rejections:?}");
     let mut meanings = BTreeSet::new();
     for code in rejections.iter().map(|rejection| rejection.code()) {
-        assert!(meanings.insert(code), "{code} stands for one rejection");
+        assert!(meanings.insert(code), "{code} belongs to one rejection");
         assert!(described.contains(&code), "{code}");
     }
     for (code, status) in error::OWN_CODES {
-        // A fault of this program, which no client can cause, looks like a malformed request.
-        assert!(*code == "malformed" || meanings.insert(code), "{code} stands for one refusal");
+        // An internal error that no client can cause is also reported as `malformed`.
+        assert!(*code == "malformed" || meanings.insert(code), "{code} belongs to one error");
         assert!(described.contains(code), "{code}");
         assert!(error::STATUSES.iter().any(|(known, _)| known == status), "{code}");
     }
@@ -199,18 +199,18 @@ fn every_code_is_described_and_means_one_thing() {
 }
 
 #[test]
-fn the_file_that_is_served_is_made_of_the_code() {
+fn served_document_matches_the_generated_one() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/http/openapi/document.json");
     let made = format!("{:#}\n", openapi::document());
     if env::var_os("HOLDFAST_REWRITE").is_some() {
         fs::write(path, &made).unwrap();
     }
     let kept = fs::read_to_string(path).unwrap();
-    assert!(kept == made, "run this with HOLDFAST_REWRITE=1, and build again");
+    assert!(kept == made, "rerun this test with HOLDFAST_REWRITE=1, then rebuild");
 }
 
 #[tokio::test]
-async fn the_document_is_served_to_everyone() {
+async fn document_is_served_without_a_token() {
     let node = Node::start();
     let answer = node.call(Method::GET, "/v1/openapi.json", None, None).await;
     assert_eq!(answer.status, StatusCode::OK);

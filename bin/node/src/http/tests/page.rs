@@ -1,4 +1,4 @@
-//! The page is what was built in, the browser is held to it, and no other site gets at a node.
+//! The web client: embedded assets, security headers, cookies and cross-origin protection.
 
 use std::{fs, path::Path};
 
@@ -14,11 +14,11 @@ use super::{
     kit::{Answer, Node, PASSWORD, options},
 };
 
-/// The client URL of the tests' one node, as its cluster knows it.
+/// The test node's client URL in the cluster configuration.
 const KNOWN: &str = "http://127.0.0.1:7411";
 
 #[test]
-fn every_file_of_the_page_is_embedded() {
+fn every_web_client_file_is_embedded() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("assets");
     let mut folders = vec![root.clone()];
     let mut files = Vec::new();
@@ -39,7 +39,7 @@ fn every_file_of_the_page_is_embedded() {
 }
 
 #[tokio::test]
-async fn the_page_holds_the_browser_to_itself_and_its_cluster() {
+async fn security_headers_restrict_the_web_client_to_its_cluster() {
     let node = Node::start();
     let answer = node.request(Method::GET, "/").send().await.unwrap();
     assert_eq!(answer.status(), StatusCode::OK);
@@ -67,7 +67,7 @@ async fn the_page_holds_the_browser_to_itself_and_its_cluster() {
     assert!(page.contains(&format!("content=\"{KNOWN}\"")), "{page}");
     let head = page.split("<style>").next().unwrap();
     assert!(!head.contains("{{"), "{head}");
-    // Nothing runs and nothing colours but what was built in.
+    // Only the built-in script and stylesheet are allowed.
     for (kind, tag) in [("script", "<script type=\"module\">"), ("style", "<style>")] {
         assert_eq!(page.matches(&format!("<{kind}")).count(), 1, "one {kind}");
         let text = page.split_once(tag).unwrap().1.split_once(&format!("</{kind}>")).unwrap().0;
@@ -77,7 +77,7 @@ async fn the_page_holds_the_browser_to_itself_and_its_cluster() {
 }
 
 #[tokio::test]
-async fn the_page_is_one_answer_and_comes_compressed() {
+async fn web_client_is_one_compressed_response() {
     let node = Node::start();
     let get = || node.request(Method::GET, "/");
     let plain = get().header("accept-encoding", "br, gzip;q=0").send().await.unwrap();
@@ -85,7 +85,7 @@ async fn the_page_is_one_answer_and_comes_compressed() {
     let page = plain.text().await.unwrap();
     for (name, kind, content) in ASSETS.iter().filter(|(name, ..)| name.ends_with(".js")) {
         let last = str::from_utf8(content).unwrap().lines().rfind(|line| line.len() > 20).unwrap();
-        assert!(page.contains(last.trim_start_matches("export ")), "{name} ({kind}) is not in it");
+        assert!(page.contains(last.trim_start_matches("export ")), "{name} ({kind}) is not in the bundle");
     }
     let loads = |line: &&str| line.starts_with("import ") || line.starts_with("export ");
     assert_eq!(page.lines().find(loads), None, "nothing is loaded later");
@@ -104,7 +104,7 @@ async fn the_page_is_one_answer_and_comes_compressed() {
 }
 
 #[tokio::test]
-async fn a_page_learns_which_one_the_node_has() {
+async fn cluster_status_reports_the_web_client_build() {
     let node = Node::start();
     let ann = node.register("ann").await;
     let cluster = Answer::of(node.request(Method::GET, "/v1/cluster").bearer_auth(&ann)).await;
@@ -114,7 +114,7 @@ async fn a_page_learns_which_one_the_node_has() {
 }
 
 #[tokio::test]
-async fn what_the_browser_holds_is_not_sent_again() {
+async fn cached_assets_return_304() {
     let node = Node::start();
     let get = async |path: &str, held: Option<&str>| {
         let request = node.request(Method::GET, path);
@@ -139,7 +139,7 @@ async fn what_the_browser_holds_is_not_sent_again() {
 }
 
 #[tokio::test]
-async fn no_path_leaves_the_table() {
+async fn asset_paths_cannot_escape_the_asset_table() {
     let node = Node::start();
     let paths = [
         "/assets/",
@@ -158,7 +158,7 @@ async fn no_path_leaves_the_table() {
 }
 
 #[tokio::test]
-async fn a_node_answers_under_its_own_names_only() {
+async fn node_serves_only_its_own_host_names() {
     let node = Node::with(&Options { names: vec!["chat.example.org".to_owned()], ..options() });
     let get = async |host: &str| {
         Answer::of(node.request(Method::GET, "/healthz").header("host", host)).await
@@ -194,9 +194,9 @@ async fn a_node_answers_under_its_own_names_only() {
     }
 }
 
-/// All nodes of a team are behind one name, at a port of its own where a proxy has it.
+/// All nodes share the team's public name, which may have its own port on a proxy.
 #[tokio::test]
-async fn the_teams_address_is_a_name_of_every_node() {
+async fn every_node_accepts_the_public_url() {
     let public = "https://chat.example.org:8443".parse().unwrap();
     let node = Node::with(&Options { public: Some(public), ..options() });
     let ask = async |origin: &str| {
@@ -210,7 +210,7 @@ async fn the_teams_address_is_a_name_of_every_node() {
 }
 
 #[tokio::test]
-async fn pages_of_the_clusters_nodes_read_answers_and_no_others() {
+async fn cors_allows_only_the_clusters_origins() {
     let node = Node::start();
     let ask = async |method: Method, origin: &str| {
         let request = node.request(method, "/v1/me").header("origin", origin);
@@ -222,7 +222,7 @@ async fn pages_of_the_clusters_nodes_read_answers_and_no_others() {
         assert_eq!(preflight.header("access-control-allow-origin"), origin);
         assert!(preflight.header("access-control-allow-headers").contains("authorization"));
         assert!(preflight.header("access-control-allow-methods").contains("DELETE"));
-        // A refusal is read as well: the page has to know what went wrong.
+        // Errors are readable too, because the web client needs to show them.
         let answer = ask(Method::GET, origin).await;
         assert_eq!(answer.status, StatusCode::UNAUTHORIZED);
         assert_eq!(answer.header("access-control-allow-origin"), origin);
@@ -242,7 +242,7 @@ async fn pages_of_the_clusters_nodes_read_answers_and_no_others() {
 }
 
 #[tokio::test]
-async fn a_browser_opens_a_web_socket_from_a_page_of_the_cluster_only() {
+async fn websocket_accepts_only_the_clusters_origins() {
     let node = Node::start();
     let open = async |origin: Option<&str>| {
         let stream = TcpStream::connect(node.address).await.unwrap();
@@ -263,7 +263,7 @@ async fn a_browser_opens_a_web_socket_from_a_page_of_the_cluster_only() {
 }
 
 #[tokio::test]
-async fn a_proxy_that_changes_host_or_drops_upgrade_is_named() {
+async fn proxy_that_changes_host_or_drops_upgrade_is_diagnosed() {
     let node = Node::start();
     let login = async |marks: &[(&str, &str)]| {
         let mut request = node.request(Method::POST, "/v1/login").header("host", "localhost");
@@ -275,7 +275,7 @@ async fn a_proxy_that_changes_host_or_drops_upgrade_is_named() {
         answer.json["error"]["message"].as_str().unwrap().to_owned()
     };
     let portless = login(&[("origin", "https://localhost:8443")]).await;
-    assert!(portless.contains("proxy") && portless.contains("with the port"), "{portless}");
+    assert!(portless.contains("proxy") && portless.contains("including the port"), "{portless}");
     let foreign = login(&[("origin", "https://evil.example.org:8443")]).await;
     assert!(!foreign.contains("proxy"), "{foreign}");
 
@@ -293,11 +293,11 @@ async fn a_proxy_that_changes_host_or_drops_upgrade_is_named() {
     assert_eq!(events(&stripped).await, ("not_a_websocket".to_owned(), true));
     assert_eq!(events(&[]).await, ("not_a_websocket".to_owned(), false));
     let page = [("sec-fetch-site", "same-origin")];
-    assert_eq!(events(&page).await, ("upgrade_dropped".to_owned(), true), "a page can ask");
+    assert_eq!(events(&page).await, ("upgrade_dropped".to_owned(), true), "the web client can probe for the cause");
 }
 
 #[tokio::test]
-async fn a_page_on_loopback_without_tls_has_a_cookie_that_every_browser_takes() {
+async fn plaintext_loopback_gets_a_cookie_without_secure() {
     let node = Node::start();
     let own = format!("http://{}", node.address);
     let ask = async |path: &str, cookie: &str, body: Value| {
@@ -312,8 +312,8 @@ async fn a_page_on_loopback_without_tls_has_a_cookie_that_every_browser_takes() 
     let token = given.json["token"].as_str().unwrap();
     assert!(cookies[0].starts_with(&format!("holdfast-loopback={token}; ")), "{cookies:?}");
     assert!(!cookies[0].contains("Secure"), "{cookies:?}");
-    assert!(cookies[1].starts_with("__Host-holdfast=; "), "one of before is taken back");
-    // It goes before one of the old name, which goes on opening.
+    assert!(cookies[1].starts_with("__Host-holdfast=; "), "the old cookie is cleared");
+    // It takes precedence over a cookie with the old name, which still works.
     let bob = node.register("bob").await;
     for (cookie, name) in [
         (format!("holdfast-loopback={token}"), "ann"),
@@ -323,7 +323,7 @@ async fn a_page_on_loopback_without_tls_has_a_cookie_that_every_browser_takes() 
         let (opened, _) = ask("/v1/token", &cookie, Value::Null).await;
         assert_eq!(opened.json["user"]["name"], name, "{cookie}: {}", opened.json);
     }
-    // With TLS anyone nearby might have set it.
+    // Over TLS it is ignored, because a network attacker could have set it.
     let request = node.request(Method::POST, "/v1/token").header("sec-fetch-site", "same-origin");
     let request = request.header("origin", format!("https://{}", node.address));
     let refused = Answer::of(request.header("cookie", format!("holdfast-loopback={token}"))).await;
@@ -331,7 +331,7 @@ async fn a_page_on_loopback_without_tls_has_a_cookie_that_every_browser_takes() 
 }
 
 #[tokio::test]
-async fn only_the_nodes_own_page_is_given_a_cookie() {
+async fn only_the_nodes_own_web_client_gets_a_cookie() {
     let node = Node::start();
     let own = format!("http://{}", node.address);
     let register = async |name: &str, marks: &[(&str, &str)]| {
@@ -351,7 +351,7 @@ async fn only_the_nodes_own_page_is_given_a_cookie() {
     assert_eq!(attributes, "Path=/; Secure; HttpOnly; SameSite=Strict; Max-Age");
     let lifetime_s = chat::limits::SESSION_LIFETIME_US / chat::limits::SECOND_US;
     assert!((lifetime_s - 60..=lifetime_s).contains(&age_s.parse().unwrap()), "{age_s}");
-    // A browser without the header tells the origin.
+    // A browser without `Sec-Fetch-Site` sends `Origin`.
     let given = register("bob", &[("origin", &own)]).await;
     assert!(given.headers.contains_key("set-cookie"));
 
@@ -366,7 +366,7 @@ async fn only_the_nodes_own_page_is_given_a_cookie() {
 }
 
 #[tokio::test]
-async fn logging_out_takes_the_cookie_back() {
+async fn logout_clears_the_cookie() {
     let node = Node::start();
     let cookie = |headers: &HeaderMap| {
         headers.get("set-cookie").map(|cookie| cookie.to_str().unwrap().to_owned())
@@ -382,7 +382,7 @@ async fn logging_out_takes_the_cookie_back() {
 }
 
 #[tokio::test]
-async fn a_cookie_is_no_token_for_any_route() {
+async fn cookie_does_not_authenticate_other_routes() {
     let node = Node::start();
     let ann = node.register("ann").await;
     for path in ["/v1/me", "/v1/conversations", "/v1/cluster", "/v1/users"] {
@@ -394,7 +394,7 @@ async fn a_cookie_is_no_token_for_any_route() {
 }
 
 #[tokio::test]
-async fn the_nodes_own_page_opens_a_short_token_by_its_cookie() {
+async fn own_web_client_exchanges_its_cookie_for_a_short_lived_token() {
     let node = Node::start();
     let (ann, bob) = (node.register("ann").await, node.register("bob").await);
     let own = format!("http://{}", node.address);
@@ -411,13 +411,13 @@ async fn the_nodes_own_page_opens_a_short_token_by_its_cookie() {
         assert_eq!(given.status, StatusCode::OK, "{}", given.json);
         let token = given.json["token"].as_str().unwrap();
         assert_ne!(token, ann);
-        assert_eq!(given.json["user"]["name"], "ann", "the page is told whose it is");
+        assert_eq!(given.json["user"]["name"], "ann", "the response names the token's user");
         assert_eq!(node.get("/v1/me", token).await.json["name"], "ann");
-        // The page, moved to another node, goes on with what it has.
+        // After failing over to another node, the web client renews with the token it has.
         let renewed = node.call(Method::POST, "/v1/token", Some(token), None).await;
         assert_eq!(renewed.status, StatusCode::OK, "{}", renewed.json);
     }
-    // A token goes before the cookie.
+    // A bearer token takes precedence over the cookie.
     let bearer = format!("Bearer {bob}");
     let marks =
         [("cookie", &*cookie), ("sec-fetch-site", "same-origin"), ("authorization", &bearer)];

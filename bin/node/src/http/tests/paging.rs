@@ -1,4 +1,4 @@
-//! Pages laid side by side are the whole list, whatever their size, and while more is added.
+//! Pagination: pages of any size add up to the whole list, even while items are added.
 
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -7,7 +7,7 @@ use super::kit::{Answer, Node};
 
 const MESSAGES: u64 = 23;
 
-/// Every item of a listing, read in pages of this size.
+/// Returns every item of a list, read in pages of `limit`.
 async fn listed(node: &Node, token: &str, path: &str, limit: usize) -> Vec<Value> {
     let mut items = Vec::new();
     let mut after = String::new();
@@ -33,7 +33,7 @@ async fn make(node: &Node, token: &str, name: &str) {
     assert_eq!(made.status, StatusCode::CREATED, "{made:?}");
 }
 
-/// Sequence numbers of a page, and whether there is more on either side.
+/// Returns a history page's sequence numbers, `more_before` and `more_after`.
 async fn page(node: &Node, token: &str, query: &str) -> (Vec<u64>, bool, bool) {
     let path = format!("/v1/channels/talk/messages?{query}");
     let Answer { status, json, .. } = node.get(&path, token).await;
@@ -47,7 +47,7 @@ async fn page(node: &Node, token: &str, query: &str) -> (Vec<u64>, bool, bool) {
 }
 
 #[tokio::test]
-async fn pages_of_any_size_are_the_whole_list_without_repeat() {
+async fn pages_of_any_size_cover_the_list_without_duplicates() {
     let node = Node::start();
     let ann = node.register("ann").await;
     make(&node, &ann, "talk").await;
@@ -79,7 +79,7 @@ async fn pages_of_any_size_are_the_whole_list_without_repeat() {
 }
 
 #[tokio::test]
-async fn a_cursor_stays_good_while_items_are_added() {
+async fn cursor_stays_valid_while_items_are_added() {
     let node = Node::start();
     let ann = node.register("ann").await;
     for name in ["b", "d", "f", "h"] {

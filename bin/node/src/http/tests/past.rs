@@ -1,4 +1,4 @@
-//! A read at an earlier index: who was where then, with the messages as they are now.
+//! Point-in-time reads: past membership, with current message contents.
 
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -15,7 +15,7 @@ fn all(page: &Value, field: &str) -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn a_read_at_an_earlier_index_tells_what_was_there_then() {
+async fn read_at_an_earlier_index_returns_the_state_at_that_index() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     node.post("/v1/channels", &ann, json!({"name": "general"})).await;
@@ -37,15 +37,15 @@ async fn a_read_at_an_earlier_index_tells_what_was_there_then() {
     assert_eq!(all(&get_at(&node, then, members, &ann).await.json, "name"), ["ann"]);
     let page = get_at(&node, then, messages, &ann).await;
     assert_eq!(page.status, StatusCode::OK, "{}", page.json);
-    assert_eq!(page.json["last"], 2, "the third was not there yet");
+    assert_eq!(page.json["last"], 2, "the third message did not exist yet");
     assert_eq!(all(&page.json, "text"), [json!("kept"), Value::Null], "deleted stays deleted");
     assert_eq!(all(&page.json, "author"), ["ann", "ann"]);
     let own = get_at(&node, then, "/v1/conversations", &bob).await;
-    assert_eq!(own.json["items"], json!([]), "nobody had let bob in");
+    assert_eq!(own.json["items"], json!([]), "bob had not joined yet");
 }
 
 #[tokio::test]
-async fn who_left_a_private_channel_reads_nothing_through_its_past() {
+async fn former_member_cannot_read_a_private_channel_at_an_earlier_index() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     node.post("/v1/channels", &ann, json!({"name": "board", "private": true})).await;
@@ -59,7 +59,7 @@ async fn who_left_a_private_channel_reads_nothing_through_its_past() {
 }
 
 #[tokio::test]
-async fn a_time_that_is_no_more_and_one_that_is_not_yet_are_refused() {
+async fn future_and_malformed_indexes_are_rejected() {
     let node = Node::start();
     let (ann, _) = two(&node).await;
     let path = "/v1/conversations";
@@ -73,7 +73,7 @@ async fn a_time_that_is_no_more_and_one_that_is_not_yet_are_refused() {
 }
 
 #[tokio::test]
-async fn before_somebody_came_there_was_nothing_for_them() {
+async fn read_from_before_the_account_existed_is_not_found() {
     let node = Node::start();
     let ann = node.register("ann").await;
     node.post("/v1/channels", &ann, json!({"name": "general"})).await;

@@ -1,4 +1,5 @@
-//! Texts and names as people's programs save them: one outcome, whatever program it was.
+//! Normalization of message bodies and names: the result does not depend on the editor or platform that produced
+//! them.
 
 use chat::{Action, Command, Rejection, RequestId, Target};
 use reqwest::{Method, StatusCode};
@@ -11,7 +12,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn a_text_from_any_program_is_sent_and_edited() {
+async fn line_breaks_and_bom_are_normalized_on_send_and_edit() {
     let node = Node::start();
     let (ann, _bob) = two(&node).await;
     let (mut socket, _) = node.follow(&ann, None).await;
@@ -27,14 +28,14 @@ async fn a_text_from_any_program_is_sent_and_edited() {
         assert_eq!(hear(&mut socket).await["message"]["text"], "one\ntwo");
         assert_eq!(hear(&mut socket).await["message"]["text"], "one\ntwo");
     }
-    // What was always taken stays as it is.
+    // Other whitespace is preserved.
     let kept = "  one \n\ttwo\n";
     let sent = node.post("/v1/messages", &ann, json!({"to": "@bob", "text": kept})).await;
     assert_eq!(sent.json["text"], kept);
 }
 
 #[tokio::test]
-async fn a_character_that_no_message_has_is_named() {
+async fn error_locates_a_forbidden_control_character() {
     let node = Node::start();
     let (ann, _bob) = two(&node).await;
     let wrong = json!({"to": "@bob", "text": "one\r\ntw\u{1b}[2J"});
@@ -50,7 +51,7 @@ async fn a_character_that_no_message_has_is_named() {
     }
 }
 
-/// What an older build made of a request stands when it is retried through this one.
+/// The outcome recorded by an older build is returned when the request is retried on this one.
 #[tokio::test]
 async fn a_retry_across_an_upgrade_is_the_same_request() {
     let node = Node::start();
@@ -80,7 +81,7 @@ async fn a_retry_across_an_upgrade_is_the_same_request() {
 }
 
 #[tokio::test]
-async fn a_name_is_found_with_what_people_write_around_it_or_its_fault_is_named() {
+async fn names_are_trimmed_for_lookup_and_errors_name_the_invalid_character() {
     let node = Node::start();
     let ann = node.register("ann").await;
     for (path, name, place) in [

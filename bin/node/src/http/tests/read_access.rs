@@ -157,7 +157,7 @@ impl Loss {
         }
     }
 
-    /// Returns whether the content still exists for others, and so belongs in a backup.
+    /// Whether the content still exists for others, and so belongs in a backup.
     const fn keeps_content(self) -> bool {
         matches!(self, Self::DeletedForSelf | Self::Kicked | Self::Left)
     }
@@ -343,7 +343,7 @@ impl Team {
             if frame["message"]["id"] == last {
                 return (StatusCode::OK, frames);
             }
-            // The notices that Bob is out of a channel have to name it.
+            // The frames that report Bob's removal from a channel have to name it.
             if frame["type"] != "member" && frame["type"] != "channel_deleted" {
                 frames.push_str(&frame.to_string());
             }
@@ -360,7 +360,7 @@ async fn write(node: &Node, token: &str, request: &str, body: Value) -> Value {
     response.json
 }
 
-/// Returns a line for each read that is wrong after the loss.
+/// Returns a description of each read that is wrong after the loss.
 async fn violations(loss: Loss, document: &Value) -> Vec<String> {
     let team = Team::start(loss != Loss::PublicChannelDeleted).await;
     let before = team.read_all(document).await;
@@ -369,7 +369,7 @@ async fn violations(loss: Loss, document: &Value) -> Vec<String> {
     }
     let in_chat = before.iter().filter(|reading| reading.needs != Needs::Record);
     let seen: BTreeSet<_> = in_chat.flat_map(|reading| reading.markers.clone()).collect();
-    assert_eq!(seen, BTreeSet::from(MARKERS), "every marker is visible at first");
+    assert_eq!(seen, BTreeSet::from(MARKERS), "every marker is initially visible");
     team.apply(loss).await;
     let after = team.read_all(document).await;
     let check = |(before, after): (Reading, Reading)| {

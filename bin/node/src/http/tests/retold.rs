@@ -1,4 +1,4 @@
-//! What a subscription tells of messages edited and deleted, of accounts deleted, and of the cluster.
+//! Events for edited and deleted messages, deleted accounts and the cluster status.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ fn delete(message: &str) -> Action {
     Action::Delete { message: id(message) }
 }
 
-/// Ann and Bob are in a channel, Carl is not.
+/// Creates a channel that Ann and Bob are in and Carl is not, and returns their tokens.
 async fn general(node: &Node) -> (String, String, String) {
     let (ann, bob) = two(node).await;
     let carl = node.register("carl").await;
@@ -34,7 +34,7 @@ async fn general(node: &Node) -> (String, String, String) {
     (ann, bob, carl)
 }
 
-/// The next frame is of this kind; gives it.
+/// Receives the next frame and asserts its type.
 async fn hear_kind(socket: &mut Socket, kind: &str) -> Value {
     let frame = hear(socket).await;
     assert_eq!(frame["type"], kind, "{frame}");
@@ -59,7 +59,7 @@ async fn an_edit_and_a_deletion_reach_the_members() {
         assert!(cursor_of(&sent) < cursor_of(&edited));
         cursors.push(cursor_of(&edited));
     }
-    // Not before: of what is deleted, an edit is told no more.
+    // Delete only now: edit events are suppressed once their message is deleted.
     node.act(&ann, delete(&message)).await;
     for (socket, edited) in [&mut anns, &mut bobs].into_iter().zip(cursors) {
         let deleted = hear_kind(socket, "deleted").await;
@@ -93,7 +93,7 @@ async fn an_edit_shows_the_new_text() {
 }
 
 #[tokio::test]
-async fn what_one_hides_is_told_to_its_own_devices_alone() {
+async fn hiding_a_message_notifies_only_the_users_own_devices() {
     let node = Node::start();
     let (ann, bob, _) = general(&node).await;
     let (mut anns, _) = node.follow(&ann, None).await;
@@ -109,7 +109,7 @@ async fn what_one_hides_is_told_to_its_own_devices_alone() {
     for text in ["not for bob", "for both"] {
         assert_eq!(hear_kind(&mut anns, "message").await["message"]["text"], text);
     }
-    // A client that comes back is shown no more of it than now.
+    // A replay does not reveal the hidden message either.
     let (mut again, _) = node.follow(&bob, start["cursor"].as_str()).await;
     let first = hear_kind(&mut again, "message").await;
     assert_eq!(first["cursor"], json!(message));
@@ -118,8 +118,7 @@ async fn what_one_hides_is_told_to_its_own_devices_alone() {
     assert_eq!(hear_kind(&mut whole, "message").await["message"]["text"], "not for bob");
 }
 
-/// A message that was edited and one that was deleted; who comes back after `cursor` is told of both
-/// as they are now.
+/// Sends two messages, edits the first and deletes the second. Returns their ids.
 async fn changed(node: &Node, ann: &str) -> [String; 2] {
     let edited = node.send(ann, "#general", "a secret").await;
     let deleted = node.send(ann, "#general", "a secret").await;
@@ -130,12 +129,12 @@ async fn changed(node: &Node, ann: &str) -> [String; 2] {
 }
 
 #[tokio::test]
-async fn whoever_comes_back_is_shown_messages_as_they_are_now() {
+async fn replay_shows_current_message_contents() {
     let node = Node::start();
     let (ann, bob, _) = general(&node).await;
     let (mut live, start) = node.follow(&bob, None).await;
     let [edited, deleted] = changed(&node, &ann).await;
-    // What is told live may lag behind, but never says more than that.
+    // Live events may lag, but never reveal more than a replay.
     for _ in 0..5 {
         hear(&mut live).await;
     }
@@ -157,14 +156,14 @@ async fn whoever_comes_back_is_shown_messages_as_they_are_now() {
 }
 
 #[tokio::test]
-async fn the_log_brings_messages_back_as_they_are_now() {
+async fn log_replay_shows_current_message_contents() {
     let node = Node::start();
     let (ann, bob, _) = general(&node).await;
     let [edited, deleted] = changed(&node, &ann).await;
     let count = EVENTS_KEPT_MAX + REPLAY_PAGE;
     node.pour(&ann, "@bob", (0..count).map(|n| n.to_string())).await;
     let (mut socket, _) = node.follow(&bob, Some("0")).await;
-    // Before any message: whoever is cut off among them begins behind what was missed.
+    // `resync` comes first: a client that disconnects during the replay resumes after the missed events.
     let resync = hear_kind(&mut socket, "resync").await;
     assert_eq!(resync["cursor"], "0", "edits may have been missed");
     let first = hear_kind(&mut socket, "message").await;
@@ -176,7 +175,7 @@ async fn the_log_brings_messages_back_as_they_are_now() {
 }
 
 #[tokio::test]
-async fn the_deletion_of_an_account_is_told() {
+async fn account_deletion_is_broadcast() {
     let node = Node::start();
     let (ann, bob, _) = general(&node).await;
     let (mut bobs, start) = node.follow(&bob, None).await;
@@ -196,9 +195,9 @@ async fn the_deletion_of_an_account_is_told() {
         (&json!("ann"), &json!(true), &json!(false))
     );
     let (frames, close) = super::kit::hear_end(&mut anns).await;
-    assert_eq!(frames[0]["error"]["code"], "session_ended", "its own sockets end");
+    assert_eq!(frames[0]["error"]["code"], "session_ended", "the account's own sockets close");
     assert_eq!(u16::from(close.code), 4401);
-    // Its name is no longer told, though it was told before.
+    // A replay no longer reveals the username.
     let (mut again, _) = node.follow(&bob, start["cursor"].as_str()).await;
     let stays = hear_kind(&mut again, "message").await;
     assert_eq!(
@@ -212,14 +211,14 @@ async fn the_deletion_of_an_account_is_told() {
 }
 
 #[tokio::test]
-async fn a_socket_lives_as_long_as_its_session_whatever_becomes_of_its_token() {
+async fn socket_lasts_as_long_as_its_session_not_its_token() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let access = |n: usize| format!("access token {n}");
     let open = |n: usize| Action::OpenToken { token_hash: token_hash(&access(n)) };
     node.act(&bob, open(0)).await;
     let (mut socket, _) = node.follow(&access(0), None).await;
-    // Each opened beyond the bound ends the oldest one.
+    // Each token above the limit evicts the oldest one.
     for n in 1..=chat::limits::ACCESS_TOKENS_MAX {
         node.act(&bob, open(n)).await;
     }
@@ -229,7 +228,7 @@ async fn a_socket_lives_as_long_as_its_session_whatever_becomes_of_its_token() {
 }
 
 #[tokio::test]
-async fn a_socket_that_asks_is_told_how_the_cluster_does() {
+async fn socket_receives_cluster_status_on_request() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     let (mut plain, _) = node.follow(&bob, None).await;
@@ -242,7 +241,7 @@ async fn a_socket_that_asks_is_told_how_the_cluster_does() {
     let mut told = hear_kind(&mut socket, "cluster").await;
     let status = node.get("/v1/cluster", &bob).await.json;
     told.as_object_mut().unwrap().remove("type");
-    assert_eq!(told, status, "the first at once");
+    assert_eq!(told, status, "the first status arrives immediately");
 
     let id = node.send(&ann, "@bob", "hi").await;
     hear_kind(&mut socket, "message").await;
@@ -255,7 +254,7 @@ async fn a_socket_that_asks_is_told_how_the_cluster_does() {
 }
 
 #[tokio::test]
-async fn a_page_which_sees_no_pings_is_shown_that_its_node_lives() {
+async fn cluster_status_subscriber_receives_heartbeat_frames() {
     let sockets = Sockets { ping_interval: Duration::from_millis(50), ..Sockets::default() };
     let node = Node::with(&Options { sockets, ..options() });
     let bob = node.register("bob").await;
@@ -268,7 +267,7 @@ async fn a_page_which_sees_no_pings_is_shown_that_its_node_lives() {
         let frame = hear(&mut page).await;
         signs += usize::from(frame["type"] == "alive" && frame["next_ms"] == 50);
     }
-    // A client that did not ask is shown pings alone.
+    // Other clients receive only pings.
     let (mut plain, _) = node.follow(&bob, None).await;
     for _ in 0..3 {
         assert!(matches!(plain.next().await, Some(Ok(Message::Ping(_)))));

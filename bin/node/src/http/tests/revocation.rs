@@ -1,4 +1,4 @@
-//! Revocation of password-reset links and invitations over HTTP.
+//! Revocation of password-reset links and invites over HTTP.
 
 use reqwest::{Method, StatusCode};
 use serde_json::json;
@@ -17,7 +17,7 @@ async fn use_link(node: &Node, link: &Answer) -> Answer {
 }
 
 #[tokio::test]
-async fn a_revoked_reset_link_opens_nothing_and_a_retry_does_not_return_one() {
+async fn revoked_reset_link_is_unusable_and_a_retry_does_not_return_one() {
     let (node, olga) = founded().await;
     let (ann, _) = two(&node).await;
     let key = fresh_key();

@@ -1,4 +1,4 @@
-//! What the routes answer when all is well, and to whom.
+//! Successful responses of the main routes, and who may call them.
 
 use reqwest::{Method, StatusCode};
 use serde_json::json;
@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::kit::{Answer, Node, OWNER_TOKEN, PASSWORD, options};
 
 #[tokio::test]
-async fn the_owners_token_makes_the_owner() {
+async fn setup_token_registers_the_owner() {
     let node = Node::start();
     let body = json!({"name": "Ann", "password": PASSWORD, "invite": OWNER_TOKEN});
     let answer = node.call(Method::POST, "/v1/register", None, Some(body)).await;
@@ -21,7 +21,7 @@ async fn the_owners_token_makes_the_owner() {
 }
 
 #[tokio::test]
-async fn a_message_reads_the_same_in_its_answer_and_in_the_history() {
+async fn message_is_identical_in_the_send_response_and_the_history() {
     let node = Node::start();
     let (ann, bob) = (node.register("ann").await, node.register("bob").await);
     let sent = node.post("/v1/messages", &ann, json!({"to": "@bob", "text": "hi\n\tthere"})).await;
@@ -62,7 +62,7 @@ async fn a_message_reads_the_same_in_its_answer_and_in_the_history() {
 }
 
 #[tokio::test]
-async fn a_send_repeated_under_its_key_is_answered_with_the_first_message() {
+async fn retried_send_returns_the_first_message() {
     let node = Node::start();
     let (ann, _) = (node.register("ann").await, node.register("bob").await);
     let send = async |text: &str, key: Option<&str>| {
@@ -85,7 +85,7 @@ async fn a_send_repeated_under_its_key_is_answered_with_the_first_message() {
 }
 
 #[tokio::test]
-async fn a_registration_and_a_login_may_be_repeated_under_their_keys() {
+async fn registration_and_login_are_idempotent() {
     let node = Node::start();
     let twice = async |path: &str, password: &str, key: &str| {
         let request = node.request(Method::POST, path).header("Idempotency-Key", key);
@@ -114,14 +114,14 @@ async fn a_registration_and_a_login_may_be_repeated_under_their_keys() {
         assert_eq!(answer.status, StatusCode::OK, "{}", answer.json);
         assert_eq!(answer.json["unread"], 0);
         let me = node.get("/v1/me", answer.json["token"].as_str().unwrap()).await;
-        assert_eq!(me.status, StatusCode::OK, "each answer's token opens the one session");
+        assert_eq!(me.status, StatusCode::OK, "both tokens belong to the same session");
     }
     let sessions = node.get("/v1/me/sessions", one.json["token"].as_str().unwrap()).await;
     assert_eq!(sessions.json["items"].as_array().unwrap().len(), 2, "{}", sessions.json);
 }
 
 #[tokio::test]
-async fn a_wrong_password_and_an_unknown_name_get_the_same_answer() {
+async fn wrong_password_and_unknown_username_get_the_same_response() {
     let node = Node::start();
     node.register("ann").await;
     let login = async |name: &str| {
@@ -154,7 +154,7 @@ async fn a_session_ends_at_logout_and_can_be_ended_from_another() {
 }
 
 #[tokio::test]
-async fn a_channel_is_made_found_joined_and_left() {
+async fn channel_is_created_listed_joined_and_left() {
     let node = Node::start();
     let (ann, bob) = (node.register("ann").await, node.register("bob").await);
     let made = node.post("/v1/channels", &ann, json!({"name": "General", "topic": "all"})).await;
@@ -164,7 +164,7 @@ async fn a_channel_is_made_found_joined_and_left() {
     assert_eq!((unwritten.status, unwritten.code()), (StatusCode::FORBIDDEN, "not_a_member"));
     for _ in 0..2 {
         let joined = node.call(Method::POST, "/v1/channels/general/join", Some(&bob), None).await;
-        assert_eq!(joined.status, StatusCode::OK, "joining twice is no error: {}", joined.json);
+        assert_eq!(joined.status, StatusCode::OK, "joining twice succeeds: {}", joined.json);
     }
     let members = node.get("/v1/channels/general/members", &bob).await;
     assert_eq!(
@@ -190,7 +190,7 @@ async fn a_channel_is_made_found_joined_and_left() {
 }
 
 #[tokio::test]
-async fn a_private_channel_is_not_there_for_others_until_they_are_invited() {
+async fn private_channel_is_invisible_until_invited() {
     let node = Node::start();
     let (ann, bob) = (node.register("ann").await, node.register("bob").await);
     let made = node.post("/v1/channels", &ann, json!({"name": "plans", "private": true})).await;
@@ -203,7 +203,7 @@ async fn a_private_channel_is_not_there_for_others_until_they_are_invited() {
     let invited = node.post("/v1/channels/plans/invites", &ann, json!({"user": "bob"})).await;
     assert_eq!(invited.status, StatusCode::NO_CONTENT, "{}", invited.json);
     assert_eq!(node.get("/v1/channels/plans", &bob).await.status, StatusCode::OK);
-    // What a member wrote stays readable when it has left.
+    // A member's messages stay readable after the member leaves.
     node.send(&bob, "#plans", "mine").await;
     node.call(Method::POST, "/v1/channels/plans/leave", Some(&bob), None).await;
     let history = node.get("/v1/channels/plans/messages", &ann).await;
@@ -225,7 +225,7 @@ async fn users_are_listed_by_pattern_in_pages() {
 }
 
 #[tokio::test]
-async fn a_read_says_how_fresh_it_is() {
+async fn read_reports_its_staleness() {
     let node = Node::start();
     let ann = node.register("ann").await;
     let stale = node.get("/v1/me?consistency=stale", &ann).await;
@@ -239,7 +239,7 @@ async fn a_read_says_how_fresh_it_is() {
 }
 
 #[tokio::test]
-async fn a_node_without_room_says_at_once_what_it_will_not_learn() {
+async fn node_with_a_full_disk_rejects_reads_of_future_indexes_immediately() {
     let node = Node::start();
     let ann = node.register("ann").await;
     node.held.fill();
@@ -251,7 +251,7 @@ async fn a_node_without_room_says_at_once_what_it_will_not_learn() {
         assert_eq!((read.status, read.code()), (StatusCode::SERVICE_UNAVAILABLE, "behind"));
     }
     assert!(begun.elapsed() < options().request_timeout / 2, "{:?}", begun.elapsed());
-    assert_eq!(node.get("/v1/me", &ann).await.status, StatusCode::OK, "what it has it shows");
+    assert_eq!(node.get("/v1/me", &ann).await.status, StatusCode::OK, "current state is still readable");
 }
 
 #[tokio::test]
@@ -269,7 +269,7 @@ async fn health_and_readiness_are_open_and_the_cluster_needs_a_token() {
 }
 
 #[tokio::test]
-async fn the_hash_of_the_state_is_told_at_an_index() {
+async fn state_hash_is_available_by_index() {
     let node = Node::start();
     let ann = node.register("ann").await;
     let applied = node.service.applied_now();

@@ -1,4 +1,4 @@
-//! The metrics: who may see them, and that nobody else does.
+//! Access control and contents of `/metrics`.
 
 use reqwest::{Method, StatusCode, header::CONTENT_TYPE};
 
@@ -20,7 +20,7 @@ async fn scrape(node: &Node, token: &str) -> (StatusCode, String) {
 }
 
 #[tokio::test]
-async fn the_metrics_open_to_their_token_and_to_accounts_alone() {
+async fn metrics_require_the_metrics_token_or_a_session() {
     let node = Node::with(&with_token());
     let member = node.register("ann").await;
     let answer = node.request(Method::GET, "/metrics").bearer_auth(TOKEN).send().await.unwrap();
@@ -43,7 +43,7 @@ async fn the_metrics_open_to_their_token_and_to_accounts_alone() {
 }
 
 #[tokio::test]
-async fn without_a_metrics_token_no_guess_opens_them() {
+async fn no_metrics_token_is_accepted_if_none_is_configured() {
     let node = Node::start();
     for token in ["", TOKEN] {
         assert_eq!(scrape(&node, token).await.0, StatusCode::UNAUTHORIZED);
@@ -51,7 +51,7 @@ async fn without_a_metrics_token_no_guess_opens_them() {
 }
 
 #[tokio::test]
-async fn the_metrics_are_told_without_a_leader_and_without_room() {
+async fn metrics_are_served_without_a_leader_and_under_overload() {
     let node = Node::with(&Options {
         limits: Limits { in_flight_bytes: 1, ..Limits::DEFAULT },
         ..with_token()
@@ -63,7 +63,7 @@ async fn the_metrics_are_told_without_a_leader_and_without_room() {
 }
 
 #[tokio::test]
-async fn the_listener_on_loopback_tells_the_metrics_and_nothing_else() {
+async fn loopback_metrics_listener_serves_only_metrics() {
     let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let node = Node::with(&Options { metrics_listen: Some(free), ..options() });
     let get =
@@ -80,7 +80,7 @@ async fn the_listener_on_loopback_tells_the_metrics_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn requests_are_counted_by_the_pattern_of_their_route_and_name_nobody() {
+async fn requests_are_counted_by_route_pattern_without_user_data() {
     let node = Node::with(&with_token());
     let (ann, bob) = (node.register("annabel").await, node.register("bobby").await);
     node.send(&ann, "@bobby", "a secret text").await;

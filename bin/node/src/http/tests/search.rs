@@ -1,4 +1,4 @@
-//! Search finds all that one can read, and nothing else, as it stands now.
+//! Search finds exactly the messages that a user can read, in their current form.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,7 +10,7 @@ use tokio::{runtime::Runtime, time::Instant};
 
 use super::kit::{Node, two};
 
-/// The texts that a search finds, page by page.
+/// Returns the bodies of all results, across all pages.
 async fn found(node: &Node, token: &str, query: &str) -> Vec<String> {
     let (mut texts, mut next) = (Vec::new(), String::new());
     loop {
@@ -29,7 +29,7 @@ async fn channel(node: &Node, token: &str, name: &str, private: bool) {
 }
 
 #[tokio::test]
-async fn what_one_can_read_is_found_and_nothing_else() {
+async fn search_finds_only_readable_messages() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     channel(&node, &ann, "general", false).await;
@@ -48,14 +48,14 @@ async fn what_one_can_read_is_found_and_nothing_else() {
     let item = &page["items"][0];
     assert_eq!((&item["id"], &item["conversation"]), (&json!(direct), &json!("@ann")));
     assert_eq!(item["excerpt"], json!(["", "lunch", ", ", "you", " and me"]));
-    // What one deletes for oneself is found by the others.
+    // A message that one user hides is still found by the others.
     node.call(Method::DELETE, &format!("/v1/messages/{direct}"), Some(&bob), None).await;
     assert_eq!(found(&node, &bob, "q=lunch").await, ["lunch in the open"]);
     assert_eq!(found(&node, &ann, "q=you").await, ["lunch, you and me"]);
 }
 
 #[tokio::test]
-async fn edits_and_deletions_count_at_once() {
+async fn edits_and_deletions_affect_search_immediately() {
     let node = Node::start();
     let (ann, _) = two(&node).await;
     channel(&node, &ann, "general", false).await;
@@ -69,7 +69,7 @@ async fn edits_and_deletions_count_at_once() {
 }
 
 #[tokio::test]
-async fn a_search_that_cannot_be_meant_is_refused() {
+async fn invalid_search_is_rejected() {
     let node = Node::start();
     let (ann, bob) = two(&node).await;
     channel(&node, &ann, "hush", true).await;
@@ -82,7 +82,7 @@ async fn a_search_that_cannot_be_meant_is_refused() {
         ("q=a&limit=0", 422, "limit_invalid"),
         ("q=a&from=nobody", 404, "no_such_user"),
         ("q=a&in=@nobody", 404, "no_such_user"),
-        // A private channel of others is as one that is not there.
+        // Another user's private channel looks like one that does not exist.
         ("q=a&in=%23hush", 404, "no_such_channel"),
         ("q=a&in=nowhere", 404, "no_such_channel"),
     ] {
@@ -96,7 +96,7 @@ const CHANNELS: [&str; 2] = ["open", "hush"];
 const PLACES: [&str; 5] = ["#open", "#hush", "@ann", "@bob", "@cat"];
 const WORDS: [&str; 6] = ["red", "Reddish", "infrared", "blue", "bluebell", "bell"];
 
-/// What somebody does: which of the people, and what.
+/// Generates an action and the index of the user who performs it.
 fn act() -> impl Strategy<Value = (usize, Action)> {
     let text = || {
         let words = prop::collection::vec(0..WORDS.len(), 1..4);
@@ -122,7 +122,7 @@ fn act() -> impl Strategy<Value = (usize, Action)> {
     (0..PEOPLE.len(), act)
 }
 
-/// Every message that the pages of the conversations show to somebody, newest first.
+/// Returns every message that a user sees in the conversation histories, newest first.
 async fn shown(node: &Node, token: &str) -> Vec<Value> {
     let mut messages = BTreeMap::new();
     for place in PLACES {
@@ -138,7 +138,7 @@ async fn shown(node: &Node, token: &str) -> Vec<Value> {
     messages.into_values().rev().filter(|message| message["text"].is_string()).collect()
 }
 
-/// Is the word in the text, as plainly as it can be said?
+/// Reference implementation of word matching.
 fn has(text: &str, word: &str) -> bool {
     let text = text.to_lowercase();
     text.split(", ").any(|it| it.starts_with(word) || word.len() >= 4 && it.contains(word))
@@ -156,7 +156,7 @@ async fn check(history: Vec<(usize, Action)>) {
         let request = RequestId::parse(&super::fresh_key()).unwrap();
         let command = Command::new(request, node.body(&tokens[who], action));
         let soon = Instant::now() + Duration::from_secs(60);
-        // Much of it is refused: what is not there is not changed.
+        // Many generated actions are rejected, because their target does not exist.
         node.service.submit(&command, soon).await.unwrap();
     }
     for token in &tokens {
@@ -187,7 +187,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 12, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_search_finds_what_a_look_at_every_message_does(history in prop::collection::vec(act(), 1..80)) {
+    fn search_matches_a_linear_scan(history in prop::collection::vec(act(), 1..80)) {
         Runtime::new().unwrap().block_on(check(history));
     }
 }

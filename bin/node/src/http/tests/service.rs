@@ -1,5 +1,5 @@
-//! A service on the real log and the real fold; in place of the core stands a leader without
-//! followers, which takes every command at once.
+//! A service on the real log and fold. A fake core acts as a leader without followers and commits every command
+//! immediately.
 
 use std::{
     sync::{
@@ -31,7 +31,7 @@ use crate::{
 
 const TERM: u64 = 1;
 
-/// What lives as long as the service.
+/// Controls the fake core, and owns the resources that the service needs.
 pub(super) struct Held {
     requests: mpsc::Sender<Request>,
     paused: watch::Sender<bool>,
@@ -105,33 +105,33 @@ pub(super) fn start(limits: &Limits, has_level: bool) -> (Service, Held) {
 }
 
 impl Held {
-    /// The leader takes nothing until it is told to go on.
+    /// Pauses or resumes the leader's request processing.
     pub(super) fn pause(&self, paused: bool) {
         self.paused.send_replace(paused);
     }
 
-    /// The node reports how it does, as it does all the time in a cluster.
+    /// Publishes a status report, as a real node does periodically.
     pub(super) fn report(&self) {
         let folded = self.fold.applied_and_hash();
         self.reports.own(Report::of(&leading(), (Index(folded.0), false), folded, (0, 0)));
     }
 
-    /// There is no leader until it is told otherwise.
+    /// Sets whether the cluster has no leader.
     pub(super) fn depose(&self, leaderless: bool) {
         self.leaderless.store(leaderless, Ordering::Relaxed);
     }
 
-    /// The disk has no room for what the log lacks.
+    /// Simulates a full disk.
     pub(super) fn fill(&self) {
         self.view.send_modify(|view| view.room = Room::None);
     }
 
-    /// Some node of the cluster understands no more than this.
+    /// Sets the highest feature level that all nodes support.
     pub(super) fn stay_at(&self, level: u16) {
         self.view.send_modify(|view| view.level = level);
     }
 
-    /// How many requests wait for the leader.
+    /// Returns the number of requests queued for the leader.
     pub(super) fn waiting(&self) -> usize {
         self.requests.max_capacity() - self.requests.capacity()
     }
@@ -206,7 +206,7 @@ async fn lead(
             }
             Request::Read { answer } => drop(answer.send(Some(last))),
             Request::Reconfigure { change, answer } => {
-                // As a cluster of one would.
+                // Respond as a single-node cluster would.
                 let refusal = match change {
                     Change::Add(member)
                         if member.node == NodeId(1)

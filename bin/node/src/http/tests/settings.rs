@@ -1,4 +1,4 @@
-//! The settings of the whole cluster: who may see and change which.
+//! Team settings: permissions and partial updates.
 
 use reqwest::{Method, StatusCode};
 use serde_json::json;
@@ -8,7 +8,7 @@ use super::kit::{Node, OWNER_TOKEN, PASSWORD};
 const SETTINGS: &str = "/v1/admin/settings";
 
 #[tokio::test]
-async fn settings_are_changed_one_by_one_or_together_and_by_those_who_may() {
+async fn settings_support_partial_updates_and_require_permission() {
     let node = Node::start();
     let body = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
     let owner = node.call(Method::POST, "/v1/register", None, Some(body)).await;
@@ -36,7 +36,7 @@ async fn settings_are_changed_one_by_one_or_together_and_by_those_who_may() {
     for answer in [node.get(SETTINGS, &bob).await, set(&bob, Some(json!({}))).await] {
         assert_eq!((answer.status, answer.code()), (StatusCode::FORBIDDEN, "not_allowed"));
     }
-    // What is refused changes nothing else.
+    // A rejected update changes no other setting.
     let wrong = set(&owner, Some(json!({"registration": "open", "erase_within": 0}))).await;
     assert_eq!(wrong.code(), "erase_within_invalid");
     assert_eq!(node.get(SETTINGS, &owner).await.json, both);

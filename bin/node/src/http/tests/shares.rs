@@ -1,4 +1,4 @@
-//! Per-account shares: a client at its limit is refused, and other accounts are still served.
+//! Per-account shares of a node's capacity: a client at its limit is rejected, and other accounts are still served.
 
 use std::time::Duration;
 
@@ -75,7 +75,7 @@ async fn an_account_gets_a_third_of_the_websockets() {
     let (frames, close) = tokio::time::timeout(LONG, hear_end(&mut third)).await.unwrap();
     assert_eq!(frames[0]["error"]["code"], "share_exceeded");
     assert_eq!((&frames[0]["retry"], u16::from(close.code)), (&json!(true), 1013));
-    let Err(Error::Http(refused)) = open_with_header().await else { panic!("a third was opened") };
+    let Err(Error::Http(refused)) = open_with_header().await else { panic!("a third WebSocket was opened") };
     assert_eq!(refused.status(), StatusCode::TOO_MANY_REQUESTS);
 
     node.follow(&bob, None).await;
@@ -98,7 +98,7 @@ async fn an_account_gets_half_of_the_search_queue() {
 
     let (_, other) = session(&node, &bob).await;
     let mut others = call.search(other, &search).boxed();
-    assert!((&mut others).now_or_never().is_none(), "it waits and is not refused");
+    assert!((&mut others).now_or_never().is_none(), "the search is queued, not rejected");
     drop(paused);
     waiting.push(others);
     assert!(join_all(waiting).await.iter().all(Result::is_ok));
@@ -197,7 +197,7 @@ async fn accounts_take_turns_at_point_in_time_reads() {
     let (mut again, mut other) = (read(&ann).boxed(), read(&bob).boxed());
     for waiting in [&mut again, &mut other] {
         for _ in 0..20 {
-            assert!(waiting.now_or_never().is_none(), "it waits and is not refused");
+            assert!(waiting.now_or_never().is_none(), "the read is queued, not rejected");
             sleep(Duration::from_millis(1)).await;
         }
     }

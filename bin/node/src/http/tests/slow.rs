@@ -1,5 +1,5 @@
-//! Clients that do not read, or are silent: cut off in bounded time and memory, to the harm of nobody else, and
-//! with everything there when they come back.
+//! Slow and unresponsive clients are disconnected within time and memory limits, do not affect others, and miss
+//! nothing after reconnecting.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ fn impatient(sockets: Sockets) -> Options {
     Options { sockets, ..options() }
 }
 
-/// A subscription of a client whose system takes in next to nothing unread.
+/// Subscribes with a tiny TCP receive buffer.
 async fn follow_narrowly(node: &Node, token: &str) -> Socket {
     let tcp = TcpSocket::new_v4().unwrap();
     tcp.set_recv_buffer_size(4 * 1024).unwrap();
@@ -35,7 +35,7 @@ async fn follow_narrowly(node: &Node, token: &str) -> Socket {
     socket
 }
 
-/// A text of a message's greatest size, and its number.
+/// Returns a message body of maximum size that starts with `n`.
 fn long(n: usize) -> String {
     format!("{n:x<width$}", n = format!("{n} "), width = chat::limits::TEXT_BYTES_MAX)
 }
@@ -45,23 +45,23 @@ fn number(text: &Value) -> usize {
 }
 
 #[tokio::test]
-async fn who_does_not_read_is_cut_off_and_misses_nothing() {
+async fn client_that_does_not_read_is_disconnected_and_misses_nothing() {
     let write_timeout = Duration::from_secs(1);
     let node = Node::with(&impatient(Sockets { write_timeout, ..Sockets::default() }));
     let (ann, bob) = two(&node).await;
     let (mut reading, start) = node.follow(&bob, None).await;
     let mut idle = follow_narrowly(&node, &bob).await;
-    // More than the system holds for the socket, fewer than the events that are kept.
+    // More than the kernel buffers for the socket, but fewer than the event buffer holds.
     let count = 500;
     let pour = node.pour(&ann, "@bob", (0..count).map(long));
     let (seen, ()) = tokio::join!(texts(&mut reading, count), pour);
-    assert!(seen.iter().map(number).eq(0..count), "the others hear everything at once");
+    assert!(seen.iter().map(number).eq(0..count), "other subscribers receive everything without delay");
 
-    // The node ends it, though it takes nothing in: sooner or later a write of its own fails.
+    // The node closes the socket although the client reads nothing, so a client write eventually fails.
     let deadline = Instant::now() + SOON;
     let mut pause = interval(Duration::from_millis(10));
     while idle.send(Message::Ping(Vec::new().into())).await.is_ok() {
-        assert!(Instant::now() < deadline, "it is never cut off");
+        assert!(Instant::now() < deadline, "the client was never disconnected");
         pause.tick().await;
     }
     let mut cursor = start["cursor"].clone();
@@ -74,7 +74,7 @@ async fn who_does_not_read_is_cut_off_and_misses_nothing() {
             cursor = frame["cursor"].clone();
         }
     }
-    assert!(heard.len() < count, "it was cut off before the end");
+    assert!(heard.len() < count, "the client was disconnected before the last message");
     let (mut again, _) = node.follow(&bob, cursor.as_str()).await;
     let rest = texts(&mut again, count - heard.len()).await;
     heard.extend(rest.iter().map(number));
@@ -82,7 +82,7 @@ async fn who_does_not_read_is_cut_off_and_misses_nothing() {
 }
 
 #[tokio::test]
-async fn who_gives_no_sign_of_life_is_gone_and_who_does_stays() {
+async fn only_clients_that_ignore_pings_are_disconnected() {
     let sockets = Sockets {
         ping_interval: Duration::from_millis(50),
         silence_max: Duration::from_secs(1),
@@ -92,11 +92,11 @@ async fn who_gives_no_sign_of_life_is_gone_and_who_does_stays() {
     let (ann, bob) = two(&node).await;
     let (mut alive, _) = node.follow(&bob, None).await;
     let (dead, _) = node.follow(&bob, None).await;
-    // Reads, but answers no ping.
+    // Reads, but does not respond to pings.
     let mut dead = dead.into_inner();
     let mut taken = Vec::new();
     let ends = timeout(SOON, dead.read_to_end(&mut taken));
-    // Reading answers the pings.
+    // Reading sends the pongs.
     let lives = async {
         let mut pings = 0;
         while let Some(Ok(frame)) = alive.next().await {
@@ -108,14 +108,14 @@ async fn who_gives_no_sign_of_life_is_gone_and_who_does_stays() {
         pings
     };
     let (ended, pings) = tokio::join!(ends, lives);
-    ended.expect("a silent client is cut off").unwrap();
-    assert_eq!(pings, 40, "a client that answers lives on, long after");
+    ended.expect("an unresponsive client is disconnected").unwrap();
+    assert_eq!(pings, 40, "a responsive client stays connected");
     node.send(&ann, "@bob", "hi").await;
     assert_eq!(texts(&mut alive, 1).await, ["hi"]);
 }
 
 #[tokio::test]
-async fn who_does_not_say_hello_in_time_is_told_so_and_closed() {
+async fn hello_timeout_closes_the_socket_with_an_error() {
     let patience = Patience { hello: Duration::from_millis(50), ..Patience::default() };
     let node = Node::with(&Options { patience, ..options() });
     let mut socket = node.connect().await;

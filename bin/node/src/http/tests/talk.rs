@@ -1,11 +1,11 @@
-//! What people do with messages beside writing them, as clients do it and as others hear of it.
+//! Reactions, mentions, threads, pins and saved messages, with their events.
 
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use super::kit::{Answer, Node, hear};
 
-/// `#general` with Ann, who made it, and Bob; their tokens.
+/// Creates `#general` with Ann (its creator) and Bob, and returns their tokens.
 async fn general(node: &Node) -> (String, String) {
     let (ann, bob) = super::kit::two(node).await;
     node.post("/v1/channels", &ann, json!({"name": "general"})).await;
@@ -21,7 +21,7 @@ async fn delete(node: &Node, path: &str, token: &str) -> Answer {
     node.call(Method::DELETE, path, Some(token), None).await
 }
 
-/// The frame without its cursor.
+/// Receives the next frame and strips its cursor.
 async fn heard(socket: &mut super::kit::Socket) -> Value {
     let mut frame = hear(socket).await;
     frame.as_object_mut().unwrap().remove("cursor").unwrap();
@@ -29,7 +29,7 @@ async fn heard(socket: &mut super::kit::Socket) -> Value {
 }
 
 #[tokio::test]
-async fn a_reaction_is_told_to_all_and_shown_with_the_message() {
+async fn reaction_is_broadcast_and_shown_on_the_message() {
     let node = Node::start();
     let (ann, bob) = general(&node).await;
     let id = node.send(&ann, "#general", "lunch?").await;
@@ -48,7 +48,7 @@ async fn a_reaction_is_told_to_all_and_shown_with_the_message() {
     let read = node.get("/v1/channels/general/messages", &ann).await;
     assert_eq!(read.json["items"][0]["reactions"], json!({"\u{1f44d}": ["bob"]}));
     assert_eq!(delete(&node, &path, &bob).await.json["reactions"], json!({}));
-    assert_eq!(heard(&mut of_ann).await, frame(false), "and nothing between");
+    assert_eq!(heard(&mut of_ann).await, frame(false), "the duplicate reaction sent no event");
 
     for (path, code) in [
         (format!("/v1/messages/{id}/reactions/yes"), "emoji_invalid"),
@@ -60,7 +60,7 @@ async fn a_reaction_is_told_to_all_and_shown_with_the_message() {
 }
 
 #[tokio::test]
-async fn a_mention_is_found_counted_and_read() {
+async fn mentions_are_detected_counted_and_marked_read() {
     let node = Node::start();
     let (ann, bob) = general(&node).await;
     let (mut of_bob, _) = node.follow(&bob, None).await;
@@ -83,7 +83,7 @@ async fn a_mention_is_found_counted_and_read() {
         json!({"type": "read", "conversation": "#general", "upto": 1, "unread": 2, "mentions": 1});
     assert_eq!(heard(&mut of_bob).await, frame);
 
-    // An answer is for whom it answers.
+    // A reply notifies the author of its parent.
     let answer = json!({"to": "#general", "text": "seen", "reply_to": first});
     let answer = node.post("/v1/messages", &bob, answer).await;
     assert_eq!(answer.json["mentions"], json!(["ann"]), "{}", answer.json);
@@ -91,7 +91,7 @@ async fn a_mention_is_found_counted_and_read() {
 }
 
 #[tokio::test]
-async fn a_thread_is_read_by_itself() {
+async fn thread_can_be_read_separately() {
     let node = Node::start();
     let (ann, bob) = general(&node).await;
     let first = node.send(&ann, "#general", "where?").await;
@@ -111,7 +111,7 @@ async fn a_thread_is_read_by_itself() {
         assert_eq!(texts, ["where?", "here", "thanks"], "{path}");
         assert_eq!(items[0]["replies"], 2);
     }
-    // What began it is deleted; the answers stay there.
+    // The replies remain after the thread's first message is deleted.
     delete(&node, &format!("/v1/messages/{first}"), &ann).await;
     let thread = node.get("/v1/channels/general/messages?thread=1&limit=1&after=0", &bob).await;
     assert_eq!(
@@ -123,7 +123,7 @@ async fn a_thread_is_read_by_itself() {
 }
 
 #[tokio::test]
-async fn a_conversation_is_unread_again_from_a_message_on() {
+async fn marking_unread_moves_the_read_marker_back() {
     let node = Node::start();
     let (ann, bob) = general(&node).await;
     let first = node.send(&ann, "#general", "@bob one").await;
@@ -141,7 +141,7 @@ async fn a_conversation_is_unread_again_from_a_message_on() {
 }
 
 #[tokio::test]
-async fn pins_are_told_to_all_and_listed() {
+async fn pins_are_broadcast_and_listed() {
     let node = Node::start();
     let (ann, bob) = general(&node).await;
     let id = node.send(&ann, "#general", "the rules").await;
@@ -160,7 +160,7 @@ async fn pins_are_told_to_all_and_listed() {
 }
 
 #[tokio::test]
-async fn saved_messages_are_a_list_of_ones_own() {
+async fn saved_messages_are_private() {
     let node = Node::start();
     let (ann, bob) = general(&node).await;
     let (mut of_bob, _) = node.follow(&bob, None).await;

@@ -1,5 +1,5 @@
-//! Looking after a team, as clients do it: the tables of rights are tried in the fold, and here that every
-//! route does what it says, and that what is done holds on open connections at once.
+//! Team administration over the API. The permission tables are tested in the fold; these tests check that each
+//! route works and takes effect on open connections immediately.
 
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use super::{
     kit::{Answer, Node, OWNER_TOKEN, PASSWORD, hear, hear_end},
 };
 
-/// A node with its owner, whose token this is.
+/// Starts a node with an owner and `#general`, and returns the owner's token.
 pub(super) async fn founded() -> (Node, String) {
     let node = Node::at_newest_level();
     let owner = json!({"name": "olga", "password": PASSWORD, "invite": OWNER_TOKEN});
@@ -30,7 +30,7 @@ pub(super) async fn register(node: &Node, name: &str, invite: &str) -> Answer {
 }
 
 #[tokio::test]
-async fn people_come_by_a_link_into_its_channels() {
+async fn invite_link_registers_users_into_its_channels() {
     let (node, olga) = founded().await;
     let closed = patch(&node, "/v1/admin/settings", &olga, json!({"registration": "invite"})).await;
     assert_eq!(closed.json["registration"], "invite");
@@ -50,8 +50,8 @@ async fn people_come_by_a_link_into_its_channels() {
     let made = node.post("/v1/admin/invites", &olga, json!({})).await;
     let listed = node.get("/v1/admin/invites", &olga).await;
     assert_eq!(listed.json["items"][0]["id"], made.json["id"]);
-    assert_eq!(listed.json["items"].as_array().unwrap().len(), 1, "the other is used up");
-    assert!(listed.json["items"][0].get("token").is_none(), "it is told once");
+    assert_eq!(listed.json["items"].as_array().unwrap().len(), 1, "the first invite is used up");
+    assert!(listed.json["items"][0].get("token").is_none(), "the token is returned only once");
     let path = format!("/v1/admin/invites/{}", made.json["id"].as_str().unwrap());
     let revoked = node.call(Method::DELETE, &path, Some(&olga), None).await;
     assert_eq!(revoked.status, StatusCode::NO_CONTENT);
@@ -60,7 +60,7 @@ async fn people_come_by_a_link_into_its_channels() {
 }
 
 #[tokio::test]
-async fn who_is_suspended_is_out_on_open_connections_too() {
+async fn suspension_closes_open_connections() {
     let (node, olga) = founded().await;
     let (ann, bob) = (node.register("ann").await, node.register("bob").await);
     let promoted = patch(&node, "/v1/admin/users/ann", &olga, json!({"role": "admin"})).await;
@@ -87,7 +87,7 @@ async fn who_is_suspended_is_out_on_open_connections_too() {
 }
 
 #[tokio::test]
-async fn a_forgotten_password_is_set_anew_by_a_link() {
+async fn reset_link_sets_a_new_password() {
     let (node, olga) = founded().await;
     let bob = node.register("bob").await;
     let link = node.call(Method::POST, "/v1/admin/users/bob/reset", Some(&olga), None).await;
@@ -100,7 +100,7 @@ async fn a_forgotten_password_is_set_anew_by_a_link() {
     };
     let first = reset(key.clone()).await;
     assert_eq!((first.status, &first.json["user"]["name"]), (StatusCode::OK, &json!("bob")));
-    // A client that lost the answer may ask again, but only under that key.
+    // A client that lost the response may retry, but only with the same key.
     let again = reset(key).await;
     assert_eq!(again.status, StatusCode::OK, "{}", again.json);
     assert_eq!(node.get("/v1/me", again.json["token"].as_str().unwrap()).await.json["name"], "bob");
@@ -109,7 +109,7 @@ async fn a_forgotten_password_is_set_anew_by_a_link() {
 }
 
 #[tokio::test]
-async fn a_channel_is_renamed_archived_and_rid_of_people_and_secrets() {
+async fn channel_moderation_renames_archives_and_removes_members_and_messages() {
     let (node, olga) = founded().await;
     let bob = node.register("bob").await;
     let read = node.get("/v1/channels/general/messages", &bob).await;
@@ -166,7 +166,7 @@ async fn a_channel_is_renamed_archived_and_rid_of_people_and_secrets() {
 }
 
 #[tokio::test]
-async fn what_one_keeps_and_whom_one_talks_to_is_on_every_device() {
+async fn preferences_and_group_dms_reach_every_device() {
     let (node, olga) = founded().await;
     let (ann, _) = (node.register("ann").await, node.register("bob").await);
     let (mut socket, _) = node.follow(&olga, None).await;
@@ -190,7 +190,7 @@ async fn what_one_keeps_and_whom_one_talks_to_is_on_every_device() {
 }
 
 #[tokio::test]
-async fn people_are_called_as_they_say_everywhere() {
+async fn display_name_and_status_appear_everywhere() {
     let (node, olga) = founded().await;
     let until = "2999-01-04T09:00:00.000000Z";
     let profile = json!({"display_name": " Olga O. ", "status": "away", "status_until": until});

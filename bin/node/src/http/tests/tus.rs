@@ -13,7 +13,7 @@ use super::{
 const CHUNK: (&str, &str) = ("Content-Type", "application/offset+octet-stream");
 const FILES: &str = "/v1/files";
 
-/// A signed-in tus client.
+/// A logged-in tus client.
 struct Client {
     node: Node,
     token: String,

@@ -1,4 +1,4 @@
-//! The cluster's members and changes of them, as JSON.
+//! JSON types for cluster membership, settings and consistency checks.
 
 use serde::{Deserialize, Serialize};
 #[cfg(test)]
@@ -8,7 +8,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::super::schema::{ClusterTimeout, DecimalId, DiskId, MinCopies, NodeNumber, Time};
 use crate::service::verify;
 
-/// The query of a state's hash.
+/// The query of `GET /v1/cluster/hash`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]
 #[serde(deny_unknown_fields)]
@@ -17,7 +17,7 @@ pub(in crate::http) struct HashQuery {
     pub(in crate::http) index: u64,
 }
 
-/// `GET /v1/cluster/hash`.
+/// A node's state hash at a log index.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct StateHash {
@@ -37,7 +37,7 @@ pub(in crate::http) struct BodiesQuery {
     pub(in crate::http) upto: Option<u64>,
 }
 
-/// `GET /v1/admin/cluster/bodies`.
+/// A digest of the message bodies and files in a range of the log.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct BodyDigest {
@@ -58,61 +58,61 @@ impl From<verify::BodyDigest> for BodyDigest {
     }
 }
 
-/// `POST /v1/admin/cluster/nodes`.
+/// The request body of `POST /v1/admin/cluster/nodes`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct AddNode {
-    /// The number in its certificate.
+    /// The node id, as in the node's certificate.
     #[cfg_attr(test, schema(value_type = NodeNumber))]
     pub(in crate::http) node: u64,
-    /// Where its peers reach it: `HOST:PORT`.
+    /// The address for peer connections: `HOST:PORT`.
     #[cfg_attr(test, schema(example = "chat6.example.org:7410"))]
     pub(in crate::http) peer: String,
-    /// Where its clients reach it: a URL.
+    /// The URL for clients.
     #[cfg_attr(test, schema(example = "https://chat6.example.org:7411"))]
     pub(in crate::http) client: String,
 }
 
-/// `POST /v1/admin/cluster/nodes/{node}/replace`.
+/// The request body of `POST /v1/admin/cluster/nodes/{node}/replace`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct Replace {
-    /// The disk that is lost, as the cluster's status tells it; the one that the node has now, if none
-    /// is named.
+    /// The id of the lost disk, as shown in the cluster status. Default: the node's current disk id.
     #[cfg_attr(test, schema(value_type = Option<DiskId>))]
     pub(in crate::http) disk: Option<String>,
 }
 
-/// `POST /v1/admin/cluster/transfer`.
+/// The request body of `POST /v1/admin/cluster/transfer`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct Transfer {
-    /// The node that is to lead; the best there is, if none is named.
+    /// The id of the new leader. Default: the best candidate.
     pub(in crate::http) to: Option<u64>,
 }
 
-/// `POST /v1/admin/cluster/settings`: what is not named stays as it is.
+/// The request body of `POST /v1/admin/cluster/settings`. Omitted fields are unchanged.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct SetCluster {
-    /// Whether the cluster goes on with fewer voters when some are silent, down to the last one.
+    /// Whether unresponsive nodes are removed from the voter set, down to a sole voter.
     pub(in crate::http) auto_shrink: Option<bool>,
-    /// A voter that is silent for so many milliseconds is left out, 1 to 3600000.
+    /// A voter that does not respond for this many milliseconds is removed from the voter set. Range: 1 to 3600000.
     #[cfg_attr(test, schema(value_type = Option<ClusterTimeout>))]
     pub(in crate::http) dead_after_ms: Option<u64>,
-    /// One of two goes on alone after so many milliseconds without the other one, 1 to 3600000.
+    /// One of the last two voters continues as sole voter after this many milliseconds without a response from the
+    /// other. Range: 1 to 3600000.
     #[cfg_attr(test, schema(value_type = Option<ClusterTimeout>))]
     pub(in crate::http) solo_after_ms: Option<u64>,
-    /// On how many disks an acknowledged write is at least, 1 or 2: with 2 a lone node takes none.
+    /// The minimum number of disks that hold an acknowledged write: 1 or 2. With 2, a sole voter rejects writes.
     #[cfg_attr(test, schema(value_type = Option<MinCopies>))]
     pub(in crate::http) min_copies: Option<u8>,
 }
 
-/// `GET /v1/admin/cluster/settings`.
+/// The cluster's failover settings.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct ClusterSettings {
@@ -120,7 +120,7 @@ pub(in crate::http) struct ClusterSettings {
     pub(in crate::http) auto_shrink: bool,
     /// A voter that does not respond for this long is removed from the voter set.
     pub(in crate::http) dead_after_ms: u64,
-    /// One of the last two voters continues alone, or fences the other, after this long without a response.
+    /// One of the last two voters continues as sole voter, or fences the other, after this long without a response.
     pub(in crate::http) solo_after_ms: u64,
     /// The minimum number of disks that hold an acknowledged write.
     pub(in crate::http) min_copies: u8,
@@ -128,7 +128,7 @@ pub(in crate::http) struct ClusterSettings {
     pub(in crate::http) min_delay_ms: u64,
 }
 
-/// `POST /v1/admin/cluster/nodes/{node}/fence`.
+/// A fence drill that has started.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct DrillStarted {
@@ -138,7 +138,7 @@ pub(in crate::http) struct DrillStarted {
     pub(in crate::http) drill: u64,
 }
 
-/// `POST /v1/admin/cluster/confirm-time`.
+/// The result of confirming a node's clock.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct TimeConfirmed {
@@ -146,16 +146,16 @@ pub(in crate::http) struct TimeConfirmed {
     pub(in crate::http) node: u64,
     /// False if its clock had no unconfirmed gap.
     pub(in crate::http) confirmed: bool,
-    /// Its time now.
+    /// The node's current time.
     #[cfg_attr(test, schema(value_type = Time))]
     pub(in crate::http) time: String,
 }
 
-/// A change of the cluster.
+/// The result of a cluster change.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Changed {
-    /// A place in the log at which it stands.
+    /// A log index at which the change is in effect.
     #[cfg_attr(test, schema(value_type = DecimalId))]
     pub(in crate::http) index: String,
 }

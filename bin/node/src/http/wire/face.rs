@@ -1,4 +1,4 @@
-//! Pictures of people, and the team's own emoji.
+//! JSON types for avatars and custom emoji.
 
 use chat::{EmojiView, FileId};
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 use super::super::schema::{DecimalId, Name};
 use super::Id;
 
-/// `PUT /v1/me/picture` and `PUT /v1/emoji/{name}`: a file that one brought, and that no message brings.
+/// The image for an avatar or custom emoji: a file that you uploaded and have not attached to a message.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -18,21 +18,21 @@ pub(in crate::http) struct SetFace {
     file: Id,
 }
 
-/// `GET /v1/emoji`.
+/// All custom emoji.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct AllEmoji {
     items: Vec<TeamEmoji>,
 }
 
-/// An emoji of the team.
+/// A custom emoji.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct TeamEmoji {
-    /// Texts and reactions have it as `:name:`.
+    /// The name, written as `:name:` in messages and reactions.
     #[cfg_attr(test, schema(value_type = Name))]
     name: String,
-    /// Its picture.
+    /// The file id of the image.
     #[cfg_attr(test, schema(value_type = DecimalId))]
     file: String,
     /// The user who added it.

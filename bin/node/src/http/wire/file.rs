@@ -1,4 +1,4 @@
-//! A file in answers and messages.
+//! JSON types for files and file storage usage.
 
 use chat::{
     FileLimits, FileUsage, FileView, KeepFiles, LargeFile, SetFileLimits, limits::SECOND_US,
@@ -18,17 +18,17 @@ pub(in crate::http) struct File {
     #[cfg_attr(test, schema(value_type = DecimalId))]
     id: String,
     name: String,
-    /// Its type, as its sender says.
+    /// The content type declared by the uploader.
     #[serde(rename = "type")]
     kind: String,
     bytes: u64,
-    /// Of a picture, in pixels; absent when its sender did not say.
+    /// The image width in pixels; absent if the uploader did not provide it.
     #[serde(skip_serializing_if = "Option::is_none")]
     width: Option<u32>,
-    /// Of a picture, in pixels; absent when its sender did not say.
+    /// The image height in pixels; absent if the uploader did not provide it.
     #[serde(skip_serializing_if = "Option::is_none")]
     height: Option<u32>,
-    /// The path of a small picture of it; absent when there is none.
+    /// The URL path of the thumbnail; absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     preview: Option<String>,
 }
@@ -48,7 +48,7 @@ impl From<FileView> for File {
     }
 }
 
-/// Of the room for files so many hundredths may be taken before admins are warned.
+/// File quota usage, in percent, at which admins are warned.
 const WARN_PERCENT: u64 = 80;
 
 /// The query of `GET /v1/admin/files`.
@@ -67,68 +67,68 @@ pub(in crate::http) struct FilesQuery {
 #[serde(deny_unknown_fields)]
 #[cfg_attr(test, into_params(parameter_in = Query))]
 pub(in crate::http) struct BackupQuery {
-    /// `false` leaves the files out: their messages say then that they are gone.
+    /// Set to `false` to exclude files. After a restore, messages show their attachments as expired.
     pub(in crate::http) files: Option<bool>,
 }
 
-/// `PATCH /v1/admin/files`: what is missing stays.
+/// The request body of `PATCH /v1/admin/files`. Omitted fields are unchanged.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct ChangeFiles {
-    /// Bytes of a file, at most 100 MiB.
+    /// The maximum size of one file in bytes, up to 100 MiB.
     #[cfg_attr(test, schema(value_type = Option<FileBytes>))]
     file_bytes: Option<u64>,
-    /// Bytes of all files, at most 50 GiB. One account may have a quarter of them.
+    /// The quota for all files in bytes, up to 50 GiB. One account may use a quarter of it.
     #[cfg_attr(test, schema(value_type = Option<AllFilesBytes>))]
     all_bytes: Option<u64>,
-    /// How long files are kept, even if their messages stay.
+    /// The retention period for files. Files expire after it even if their messages are kept.
     #[cfg_attr(test, schema(value_type = Option<Retention>))]
     retention: Option<Keep>,
 }
 
-/// How much room files take.
+/// File storage usage and limits.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Files {
-    /// So large a file may be.
+    /// The maximum size of one file in bytes.
     file_bytes: u64,
-    /// So much all of them may take.
+    /// The quota for all files in bytes.
     all_bytes: u64,
-    /// For so many seconds files are kept; absent for as long as their messages.
+    /// The retention period for files in seconds; absent if files are kept as long as their messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     retention: Option<u64>,
-    /// How many there are.
+    /// The number of files.
     files: usize,
-    /// How much they take.
+    /// The total size of all files in bytes.
     bytes: u64,
-    /// How full the room for files is, of a hundred: by their bytes, or by their number if that is nearer its bound.
+    /// Quota usage in percent, by size or by file count, whichever is higher.
     percent: u64,
-    /// What is soon to be done; absent when that is nothing.
+    /// A warning that the quota is nearly full; otherwise absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     warning: Option<String>,
-    /// The largest first.
+    /// The largest files, in descending order of size.
     largest: Vec<Large>,
 }
 
-/// A file among the largest.
+/// One of the largest files.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Large {
     #[cfg_attr(test, schema(value_type = DecimalId))]
     id: String,
     bytes: u64,
-    /// The account that sent it.
+    /// The user who uploaded it.
     user: String,
     #[cfg_attr(test, schema(value_type = Time))]
     time: String,
-    /// Absent when the asker may not read the file, as are the next two.
+    /// The file name. This field, `conversation` and `message` are absent if you may not read the file.
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<Label>))]
     conversation: Option<String>,
-    /// The message that brings it.
+    /// The id of the message that it is attached to.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<DecimalId>))]
     message: Option<String>,
@@ -152,8 +152,8 @@ impl Files {
         let percent = (bytes * 100).checked_div(all_bytes).unwrap_or(100).max(by_number);
         let warning = || {
             format!(
-                "files take {percent} % of their room: delete messages with large ones, keep them for a \
-                 shorter time, or give them more"
+                "files use {percent}% of their quota: delete messages with large attachments, shorten file \
+                 retention, or raise the quota"
             )
         };
         Self {

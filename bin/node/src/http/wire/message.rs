@@ -1,4 +1,4 @@
-//! A message in answers and frames, as its reader sees it.
+//! JSON types for a message as one user sees it.
 
 use std::collections::BTreeMap;
 
@@ -11,18 +11,18 @@ use utoipa::ToSchema;
 use super::super::schema::{DecimalId, DisplayName, Label, Null, Seq, Time, True, Uuid7};
 use super::{File, is_not, rfc3339};
 
-/// A message, everywhere the same.
+/// A message. The format is the same in all responses and frames.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(untagged)]
 pub(in crate::http) enum Message {
-    /// One that can be read.
+    /// A readable message.
     Shown(Shown),
-    /// One that is deleted, for everyone or for the reader: the two look alike.
+    /// A deleted message. Deletion for everyone and deletion only for you look the same.
     Deleted(Tombstone),
 }
 
-/// A message that can be read.
+/// A readable message.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Shown {
@@ -33,7 +33,7 @@ pub(in crate::http) struct Shown {
     #[cfg_attr(test, schema(value_type = Seq))]
     seq: u64,
     author: String,
-    /// What people call the author; absent when that is the name.
+    /// The author's display name; absent if the author has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<DisplayName>))]
     author_name: Option<String>,
@@ -43,26 +43,26 @@ pub(in crate::http) struct Shown {
     edited: bool,
     #[cfg_attr(test, schema(value_type = Option<DecimalId>))]
     reply_to: Option<String>,
-    /// Each emoji with the names of those who reacted with it.
+    /// A map from each emoji to the usernames of those who reacted with it.
     reactions: BTreeMap<String, Vec<String>>,
-    /// Whom it is for, by name: those whom it mentions, and with an answer who wrote in its thread; `all` for
-    /// everybody. Absent for nobody.
+    /// The usernames that the message notifies: mentioned users and, for a reply, the thread's participants. `all`
+    /// means everyone. Absent if empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     mentions: Vec<String>,
-    /// How many messages answer it, and answers of it; absent for none.
+    /// The number of direct and nested replies; absent if zero.
     #[serde(skip_serializing_if = "is_none")]
     replies: u64,
-    /// The place of the message that began the thread which it is in; absent outside threads.
+    /// The `seq` of the thread's first message; absent if the message is not in a thread.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<Seq>))]
     thread: Option<u64>,
-    /// It is pinned to its conversation; absent otherwise.
+    /// True if the message is pinned; otherwise absent.
     #[serde(skip_serializing_if = "is_not")]
     pinned: bool,
-    /// The files that it brings, in their order; absent for none. With a file the text may be empty.
+    /// The attachments, in order; absent if there are none. With attachments, the text may be empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     files: Vec<File>,
-    /// How many it brought that were kept for long enough and are gone; absent for none.
+    /// The number of attachments that have expired; absent if zero.
     #[serde(skip_serializing_if = "is_none")]
     files_gone: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -70,7 +70,7 @@ pub(in crate::http) struct Shown {
     request_id: Option<String>,
 }
 
-/// The place of a message that is deleted.
+/// The placeholder for a deleted message.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Tombstone {
@@ -80,7 +80,7 @@ pub(in crate::http) struct Tombstone {
     conversation: String,
     #[cfg_attr(test, schema(value_type = Seq))]
     seq: u64,
-    /// Its author; absent when that account is deleted too. The one who deleted it is not told.
+    /// The author; absent if that account was deleted too. The API does not reveal who deleted the message.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = String, required = false))]
     author: Option<String>,
@@ -92,7 +92,7 @@ pub(in crate::http) struct Tombstone {
     /// Always null.
     #[cfg_attr(test, schema(value_type = Null))]
     text: (),
-    /// How many messages answer it, and answers of it; absent for none.
+    /// The number of direct and nested replies; absent if zero.
     #[serde(skip_serializing_if = "is_none")]
     replies: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -100,14 +100,14 @@ pub(in crate::http) struct Tombstone {
     request_id: Option<String>,
 }
 
-/// What there is none of need not be said.
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
+/// Predicate for omitting zero counts.
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 const fn is_none(count: &u64) -> bool {
     *count == 0
 }
 
 impl Message {
-    /// This one in the answer to the request that sent it.
+    /// Adds the id of the request that sent the message.
     pub(in crate::http) fn answering(mut self, request: RequestId) -> Self {
         let request_id = match &mut self {
             Self::Shown(Shown { request_id, .. }) | Self::Deleted(Tombstone { request_id, .. }) => {

@@ -1,4 +1,4 @@
-//! What is looked for in the texts, and what is found.
+//! JSON types for search queries and results.
 
 use chat::MessageId;
 use serde::{Deserialize, Serialize};
@@ -10,32 +10,33 @@ use super::super::schema::{DecimalId, Limit, SearchText};
 use super::Message;
 use crate::service;
 
-/// The query of a search. What stands in `q` as `in:`, `from:`, `before:` or `after:` can be a parameter instead.
+/// Search parameters. The filters `in:`, `from:`, `before:` and `after:` can be written in `q` or passed as
+/// parameters.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]
 #[serde(deny_unknown_fields)]
 #[cfg_attr(test, into_params(parameter_in = Query))]
 pub(in crate::http) struct SearchQuery {
-    /// Words and "phrases" that a text must have.
+    /// Words and "quoted phrases" that a message must contain.
     #[serde(default)]
     #[cfg_attr(test, param(value_type = Option<SearchText>, example = "\"next week\" from:alice in:#general"))]
     q: String,
-    /// Only in this conversation: `#channel` or `@user`.
+    /// Search only this conversation: `#channel` or `@user`.
     #[serde(rename = "in")]
     #[cfg_attr(test, param(value_type = Option<String>, example = "#general"))]
     to: Option<String>,
-    /// Only what this account wrote.
+    /// Return only messages by this user.
     #[cfg_attr(test, param(value_type = Option<String>, example = "alice"))]
     from: Option<String>,
-    /// Only what was sent before this day (in UTC) or moment.
+    /// Return only messages sent before this date (UTC) or timestamp.
     #[cfg_attr(test, param(value_type = Option<String>, example = "2026-02-01"))]
     before: Option<String>,
-    /// Only what was sent on this day (in UTC), at this moment, or later.
+    /// Return only messages sent at or after this date (UTC) or timestamp.
     #[cfg_attr(test, param(value_type = Option<String>, example = "2026-01-31T12:00:00+01:00"))]
     after: Option<String>,
     #[cfg_attr(test, param(value_type = Option<Limit>))]
     limit: Option<usize>,
-    /// The `next` of the page before.
+    /// The `next` cursor from the previous page.
     #[cfg_attr(test, param(value_type = Option<DecimalId>))]
     next: Option<u64>,
     #[serde(rename = "consistency")]
@@ -43,13 +44,13 @@ pub(in crate::http) struct SearchQuery {
     _consistency: Option<String>,
 }
 
-/// A message that was found.
+/// A search result.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Found {
     #[serde(flatten)]
     message: Message,
-    /// A piece of the text in parts, of which every second one is a word or phrase that was looked for.
+    /// An excerpt of the message, as strings that alternate between context and match, starting with context.
     excerpt: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! What holds for the whole cluster.
+//! JSON types for the team settings.
 
 use serde::{Deserialize, Serialize};
 #[cfg(test)]
@@ -9,23 +9,23 @@ use super::super::schema::{EraseWithin, Retention};
 use super::Keep;
 use crate::service;
 
-/// `GET /v1/admin/settings`.
+/// The team settings.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Settings {
     registration: Registration,
-    /// So many seconds after its deletion the text of a message is gone from all files, at the latest.
+    /// The body of a deleted message is erased from disk within this many seconds.
     #[cfg_attr(test, schema(value_type = EraseWithin))]
     erase_within: u64,
-    /// For so many seconds messages are kept where a channel says nothing else; absent for ever.
+    /// The default retention period in seconds, which channels can override; absent if messages are kept forever.
     #[serde(skip_serializing_if = "Option::is_none")]
     retention: Option<u64>,
-    /// What follows of them that may not be meant; absent when there is nothing.
+    /// A warning about a possibly unintended effect of these settings; absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     notice: Option<&'static str>,
 }
 
-/// `PATCH /v1/admin/settings`: what is missing stays.
+/// The request body of `PATCH /v1/admin/settings`. Omitted fields are unchanged.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -37,7 +37,7 @@ pub(in crate::http) struct ChangeSettings {
     retention: Option<Keep>,
 }
 
-/// The rule for registering: open to everyone, to people with an invite, or to no one.
+/// The registration policy: open to everyone, by invite only, or closed.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(rename_all = "lowercase")]

@@ -1,4 +1,4 @@
-//! What looks after a team, as JSON.
+//! JSON types for team administration, profiles, preferences and channel changes.
 
 use std::collections::BTreeMap;
 
@@ -15,24 +15,24 @@ use super::super::schema::{
 use super::{super::error::Refusal, Id, Registration, parse_id, rfc3339};
 use crate::{clock::utc, service};
 
-/// `POST /v1/admin/invites`.
+/// The request body of `POST /v1/admin/invites`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct NewInvite {
-    /// How many may register by it, 1 to 10000; one, when nothing is said.
+    /// The maximum number of registrations, from 1 to 10000. Default: 1.
     #[cfg_attr(test, schema(value_type = Option<InviteUses>))]
     uses: Option<u32>,
-    /// For how many seconds; a week, when nothing is said.
+    /// The lifetime in seconds. Default: one week.
     #[cfg_attr(test, schema(value_type = Option<InviteLifetime>))]
     expires_in: Option<u64>,
-    /// The channels that they are in from the start.
+    /// The channels that the new users join automatically.
     #[serde(default)]
     #[cfg_attr(test, schema(value_type = InviteChannels))]
     channels: Vec<String>,
 }
 
-/// An invitation. Its token and its link are told once, to whoever made it.
+/// An invite. Its token and link are returned only once, when it is created.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Invitation {
@@ -53,7 +53,7 @@ pub(in crate::http) struct Invitation {
     channels: Vec<String>,
 }
 
-/// A link that works once.
+/// A single-use link.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Link {
@@ -64,7 +64,7 @@ pub(in crate::http) struct Link {
     expires: String,
 }
 
-/// `PATCH /v1/admin/users/{name}`: what is missing stays.
+/// The request body of `PATCH /v1/admin/users/{name}`. Omitted fields are unchanged.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -82,12 +82,12 @@ enum RoleName {
     Owner,
 }
 
-/// `POST /v1/reset`.
+/// The request body of `POST /v1/reset`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct Reset {
-    /// The one in the link, or the link.
+    /// The token from the password-reset link, or the whole link.
     #[cfg_attr(test, schema(value_type = Token))]
     pub(in crate::http) token: String,
     #[cfg_attr(test, schema(value_type = Password))]
@@ -100,14 +100,14 @@ pub(in crate::http) struct Reset {
 #[serde(deny_unknown_fields)]
 #[cfg_attr(test, into_params(parameter_in = Query))]
 pub(in crate::http) struct AuditQuery {
-    /// What was done before this.
+    /// Return only entries before this id.
     #[cfg_attr(test, param(value_type = Option<DecimalId>))]
     pub(in crate::http) before: Option<Id>,
     #[cfg_attr(test, param(value_type = Option<Limit>))]
     pub(in crate::http) limit: Option<usize>,
 }
 
-/// Something that an owner or an admin did. What does not belong to it is absent.
+/// An audit log entry for an action by an owner or admin. Fields that do not apply to the action are absent.
 #[derive(Default, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Audited {
@@ -138,15 +138,15 @@ pub(in crate::http) struct Audited {
     message: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     registration: Option<Registration>,
-    /// In seconds.
+    /// The new erasure deadline in seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     erase_within: Option<u64>,
-    /// In seconds; absent for ever.
+    /// The new retention period in seconds; absent for "forever".
     #[serde(skip_serializing_if = "Option::is_none")]
     retention: Option<u64>,
 }
 
-/// How much there is of something, and how much fits.
+/// The usage and limit of one quota.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Usage {
@@ -163,7 +163,7 @@ impl From<chat::Usage> for Usage {
     }
 }
 
-/// `PATCH /v1/me`: what is missing stays.
+/// The request body of `PATCH /v1/me`. Omitted fields are unchanged.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -172,61 +172,61 @@ pub(in crate::http) struct SetProfile {
     pub(in crate::http) display_name: Option<String>,
     #[cfg_attr(test, schema(value_type = Option<StatusText>))]
     status: Option<String>,
-    /// The status shows until then; without an end until it is changed.
+    /// The time at which the status expires. By default it stays until it is changed.
     #[cfg_attr(test, schema(value_type = Option<Time>))]
     status_until: Option<String>,
 }
 
-/// How an account is called and what it is up to. What it does not say is absent.
+/// A user's display name, status and avatar. Unset fields are absent.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Profile {
-    /// What people call it, if that is not its name.
+    /// The display name; absent if the user has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<DisplayName>))]
     display_name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<StatusText>))]
     status: Option<String>,
-    /// The status has an end, which may have passed.
+    /// The time at which the status expires, which may be in the past.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<Time>))]
     status_until: Option<String>,
-    /// Where its picture is.
+    /// The URL path of the avatar.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<FilePath>))]
     picture: Option<String>,
 }
 
-/// `GET /v1/me/preferences`.
+/// Your preferences.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(in crate::http) struct Preferences {
-    /// By name; clients say what they mean.
+    /// A map from key to value. Clients define their meaning.
     pub(in crate::http) items: BTreeMap<String, String>,
 }
 
-/// `PUT /v1/me/preferences/{key}`.
+/// The request body of `PUT /v1/me/preferences/{key}`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct SetPreference {
-    /// Empty for nothing; at most 256 bytes of UTF-8 in one line.
+    /// A single line of at most 256 UTF-8 bytes. An empty value removes the preference.
     #[cfg_attr(test, schema(value_type = PreferenceValue))]
     pub(in crate::http) value: String,
 }
 
-/// `POST /v1/groups`.
+/// The request body of `POST /v1/groups`.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct OpenGroup {
-    /// The others: 2 to 15.
+    /// The usernames of the other members: 2 to 15.
     #[cfg_attr(test, schema(value_type = GroupMembers))]
     pub(in crate::http) users: Vec<String>,
 }
 
-/// `PATCH /v1/channels/{name}`: what is missing stays.
+/// The request body of `PATCH /v1/channels/{name}`. Omitted fields are unchanged.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -235,15 +235,15 @@ pub(in crate::http) struct ChangeChannel {
     name: Option<String>,
     #[cfg_attr(test, schema(value_type = Option<super::Topic>))]
     topic: Option<String>,
-    /// Nobody writes to an archived channel.
+    /// Whether the channel is archived (read-only).
     archived: Option<bool>,
-    /// New accounts are members from the start.
+    /// Whether this is a default channel, which new users join automatically.
     newcomers: Option<bool>,
     #[cfg_attr(test, schema(value_type = Option<Retention>))]
     retention: Option<Keep>,
 }
 
-/// How long messages are kept: seconds, `forever`, or `default` for what holds everywhere.
+/// A retention period: a number of seconds, `forever`, or `default` for the team's setting.
 #[derive(Clone, Copy, Deserialize)]
 #[serde(try_from = "KeepText")]
 pub(in crate::http) struct Keep(pub(in crate::http) chat::Keep);
@@ -268,7 +268,7 @@ impl TryFrom<KeepText> for Keep {
             },
         };
         let seconds =
-            seconds.ok_or("messages are kept for so many seconds, `forever` or `default`")?;
+            seconds.ok_or("retention must be a number of seconds, `forever` or `default`")?;
         let within_us = seconds.saturating_mul(chat::limits::SECOND_US);
         Ok(Self(chat::Keep::For { within_us }))
     }
@@ -322,14 +322,14 @@ impl From<ChangeChannel> for service::ChangeChannel {
 }
 
 impl SetProfile {
-    /// The status as it is to be; an error when its end is no time.
+    /// Takes the requested status. Fails if `status_until` is invalid or given without `status`.
     pub(in crate::http) fn read_status(&mut self) -> Result<Option<chat::Status>, Refusal> {
-        let no_time = || Refusal::malformed("`status_until` is a time as RFC 3339 has it");
+        let no_time = || Refusal::malformed("`status_until` must be an RFC 3339 timestamp");
         let until = self.status_until.as_deref().map(utc::from_rfc3339);
         let until_us = until.map(|until| until.ok_or_else(no_time)).transpose()?;
         match self.status.take() {
             None if until_us.is_some() => {
-                Err(Refusal::malformed("`status_until` is of a `status`"))
+                Err(Refusal::malformed("`status_until` requires `status`"))
             }
             text => Ok(text.map(|text| chat::Status { text, until_us })),
         }
