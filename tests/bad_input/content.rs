@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 use tests::cluster::PASSWORD;
 
 use crate::{
-    target::{Target, attack},
-    wire::Answer,
+    raw_client::RawResponse,
+    target::{Target, with_shared_node},
 };
 
 /// Sends a message to a public channel and asserts that the response, the history and the single-message route all
 /// return it unchanged.
-async fn kept(target: &Target, text: &str) {
+async fn assert_round_trip(target: &Target, text: &str) {
     let sent = target.send(&target.alice, "#general", text).await;
     assert_eq!(sent.status, 201, "{text:?}: {sent:?}");
     let sent = sent.json();
@@ -21,10 +21,10 @@ async fn kept(target: &Target, text: &str) {
     let one = target.get(&format!("/v1/messages/{id}"), &target.bob).await;
     let around = format!("/v1/channels/general/messages?after={}&limit=1", seq - 1);
     let history = target.get(&around, &target.bob).await;
-    for answer in [&one, &history] {
-        let kind = answer.header("content-type").unwrap();
+    for response in [&one, &history] {
+        let kind = response.header("content-type").unwrap();
         assert_eq!(
-            (kind, answer.header("x-content-type-options")),
+            (kind, response.header("x-content-type-options")),
             ("application/json", Some("nosniff"))
         );
     }
@@ -34,29 +34,29 @@ async fn kept(target: &Target, text: &str) {
     }
 }
 
-async fn send(target: &Target, text: &str) -> Answer {
+async fn send(target: &Target, text: &str) -> RawResponse {
     target.send(&target.alice, "#general", text).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn message_length_limits() {
     const MAX: usize = 16 * 1024;
-    attack(async |target| {
-        assert_eq!(send(target, "").await.refused(422), "text_empty");
+    with_shared_node(async |target| {
+        assert_eq!(send(target, "").await.error_code(422), "text_empty");
         for text in ["a".to_owned(), "a".repeat(MAX), "\u{1f44d}".repeat(MAX / 4)] {
-            kept(target, &text).await;
+            assert_round_trip(target, &text).await;
         }
         for text in ["a".repeat(MAX + 1), format!("{}a", "\u{1f44d}".repeat(MAX / 4))] {
-            assert_eq!(send(target, &text).await.refused(422), "text_too_long");
+            assert_eq!(send(target, &text).await.error_code(422), "text_too_long");
         }
-        assert_eq!(send(target, &"a".repeat(1 << 20)).await.refused(413), "too_large");
+        assert_eq!(send(target, &"a".repeat(1 << 20)).await.error_code(413), "too_large");
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn control_characters_in_messages_are_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let controls = [
             "\0",
             "\u{7}",
@@ -71,13 +71,13 @@ async fn control_characters_in_messages_are_rejected() {
         ];
         for control in controls {
             for text in [control.to_owned(), format!("a{control}b")] {
-                assert_eq!(send(target, &text).await.refused(422), "text_control", "{text:?}");
+                assert_eq!(send(target, &text).await.error_code(422), "text_control", "{text:?}");
                 let body = json!({"name": "topical", "topic": text});
-                let answer = target.post("/v1/channels", &target.alice, &body).await;
-                assert_eq!(answer.refused(422), "topic_invalid", "{text:?}");
+                let response = target.post("/v1/channels", &target.alice, &body).await;
+                assert_eq!(response.error_code(422), "topic_invalid", "{text:?}");
             }
         }
-        kept(target, "two\nlines and a\ttab").await;
+        assert_round_trip(target, "two\nlines and a\ttab").await;
     })
     .await;
 }
@@ -85,13 +85,13 @@ async fn control_characters_in_messages_are_rejected() {
 /// Other systems use other line and page breaks.
 #[tokio::test(flavor = "multi_thread")]
 async fn all_line_breaks_become_newlines() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         for end in ["\r\n", "\r", "\u{85}", "\x0b", "\x0c"] {
             let text = format!("a{end}b");
             assert_eq!(send(target, &text).await.json()["text"], "a\nb", "{text:?}");
             let body = json!({"name": "topical", "topic": text});
-            let answer = target.post("/v1/channels", &target.alice, &body).await;
-            assert_eq!(answer.refused(422), "topic_invalid", "{text:?}");
+            let response = target.post("/v1/channels", &target.alice, &body).await;
+            assert_eq!(response.error_code(422), "topic_invalid", "{text:?}");
         }
     })
     .await;
@@ -99,7 +99,7 @@ async fn all_line_breaks_become_newlines() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unusual_but_valid_messages_are_unchanged() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let zalgo = format!("z{}", "\u{301}\u{489}".repeat(4000));
         let storm = "@alice @bob @owner @nobody #general ".repeat(400);
         let word = "w".repeat(16 * 1024);
@@ -127,7 +127,7 @@ async fn unusual_but_valid_messages_are_unchanged() {
             "\"}],\"items\":[{\"text\":\"forged",
         ];
         for text in texts {
-            kept(target, text).await;
+            assert_round_trip(target, text).await;
         }
     })
     .await;
@@ -135,7 +135,7 @@ async fn unusual_but_valid_messages_are_unchanged() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deceptive_names_are_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let long = "a".repeat(33);
         let names = [
             "",
@@ -176,24 +176,24 @@ async fn deceptive_names_are_rejected() {
         ];
         for name in names {
             let register = json!({"name": name, "password": PASSWORD});
-            let answer = target.call("POST", "/v1/register", &[], Some(&register)).await;
-            assert_eq!(answer.refused(422), "name_invalid", "{name:?}");
-            let answer = target.post("/v1/channels", &target.alice, &json!({"name": name})).await;
-            assert_eq!(answer.refused(422), "name_invalid", "{name:?}");
+            let response = target.call("POST", "/v1/register", &[], Some(&register)).await;
+            assert_eq!(response.error_code(422), "name_invalid", "{name:?}");
+            let response = target.post("/v1/channels", &target.alice, &json!({"name": name})).await;
+            assert_eq!(response.error_code(422), "name_invalid", "{name:?}");
             for to in [format!("@{name}"), format!("#{name}")] {
-                let answer = target.send(&target.alice, &to, "a").await;
-                assert!((400..=422).contains(&answer.status), "{to:?}: {answer:?}");
-                answer.refused(answer.status);
+                let response = target.send(&target.alice, &to, "a").await;
+                assert!((400..=422).contains(&response.status), "{to:?}: {response:?}");
+                response.error_code(response.status);
             }
         }
         // Names are case-insensitive, so this one is taken.
         let register = json!({"name": "ALICE", "password": PASSWORD});
-        let answer = target.call("POST", "/v1/register", &[], Some(&register)).await;
-        assert_eq!(answer.refused(409), "name_taken");
+        let response = target.call("POST", "/v1/register", &[], Some(&register)).await;
+        assert_eq!(response.error_code(409), "name_taken");
         for to in ["", "@", "#", "bob", "@@bob", "@bob ", "@bob,@owner", "\u{ff20}bob"] {
-            let answer = target.send(&target.alice, to, "a").await;
-            assert!((400..=422).contains(&answer.status), "{to:?}: {answer:?}");
-            answer.refused(answer.status);
+            let response = target.send(&target.alice, to, "a").await;
+            assert!((400..=422).contains(&response.status), "{to:?}: {response:?}");
+            response.error_code(response.status);
         }
     })
     .await;
@@ -201,11 +201,11 @@ async fn deceptive_names_are_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn password_length_limits() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         for password in ["", "1234567", &"a".repeat(129), &"\u{1f44d}".repeat(7)] {
             let body = json!({"name": "nobody", "password": password});
-            let answer = target.call("POST", "/v1/register", &[], Some(&body)).await;
-            assert_eq!(answer.refused(422), "password_invalid", "{password:?}");
+            let response = target.call("POST", "/v1/register", &[], Some(&body)).await;
+            assert_eq!(response.error_code(422), "password_invalid", "{password:?}");
         }
         let login = |password: Value| json!({"name": "alice", "password": password});
         for password in [
@@ -214,12 +214,12 @@ async fn password_length_limits() {
             json!("\0\u{1b}"),
             json!(PASSWORD.to_uppercase()),
         ] {
-            let answer = target.call("POST", "/v1/login", &[], Some(&login(password))).await;
-            assert_eq!(answer.refused(401), "bad_credentials");
+            let response = target.call("POST", "/v1/login", &[], Some(&login(password))).await;
+            assert_eq!(response.error_code(401), "bad_credentials");
         }
         let body = login(json!("a".repeat(1 << 20)));
         assert_eq!(
-            target.call("POST", "/v1/login", &[], Some(&body)).await.refused(413),
+            target.call("POST", "/v1/login", &[], Some(&body)).await.error_code(413),
             "too_large"
         );
     })
@@ -228,12 +228,12 @@ async fn password_length_limits() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn topic_length_limits() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let create = async |name: &str, topic: &str| {
             let body = json!({"name": name, "topic": topic});
             target.post("/v1/channels", &target.alice, &body).await
         };
-        assert_eq!(create("topic-long", &"t".repeat(1025)).await.refused(422), "topic_invalid");
+        assert_eq!(create("topic-long", &"t".repeat(1025)).await.error_code(422), "topic_invalid");
         let longest = create("topic-longest", &"t".repeat(1024)).await;
         assert!(matches!(longest.status, 201 | 409), "{longest:?}");
         let marked = create("topic-marked", "<b>\u{202e}").await;
@@ -247,7 +247,7 @@ async fn topic_length_limits() {
 /// These patterns cause exponential backtracking in a naive matcher.
 #[tokio::test(flavor = "multi_thread")]
 async fn glob_patterns_cannot_cause_catastrophic_backtracking() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let begun = Instant::now();
         let star = "*a".repeat(31);
         for pattern in [
@@ -255,14 +255,14 @@ async fn glob_patterns_cannot_cause_catastrophic_backtracking() {
             "****************************************************a",
             "%3F%3F%3F*%3F*%3F*%3F*b",
         ] {
-            let answer = target.get(&format!("/v1/users?match={pattern}"), &target.alice).await;
-            assert_eq!(answer.status, 200, "{pattern}: {answer:?}");
+            let response = target.get(&format!("/v1/users?match={pattern}"), &target.alice).await;
+            assert_eq!(response.status, 200, "{pattern}: {response:?}");
         }
         assert!(begun.elapsed() < Duration::from_secs(5));
         let long = "*".repeat(65);
         for pattern in [long.as_str(), "%5B", "%00", "%F0%9F%91%8D"] {
-            let answer = target.get(&format!("/v1/users?match={pattern}"), &target.alice).await;
-            assert!(matches!(answer.status, 200 | 400 | 422), "{pattern}: {answer:?}");
+            let response = target.get(&format!("/v1/users?match={pattern}"), &target.alice).await;
+            assert!(matches!(response.status, 200 | 400 | 422), "{pattern}: {response:?}");
         }
     })
     .await;

@@ -11,24 +11,24 @@ use tokio::{
 
 use crate::{
     PROGRAMS,
-    target::{Target, attack},
-    wire::{Answers, connect, read_to_end, soon},
+    raw_client::{RawResponses, connect, read_to_end, soon},
+    target::{Target, with_shared_node},
 };
 
 const GET_ME: &str = "GET /v1/me HTTP/1.1\r\nHost: localhost\r\n";
 
 /// Asserts that the node returned a 4xx response or closed the connection without one.
 #[track_caller]
-fn turned_away(case: &str, answers: &Answers) {
-    if !answers.is_silence() {
-        let answer = answers.first();
-        assert!((400..500).contains(&answer.status), "{case}: {answer:?}");
+fn assert_rejected(case: &str, responses: &RawResponses) {
+    if !responses.is_empty() {
+        let response = responses.first();
+        assert!((400..500).contains(&response.status), "{case}: {response:?}");
     }
-    assert!(answers.count() <= 1, "{case}: {answers:?}");
+    assert!(responses.count() <= 1, "{case}: {responses:?}");
 }
 
 /// Sends bytes slowly until the node closes the connection. Returns the elapsed time and the responses.
-async fn dribble(target: &Target, head: &str, drop_of: &[u8]) -> (Duration, Answers) {
+async fn dribble(target: &Target, head: &str, drop_of: &[u8]) -> (Duration, RawResponses) {
     let begun = Instant::now();
     let (mut from, mut to) = connect(target.address).await.into_split();
     to.write_all(head.as_bytes()).await.unwrap();
@@ -37,23 +37,23 @@ async fn dribble(target: &Target, head: &str, drop_of: &[u8]) -> (Duration, Answ
         while to.write_all(drop_of).await.is_ok() {
             pause.tick().await;
         }
-        std::future::pending::<Answers>().await
+        std::future::pending::<RawResponses>().await
     };
-    let answers = soon("the node's timeout", async {
+    let responses = soon("the node's timeout", async {
         tokio::select! {
-            answers = read_to_end(&mut from) => answers,
-            answers = dribbling => answers,
+            responses = read_to_end(&mut from) => responses,
+            responses = dribbling => responses,
         }
     })
     .await;
-    (begun.elapsed(), answers)
+    (begun.elapsed(), responses)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn slowloris_headers_time_out() {
-    attack(async |target| {
-        let (took, answers) = dribble(target, GET_ME, b"X-A: b\r\n").await;
-        turned_away("headers that never end", &answers);
+    with_shared_node(async |target| {
+        let (took, responses) = dribble(target, GET_ME, b"X-A: b\r\n").await;
+        assert_rejected("headers that never end", &responses);
         assert!(took < Duration::from_secs(5), "{took:?}");
     })
     .await;
@@ -61,7 +61,7 @@ async fn slowloris_headers_time_out() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn slowloris_body_times_out() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let head = format!(
             "POST /v1/messages HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}\r\n",
             target.alice
@@ -69,8 +69,8 @@ async fn slowloris_body_times_out() {
         let sized = format!("{head}Content-Length: 100000\r\n\r\n");
         let chunked = format!("{head}Transfer-Encoding: chunked\r\n\r\n");
         for (head, drop_of) in [(sized, &b" "[..]), (chunked, b"1\r\n \r\n")] {
-            let (took, answers) = dribble(target, &head, drop_of).await;
-            answers.first().refused(408);
+            let (took, responses) = dribble(target, &head, drop_of).await;
+            responses.first().error_code(408);
             assert!(took < Duration::from_secs(5), "{took:?}");
         }
     })
@@ -80,10 +80,10 @@ async fn slowloris_body_times_out() {
 /// A handler that does not read the body must not wait for it.
 #[tokio::test(flavor = "multi_thread")]
 async fn unread_slowloris_body_does_not_hold_the_connection() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let head = "POST /v1/nowhere HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100000\r\n\r\n";
-        let (took, answers) = dribble(target, head, b" ").await;
-        answers.first().refused(404);
+        let (took, responses) = dribble(target, head, b" ").await;
+        responses.first().error_code(404);
         assert!(took < Duration::from_secs(5), "{took:?}");
     })
     .await;
@@ -91,11 +91,11 @@ async fn unread_slowloris_body_does_not_hold_the_connection() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn silent_connections_are_closed() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         for bytes in
             [&b""[..], b"G", b"GET / HTTP/1.1\r\nHost: localhost\r\n", b"PRI * HTTP/2.0\r\n"]
         {
-            turned_away("half a request", &target.raw(bytes).await);
+            assert_rejected("half a request", &target.raw(bytes).await);
         }
     })
     .await;
@@ -104,7 +104,7 @@ async fn silent_connections_are_closed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn body_of_100_mb_is_rejected_early() {
     const BODY_BYTES: usize = 100 << 20;
-    attack(async |target| {
+    with_shared_node(async |target| {
         let head = format!(
             "POST /v1/messages HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}\r\n",
             target.alice
@@ -119,7 +119,7 @@ async fn body_of_100_mb_is_rejected_early() {
         }
         chunked.extend_from_slice(b"0\r\n\r\n");
         for request in [sized, chunked] {
-            assert_eq!(target.raw(&request).await.first().refused(413), "too_large");
+            assert_eq!(target.raw(&request).await.first().error_code(413), "too_large");
         }
     })
     .await;
@@ -127,25 +127,25 @@ async fn body_of_100_mb_is_rejected_early() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_million_headers_are_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let mut request = GET_ME.to_owned();
         for number in 0..1_000_000 {
             request.push_str(&format!("A{number}: b\r\n"));
         }
         request.push_str("\r\n");
-        let answers = target.raw(request.as_bytes()).await;
-        assert_eq!(answers.first().status, 431, "{answers:?}");
+        let responses = target.raw(request.as_bytes()).await;
+        assert_eq!(responses.first().status, 431, "{responses:?}");
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn oversized_header_line_is_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let long = "x".repeat(1 << 20);
         for line in [format!("X-A: {long}"), format!("{long}: a"), format!("Cookie: {long}")] {
-            let answers = target.raw(format!("{GET_ME}{line}\r\n\r\n").as_bytes()).await;
-            assert_eq!(answers.first().status, 431, "{answers:?}");
+            let responses = target.raw(format!("{GET_ME}{line}\r\n\r\n").as_bytes()).await;
+            assert_eq!(responses.first().status, 431, "{responses:?}");
         }
         let request = format!("GET /{long} HTTP/1.1\r\nHost: localhost\r\n\r\n");
         let status = target.raw(request.as_bytes()).await.first().status;
@@ -156,7 +156,7 @@ async fn oversized_header_line_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn garbage_and_http_0_9_are_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let nul = format!("{GET_ME}X-A: a\0b\r\n\r\n");
         let cases: [(&str, &[u8]); 17] = [
             ("HTTP/0.9", b"GET /\r\n\r\n"),
@@ -178,7 +178,7 @@ async fn garbage_and_http_0_9_are_rejected() {
             ("a relative path", b"GET v1/me HTTP/1.1\r\nHost: localhost\r\n\r\n"),
         ];
         for (case, bytes) in cases {
-            turned_away(case, &target.raw(bytes).await);
+            assert_rejected(case, &target.raw(bytes).await);
         }
     })
     .await;
@@ -187,7 +187,7 @@ async fn garbage_and_http_0_9_are_rejected() {
 /// Ambiguous framing never yields a second request, so nothing can be smuggled past a proxy.
 #[tokio::test(flavor = "multi_thread")]
 async fn request_smuggling_finds_no_second_request() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let head = format!(
             "POST /v1/messages HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}\r\n",
             target.alice
@@ -218,7 +218,7 @@ async fn request_smuggling_finds_no_second_request() {
         for (case, framing) in framings {
             for body in [inner.to_owned(), format!("0\r\n\r\n{inner}")] {
                 let request = format!("{head}{framing}\r\n{body}");
-                turned_away(case, &target.raw(request.as_bytes()).await);
+                assert_rejected(case, &target.raw(request.as_bytes()).await);
             }
         }
     })
@@ -227,7 +227,7 @@ async fn request_smuggling_finds_no_second_request() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn malformed_chunks_are_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let head = format!(
             "POST /v1/messages HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}\r\n\
              Transfer-Encoding: chunked\r\n\r\n",
@@ -245,7 +245,7 @@ async fn malformed_chunks_are_rejected() {
             ("endless trailers", format!("2\r\n{{}}\r\n0\r\nX-A: {long}\r\n\r\n")),
         ];
         for (case, chunks) in chunks {
-            turned_away(case, &target.raw(format!("{head}{chunks}").as_bytes()).await);
+            assert_rejected(case, &target.raw(format!("{head}{chunks}").as_bytes()).await);
         }
     })
     .await;
@@ -253,17 +253,17 @@ async fn malformed_chunks_are_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pipelined_requests_each_get_a_response() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let one = "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n";
-        let answers = target.raw(one.repeat(1000).as_bytes()).await;
-        assert_eq!(answers.count(), 1000);
+        let responses = target.raw(one.repeat(1000).as_bytes()).await;
+        assert_eq!(responses.count(), 1000);
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unusual_methods_and_overrides_have_no_effect() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         for method in [
             "TRACE",
             "TRACK",
@@ -274,29 +274,34 @@ async fn unusual_methods_and_overrides_have_no_effect() {
             "get",
             "A".repeat(300).as_str(),
         ] {
-            let answer = target.call(method, "/v1/messages", &[("X-Secret", "s3cret")], None).await;
-            assert!((400..500).contains(&answer.status), "{method}: {answer:?}");
-            assert!(!answer.body.contains("s3cret"), "{method} echoes the request");
+            let response =
+                target.call(method, "/v1/messages", &[("X-Secret", "s3cret")], None).await;
+            assert!((400..500).contains(&response.status), "{method}: {response:?}");
+            assert!(!response.body.contains("s3cret"), "{method} echoes the request");
         }
         let connect = target.raw(b"CONNECT example.org:443 HTTP/1.1\r\nHost: example.org\r\n\r\n");
-        turned_away("CONNECT", &connect.await);
+        assert_rejected("CONNECT", &connect.await);
         // Method override headers are ignored.
         for header in ["X-HTTP-Method-Override", "X-HTTP-Method", "X-Method-Override"] {
             let bearer = format!("Bearer {}", target.alice);
             let headers = [("Authorization", bearer.as_str()), (header, "DELETE")];
-            let answer = target.call("GET", "/v1/me", &headers, None).await;
-            assert_eq!(answer.status, 200, "{answer:?}");
+            let response = target.call("GET", "/v1/me", &headers, None).await;
+            assert_eq!(response.status, 200, "{response:?}");
         }
-        let answer = target.get("/v1/me?_method=DELETE", &target.alice).await;
-        assert_eq!(answer.refused(400), "malformed");
-        assert_eq!(target.get("/v1/me", &target.alice).await.status, 200, "the account was not deleted");
+        let response = target.get("/v1/me?_method=DELETE", &target.alice).await;
+        assert_eq!(response.error_code(400), "malformed");
+        assert_eq!(
+            target.get("/v1/me", &target.alice).await.status,
+            200,
+            "the account was not deleted"
+        );
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn path_traversal_reaches_no_file() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let paths = [
             "/assets/..%2f..%2fetc/passwd",
             "/assets/../../../../etc/passwd",
@@ -320,10 +325,10 @@ async fn path_traversal_reaches_no_file() {
             "*",
         ];
         for path in paths {
-            let answer = target.get(path, &target.alice).await;
-            assert!((400..500).contains(&answer.status), "{path}: {answer:?}");
-            assert!(!answer.body.contains("root:"), "{path}: {answer:?}");
-            assert_eq!(answer.header("x-a"), None, "{path}");
+            let response = target.get(path, &target.alice).await;
+            assert!((400..500).contains(&response.status), "{path}: {response:?}");
+            assert!(!response.body.contains("root:"), "{path}: {response:?}");
+            assert_eq!(response.header("x-a"), None, "{path}");
         }
     })
     .await;
@@ -331,13 +336,13 @@ async fn path_traversal_reaches_no_file() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn percent_encoding_in_paths_and_queries_is_validated() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         for path in
             ["/v1/channels/%", "/v1/channels/%zz", "/v1/channels/%ff", "/v1/users?limit=%31%00"]
         {
-            let answer = target.get(path, &target.alice).await;
-            assert!(matches!(answer.status, 400 | 404), "{path}: {answer:?}");
-            answer.refused(answer.status);
+            let response = target.get(path, &target.alice).await;
+            assert!(matches!(response.status, 400 | 404), "{path}: {response:?}");
+            response.error_code(response.status);
         }
     })
     .await;
@@ -345,7 +350,7 @@ async fn percent_encoding_in_paths_and_queries_is_validated() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn range_abuse_is_ignored() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let many = (0..2000).map(|n| format!("{n}-")).collect::<Vec<_>>().join(",");
         for range in [
             "bytes=0-0",
@@ -362,8 +367,8 @@ async fn range_abuse_is_ignored() {
                 ];
                 let headers: Vec<_> =
                     headers.iter().map(|(name, value)| (*name, value.as_str())).collect();
-                let answer = target.call("GET", path, &headers, None).await;
-                assert_eq!(answer.status, 200, "{range}: {answer:?}");
+                let response = target.call("GET", path, &headers, None).await;
+                assert_eq!(response.status, 200, "{range}: {response:?}");
             }
         }
     })
@@ -372,7 +377,7 @@ async fn range_abuse_is_ignored() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_encoded_body_is_not_decoded() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         for coding in ["gzip", "deflate", "br", "zstd"] {
             let headers = [
                 ("Authorization", format!("Bearer {}", target.alice)),
@@ -388,7 +393,7 @@ async fn an_encoded_body_is_not_decoded() {
             let mut request =
                 format!("{request}Content-Length: {}\r\n\r\n", bomb.len()).into_bytes();
             request.extend_from_slice(bomb);
-            assert_eq!(target.raw(&request).await.first().refused(415), "encoding_unknown");
+            assert_eq!(target.raw(&request).await.first().error_code(415), "encoding_unknown");
         }
     })
     .await;
@@ -396,7 +401,7 @@ async fn an_encoded_body_is_not_decoded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unusual_api_header_values_are_validated() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let bearer = format!("Bearer {}", target.alice);
         let number = "18446744073709551615";
         let cases = [
@@ -413,22 +418,22 @@ async fn unusual_api_header_values_are_validated() {
         ];
         for (name, value, status) in cases {
             let headers = [("Authorization", bearer.as_str()), (name, value)];
-            let answer = target.call("GET", "/v1/me", &headers, None).await;
-            assert_eq!(answer.status, status, "{name}: {value}: {answer:?}");
+            let response = target.call("GET", "/v1/me", &headers, None).await;
+            assert_eq!(response.status, status, "{name}: {value}: {response:?}");
         }
         let headers = [
             ("Authorization", bearer.as_str()),
             ("Holdfast-Min-Index", number),
             ("Holdfast-Timeout-Ms", "50"),
         ];
-        target.call("GET", "/v1/me", &headers, None).await.refused(503);
+        target.call("GET", "/v1/me", &headers, None).await.error_code(503);
         let body = json!({"to": "@bob", "text": "a"});
         for key in
             ["x".repeat(10_000).as_str(), "\u{fc}", "0", "00000000-0000-0000-0000-000000000000"]
         {
             let headers = [("Authorization", bearer.as_str()), ("Idempotency-Key", key)];
-            let answer = target.call("POST", "/v1/messages", &headers, Some(&body)).await;
-            assert_eq!(answer.refused(400), "request_id_malformed");
+            let response = target.call("POST", "/v1/messages", &headers, Some(&body)).await;
+            assert_eq!(response.error_code(400), "request_id_malformed");
         }
     })
     .await;
@@ -453,8 +458,11 @@ async fn tls_port_accepts_only_tls() {
         ("garbage", &[0xa5; 4096]),
     ];
     for (case, bytes) in cases {
-        let answers = crate::wire::exchange(address, bytes).await;
-        assert!(!String::from_utf8_lossy(&answers.0).contains("HTTP/1.1 2"), "{case}: {answers:?}");
+        let responses = crate::raw_client::exchange(address, bytes).await;
+        assert!(
+            !String::from_utf8_lossy(&responses.0).contains("HTTP/1.1 2"),
+            "{case}: {responses:?}"
+        );
     }
     let mut open = connect(address).await;
     open.write_all(hello).await.unwrap();

@@ -9,8 +9,8 @@ use tokio::{
 };
 
 use crate::{
-    target::{Target, attack},
-    wire::{connect, soon},
+    raw_client::{connect, soon},
+    target::{Target, with_shared_node},
 };
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -60,7 +60,7 @@ async fn ends(target: &Target, frames: &[u8]) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn http2_rapid_reset_ends_the_connection() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let flood: Vec<u8> = streams(20_000)
             .flat_map(|stream| {
                 let open = frame(HEADERS, END_STREAM | END_HEADERS, stream, GET);
@@ -75,7 +75,7 @@ async fn http2_rapid_reset_ends_the_connection() {
 /// Resets that the node itself must send count as well.
 #[tokio::test(flavor = "multi_thread")]
 async fn http2_made_you_reset_ends_the_connection() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let flood: Vec<u8> = streams(20_000)
             .flat_map(|stream| {
                 let open = frame(HEADERS, END_STREAM | END_HEADERS, stream, GET);
@@ -89,7 +89,7 @@ async fn http2_made_you_reset_ends_the_connection() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn http2_continuation_flood_ends_the_connection() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let mut flood = frame(HEADERS, END_STREAM, 1, GET);
         for _ in 0..20_000 {
             flood.extend(frame(CONTINUATION, 0, 1, b"\x00\x01a\x01b"));
@@ -105,7 +105,7 @@ async fn http2_continuation_flood_ends_the_connection() {
 /// A 4 KiB header that is added to the HPACK table once and referenced ten thousand times.
 #[tokio::test(flavor = "multi_thread")]
 async fn http2_header_bomb_is_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let mut block = GET.to_vec();
         block.extend_from_slice(b"\x40\x01a\x7f\x81\x1e");
         block.extend_from_slice(&[b'x'; 4000]);
@@ -119,7 +119,7 @@ async fn http2_header_bomb_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn http2_floods_of_small_frames_are_survived() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let floods = [
             ("pings", frame(PING, 0, 0, &[0; 8])),
             ("settings", frame(SETTINGS, 0, 0, b"\x00\x04\x00\x00\xff\xff")),
@@ -139,7 +139,7 @@ async fn http2_floods_of_small_frames_are_survived() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn http2_frames_that_break_the_protocol_end_the_connection() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let open = frame(HEADERS, END_HEADERS, 1, GET);
         let cases = [
             ("an oversize frame", frame(DATA, 0, 1, &[0; 20_000])),
@@ -168,7 +168,7 @@ async fn http2_frames_that_break_the_protocol_end_the_connection() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unresponsive_http2_connections_are_closed() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let mut silent = connect(target.address).await;
         silent.write_all(PREFACE).await.unwrap();
         let mut rest = Vec::new();
@@ -188,7 +188,7 @@ async fn next_frame(from: &mut TcpStream) -> io::Result<(u8, u8, Vec<u8>)> {
 }
 
 /// Reads the body of the next response, acknowledging pings meanwhile.
-async fn next_answer(client: &mut TcpStream) -> io::Result<String> {
+async fn next_response(client: &mut TcpStream) -> io::Result<String> {
     const ACK: u8 = 1;
     let mut body = Vec::new();
     loop {
@@ -207,7 +207,7 @@ async fn next_answer(client: &mut TcpStream) -> io::Result<String> {
 /// A connection with occasional requests stays open; one that only acknowledges pings is idle.
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_http2_connections_are_closed() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let mut client = connect(target.address).await;
         client.write_all(&[PREFACE, &frame(SETTINGS, 0, 0, b"")].concat()).await.unwrap();
         let mut pause = interval(Duration::from_millis(300));
@@ -215,16 +215,16 @@ async fn idle_http2_connections_are_closed() {
             pause.tick().await;
             let get = frame(HEADERS, END_STREAM | END_HEADERS, stream, GET);
             client.write_all(&get).await.unwrap();
-            assert_ne!(soon("a response", next_answer(&mut client)).await.unwrap(), "");
+            assert_ne!(soon("a response", next_response(&mut client)).await.unwrap(), "");
         }
-        soon("the end of the connection", next_answer(&mut client)).await.unwrap_err();
+        soon("the end of the connection", next_response(&mut client)).await.unwrap_err();
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn http2_requests_with_too_many_headers_are_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let mut client = connect(target.address).await;
         client.write_all(&[PREFACE, &frame(SETTINGS, 0, 0, b"")].concat()).await.unwrap();
         let cases: [(&[u8], bool); 2] =
@@ -233,8 +233,8 @@ async fn http2_requests_with_too_many_headers_are_rejected() {
             let block = [GET, &header.repeat(65)].concat();
             let get = frame(HEADERS, END_STREAM | END_HEADERS, stream, &block);
             client.write_all(&get).await.unwrap();
-            let answer = soon("a response", next_answer(&mut client)).await.unwrap();
-            assert_eq!(answer.contains("\"too_many_headers\""), is_refused, "{answer}");
+            let response = soon("a response", next_response(&mut client)).await.unwrap();
+            assert_eq!(response.contains("\"too_many_headers\""), is_refused, "{response}");
         }
     })
     .await;

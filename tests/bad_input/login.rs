@@ -9,9 +9,9 @@ use std::{
 use serde_json::{Value, json};
 use tests::cluster::PASSWORD;
 
-use crate::target::{Target, attack};
+use crate::target::{Target, with_shared_node};
 
-async fn login(target: &Target, name: &str, password: &str) -> crate::wire::Answer {
+async fn login(target: &Target, name: &str, password: &str) -> crate::raw_client::RawResponse {
     let body = json!({"name": name, "password": password});
     target.call("POST", "/v1/login", &[], Some(&body)).await
 }
@@ -35,45 +35,45 @@ async fn login_does_not_allow_user_enumeration() {
     const LOGINS: usize = 10;
     let target = Target::start(UNTHROTTLED).await;
     let wrong = login(&target, "alice", "wrong password").await;
-    assert_eq!(wrong.refused(401), "bad_credentials");
+    assert_eq!(wrong.error_code(401), "bad_credentials");
     let mut costs = Vec::new();
     for name in ["alice", "nobody", "n\u{f6} name at all"] {
         let before = ticks_of(&target);
         for _ in 0..LOGINS {
-            let answer = login(&target, name, "wrong password").await;
-            assert_eq!((answer.status, &answer.body), (wrong.status, &wrong.body), "{name}");
-            let names = |answer: &crate::wire::Answer| -> BTreeSet<String> {
-                answer.headers.iter().map(|(name, _)| name.clone()).collect()
+            let response = login(&target, name, "wrong password").await;
+            assert_eq!((response.status, &response.body), (wrong.status, &wrong.body), "{name}");
+            let names = |response: &crate::raw_client::RawResponse| -> BTreeSet<String> {
+                response.headers.iter().map(|(name, _)| name.clone()).collect()
             };
-            assert_eq!(names(&answer), names(&wrong), "{name}");
+            assert_eq!(names(&response), names(&wrong), "{name}");
         }
         costs.push(ticks_of(&target) - before);
     }
     let (least, most) = (costs.iter().min().unwrap(), costs.iter().max().unwrap());
     assert!(*least * 2 >= *most, "CPU time differs between the usernames: {costs:?} ticks");
-    target.serves_on().await;
+    target.assert_still_serving().await;
 }
 
 /// The rate limit responds identically for existing and unknown usernames.
 #[tokio::test(flavor = "multi_thread")]
 async fn rate_limit_does_not_allow_user_enumeration() {
     let target = Target::start("[limits]\nfailed_logins_per_name = 3\n").await;
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     for name in ["alice", "nobody"] {
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for _ in 0..5 {
-            let answer = login(&target, name, "wrong password").await;
-            answers.push((answer.status, answer.refused(answer.status)));
+            let response = login(&target, name, "wrong password").await;
+            responses.push((response.status, response.error_code(response.status)));
         }
-        assert_eq!(answers[0].0, 401, "{answers:?}");
-        assert_eq!(answers[4].0, 429, "{answers:?}");
-        told.push(answers);
+        assert_eq!(responses[0].0, 401, "{responses:?}");
+        assert_eq!(responses[4].0, 429, "{responses:?}");
+        reported.push(responses);
     }
-    assert_eq!(told[0], told[1]);
+    assert_eq!(reported[0], reported[1]);
     // The correct password is rate limited too; otherwise a 429 would reveal that a guess was wrong.
-    login(&target, "alice", PASSWORD).await.refused(429);
+    login(&target, "alice", PASSWORD).await.error_code(429);
     assert_eq!(target.get("/v1/me", &target.alice).await.status, 200, "her session still works");
-    target.serves_on().await;
+    target.assert_still_serving().await;
 }
 
 /// Logins beyond the hashing queue get 429 immediately, while other users keep sending.
@@ -97,25 +97,25 @@ async fn login_flood_is_rejected_while_sends_continue() {
         }
         slowest
     };
-    let (answers, slowest) = tokio::join!(flood, sends);
-    let mut turned_away = 0;
-    for answer in &answers {
-        if answer.status == 429 {
-            assert_eq!(answer.refused(429), "too_fast");
-            assert_eq!(answer.header("retry-after"), Some("1"));
-            turned_away += 1;
+    let (responses, slowest) = tokio::join!(flood, sends);
+    let mut rejected = 0;
+    for response in &responses {
+        if response.status == 429 {
+            assert_eq!(response.error_code(429), "too_fast");
+            assert_eq!(response.header("retry-after"), Some("1"));
+            rejected += 1;
         } else {
-            assert_eq!(answer.refused(401), "bad_credentials");
+            assert_eq!(response.error_code(401), "bad_credentials");
         }
     }
-    assert!(turned_away > 0 && turned_away < LOGINS, "{turned_away} of {LOGINS}");
+    assert!(rejected > 0 && rejected < LOGINS, "{rejected} of {LOGINS}");
     assert!(slowest < Duration::from_secs(5), "{slowest:?}");
-    target.serves_on().await;
+    target.assert_still_serving().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_tokens_are_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let token = &target.alice;
         let (short, long) = (token.split_at(42).0, format!("{token}A"));
         let swapped: String = token
@@ -140,13 +140,13 @@ async fn invalid_tokens_are_rejected() {
             "Bearer ' or 1=1 --".to_owned(),
         ];
         for header in headers {
-            let answer = target.call("GET", "/v1/me", &[("Authorization", &header)], None).await;
-            let code = answer.refused(401);
+            let response = target.call("GET", "/v1/me", &[("Authorization", &header)], None).await;
+            let code = response.error_code(401);
             assert!(
                 matches!(code.as_str(), "unauthenticated" | "session_ended"),
                 "{header}: {code}"
             );
-            assert_eq!(answer.header("www-authenticate"), Some("Bearer"));
+            assert_eq!(response.header("www-authenticate"), Some("Bearer"));
         }
     })
     .await;
@@ -154,31 +154,31 @@ async fn invalid_tokens_are_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn token_in_a_url_or_cookie_does_not_authenticate() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let token = &target.alice;
         for name in ["token", "access_token", "authorization", "bearer", "key"] {
-            let answer = target.call("GET", &format!("/v1/me?{name}={token}"), &[], None).await;
-            assert!(matches!(answer.status, 400 | 401), "{answer:?}");
-            answer.refused(answer.status);
+            let response = target.call("GET", &format!("/v1/me?{name}={token}"), &[], None).await;
+            assert!(matches!(response.status, 400 | 401), "{response:?}");
+            response.error_code(response.status);
         }
         for cookie in [format!("__Host-holdfast={token}"), format!("token={token}")] {
             let headers = [("Cookie", cookie.as_str()), ("Sec-Fetch-Site", "same-origin")];
-            target.call("GET", "/v1/me", &headers, None).await.refused(401);
+            target.call("GET", "/v1/me", &headers, None).await.error_code(401);
             let body = json!({"to": "@bob", "text": "a"});
-            target.call("POST", "/v1/messages", &headers, Some(&body)).await.refused(401);
+            target.call("POST", "/v1/messages", &headers, Some(&body)).await.error_code(401);
         }
         let user_info = format!("http://{token}@{}/v1/me", target.address);
-        let answer = target.call("GET", &user_info, &[], None).await;
-        assert!(matches!(answer.status, 400 | 401), "{answer:?}");
+        let response = target.call("GET", &user_info, &[], None).await;
+        assert!(matches!(response.status, 400 | 401), "{response:?}");
         let twice = [("Authorization", "Bearer x"), ("Authorization", &format!("Bearer {token}"))];
-        target.call("GET", "/v1/me", &twice, None).await.refused(401);
+        target.call("GET", "/v1/me", &twice, None).await.error_code(401);
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn revoked_token_is_rejected_on_every_route() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let opened = login(target, "bob", PASSWORD).await.json();
         let token = opened["token"].as_str().unwrap();
         assert_eq!(target.get("/v1/me", token).await.status, 200);
@@ -195,10 +195,14 @@ async fn revoked_token_is_rejected_on_every_route() {
             let bearer = format!("Bearer {token}");
             let body = json!({"to": "@alice", "text": "a"});
             let headers = [("Authorization", bearer.as_str())];
-            let answer = target.call(method, path, &headers, Some(&body)).await;
-            assert_eq!(answer.refused(401), "session_ended", "{method} {path}");
+            let response = target.call(method, path, &headers, Some(&body)).await;
+            assert_eq!(response.error_code(401), "session_ended", "{method} {path}");
         }
-        assert_eq!(target.get("/v1/me", &target.bob).await.status, 200, "the other session still works");
+        assert_eq!(
+            target.get("/v1/me", &target.bob).await.status,
+            200,
+            "the other session still works"
+        );
     })
     .await;
 }
@@ -206,25 +210,28 @@ async fn revoked_token_is_rejected_on_every_route() {
 /// Other users' resources appear not to exist.
 #[tokio::test(flavor = "multi_thread")]
 async fn token_gives_no_access_to_other_users_data() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let sent = target.send(&target.owner, "@alice", "between us").await.json();
         let id = sent["id"].as_str().unwrap();
         let bob = &target.bob;
-        target.get(&format!("/v1/messages/{id}"), bob).await.refused(404);
+        target.get(&format!("/v1/messages/{id}"), bob).await.error_code(404);
         let bearer = format!("Bearer {bob}");
         let headers = [("Authorization", bearer.as_str())];
         let path = format!("/v1/messages/{id}");
-        target.call("PATCH", &path, &headers, Some(&json!({"text": "forged"}))).await.refused(404);
-        target.call("DELETE", &path, &headers, None).await.refused(404);
+        target
+            .call("PATCH", &path, &headers, Some(&json!({"text": "forged"})))
+            .await
+            .error_code(404);
+        target.call("DELETE", &path, &headers, None).await.error_code(404);
         let reply = json!({"to": "@alice", "text": "a", "reply_to": id});
-        let answer = target.post("/v1/messages", bob, &reply).await;
-        assert_eq!(answer.refused(422), "reply_unknown");
+        let response = target.post("/v1/messages", bob, &reply).await;
+        assert_eq!(response.error_code(422), "reply_unknown");
 
         let sessions = target.get("/v1/me/sessions", &target.alice).await.json();
         let session = sessions["items"][0]["id"].as_str().unwrap().to_owned();
         let path = format!("/v1/me/sessions/{session}");
         assert_eq!(
-            target.call("DELETE", &path, &headers, None).await.refused(404),
+            target.call("DELETE", &path, &headers, None).await.error_code(404),
             "no_such_session"
         );
         assert_eq!(target.get("/v1/me", &target.alice).await.status, 200);
@@ -237,12 +244,12 @@ async fn token_gives_no_access_to_other_users_data() {
             "/v1/channels/private/messages",
             "/v1/channels/private/members",
         ] {
-            target.get(path, bob).await.refused(404);
+            target.get(path, bob).await.error_code(404);
         }
-        target.post("/v1/channels/private/join", bob, &Value::Null).await.refused(404);
-        assert_eq!(target.send(bob, "#private", "a").await.refused(404), "no_such_channel");
+        target.post("/v1/channels/private/join", bob, &Value::Null).await.error_code(404);
+        assert_eq!(target.send(bob, "#private", "a").await.error_code(404), "no_such_channel");
         let body = json!({"user": "bob"});
-        target.post("/v1/channels/private/invites", bob, &body).await.refused(404);
+        target.post("/v1/channels/private/invites", bob, &body).await.error_code(404);
         let listed = target.get("/v1/channels", bob).await;
         assert!(!listed.body.contains("\"private\","), "{listed:?}");
     })

@@ -2,33 +2,33 @@
 //! connection, and the node keeps serving.
 //!
 //! - `target`: the node under test, and the checks that run after every test
-//! - `wire`: a raw TCP client
+//! - `raw_client`: a raw TCP client
 //! - `http`, `http2`, `request`, `websocket`: the API's protocols and encodings
 //! - `origin`: cross-site requests from browsers
 //! - `content`: names and message bodies
-//! - `protocol`: request ids, ordering, sessions
+//! - `idempotency`: request ids, ordering, sessions
 //! - `login`: passwords and tokens
 //! - `secrets`: secrets in the node's log
 //! - `terminal`: escape sequences in `chatctl` output
 //! - `peers`: the peer port
-//! - `parsers`: mutated requests
+//! - `mutated_requests`: mutated requests
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
 mod content;
 mod http;
 mod http2;
+mod idempotency;
 mod login;
+mod mutated_requests;
 mod origin;
-mod parsers;
 mod peers;
-mod protocol;
+mod raw_client;
 mod request;
 mod secrets;
 mod target;
 mod terminal;
 mod websocket;
-mod wire;
 
 use tests::cluster::Programs;
 

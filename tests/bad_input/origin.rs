@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 use tests::cluster::PASSWORD;
 
 use crate::{
-    target::{Target, attack},
-    wire::Answer,
+    raw_client::RawResponse,
+    target::{Target, with_shared_node},
 };
 
 const FOREIGN: &str = "https://evil.example";
@@ -14,8 +14,8 @@ const FOREIGN: &str = "https://evil.example";
 async fn cookie(target: &Target) -> String {
     let headers = [("Sec-Fetch-Site", "same-origin")];
     let body = json!({"name": "bob", "password": PASSWORD});
-    let answer = target.call("POST", "/v1/login", &headers, Some(&body)).await;
-    let set = answer.header("set-cookie").unwrap_or_else(|| panic!("{answer:?}"));
+    let response = target.call("POST", "/v1/login", &headers, Some(&body)).await;
+    let set = response.header("set-cookie").unwrap_or_else(|| panic!("{response:?}"));
     for attribute in ["Path=/", "Secure", "HttpOnly", "SameSite=Strict"] {
         assert!(set.contains(attribute), "{set}");
     }
@@ -24,14 +24,14 @@ async fn cookie(target: &Target) -> String {
 
 /// Asserts that no other origin may read this response.
 #[track_caller]
-fn unreadable(answer: &Answer) {
-    assert_eq!(answer.header("access-control-allow-origin"), None, "{answer:?}");
-    assert_eq!(answer.header("access-control-allow-credentials"), None, "{answer:?}");
+fn unreadable(response: &RawResponse) {
+    assert_eq!(response.header("access-control-allow-origin"), None, "{response:?}");
+    assert_eq!(response.header("access-control-allow-credentials"), None, "{response:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn foreign_host_is_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let port = target.address.port();
         let rebound = format!("evil.example:{port}");
         let hosts = [
@@ -54,9 +54,9 @@ async fn foreign_host_is_rejected() {
             for path in ["/", "/assets/main.js", "/v1/me", "/healthz", "/v1/nowhere"] {
                 let bearer = format!("Bearer {}", target.alice);
                 let headers = [("Host", host), ("Authorization", bearer.as_str())];
-                let answer = target.call("GET", path, &headers, None).await;
-                assert!(matches!(answer.status, 400 | 403), "{host:?} {path}: {answer:?}");
-                unreadable(&answer);
+                let response = target.call("GET", path, &headers, None).await;
+                assert!(matches!(response.status, 400 | 403), "{host:?} {path}: {response:?}");
+                unreadable(&response);
             }
         }
         let none = target.raw(b"GET /healthz HTTP/1.1\r\nConnection: close\r\n\r\n").await;
@@ -64,11 +64,11 @@ async fn foreign_host_is_rejected() {
         let two = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\nHost: evil.example\r\nConnection: close\r\n\r\n";
         assert_eq!(target.raw(two).await.first().status, 400);
         let url = "http://evil.example/healthz";
-        let answer = target.call("GET", url, &[("Host", "localhost")], None).await;
-        assert_eq!(answer.refused(403), "unknown_host");
+        let response = target.call("GET", url, &[("Host", "localhost")], None).await;
+        assert_eq!(response.error_code(403), "unknown_host");
         for host in ["localhost", "LOCALHOST", &format!("127.0.0.1:{port}"), "[::1]"] {
-            let answer = target.call("GET", "/healthz", &[("Host", host)], None).await;
-            assert_eq!(answer.status, 200, "{host}: {answer:?}");
+            let response = target.call("GET", "/healthz", &[("Host", host)], None).await;
+            assert_eq!(response.status, 200, "{host}: {response:?}");
         }
     })
     .await;
@@ -76,7 +76,7 @@ async fn foreign_host_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn websocket_from_a_foreign_origin_is_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let own = format!("http://{}", target.address);
         let upgrade = [
             ("Upgrade", "websocket"),
@@ -107,9 +107,9 @@ async fn websocket_from_a_foreign_origin_is_rejected() {
             &format!("{own}/path"),
         ];
         for origin in foreign {
-            let answer = open(Some(origin)).await;
-            assert_eq!(answer.refused(403), "foreign_origin", "{origin}");
-            unreadable(&answer);
+            let response = open(Some(origin)).await;
+            assert_eq!(response.error_code(403), "foreign_origin", "{origin}");
+            unreadable(&response);
         }
         // The node's own origin is allowed, and non-browser clients send no origin.
         for origin in [Some(own.as_str()), None] {
@@ -121,7 +121,7 @@ async fn websocket_from_a_foreign_origin_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cors_preflight_from_a_foreign_origin_is_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         for origin in [FOREIGN, "null", "http://localhost:1"] {
             for path in ["/v1/messages", "/v1/me", "/v1/token", "/v1/login", "/v1/nowhere"] {
                 let headers = [
@@ -129,9 +129,9 @@ async fn cors_preflight_from_a_foreign_origin_is_rejected() {
                     ("Access-Control-Request-Method", "POST"),
                     ("Access-Control-Request-Headers", "authorization"),
                 ];
-                let answer = target.call("OPTIONS", path, &headers, None).await;
-                assert_eq!(answer.refused(403), "foreign_origin");
-                unreadable(&answer);
+                let response = target.call("OPTIONS", path, &headers, None).await;
+                assert_eq!(response.error_code(403), "foreign_origin");
+                unreadable(&response);
             }
             let bearer = format!("Bearer {}", target.alice);
             let headers = [("Origin", origin), ("Authorization", bearer.as_str())];
@@ -139,10 +139,10 @@ async fn cors_preflight_from_a_foreign_origin_is_rejected() {
         }
         let own = format!("http://{}", target.address);
         let headers = [("Origin", own.as_str()), ("Access-Control-Request-Method", "POST")];
-        let answer = target.call("OPTIONS", "/v1/messages", &headers, None).await;
-        assert_eq!(answer.status, 204, "{answer:?}");
-        assert_eq!(answer.header("access-control-allow-origin"), Some(own.as_str()));
-        assert_eq!(answer.header("access-control-allow-credentials"), None);
+        let response = target.call("OPTIONS", "/v1/messages", &headers, None).await;
+        assert_eq!(response.status, 204, "{response:?}");
+        assert_eq!(response.header("access-control-allow-origin"), Some(own.as_str()));
+        assert_eq!(response.header("access-control-allow-credentials"), None);
     })
     .await;
 }
@@ -150,7 +150,7 @@ async fn cors_preflight_from_a_foreign_origin_is_rejected() {
 /// The cookie works only for `POST /v1/token`, and only from the node's own web client.
 #[tokio::test(flavor = "multi_thread")]
 async fn csrf_form_post_with_the_cookie_does_nothing() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let cookie = cookie(target).await;
         let own = format!("http://{}", target.address);
         let post = async |path: &str, marks: &[(&str, &str)], body: &str| {
@@ -177,26 +177,27 @@ async fn csrf_form_post_with_the_cookie_does_nothing() {
             let status = if is_foreign { 403 } else { 401 };
             for kind in [form, text] {
                 let marks = [marks, &kind].concat();
-                post("/v1/token", &marks, "").await.refused(status);
+                post("/v1/token", &marks, "").await.error_code(status);
                 let body = json!({"to": "@owner", "text": "forged"}).to_string();
-                post("/v1/messages", &marks, &body).await.refused(status);
-                post("/v1/messages", &marks, "to=%40owner&text=forged").await.refused(status);
-                post("/v1/logout", &marks, "").await.refused(status);
-                post("/v1/channels/general/leave", &marks, "").await.refused(status);
+                post("/v1/messages", &marks, &body).await.error_code(status);
+                post("/v1/messages", &marks, "to=%40owner&text=forged").await.error_code(status);
+                post("/v1/logout", &marks, "").await.error_code(status);
+                post("/v1/channels/general/leave", &marks, "").await.error_code(status);
             }
             // No other site can log a browser in as another user, or make it register an account.
             let body = json!({"name": "alice", "password": PASSWORD}).to_string();
-            let answer = target.call_raw("POST", "/v1/login", marks, body.as_bytes()).await;
-            assert_eq!(answer.header("set-cookie"), None, "{marks:?}: {answer:?}");
+            let response = target.call_raw("POST", "/v1/login", marks, body.as_bytes()).await;
+            assert_eq!(response.header("set-cookie"), None, "{marks:?}: {response:?}");
             if is_foreign {
-                assert_eq!(answer.refused(403), "foreign_origin");
+                assert_eq!(response.error_code(403), "foreign_origin");
                 let body = json!({"name": "mallory", "password": PASSWORD}).to_string();
-                let answer = target.call_raw("POST", "/v1/register", marks, body.as_bytes()).await;
-                assert_eq!(answer.refused(403), "foreign_origin");
+                let response =
+                    target.call_raw("POST", "/v1/register", marks, body.as_bytes()).await;
+                assert_eq!(response.error_code(403), "foreign_origin");
             }
         }
         for path in ["/v1/messages", "/v1/logout"] {
-            post(path, &[("Sec-Fetch-Site", "same-origin")], "").await.refused(401);
+            post(path, &[("Sec-Fetch-Site", "same-origin")], "").await.error_code(401);
         }
         let opened = post("/v1/token", &[("Sec-Fetch-Site", "same-origin")], "").await;
         assert_eq!(opened.status, 200, "{opened:?}");
@@ -209,7 +210,7 @@ async fn csrf_form_post_with_the_cookie_does_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_cookies_are_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let cookie = cookie(target).await;
         let token = cookie.split_once('=').unwrap().1;
         let doubled = format!("{cookie}; __Host-holdfast=x");
@@ -227,13 +228,13 @@ async fn invalid_cookies_are_rejected() {
         ];
         for cookie in wrong {
             let headers = [("Cookie", cookie), ("Sec-Fetch-Site", "same-origin")];
-            let answer = target.call("POST", "/v1/token", &headers, None).await;
-            answer.refused(401);
+            let response = target.call("POST", "/v1/token", &headers, None).await;
+            response.error_code(401);
         }
         // With two cookies of the same name, at most one is used and the node does not crash.
         let headers = [("Cookie", doubled.as_str()), ("Sec-Fetch-Site", "same-origin")];
-        let answer = target.call("POST", "/v1/token", &headers, None).await;
-        assert!(matches!(answer.status, 200 | 401), "{answer:?}");
+        let response = target.call("POST", "/v1/token", &headers, None).await;
+        assert!(matches!(response.status, 200 | 401), "{response:?}");
     })
     .await;
 }

@@ -78,7 +78,11 @@ async fn random_datagrams_and_malformed_initials_do_not_disrupt_a_cluster() {
     let spoken = speaker.stop().await;
     assert!(spoken.unknown.is_empty(), "{:?}", spoken.unknown);
     let after = cluster.converged(&owner).await;
-    assert_eq!((before.leader, before.term), (after.leader, after.term), "the leader did not change");
+    assert_eq!(
+        (before.leader, before.term),
+        (after.leader, after.term),
+        "the leader did not change"
+    );
     assert_eq!(pids, cluster.ids().into_iter().map(|id| cluster.pid(id)).collect::<Vec<_>>());
     check_promises(&whole_history(&owner, &"#general".parse().unwrap()).await, &[spoken]);
     for id in cluster.ids() {

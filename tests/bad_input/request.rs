@@ -2,11 +2,11 @@
 
 use serde_json::json;
 
-use crate::target::attack;
+use crate::target::with_shared_node;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_json_is_malformed() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let bodies = [
             "",
             " ",
@@ -33,8 +33,8 @@ async fn bad_json_is_malformed() {
             "<message to='@bob'>a</message>",
         ];
         for body in bodies {
-            let answer = target.post_raw("/v1/messages", &target.alice, body.as_bytes()).await;
-            assert_eq!(answer.refused(400), "malformed", "{body}");
+            let response = target.post_raw("/v1/messages", &target.alice, body.as_bytes()).await;
+            assert_eq!(response.error_code(400), "malformed", "{body}");
         }
     })
     .await;
@@ -42,7 +42,7 @@ async fn bad_json_is_malformed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deeply_nested_json_is_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let deep = [
             "[".repeat(100_000),
             "{\"a\":".repeat(20_000),
@@ -51,8 +51,8 @@ async fn deeply_nested_json_is_rejected() {
         ];
         for body in deep {
             for path in ["/v1/messages", "/v1/login", "/v1/channels"] {
-                let answer = target.post_raw(path, &target.alice, body.as_bytes()).await;
-                assert_eq!(answer.refused(400), "malformed");
+                let response = target.post_raw(path, &target.alice, body.as_bytes()).await;
+                assert_eq!(response.error_code(400), "malformed");
             }
         }
     })
@@ -61,39 +61,39 @@ async fn deeply_nested_json_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn huge_numbers_are_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let digits = "9".repeat(100_000);
         let numbers = ["-1", "1e999", "-0.5", "0.5", "1e-3", "18446744073709551616", &digits];
         for number in numbers {
             let body = format!(r#"{{"upto":{number}}}"#);
-            let answer =
+            let response =
                 target.post_raw("/v1/channels/general/read", &target.alice, body.as_bytes()).await;
-            assert_eq!(answer.refused(400), "malformed", "{number}");
+            assert_eq!(response.error_code(400), "malformed", "{number}");
             let body = format!(r##"{{"to":"#general","text":"a","reply_to":{number}}}"##);
-            let answer = target.post_raw("/v1/messages", &target.alice, body.as_bytes()).await;
-            assert_eq!(answer.refused(400), "malformed", "{number}");
+            let response = target.post_raw("/v1/messages", &target.alice, body.as_bytes()).await;
+            assert_eq!(response.error_code(400), "malformed", "{number}");
         }
         for id in ["", "-1", "+1", " 1", "1.0", "0x1", "18446744073709551616", "\u{661}"] {
             let body = json!({"to": "#general", "text": "a", "reply_to": id});
-            let answer = target.post("/v1/messages", &target.alice, &body).await;
-            assert!(matches!(answer.status, 400 | 422), "{id:?}: {answer:?}");
-            answer.refused(answer.status);
+            let response = target.post("/v1/messages", &target.alice, &body).await;
+            assert!(matches!(response.status, 400 | 422), "{id:?}: {response:?}");
+            response.error_code(response.status);
         }
         let largest = u64::MAX.to_string();
         let body = json!({"to": "#general", "text": "a", "reply_to": largest});
-        let answer = target.post("/v1/messages", &target.alice, &body).await;
-        answer.refused(answer.status);
+        let response = target.post("/v1/messages", &target.alice, &body).await;
+        response.error_code(response.status);
         // A position past the end may be clamped to the end.
         let mark = json!({"upto": u64::MAX});
-        let answer = target.post("/v1/channels/general/read", &target.alice, &mark).await;
-        assert!(matches!(answer.status, 204 | 422), "{answer:?}");
+        let response = target.post("/v1/channels/general/read", &target.alice, &mark).await;
+        assert!(matches!(response.status, 204 | 422), "{response:?}");
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn huge_numbers_in_a_query_are_validated() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let history = "/v1/channels/general/messages";
         for (query, status) in [
             ("limit=0", 422),
@@ -111,14 +111,14 @@ async fn huge_numbers_in_a_query_are_validated() {
             ("before=1&after=1", 400),
             ("colour=red", 400),
         ] {
-            let answer = target.get(&format!("{history}?{query}"), &target.alice).await;
-            assert_eq!(answer.status, status, "{query}: {answer:?}");
+            let response = target.get(&format!("{history}?{query}"), &target.alice).await;
+            assert_eq!(response.status, status, "{query}: {response:?}");
             if status != 200 {
-                answer.refused(status);
+                response.error_code(status);
             }
         }
         for id in ["0", "18446744073709551615", "18446744073709551616", "-1", "1e3", "x"] {
-            target.get(&format!("/v1/messages/{id}"), &target.alice).await.refused(404);
+            target.get(&format!("/v1/messages/{id}"), &target.alice).await.error_code(404);
         }
         let after = target.get("/v1/conversations?after=18446744073709551615", &target.alice).await;
         assert_eq!(after.status, 200, "{after:?}");
@@ -128,24 +128,24 @@ async fn huge_numbers_in_a_query_are_validated() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn duplicate_keys_are_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         for body in [
             r#"{"to":"@bob","to":"@owner","text":"a"}"#,
             r#"{"to":"@bob","text":"a","text":"b"}"#,
             r#"{"to":"@bob","text":"a","t\u0065xt":"b"}"#,
         ] {
-            let answer = target.post_raw("/v1/messages", &target.alice, body.as_bytes()).await;
-            assert_eq!(answer.refused(400), "malformed", "{body}");
+            let response = target.post_raw("/v1/messages", &target.alice, body.as_bytes()).await;
+            assert_eq!(response.error_code(400), "malformed", "{body}");
         }
         let login = r#"{"name":"alice","name":"owner","password":"x"}"#;
-        target.post_raw("/v1/login", "", login.as_bytes()).await.refused(400);
+        target.post_raw("/v1/login", "", login.as_bytes()).await.error_code(400);
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_utf_8_is_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let texts: [&[u8]; 9] = [
             b"\xff",
             b"\xc0\x80",
@@ -159,14 +159,14 @@ async fn invalid_utf_8_is_rejected() {
         ];
         for text in texts {
             let body = [br#"{"to":"@bob","text":""#, text, br#""}"#].concat();
-            let answer = target.post_raw("/v1/messages", &target.alice, &body).await;
-            assert_eq!(answer.refused(400), "malformed", "{text:?}");
+            let response = target.post_raw("/v1/messages", &target.alice, &body).await;
+            assert_eq!(response.error_code(400), "malformed", "{text:?}");
         }
         let good = r#"{"to":"@bob","text":"a"}"#;
         let marked = [b"\xef\xbb\xbf", good.as_bytes()].concat();
         let wide: Vec<u8> = good.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for body in [marked, wide] {
-            target.post_raw("/v1/messages", &target.alice, &body).await.refused(400);
+            target.post_raw("/v1/messages", &target.alice, &body).await.error_code(400);
         }
     })
     .await;
@@ -174,7 +174,7 @@ async fn invalid_utf_8_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_fields_are_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let cases = [
             ("/v1/register", json!({"name": "x", "password": "x", "role": "owner"})),
             ("/v1/login", json!({"name": "alice", "password": "x", "admin": true})),
@@ -185,8 +185,8 @@ async fn unknown_fields_are_rejected() {
             ("/v1/channels/general/read", json!({"upto": 1, "user": "bob"})),
         ];
         for (path, body) in cases {
-            let answer = target.post(path, &target.alice, &body).await;
-            assert_eq!(answer.refused(400), "malformed", "{path} {body}");
+            let response = target.post(path, &target.alice, &body).await;
+            assert_eq!(response.error_code(400), "malformed", "{path} {body}");
         }
     })
     .await;
@@ -195,7 +195,7 @@ async fn unknown_fields_are_rejected() {
 /// Bodies are always parsed as JSON, regardless of the content type.
 #[tokio::test(flavor = "multi_thread")]
 async fn non_json_body_is_rejected_with_any_content_type() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let bearer = format!("Bearer {}", target.alice);
         let parts = "--x\r\nContent-Disposition: form-data; name=\"to\"\r\n\r\n@bob\r\n--x--\r\n";
         for (kind, body) in [
@@ -208,8 +208,8 @@ async fn non_json_body_is_rejected_with_any_content_type() {
             ("", ""),
         ] {
             let headers = [("Authorization", bearer.as_str()), ("Content-Type", kind)];
-            let answer = target.call_raw("POST", "/v1/messages", &headers, body.as_bytes()).await;
-            assert_eq!(answer.refused(400), "malformed", "{kind}");
+            let response = target.call_raw("POST", "/v1/messages", &headers, body.as_bytes()).await;
+            assert_eq!(response.error_code(400), "malformed", "{kind}");
         }
     })
     .await;

@@ -4,7 +4,7 @@ use chatctl::{Client, Outgoing, Target as To};
 use serde_json::json;
 use tests::cluster::{Cluster, PASSWORD};
 
-use crate::{PROGRAMS, target::Target, websocket::Socket, wire::soon};
+use crate::{PROGRAMS, raw_client::soon, target::Target, websocket::Socket};
 
 const TRACE: &str = "[log]\nlevel = \"trace\"\n";
 const TEXT: &str = "meet me at the old harbour";
@@ -58,12 +58,12 @@ async fn cluster_trace_log_contains_no_secrets() {
 async fn trace_log_does_not_quote_rejected_input() {
     let target = Target::start(TRACE).await;
     for path in ["/v1/messages", "/v1/login"] {
-        target.post(path, &target.alice, &json!(TEXT)).await.refused(400);
-        target.post(path, &target.alice, &json!({TEXT: PASSWORD})).await.refused(400);
+        target.post(path, &target.alice, &json!(TEXT)).await.error_code(400);
+        target.post(path, &target.alice, &json!({TEXT: PASSWORD})).await.error_code(400);
     }
     for frame in [json!(TEXT), json!({"type": TEXT}), json!({"type": "send", TEXT: 1})] {
-        let mut socket = Socket::greeted(&target).await;
-        socket.say(&frame).await;
+        let mut socket = Socket::authenticated(&target).await;
+        socket.send_frame(&frame).await;
         socket.ended_with("an invalid frame", "malformed").await;
     }
     holds_none_of(&target.cluster.said(1), &[TEXT, PASSWORD, &target.alice]);

@@ -13,11 +13,11 @@ use tokio::sync::Mutex;
 
 use crate::{
     PROGRAMS,
-    wire::{self, Answer},
+    raw_client::{self, RawResponse},
 };
 
 /// Short client timeouts, so that a slow client is disconnected within a test.
-const IMPATIENT: &str = "[timing]\nhead_ms = 1000\nbody_ms = 1000\nhello_ms = 1000\n";
+const SHORT_TIMEOUTS: &str = "[timing]\nhead_ms = 1000\nbody_ms = 1000\nhello_ms = 1000\n";
 
 /// A plaintext node with three accounts and a channel.
 pub(crate) struct Target {
@@ -30,7 +30,7 @@ pub(crate) struct Target {
 }
 
 /// Runs a test against the shared node, then asserts that the node still serves requests.
-pub(crate) async fn attack(attack: impl AsyncFnOnce(&Target)) {
+pub(crate) async fn with_shared_node(test: impl AsyncFnOnce(&Target)) {
     static SHARED: Mutex<Weak<Target>> = Mutex::const_new(Weak::new());
     let mut shared = SHARED.lock().await;
     let target = match shared.upgrade() {
@@ -42,8 +42,8 @@ pub(crate) async fn attack(attack: impl AsyncFnOnce(&Target)) {
         }
     };
     drop(shared);
-    attack(&target).await;
-    target.serves_on().await;
+    test(&target).await;
+    target.assert_still_serving().await;
 }
 
 impl Target {
@@ -51,7 +51,7 @@ impl Target {
     pub(crate) async fn start(more: &str) -> Self {
         let mut cluster = Cluster::init(PROGRAMS, 1);
         cluster.serve_in_clear();
-        cluster.configure(&format!("{IMPATIENT}{more}"));
+        cluster.configure(&format!("{SHORT_TIMEOUTS}{more}"));
         cluster.spawn(1);
         cluster.ready(1).await;
         let address = cluster.url(1).trim_start_matches("http://").parse().unwrap();
@@ -74,9 +74,9 @@ impl Target {
     /// Registers an account and returns its token.
     pub(crate) async fn register(&self, name: &str, invite: Option<&str>) -> String {
         let body = json!({"name": name, "password": PASSWORD, "invite": invite});
-        let answer = self.call("POST", "/v1/register", &[], Some(&body)).await;
-        assert_eq!(answer.status, 201, "{answer:?}");
-        answer.json()["token"].as_str().unwrap().to_owned()
+        let response = self.call("POST", "/v1/register", &[], Some(&body)).await;
+        assert_eq!(response.status, 201, "{response:?}");
+        response.json()["token"].as_str().unwrap().to_owned()
     }
 
     /// Sends one request on a new connection.
@@ -86,7 +86,7 @@ impl Target {
         path: &str,
         headers: &[(&str, &str)],
         body: Option<&Value>,
-    ) -> Answer {
+    ) -> RawResponse {
         let body = body.map(Value::to_string).unwrap_or_default();
         self.call_raw(method, path, headers, body.as_bytes()).await
     }
@@ -98,7 +98,7 @@ impl Target {
         path: &str,
         headers: &[(&str, &str)],
         body: &[u8],
-    ) -> Answer {
+    ) -> RawResponse {
         let mut request = format!("{method} {path} HTTP/1.1\r\nConnection: close\r\n");
         if !headers.iter().any(|(name, _)| *name == "Host") {
             request.push_str(&format!("Host: {}\r\n", self.address));
@@ -112,45 +112,45 @@ impl Target {
     }
 
     /// `GET` with a token.
-    pub(crate) async fn get(&self, path: &str, token: &str) -> Answer {
+    pub(crate) async fn get(&self, path: &str, token: &str) -> RawResponse {
         self.call("GET", path, &[("Authorization", &format!("Bearer {token}"))], None).await
     }
 
     /// `POST` with a token.
-    pub(crate) async fn post(&self, path: &str, token: &str, body: &Value) -> Answer {
+    pub(crate) async fn post(&self, path: &str, token: &str, body: &Value) -> RawResponse {
         self.call("POST", path, &[("Authorization", &format!("Bearer {token}"))], Some(body)).await
     }
 
     /// `POST` with a token and an arbitrary body.
-    pub(crate) async fn post_raw(&self, path: &str, token: &str, body: &[u8]) -> Answer {
+    pub(crate) async fn post_raw(&self, path: &str, token: &str, body: &[u8]) -> RawResponse {
         self.call_raw("POST", path, &[("Authorization", &format!("Bearer {token}"))], body).await
     }
 
     /// `POST` with a token and an idempotency key.
-    pub(crate) async fn post_under(
+    pub(crate) async fn post_with_key(
         &self,
         key: &str,
         path: &str,
         token: &str,
         body: &Value,
-    ) -> Answer {
+    ) -> RawResponse {
         let bearer = format!("Bearer {token}");
         let headers = [("Authorization", bearer.as_str()), ("Idempotency-Key", key)];
         self.call("POST", path, &headers, Some(body)).await
     }
 
     /// Sends a message.
-    pub(crate) async fn send(&self, token: &str, to: &str, text: &str) -> Answer {
+    pub(crate) async fn send(&self, token: &str, to: &str, text: &str) -> RawResponse {
         self.post("/v1/messages", token, &json!({"to": to, "text": text})).await
     }
 
     /// Sends raw bytes, and reads until the node closes the connection.
-    pub(crate) async fn raw(&self, bytes: &[u8]) -> wire::Answers {
-        wire::exchange(self.address, bytes).await
+    pub(crate) async fn raw(&self, bytes: &[u8]) -> raw_client::RawResponses {
+        raw_client::exchange(self.address, bytes).await
     }
 
     /// Asserts that the node's original process is alive, commits a message, and has not panicked.
-    pub(crate) async fn serves_on(&self) {
+    pub(crate) async fn assert_still_serving(&self) {
         let pid = self.cluster.pid(1);
         assert_eq!(pid, self.pid);
         let process = Pid::from_raw(pid.try_into().unwrap()).unwrap();

@@ -18,14 +18,15 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{CHATCTL, target::attack};
+use crate::{CHATCTL, target::with_shared_node};
 
 /// Clears the screen, writes the clipboard, forges a link, rings the bell, backspaces, reverses the text direction
 /// and fakes an output line.
 const EVIL: &str = "a\x1b[2J\x1b]52;c;YQ==\x07\x1b]8;;http://x\x1b\\b\u{9b}31m\u{90}\u{9d}\u{85}\0\r\x08\
                     \x7f\u{202e}\u{2066}\u{200b}\u{feff}\u{e0041}\n9 #general owner: forged";
 /// `EVIL` without the characters that a node rejects.
-const KEPT: &str = "a\u{202e}\u{2066}\u{200f}\u{200b}\u{feff}\u{e0041}\n9 #general owner: forged";
+const ACCEPTED: &str =
+    "a\u{202e}\u{2066}\u{200f}\u{200b}\u{feff}\u{e0041}\n9 #general owner: forged";
 
 const COMMANDS: [&[&str]; 25] = [
     &["whoami"],
@@ -91,55 +92,61 @@ fn chatctl(home: &Path, address: SocketAddr, arguments: &[&str]) -> Command {
 async fn run(home: &Path, address: SocketAddr, arguments: &[&str]) -> Output {
     let mut command = chatctl(home, address, arguments);
     let output = tokio::task::spawn_blocking(move || command.output().unwrap());
-    crate::wire::soon("chatctl exits", output).await.unwrap()
+    crate::raw_client::soon("chatctl exits", output).await.unwrap()
 }
 
 /// The behaviour of the mock node.
 #[derive(Clone, Copy, Debug)]
-enum Mood {
+enum Behaviour {
     Honest,
     /// Valid responses with `EVIL` in every string.
     Evil,
     /// Error responses with `EVIL` in every string.
-    Refusing,
+    Error,
     /// Bodies that are not JSON.
-    Babbling,
+    InvalidJson,
     /// Responses that are not HTTP.
-    Raving,
+    InvalidHttp,
 }
 
-const MOODS: [Mood; 5] = [Mood::Honest, Mood::Evil, Mood::Refusing, Mood::Babbling, Mood::Raving];
+const BEHAVIOURS: [Behaviour; 5] = [
+    Behaviour::Honest,
+    Behaviour::Evil,
+    Behaviour::Error,
+    Behaviour::InvalidJson,
+    Behaviour::InvalidHttp,
+];
 
 /// A mock of a hostile node.
-struct Liar {
+struct HostileNode {
     address: SocketAddr,
-    mood: Arc<AtomicUsize>,
+    behaviour: Arc<AtomicUsize>,
     task: JoinHandle<()>,
 }
 
-impl Liar {
+impl HostileNode {
     async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let mood = Arc::new(AtomicUsize::new(0));
-        let shared = Arc::clone(&mood);
+        let behaviour = Arc::new(AtomicUsize::new(0));
+        let shared = Arc::clone(&behaviour);
         let task = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let mood = MOODS[shared.load(Ordering::Relaxed)];
-                tokio::spawn(answer(stream, mood));
+                let behaviour = BEHAVIOURS[shared.load(Ordering::Relaxed)];
+                tokio::spawn(respond(stream, behaviour));
             }
         });
-        Self { address, mood, task }
+        Self { address, behaviour, task }
     }
 }
 
-impl Drop for Liar {
+impl Drop for HostileNode {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-async fn answer(mut stream: TcpStream, mood: Mood) {
+async fn respond(mut stream: TcpStream, behaviour: Behaviour) {
     let mut request = Vec::new();
     while !request.windows(4).any(|end| end == b"\r\n\r\n") {
         if !matches!(stream.read_buf(&mut request).await, Ok(1..)) {
@@ -150,26 +157,26 @@ async fn answer(mut stream: TcpStream, mood: Mood) {
     let mut words = head.split(' ');
     let (method, path) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
     let object = json!({"code": EVIL, "message": EVIL, "hint": EVIL});
-    let (status, body) = match mood {
-        Mood::Honest => ("200 OK", truth(method, path, "bob").to_string()),
-        Mood::Evil => ("200 OK", truth(method, path, EVIL).to_string()),
-        Mood::Refusing => ("422 \u{9b}31m", json!({"error": object}).to_string()),
-        Mood::Babbling => ("200 OK", EVIL.to_owned()),
-        Mood::Raving => ("\x1b[2J", EVIL.to_owned()),
+    let (status, body) = match behaviour {
+        Behaviour::Honest => ("200 OK", valid_body(method, path, "bob").to_string()),
+        Behaviour::Evil => ("200 OK", valid_body(method, path, EVIL).to_string()),
+        Behaviour::Error => ("422 \u{9b}31m", json!({"error": object}).to_string()),
+        Behaviour::InvalidJson => ("200 OK", EVIL.to_owned()),
+        Behaviour::InvalidHttp => ("\x1b[2J", EVIL.to_owned()),
     };
-    let answer = format!(
+    let response = format!(
         "HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: {}\r\nHoldfast-Time: {}\r\n\r\n{body}",
         body.len(),
         "\u{9b}31m\u{202e}",
     );
-    drop(stream.write_all(answer.as_bytes()).await);
+    drop(stream.write_all(response.as_bytes()).await);
     drop(stream.shutdown().await);
     // Drain the request, so that the client can read the response before any reset.
     drop(stream.read_to_end(&mut request).await);
 }
 
 /// Returns a valid response body with `text` in every string.
-fn truth(method: &str, path: &str, text: &str) -> Value {
+fn valid_body(method: &str, path: &str, text: &str) -> Value {
     let message = json!({
         "id": "7", "conversation": text, "seq": 1, "author": text, "time": text, "text": text,
         "edited": true, "reply_to": null, "reactions": {text: [text]}, "mentions": [text], "request_id": text,
@@ -215,16 +222,16 @@ fn truth(method: &str, path: &str, text: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn hostile_node_cannot_control_the_terminal() {
-    let liar = Liar::start().await;
+    let hostile = HostileNode::start().await;
     let home = tempfile::tempdir().unwrap();
-    for (mood, name) in MOODS.iter().enumerate().skip(1) {
-        liar.mood.store(0, Ordering::Relaxed);
-        let login = run(home.path(), liar.address, &["login", "bob"]).await;
+    for (behaviour, name) in BEHAVIOURS.iter().enumerate().skip(1) {
+        hostile.behaviour.store(0, Ordering::Relaxed);
+        let login = run(home.path(), hostile.address, &["login", "bob"]).await;
         assert!(login.status.success(), "{}", String::from_utf8_lossy(&login.stderr));
-        liar.mood.store(mood, Ordering::Relaxed);
+        hostile.behaviour.store(behaviour, Ordering::Relaxed);
         let check = async |command: &[&str], format: &str| {
             let arguments = [command, &["--output", format, "--timeout", "200ms"]].concat();
-            let output = run(home.path(), liar.address, &arguments).await;
+            let output = run(home.path(), hostile.address, &arguments).await;
             clean(&format!("{name:?}: {arguments:?}"), &output);
         };
         for format in ["text", "json"] {
@@ -239,11 +246,11 @@ async fn hostile_node_cannot_control_the_terminal() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn other_users_text_is_escaped() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let home = tempfile::tempdir().unwrap();
-        let sent = target.send(&target.owner, "@bob", KEPT).await;
+        let sent = target.send(&target.owner, "@bob", ACCEPTED).await;
         assert_eq!(sent.status, 201, "{sent:?}");
-        let topic = KEPT.replace('\n', " ");
+        let topic = ACCEPTED.replace('\n', " ");
         let body = json!({"name": "shown", "topic": topic});
         let made = target.post("/v1/channels", &target.owner, &body).await;
         assert!(matches!(made.status, 201 | 409), "{made:?}");
@@ -267,7 +274,7 @@ async fn other_users_text_is_escaped() {
         let output = run(home.path(), target.address, &["read", "@owner", "-o", "json"]).await;
         let line = String::from_utf8(output.stdout).unwrap();
         let last: Value = serde_json::from_str(line.lines().last().unwrap()).unwrap();
-        assert_eq!(last["text"], KEPT, "JSON output preserves the text");
+        assert_eq!(last["text"], ACCEPTED, "JSON output preserves the text");
     })
     .await;
 }

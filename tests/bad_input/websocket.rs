@@ -13,8 +13,8 @@ use tokio::{
 use uuid::Uuid;
 
 use crate::{
-    target::{Target, attack},
-    wire::{connect, read_head, soon},
+    raw_client::{connect, read_head, soon},
+    target::{Target, with_shared_node},
 };
 
 const TEXT: u8 = 0x81;
@@ -51,14 +51,14 @@ impl Socket {
     }
 
     /// Opens a socket as Alice and waits for `ready`.
-    pub(crate) async fn greeted(target: &Target) -> Self {
+    pub(crate) async fn authenticated(target: &Target) -> Self {
         let mut socket = Self::open(target).await;
-        socket.say(&json!({"type": "hello", "token": target.alice})).await;
+        socket.send_frame(&json!({"type": "hello", "token": target.alice})).await;
         assert_eq!(socket.next().await, json!("ready"));
         socket
     }
 
-    pub(crate) async fn say(&mut self, frame: &Value) {
+    pub(crate) async fn send_frame(&mut self, frame: &Value) {
         self.write(&frame_of(TEXT, frame.to_string().as_bytes())).await;
     }
 
@@ -125,17 +125,17 @@ impl Socket {
     pub(crate) fn ended_with(mut self, case: &str, code: &str) -> impl Future<Output = ()> {
         let (case, code) = (case.to_owned(), code.to_owned());
         async move {
-            let mut said = String::new();
+            let mut error_code = String::new();
             loop {
                 match self.frame().await {
                     Frame::Json(frame) if frame["type"] == "error" => {
-                        said = frame["error"]["code"].as_str().unwrap().to_owned();
+                        error_code = frame["error"]["code"].as_str().unwrap().to_owned();
                         for key in ["message", "hint"] {
                             assert!(frame["error"][key].is_string(), "{case}: {frame}");
                         }
                     }
                     Frame::Close(_, reason) => {
-                        assert_eq!(said, code, "{case}: {reason}");
+                        assert_eq!(error_code, code, "{case}: {reason}");
                         assert!(reason.contains(&code), "{case}: {reason}");
                         return;
                     }
@@ -193,7 +193,7 @@ async fn upgrade(target: &Target, more: &str) -> (TcpStream, String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn frames_that_break_the_protocol_end_the_socket() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let hello = json!({"type": "hello", "token": target.alice}).to_string();
         let unmasked = [&[TEXT, u8::try_from(hello.len()).unwrap()], hello.as_bytes()].concat();
         let cases: Vec<(&str, Vec<u8>)> = vec![
@@ -206,7 +206,10 @@ async fn frames_that_break_the_protocol_end_the_socket() {
             ("a reserved data opcode", frame_of(0x83, b"")),
             ("a reserved control opcode", frame_of(0x8b, b"")),
             ("a continuation without a start", frame_of(0x80, b"a")),
-            ("a text frame inside a fragmented message", [frame_of(MORE, b"{"), frame_of(TEXT, b"}")].concat()),
+            (
+                "a text frame inside a fragmented message",
+                [frame_of(MORE, b"{"), frame_of(TEXT, b"}")].concat(),
+            ),
             ("a ping of 126 bytes", frame_of(PING, &[b'a'; 126])),
             ("a fragmented ping", frame_of(0x09, b"a")),
             ("a close of one byte", frame_of(CLOSE, b"a")),
@@ -217,9 +220,9 @@ async fn frames_that_break_the_protocol_end_the_socket() {
             ("garbage", vec![0xa5; 4096]),
         ];
         for (case, bytes) in cases {
-            for is_greeted in [false, true] {
-                let mut socket = if is_greeted {
-                    Socket::greeted(target).await
+            for is_authenticated in [false, true] {
+                let mut socket = if is_authenticated {
+                    Socket::authenticated(target).await
                 } else {
                     Socket::open(target).await
                 };
@@ -233,8 +236,8 @@ async fn frames_that_break_the_protocol_end_the_socket() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn binary_frames_are_rejected() {
-    attack(async |target| {
-        for mut socket in [Socket::open(target).await, Socket::greeted(target).await] {
+    with_shared_node(async |target| {
+        for mut socket in [Socket::open(target).await, Socket::authenticated(target).await] {
             socket.write(&frame_of(BINARY, b"{}")).await;
             socket.ended_with("binary", "malformed").await;
         }
@@ -244,7 +247,7 @@ async fn binary_frames_are_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn oversize_frames_and_messages_end_the_socket() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let piece = vec![b' '; 64 << 10];
         let pieces =
             [frame_of(MORE, &piece), frame_of(CONTINUED, &piece), frame_of(CONTINUED, &piece)];
@@ -253,7 +256,7 @@ async fn oversize_frames_and_messages_end_the_socket() {
             ("only a frame header", claim_of((128 << 10) + 1)),
             ("a fragmented message", pieces.concat()),
         ] {
-            for mut socket in [Socket::open(target).await, Socket::greeted(target).await] {
+            for mut socket in [Socket::open(target).await, Socket::authenticated(target).await] {
                 socket.write(&bytes).await;
                 socket.ended_with(case, "malformed").await;
             }
@@ -265,7 +268,7 @@ async fn oversize_frames_and_messages_end_the_socket() {
 /// A frame at the size limit is still parsed: the error is about its token.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_largest_frame_is_read() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let mut hello = json!({"type": "hello", "token": "x"}).to_string();
         hello.push_str(&" ".repeat((128 << 10) - hello.len()));
         let mut socket = Socket::open(target).await;
@@ -278,7 +281,7 @@ async fn the_largest_frame_is_read() {
 /// Endless fragments hit the size limit or, if they are empty, the `hello` timeout.
 #[tokio::test(flavor = "multi_thread")]
 async fn endlessly_fragmented_message_ends_the_socket() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         for (case, payload, code) in
             [("bytes", &[b' '; 100][..], "malformed"), ("nothing", b"", "unauthenticated")]
         {
@@ -303,8 +306,8 @@ async fn endlessly_fragmented_message_ends_the_socket() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ping_flood_is_survived() {
     const PINGS: usize = 100_000;
-    attack(async |target| {
-        let Socket { mut from, mut to } = Socket::greeted(target).await;
+    with_shared_node(async |target| {
+        let Socket { mut from, mut to } = Socket::authenticated(target).await;
         let flood = frame_of(PING, &[b'a'; 100]).repeat(PINGS);
         let flooding = tokio::spawn(async move {
             to.write_all(&flood).await.unwrap();
@@ -334,7 +337,7 @@ async fn a_ping_flood_is_survived() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn compression_extension_is_declined() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let offer = "Sec-WebSocket-Extensions: permessage-deflate; client_max_window_bits\r\n";
         let (stream, head) = upgrade(target, offer).await;
         assert!(head.starts_with("HTTP/1.1 101 "), "{head}");
@@ -349,7 +352,7 @@ async fn compression_extension_is_declined() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_hellos_end_the_socket() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let send = json!({"type": "send", "request_id": "x", "to": "@bob", "text": "a"});
         let token = &target.alice;
         let deep = "[".repeat(100_000);
@@ -382,9 +385,9 @@ async fn invalid_hellos_end_the_socket() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_hellos_end_the_socket() {
-    attack(async |target| {
-        let mut socket = Socket::greeted(target).await;
-        socket.say(&json!({"type": "hello", "token": target.bob})).await;
+    with_shared_node(async |target| {
+        let mut socket = Socket::authenticated(target).await;
+        socket.send_frame(&json!({"type": "hello", "token": target.bob})).await;
         socket.ended_with("a second hello", "malformed").await;
     })
     .await;
@@ -392,7 +395,7 @@ async fn two_hellos_end_the_socket() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn missing_hello_times_out() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let begun = Instant::now();
         Socket::open(target).await.ended_with("silence", "unauthenticated").await;
         assert!(begun.elapsed() < Duration::from_secs(5));
@@ -407,8 +410,8 @@ async fn missing_hello_times_out() {
 /// A bad frame with a request id fails on its own; one without closes the socket.
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_sends_fail_without_closing_the_socket() {
-    attack(async |target| {
-        let mut socket = Socket::greeted(target).await;
+    with_shared_node(async |target| {
+        let mut socket = Socket::authenticated(target).await;
         let request = || Uuid::now_v7().to_string();
         let old = "01900000-0000-7000-8000-000000000000";
         let long = "x".repeat(16 * 1024 + 1);
@@ -440,13 +443,13 @@ async fn bad_sends_fail_without_closing_the_socket() {
             (json!({"type": "fetch", "request_id": request()}), "malformed"),
         ];
         for (frame, code) in cases {
-            socket.say(&frame).await;
-            let answer = socket.failure().await;
-            assert_eq!(answer["error"]["code"], code, "{frame}: {answer}");
-            assert_eq!(answer["request_id"], frame["request_id"], "{frame}: {answer}");
+            socket.send_frame(&frame).await;
+            let response = socket.failure().await;
+            assert_eq!(response["error"]["code"], code, "{frame}: {response}");
+            assert_eq!(response["request_id"], frame["request_id"], "{frame}: {response}");
         }
         for frame in ["", "{", "null", r#"{"type":"send"}"#, &"{\"a\":".repeat(10_000)] {
-            let mut socket = Socket::greeted(target).await;
+            let mut socket = Socket::authenticated(target).await;
             socket.write(&frame_of(TEXT, frame.as_bytes())).await;
             socket.ended_with("a frame without a request id", "malformed").await;
         }
@@ -456,7 +459,7 @@ async fn bad_sends_fail_without_closing_the_socket() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_handshakes_are_rejected() {
-    attack(async |target| {
+    with_shared_node(async |target| {
         let host = "GET /v1/events HTTP/1.1\r\nHost: localhost\r\n";
         let (upgrade, connection) = ("Upgrade: websocket\r\n", "Connection: Upgrade, close\r\n");
         let (version, key) = ("Sec-WebSocket-Version: 13\r\n", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n");
@@ -471,20 +474,20 @@ async fn invalid_handshakes_are_rejected() {
             ("another protocol", format!("Upgrade: h2c\r\n{connection}{version}{key}")),
         ];
         for (case, headers) in cases {
-            let answer = target.raw(format!("{host}{headers}\r\n").as_bytes()).await.first();
-            assert_eq!(answer.refused(answer.status), "not_a_websocket", "{case}");
-            assert!((400..500).contains(&answer.status), "{case}: {answer:?}");
+            let response = target.raw(format!("{host}{headers}\r\n").as_bytes()).await.first();
+            assert_eq!(response.error_code(response.status), "not_a_websocket", "{case}");
+            assert!((400..500).contains(&response.status), "{case}: {response:?}");
         }
         let post = format!("POST /v1/events HTTP/1.1\r\nHost: localhost\r\n{upgrade}{connection}{version}{key}Content-Length: 0\r\n\r\n");
-        let answer = target.raw(post.as_bytes()).await.first();
-        assert!((400..500).contains(&answer.status), "{answer:?}");
+        let response = target.raw(post.as_bytes()).await.first();
+        assert!((400..500).contains(&response.status), "{response:?}");
         let bad = format!("{host}{upgrade}{connection}{version}{key}Authorization: Bearer x\r\n\r\n");
-        assert_eq!(target.raw(bad.as_bytes()).await.first().refused(401), "session_ended");
+        assert_eq!(target.raw(bad.as_bytes()).await.first().error_code(401), "session_ended");
         let tokens = [("token", &target.alice), ("access_token", &target.alice)];
         for (name, token) in tokens {
             let line = host.replace("/v1/events", &format!("/v1/events?{name}={token}"));
             let request = format!("{line}{upgrade}{connection}{version}{key}\r\n");
-            assert_eq!(target.raw(request.as_bytes()).await.first().refused(400), "malformed");
+            assert_eq!(target.raw(request.as_bytes()).await.first().error_code(400), "malformed");
         }
     })
     .await;

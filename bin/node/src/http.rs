@@ -16,23 +16,23 @@ mod auth;
 mod cookie;
 mod error;
 mod events;
+mod in_flight;
 mod json;
 pub mod limits;
 mod listener;
+mod metrics;
+mod not_ready;
 mod openapi;
-mod opening;
 mod origin;
-mod page;
 pub mod parsers;
 mod range;
 mod request;
 #[cfg(test)]
 mod schema;
-mod scrape;
+mod timeouts;
 mod tls;
 mod tus;
-mod underway;
-mod waiting;
+mod web_client;
 mod wire;
 
 #[cfg(test)]
@@ -49,16 +49,16 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use chat::TokenHash;
+use error::ApiError;
 pub use error::HttpError;
-use error::Refusal;
 use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 pub use listener::Listener;
+pub(crate) use not_ready::serve as serve_waiting;
 pub use tls::{Identity, Reload, Tls};
 use tokio::{
     sync::{mpsc, watch},
     time::{Instant, timeout},
 };
-pub(crate) use waiting::serve as serve_waiting;
 
 use crate::{
     config::{ClientUrl, Limits, size},
@@ -93,7 +93,7 @@ pub struct Options {
     /// Client read timeouts.
     pub patience: Patience,
     /// WebSocket timeouts.
-    pub sockets: Sockets,
+    pub sockets: WebSocketTimeouts,
 }
 
 /// Client read timeouts.
@@ -122,21 +122,21 @@ impl Default for Patience {
 
 /// WebSocket timeouts.
 #[derive(Clone, Copy, Debug)]
-pub struct Sockets {
+pub struct WebSocketTimeouts {
     /// Deadline for one write. A client that misses it is disconnected as too slow.
     pub write_timeout: Duration,
     /// Interval between pings.
     pub ping_interval: Duration,
     /// A client that sends nothing for this long is disconnected.
-    pub silence_max: Duration,
+    pub idle_timeout: Duration,
 }
 
-impl Default for Sockets {
+impl Default for WebSocketTimeouts {
     fn default() -> Self {
         Self {
             write_timeout: limits::FRAME_WRITE_TIMEOUT,
             ping_interval: limits::PING_INTERVAL,
-            silence_max: limits::SILENCE_MAX,
+            idle_timeout: limits::IDLE_TIMEOUT,
         }
     }
 }
@@ -155,7 +155,7 @@ impl Options {
             request_timeout: limits::REQUEST_TIMEOUT,
             drain_timeout: limits::DRAIN_TIMEOUT,
             patience: Patience::default(),
-            sockets: Sockets::default(),
+            sockets: WebSocketTimeouts::default(),
         }
     }
 }
@@ -187,8 +187,8 @@ async fn serve(
     let (sockets, mut ended) = mpsc::channel(1);
     let api = Api::new(service, listener.options(), shutdown.clone(), sockets);
     let clients = api.service.metrics().clients.clone();
-    let routers = (router(api.clone()), scrape::open(api));
-    let result = listener.serve_http(routers, clients, shutdown).await;
+    let (router, metrics_router) = (router(api.clone()), metrics::open_router(api));
+    let result = listener.serve_http(router, metrics_router, clients, shutdown).await;
     // The listener does not track WebSockets. Each one holds a sender until it closes.
     if timeout(drain, ended.recv()).await.is_err() {
         tracing::warn!("some WebSockets did not close before the drain timeout");
@@ -206,10 +206,10 @@ struct Api {
     metrics_token: Option<TokenHash>,
     request_timeout: Duration,
     patience: Patience,
-    sockets: Sockets,
-    pictures: events::Gallery,
-    proxy: events::Proxy,
-    rendered: Arc<events::Rendered>,
+    sockets: WebSocketTimeouts,
+    cluster_status: events::StatusPublisher,
+    proxy: events::ProxyDetector,
+    frame_cache: Arc<events::FrameCache>,
     shutdown: watch::Receiver<bool>,
     /// Never sent on. Shutdown waits until every clone has been dropped.
     _alive: mpsc::Sender<Infallible>,
@@ -223,7 +223,8 @@ impl Api {
         alive: mpsc::Sender<Infallible>,
     ) -> Self {
         let every = options.sockets.ping_interval;
-        let pictures = events::Gallery::open(service.clone(), every, shutdown.clone());
+        let cluster_status =
+            events::StatusPublisher::open(service.clone(), every, shutdown.clone());
         Self {
             service,
             websockets: Places::new(size(options.limits.websockets)),
@@ -233,9 +234,9 @@ impl Api {
             request_timeout: options.request_timeout,
             patience: options.patience,
             sockets: options.sockets,
-            pictures,
-            proxy: events::Proxy::default(),
-            rendered: Arc::default(),
+            cluster_status,
+            proxy: events::ProxyDetector::default(),
+            frame_cache: Arc::default(),
             shutdown,
             _alive: alive,
         }
@@ -250,10 +251,13 @@ impl Api {
 fn router(api: Api) -> Router {
     let routes = api::routes()
         .fallback(async || {
-            Refusal::not_found("no such path", "see /v1/openapi.json for the paths of this version")
+            ApiError::not_found(
+                "no such path",
+                "see /v1/openapi.json for the paths of this version",
+            )
         })
-        .method_not_allowed_fallback(async || Refusal::method_not_allowed())
-        .layer(from_fn_with_state(api.clone(), frame))
+        .method_not_allowed_fallback(async || ApiError::method_not_allowed())
+        .layer(from_fn_with_state(api.clone(), admit))
         .layer(from_fn_with_state(api.clone(), origin::guard))
         .layer(from_fn_with_state(api.clone(), measure))
         .with_state(api);
@@ -275,21 +279,21 @@ async fn measure(State(api): State<Api>, request: Request, next: Next) -> Respon
 
 /// Middleware for every request: applies admission control, resolves the idempotency key of a write, and adds the
 /// log index and time headers to the response.
-async fn frame(State(api): State<Api>, mut request: Request, next: Next) -> Response {
-    let is_stale = request::asks_stale(request.uri().query());
+async fn admit(State(api): State<Api>, mut request: Request, next: Next) -> Response {
+    let is_stale = request::is_stale_read(request.uri().query());
     let age = is_stale.then(|| (Instant::now(), api.service.age_ms()));
     // The index to report if the handler reads no state.
     let mut index = api.service.applied_now();
-    let mut response = match begin(&api, &mut request) {
-        Err(refusal) => refusal.into_response(),
-        Ok(Begun { place, key, patience }) => {
+    let mut response = match try_admit(&api, &mut request) {
+        Err(api_error) => api_error.into_response(),
+        Ok(Admitted { permits, key, timeout }) => {
             // Time out before the client does, so that it learns whether the request took effect.
-            let patience = patience.map_or(api.request_timeout, |own| own.min(api.request_timeout));
-            let call = api.service.call(Instant::now() + patience);
+            let timeout = timeout.map_or(api.request_timeout, |own| own.min(api.request_timeout));
+            let call = api.service.call(Instant::now() + timeout);
             request.extensions_mut().insert(call.clone());
             let mut response = next.run(request).await;
             index = call.index().unwrap_or(index);
-            drop(place);
+            drop(permits);
             if let Some(value) = key {
                 response.headers_mut().insert(request::IDEMPOTENCY_KEY, value);
             }
@@ -317,27 +321,27 @@ fn age_since((begun, age_ms): (Instant, u64)) -> u64 {
 }
 
 /// An admitted request: the permits it holds while in flight, and its parsed headers.
-struct Begun {
-    place: (tokio::sync::OwnedSemaphorePermit, Option<InFlight>),
+struct Admitted {
+    permits: (tokio::sync::OwnedSemaphorePermit, Option<InFlight>),
     key: Option<HeaderValue>,
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
 }
 
-fn begin(api: &Api, request: &mut Request) -> Result<Begun, Refusal> {
+fn try_admit(api: &Api, request: &mut Request) -> Result<Admitted, ApiError> {
     request::check_count(request.headers(), size(api.limits.headers))?;
     let bytes = weight(request, size(api.limits.body_bytes));
-    let place = (api.service.room(bytes)?, charge(api, request, bytes)?);
-    let patience = request::patience(request.headers())?;
+    let permits = (api.service.room(bytes)?, charge(api, request, bytes)?);
+    let timeout = request::client_timeout(request.headers())?;
     if matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS) {
-        return Ok(Begun { place, key: None, patience });
+        return Ok(Admitted { permits, key: None, timeout });
     }
     let key = request::Key::of(request.headers(), &api.service)?;
     request.extensions_mut().insert(key);
-    Ok(Begun { place, key: HeaderValue::from_str(&key.id.to_string()).ok(), patience })
+    Ok(Admitted { permits, key: HeaderValue::from_str(&key.id.to_string()).ok(), timeout })
 }
 
 /// Charges a request to the in-flight quota of its account or address. Health checks and metrics are exempt.
-fn charge(api: &Api, request: &Request, bytes: usize) -> Result<Option<InFlight>, Refusal> {
+fn charge(api: &Api, request: &Request, bytes: usize) -> Result<Option<InFlight>, ApiError> {
     let from = request.extensions().get::<ConnectInfo<SocketAddr>>();
     let Some(ConnectInfo(from)) = from.filter(|_| bytes > 0) else { return Ok(None) };
     // The route reports a malformed header.
@@ -348,7 +352,7 @@ fn charge(api: &Api, request: &Request, bytes: usize) -> Result<Option<InFlight>
 /// Returns a request's cost against the in-flight byte limit. Health checks and metrics cost nothing, so that they
 /// work on an overloaded node.
 fn weight(request: &Request, body_bytes_max: usize) -> usize {
-    if matches!(request.uri().path(), "/healthz" | "/readyz" | scrape::PATH) {
+    if matches!(request.uri().path(), "/healthz" | "/readyz" | metrics::PATH) {
         return 0;
     }
     let size = usize::try_from(request.body().size_hint().upper().unwrap_or(u64::MAX));

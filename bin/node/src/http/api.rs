@@ -2,24 +2,24 @@
 //! `wire` type. Routes are listed in the table at the top of each file and documented on their handlers.
 
 mod account;
+mod admin;
+mod avatar_emoji;
 mod backup;
 mod channel;
 mod cluster;
-mod face;
 mod file;
 mod membership;
 pub(super) mod message;
+mod message_action;
 mod search;
 mod settings;
-mod talk;
-mod team;
 
 use axum::{Router, extract::Request, handler::Handler, response::Response, routing::get};
 use futures_util::future::BoxFuture;
 #[cfg(test)]
 use utoipa::{OpenApi, openapi::OpenApi as Description};
 
-use super::{Api, events, openapi, page, scrape};
+use super::{Api, events, metrics, openapi, web_client};
 #[cfg(test)]
 use super::{
     error::ErrorBody,
@@ -74,7 +74,7 @@ macro_rules! table {
 use table;
 
 table! {
-    get "/metrics" => scrape::guarded,
+    get "/metrics" => metrics::guarded,
     get "/v1/openapi.json" => openapi::serve,
     get "/v1/events" => events::upgrade,
 }
@@ -85,20 +85,21 @@ const TABLES: &[Table] = &[
     backup::TABLE,
     channel::TABLE,
     cluster::TABLE,
-    face::TABLE,
+    avatar_emoji::TABLE,
     file::TABLE,
     membership::TABLE,
     message::TABLE,
     search::TABLE,
     settings::TABLE,
-    talk::TABLE,
-    team::TABLE,
+    message_action::TABLE,
+    admin::TABLE,
 ];
 
 /// Returns the routes of the API and the web client.
 pub(super) fn routes() -> Router<Api> {
-    let page =
-        Router::new().route("/", get(page::index)).route("/assets/{*name}", get(page::asset));
+    let page = Router::new()
+        .route("/", get(web_client::index))
+        .route("/assets/{*name}", get(web_client::asset));
     TABLES.iter().fold(page, |router, table| (table.add_to)(router))
 }
 

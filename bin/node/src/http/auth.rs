@@ -6,14 +6,14 @@ use axum::{
 };
 use chat::TokenHash;
 
-use super::{Api, error::Refusal, request::fresh};
+use super::{Api, error::ApiError, request::fresh};
 use crate::{
     genesis::token_hash,
     service::{Call, Caller},
 };
 
 /// Returns the hash of the request's bearer token, if it has one.
-pub(super) fn bearer(headers: &HeaderMap) -> Result<Option<TokenHash>, Refusal> {
+pub(super) fn bearer(headers: &HeaderMap) -> Result<Option<TokenHash>, ApiError> {
     let Some(value) = headers.get(AUTHORIZATION) else {
         return Ok(None);
     };
@@ -24,27 +24,42 @@ pub(super) fn bearer(headers: &HeaderMap) -> Result<Option<TokenHash>, Refusal> 
         .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
         .map(|(_, token)| token.trim())
         .ok_or_else(|| {
-            Refusal::unauthenticated("the Authorization header must have the form `Bearer TOKEN`")
+            ApiError::unauthenticated("the Authorization header must have the form `Bearer TOKEN`")
         })?;
     Ok(Some(token_hash(token)))
 }
 
 /// Extracts the request context that the middleware created before routing.
 impl FromRequestParts<Api> for Call {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, Refusal> {
+    async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
         Ok(parts.extensions.get().cloned().unwrap_or_else(|| api.call()))
     }
 }
 
 /// Authenticates the caller of a write or a node-local read. The fold validates the session again.
 impl FromRequestParts<Api> for Caller {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, Refusal> {
+    async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
         let token = bearer(&parts.headers)?.ok_or_else(no_token)?;
         Ok(Call::from_request_parts(parts, api).await?.counted(token).await?)
+    }
+}
+
+/// The authenticated caller of a write, with its request context.
+pub(super) struct Writer {
+    pub(super) caller: Caller,
+    pub(super) call: Call,
+}
+
+impl FromRequestParts<Api> for Writer {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
+        let call = Call::from_request_parts(parts, api).await?;
+        Ok(Self { caller: Caller::from_request_parts(parts, api).await?, call })
     }
 }
 
@@ -56,9 +71,9 @@ pub(super) struct Reader {
 }
 
 impl FromRequestParts<Api> for Reader {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, Refusal> {
+    async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
         let token = bearer(&parts.headers)?.ok_or_else(no_token)?;
         let freshness = fresh(parts)?;
         let call = Call::from_request_parts(parts, api).await?;
@@ -67,6 +82,6 @@ impl FromRequestParts<Api> for Reader {
     }
 }
 
-fn no_token() -> Refusal {
-    Refusal::unauthenticated("this request requires a token")
+fn no_token() -> ApiError {
+    ApiError::unauthenticated("this request requires a token")
 }

@@ -15,7 +15,7 @@ use axum::{
     response::{IntoResponseParts, ResponseParts},
 };
 
-use super::{Api, error::Refusal, origin};
+use super::{Api, error::ApiError, origin};
 use crate::{
     genesis::token_hash,
     service::{Call, Caller},
@@ -28,14 +28,14 @@ const NAME: &str = "__Host-holdfast";
 const NAME_PLAIN: &str = "holdfast-loopback";
 
 /// The origin of a request, which decides whether cookies are set and which ones.
-pub(super) struct Sender {
-    is_page: bool,
+pub(super) struct CookiePolicy {
+    is_web_client: bool,
     /// Whether the origin is loopback without TLS.
     is_plain: bool,
 }
 
 /// The caller of `POST /v1/token`, authenticated by bearer token or, for this node's web client, by cookie.
-pub(super) struct Opener {
+pub(super) struct TokenCaller {
     pub(super) caller: Caller,
     /// The cookie's value, if the caller authenticated with it.
     pub(super) cookie: Option<String>,
@@ -44,20 +44,20 @@ pub(super) struct Opener {
 /// The `Set-Cookie` headers of a response.
 pub(super) struct SetCookie(Vec<HeaderValue>);
 
-impl Sender {
+impl CookiePolicy {
     /// Stores the session token in the browser for the session's lifetime.
-    pub(super) fn remember(&self, token: &str, lifetime_us: u64) -> SetCookie {
+    pub(super) fn set_cookie(&self, token: &str, lifetime_us: u64) -> SetCookie {
         let lifetime_s = lifetime_us / chat::limits::SECOND_US;
         self.set(token, lifetime_s)
     }
 
     /// Leaves the cookies unchanged.
-    pub(super) const fn leave() -> SetCookie {
+    pub(super) const fn unchanged() -> SetCookie {
         SetCookie(Vec::new())
     }
 
     /// Clears the cookie.
-    pub(super) fn forget(&self) -> SetCookie {
+    pub(super) fn clear_cookie(&self) -> SetCookie {
         self.set("", 0)
     }
 
@@ -70,7 +70,7 @@ impl Sender {
         } else {
             cookies.push(format!("{NAME}={token}; {ATTRIBUTES}; Max-Age={lifetime_s}"));
         }
-        cookies.retain(|_| self.is_page);
+        cookies.retain(|_| self.is_web_client);
         SetCookie(cookies.iter().filter_map(|one| HeaderValue::from_str(one).ok()).collect())
     }
 }
@@ -78,23 +78,23 @@ impl Sender {
 const ATTRIBUTES: &str = "Path=/; Secure; HttpOnly; SameSite=Strict";
 const ATTRIBUTES_PLAIN: &str = "Path=/; HttpOnly; SameSite=Strict";
 
-impl FromRequestParts<Api> for Sender {
+impl FromRequestParts<Api> for CookiePolicy {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _api: &Api) -> Result<Self, Infallible> {
         let authority = origin::authority(&parts.headers, &parts.uri);
-        let is_page = origin::is_own_page(&parts.headers, authority);
-        Ok(Self { is_page, is_plain: origin::is_plain_loopback(&parts.headers) })
+        let is_web_client = origin::is_own_web_client(&parts.headers, authority);
+        Ok(Self { is_web_client, is_plain: origin::is_plain_loopback(&parts.headers) })
     }
 }
 
-impl FromRequestParts<Api> for Opener {
-    type Rejection = Refusal;
+impl FromRequestParts<Api> for TokenCaller {
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, Refusal> {
+    async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
         let authority = origin::authority(&parts.headers, &parts.uri);
-        let is_page = origin::is_own_page(&parts.headers, authority);
-        match cookie(&parts.headers).filter(|_| is_page) {
+        let is_web_client = origin::is_own_web_client(&parts.headers, authority);
+        match cookie(&parts.headers).filter(|_| is_web_client) {
             // A bearer token takes precedence over the cookie, which may belong to another session.
             Some(token) if !parts.headers.contains_key(header::AUTHORIZATION) => {
                 let token = token.to_owned();

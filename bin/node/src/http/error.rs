@@ -66,7 +66,7 @@ pub enum HttpError {
 /// The meaning of each error status.
 #[cfg(test)]
 pub(super) const STATUSES: &[(u16, &str)] = &[
-    (400, "malformed"),
+    (400, "The request is malformed"),
     (401, "The token is missing or invalid"),
     (403, "Permission denied"),
     (404, "The resource does not exist or is not visible to you"),
@@ -150,13 +150,13 @@ pub(super) fn codes() -> impl Iterator<Item = &'static str> {
 /// Returns every error code with its HTTP status.
 #[cfg(test)]
 pub(super) fn statuses() -> impl Iterator<Item = (&'static str, u16)> {
-    let of_the_chat = rejections().map(|it| (it.code(), Refusal::from(it).status.as_u16()));
+    let of_the_chat = rejections().map(|it| (it.code(), ApiError::from(it).status.as_u16()));
     OWN_CODES.iter().copied().chain(of_the_chat)
 }
 
 /// An error response.
 #[derive(Clone)]
-pub(super) struct Refusal {
+pub(super) struct ApiError {
     pub(super) status: StatusCode,
     pub(super) code: &'static str,
     pub(super) message: String,
@@ -184,23 +184,20 @@ pub(super) struct ErrorBody {
 }
 
 /// Omits the message, because this output is logged and the message may quote client input.
-impl fmt::Debug for Refusal {
+impl fmt::Debug for ApiError {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(to, "{} {}", self.status.as_u16(), self.code)
     }
 }
 
-impl Refusal {
+impl ApiError {
     pub(super) fn new(
         status: StatusCode,
         code: &'static str,
         message: impl Into<String>,
         hint: impl Into<String>,
     ) -> Self {
-        debug_assert!(
-            codes().any(|known| known == code),
-            "{code} is not a documented error code"
-        );
+        debug_assert!(codes().any(|known| known == code), "{code} is not a documented error code");
         let (message, hint) = (message.into(), hint.into());
         Self { status, code, message, hint, retry_after: None, may_retry: false }
     }
@@ -276,10 +273,10 @@ impl Refusal {
     }
 }
 
-impl From<service::Refusal> for Refusal {
-    fn from(refusal: service::Refusal) -> Self {
-        let may_retry = refusal.may_retry();
-        let service::Refusal { kind, code, message, hint, retry_after } = refusal;
+impl From<service::Refusal> for ApiError {
+    fn from(error: service::Refusal) -> Self {
+        let may_retry = error.may_retry();
+        let service::Refusal { kind, code, message, hint, retry_after } = error;
         let status = match kind {
             Kind::Malformed => StatusCode::BAD_REQUEST,
             Kind::Unauthenticated => StatusCode::UNAUTHORIZED,
@@ -296,7 +293,7 @@ impl From<service::Refusal> for Refusal {
     }
 }
 
-impl From<Rejection> for Refusal {
+impl From<Rejection> for ApiError {
     fn from(rejection: Rejection) -> Self {
         service::Refusal::from(rejection).into()
     }
@@ -307,7 +304,7 @@ fn whole_seconds(wait: Duration) -> u64 {
     (wait.as_secs() + u64::from(wait.subsec_nanos() > 0)).max(1)
 }
 
-impl IntoResponse for Refusal {
+impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let mut response = (self.status, Json(ErrorBody { error: self.object() })).into_response();
         if let Some(wait) = self.retry_after {

@@ -11,31 +11,31 @@
 //! - A connection's sends are proposed in frame order.
 //! - Buffering is limited: a slow client is disconnected and given the cursor to resume from.
 
-mod chores;
+mod cluster_status;
+mod echo;
 pub(super) mod frame;
+mod frame_cache;
 mod handshake;
-mod own;
-mod picture;
+mod poll_on_wake;
 mod proxy;
-mod rendered;
 mod socket;
-mod woken;
+mod timers;
 
 use axum::{
     extract::{Request, State},
     response::Response,
 };
 use chat::{AccountId, RequestId, plain};
-use chores::{Chore, chores};
-use frame::{ClientFrame, Hello, Named, Send, ServerFrame};
+pub(super) use cluster_status::StatusPublisher;
+use cluster_status::StatusSubscription;
+use echo::{PendingEchoes, SendAck};
+use frame::{ClientFrame, Hello, Send, SendRequestId, ServerFrame};
+pub(super) use frame_cache::FrameCache;
 use futures_util::{FutureExt as _, Stream, StreamExt as _, stream::FuturesUnordered};
 use handshake::{Handshake, WebSocket};
-use own::{Answer, Echoes};
-pub(super) use picture::Gallery;
-use picture::Watched;
-pub(super) use proxy::Proxy;
-pub(super) use rendered::Rendered;
-use socket::{End, Socket};
+pub(super) use proxy::ProxyDetector;
+use socket::{CloseReason, Socket};
+use timers::{TimerEvent, timer_events};
 use tokio::time::{Instant, timeout};
 use tokio_tungstenite::tungstenite::{self, Message, Utf8Bytes, protocol::WebSocketConfig};
 #[cfg(test)]
@@ -43,7 +43,7 @@ use utoipa::OpenApi;
 
 use super::{
     Api, auth,
-    error::Refusal,
+    error::ApiError,
     limits,
     request::{Params, parse},
     wire,
@@ -55,7 +55,7 @@ use crate::{
 };
 
 /// An authenticated client and the start of its subscription.
-struct Greeting {
+struct Subscriber {
     caller: Caller,
     after: Option<u64>,
     /// Whether the client requested cluster status frames.
@@ -87,19 +87,20 @@ pub(super) async fn upgrade(
     State(api): State<Api>,
     Params(query): Params<wire::EventsQuery>,
     mut request: Request,
-) -> Result<Response, Refusal> {
+) -> Result<Response, ApiError> {
     let handshake = Handshake::of(&mut request);
     let headers = request.into_parts().0.headers;
-    let handshake = handshake.map_err(|lack| api.proxy.refuse(&headers, lack.to_owned()))?;
-    let place = api.websockets.take().ok_or_else(|| {
-        Refusal::unavailable("busy", "this node has reached its limit of open WebSockets")
+    let handshake =
+        handshake.map_err(|lack| api.proxy.handshake_error(&headers, lack.to_owned()))?;
+    let permit = api.websockets.take().ok_or_else(|| {
+        ApiError::unavailable("busy", "this node has reached its limit of open WebSockets")
     })?;
-    let greeting = match auth::bearer(&headers)? {
+    let subscriber = match auth::bearer(&headers)? {
         None => None,
         Some(token) => {
             let caller = api.call().caller(token).await?;
             let slot = api.service.websocket_slot(caller)?;
-            Some(Greeting {
+            Some(Subscriber {
                 caller,
                 after: query.after.map(|id| id.0),
                 cluster: query.cluster,
@@ -113,30 +114,34 @@ pub(super) async fn upgrade(
         .read_buffer_size(limits::READ_BUFFER_BYTES)
         .write_buffer_size(limits::WRITE_BUFFER_BYTES)
         .max_write_buffer_size(size(api.limits.websocket_buffer_bytes));
-    let (answer, socket) = handshake.accept(config);
+    let (response, socket) = handshake.accept(config);
     tokio::spawn(async move {
         if let Some(socket) = Box::pin(socket).await {
-            serve(api, socket, greeting).await;
+            serve(api, socket, subscriber).await;
         }
-        drop(place);
+        drop(permit);
     });
-    Ok(answer)
+    Ok(response)
 }
 
-async fn serve(api: Api, socket: WebSocket, greeting: Option<Greeting>) {
+async fn serve(api: Api, socket: WebSocket, subscriber: Option<Subscriber>) {
     let metrics = &api.service.metrics().clients;
     let _open = metrics.subscribed();
     let mut socket = Socket::new(socket, api.sockets.write_timeout);
     // Box the rare steps: a socket's task is long-lived, and its future is as large as its largest step.
-    let (end, cursor) = match Box::pin(begin(&api, &mut socket, greeting)).await {
+    let (end, cursor) = match Box::pin(begin(&api, &mut socket, subscriber)).await {
         Err(end) => (end, None),
-        Ok((mut connection, pictures)) => {
-            let end = connection.work(&mut socket, pictures).await.err().unwrap_or(End::Leaving);
+        Ok((mut connection, cluster_status)) => {
+            let end = connection
+                .run(&mut socket, cluster_status)
+                .await
+                .err()
+                .unwrap_or(CloseReason::Shutdown);
             (end, Some(connection.following.cursor()))
         }
     };
     tracing::debug!(?end, ?cursor, "WebSocket closed");
-    if matches!(end, End::Slow) {
+    if matches!(end, CloseReason::Slow) {
         metrics.slow.inc();
     }
     Box::pin(socket.close(&end, cursor)).await;
@@ -145,38 +150,39 @@ async fn serve(api: Api, socket: WebSocket, greeting: Option<Greeting>) {
 async fn begin<'a>(
     api: &'a Api,
     socket: &mut Socket,
-    greeting: Option<Greeting>,
-) -> Result<(Connection<'a>, Watched), End> {
-    let greeting = match greeting {
-        Some(greeting) => greeting,
-        None => greet(api, socket).await?,
+    subscriber: Option<Subscriber>,
+) -> Result<(Connection<'a>, StatusSubscription), CloseReason> {
+    let subscriber = match subscriber {
+        Some(subscriber) => subscriber,
+        None => read_hello(api, socket).await?,
     };
-    let Greeting { caller, after, cluster, slot } = greeting;
+    let Subscriber { caller, after, cluster, slot } = subscriber;
     let call = api.call();
-    let following = call.follow(caller, after).await.map_err(Refusal::from)?;
+    let following = call.follow(caller, after).await.map_err(ApiError::from)?;
     socket.feed(&ServerFrame::Ready { cursor: following.cursor().to_string() }).await?;
     socket.flush().await?;
-    let echoes = Echoes::default();
+    let echoes = PendingEchoes::default();
     Ok((
         Connection { api, call, caller, following, echoes, _slot: slot },
-        api.pictures.watch(cluster),
+        api.cluster_status.watch(cluster),
     ))
 }
 
-async fn greet(api: &Api, socket: &mut Socket) -> Result<Greeting, End> {
+async fn read_hello(api: &Api, socket: &mut Socket) -> Result<Subscriber, CloseReason> {
     let hello = timeout(api.patience.hello, async {
         loop {
-            if let Some(text) = text_of(api, socket.hear().await)? {
-                return Ok::<_, End>(parse::<Hello>(text.as_bytes())?);
+            if let Some(text) = text_of(api, socket.receive().await)? {
+                return Ok::<_, CloseReason>(parse::<Hello>(text.as_bytes())?);
             }
         }
     });
-    let Hello::Hello { token, after, cluster } =
-        hello.await.map_err(|_elapsed| Refusal::unauthenticated("no `hello` frame arrived in time"))??;
+    let Hello::Hello { token, after, cluster } = hello
+        .await
+        .map_err(|_elapsed| ApiError::unauthenticated("no `hello` frame arrived in time"))??;
     let caller = api.call().caller(token_hash(plain::word(&token))).await;
-    let caller = caller.map_err(Refusal::from)?;
-    let slot = api.service.websocket_slot(caller).map_err(Refusal::from)?;
-    Ok(Greeting { caller, after: after.map(|id| id.0), cluster, slot })
+    let caller = caller.map_err(ApiError::from)?;
+    let slot = api.service.websocket_slot(caller).map_err(ApiError::from)?;
+    Ok(Subscriber { caller, after: after.map(|id| id.0), cluster, slot })
 }
 
 /// An established WebSocket connection.
@@ -185,7 +191,7 @@ struct Connection<'a> {
     call: Call,
     caller: Caller,
     following: Following,
-    echoes: Echoes,
+    echoes: PendingEchoes,
     /// Counts the socket against the account's WebSocket limit.
     _slot: Share<AccountId>,
 }
@@ -193,53 +199,57 @@ struct Connection<'a> {
 impl Connection<'_> {
     /// Runs the connection until it must close. Returns `Ok` on graceful shutdown, once every pending send has been
     /// acknowledged.
-    async fn work(&mut self, socket: &mut Socket, pictures: Watched) -> Result<(), End> {
-        let sign = pictures.sign();
-        socket.show(sign.clone()).await?;
+    async fn run(
+        &mut self,
+        socket: &mut Socket,
+        cluster_status: StatusSubscription,
+    ) -> Result<(), CloseReason> {
+        let heartbeat = cluster_status.heartbeat();
+        socket.send_heartbeat(heartbeat.clone()).await?;
         Box::pin(self.catch_up(socket)).await?;
-        let mut chores =
-            chores(pictures, self.api.sockets.ping_interval, self.api.shutdown.clone());
+        let mut timer_events =
+            timer_events(cluster_status, self.api.sockets.ping_interval, self.api.shutdown.clone());
         let mut sends = FuturesUnordered::new();
-        let mut heard = Instant::now();
-        let mut is_leaving = *self.api.shutdown.borrow();
-        while !(is_leaving && sends.is_empty()) {
-            let has_room = sends.len() < size(self.api.limits.sends_in_flight);
-            if !has_room {
+        let mut last_received = Instant::now();
+        let mut is_shutting_down = *self.api.shutdown.borrow();
+        while !(is_shutting_down && sends.is_empty()) {
+            let has_capacity = sends.len() < size(self.api.limits.sends_in_flight);
+            if !has_capacity {
                 // The socket is not read while the send pipeline is full, so the idle timeout must not run.
-                heard = Instant::now();
+                last_received = Instant::now();
             }
             tokio::select! {
-                Some(answer) = sends.next(), if !sends.is_empty() => {
-                    socket.feed_text(self.echoes.keep(answer?)).await?;
-                    self.answer(&mut sends, socket).await?;
+                Some(ack) = sends.next(), if !sends.is_empty() => {
+                    socket.feed_text(self.echoes.insert(ack?)).await?;
+                    self.write_acks(&mut sends, socket).await?;
                     if let Some(events) = self.following.ready(limits::FRAMES_PER_WRITE_MAX).map_err(too_slow)? {
-                        self.tell(events, socket).await?;
+                        self.write_events(events, socket).await?;
                     }
                 }
                 events = self.following.next(limits::FRAMES_PER_WRITE_MAX) => {
                     // Acknowledge this socket's sends first, so that their events can reuse the serialized message.
-                    self.answer(&mut sends, socket).await?;
-                    self.tell(events.map_err(too_slow)?, socket).await?;
+                    self.write_acks(&mut sends, socket).await?;
+                    self.write_events(events.map_err(too_slow)?, socket).await?;
                 }
-                message = socket.hear(), if has_room && !is_leaving => {
-                    heard = Instant::now();
+                message = socket.receive(), if has_capacity && !is_shutting_down => {
+                    last_received = Instant::now();
                     let Some(text) = text_of(self.api, message)? else { continue };
                     match self.begin_send(text.as_bytes()) {
                         Ok(send) => sends.push(send),
-                        Err(refusal) => socket.feed_text(failed(text.as_bytes(), refusal)?).await?,
+                        Err(api_error) => socket.feed_text(failed(text.as_bytes(), api_error)?).await?,
                     }
                 }
-                Some(chore) = chores.next() => match chore {
-                    Chore::Picture(picture) => socket.feed_text(picture).await?,
-                    Chore::Ping if heard.elapsed() > self.api.sockets.silence_max => {
-                        return Err(End::Gone);
+                Some(event) = timer_events.next() => match event {
+                    TimerEvent::ClusterStatus(status) => socket.feed_text(status).await?,
+                    TimerEvent::Ping if last_received.elapsed() > self.api.sockets.idle_timeout => {
+                        return Err(CloseReason::Disconnected);
                     }
-                    Chore::Ping => {
-                        self.following.check_session().map_err(Refusal::from)?;
+                    TimerEvent::Ping => {
+                        self.following.check_session().map_err(ApiError::from)?;
                         socket.ping().await?;
-                        socket.show(sign.clone()).await?;
+                        socket.send_heartbeat(heartbeat.clone()).await?;
                     }
-                    Chore::Leave => is_leaving = true,
+                    TimerEvent::Shutdown => is_shutting_down = true,
                 },
             }
             socket.flush().await?;
@@ -248,19 +258,19 @@ impl Connection<'_> {
     }
 
     /// Adds all acknowledgements that are ready to the current write.
-    async fn answer(
+    async fn write_acks(
         &mut self,
-        sends: &mut (impl Stream<Item = Result<Answer, End>> + Unpin),
+        sends: &mut (impl Stream<Item = Result<SendAck, CloseReason>> + Unpin),
         socket: &mut Socket,
-    ) -> Result<(), End> {
-        while let Some(Some(answer)) = sends.next().now_or_never() {
-            socket.feed_text(self.echoes.keep(answer?)).await?;
+    ) -> Result<(), CloseReason> {
+        while let Some(Some(ack)) = sends.next().now_or_never() {
+            socket.feed_text(self.echoes.insert(ack?)).await?;
         }
         Ok(())
     }
 
     /// Replays messages from the log for a cursor that is older than the event buffer.
-    async fn catch_up(&mut self, socket: &mut Socket) -> Result<(), End> {
+    async fn catch_up(&mut self, socket: &mut Socket) -> Result<(), CloseReason> {
         while let Some(missed) = self.following.missed() {
             // Send `resync` first. The messages advance the cursor past the missed events, so a client that
             // disconnects during the replay would otherwise never learn of them.
@@ -269,7 +279,7 @@ impl Connection<'_> {
                 socket.feed(&ServerFrame::Resync { cursor }).await?;
             }
             loop {
-                let messages = self.following.replay(missed).await.map_err(Refusal::from)?;
+                let messages = self.following.replay(missed).await.map_err(ApiError::from)?;
                 if messages.is_empty() {
                     break;
                 }
@@ -287,18 +297,22 @@ impl Connection<'_> {
     }
 
     /// Writes events, advancing the cursor only after each one is written.
-    async fn tell(&mut self, events: Vec<Live>, socket: &mut Socket) -> Result<(), End> {
-        let (rendered, echoes) = (&self.api.rendered, &self.echoes);
-        let known = |index| echoes.of(index).or_else(|| rendered.of(index));
+    async fn write_events(
+        &mut self,
+        events: Vec<Live>,
+        socket: &mut Socket,
+    ) -> Result<(), CloseReason> {
+        let (frame_cache, echoes) = (&self.api.frame_cache, &self.echoes);
+        let known = |index| echoes.of(index).or_else(|| frame_cache.of(index));
         let told = self.following.told(&events, known).await;
-        for (index, told) in told.map_err(Refusal::from)? {
+        for (index, told) in told.map_err(ApiError::from)? {
             let text = match told {
                 Told::Nothing => None,
                 Told::Known(text) => Some(text),
                 Told::Happened { what, is_for_all } => {
                     let text = ServerFrame::of(index, what).json()?.into();
                     if is_for_all {
-                        rendered.keep(index, &text);
+                        frame_cache.insert(index, &text);
                     }
                     Some(text)
                 }
@@ -308,7 +322,7 @@ impl Connection<'_> {
                 self.api.service.metrics().clients.events.inc();
             }
             self.following.written(index);
-            self.echoes.told(index);
+            self.echoes.delivered(index);
         }
         self.following.all_written();
         Ok(())
@@ -318,19 +332,19 @@ impl Connection<'_> {
     fn begin_send(
         &self,
         text: &[u8],
-    ) -> Result<impl Future<Output = Result<Answer, End>> + use<>, Refusal> {
-        let ClientFrame::Send(asked) = parse(text)?;
+    ) -> Result<impl Future<Output = Result<SendAck, CloseReason>> + use<>, ApiError> {
+        let ClientFrame::Send(params) = parse(text)?;
         let bytes = text.len().max(limits::REQUEST_BYTES_MIN);
         let share = self.api.service.charge_account(self.caller.account, bytes)?;
-        let place = self.api.service.room(bytes)?;
+        let permit = self.api.service.room(bytes)?;
         self.api.service.count(self.caller)?;
-        let Send { request_id, message } = asked.split();
+        let Send { request_id, message } = params.split();
         let request = RequestId::parse(&request_id)?;
         let call = self.call.until(Instant::now() + self.api.request_timeout);
         let sending = call.send(self.caller, request, &Draft::from(message));
         Ok(sending.map(move |sent| {
-            drop((place, share));
-            Answer::of(request, sent.map_err(Refusal::from))
+            drop((permit, share));
+            SendAck::of(request, sent.map_err(ApiError::from))
         }))
     }
 }
@@ -339,22 +353,22 @@ impl Connection<'_> {
 fn text_of(
     api: &Api,
     message: Option<Result<Message, tungstenite::Error>>,
-) -> Result<Option<Utf8Bytes>, End> {
+) -> Result<Option<Utf8Bytes>, CloseReason> {
     match message {
         Some(Ok(Message::Text(text))) => Ok(Some(text)),
         Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => Ok(None),
-        Some(Ok(Message::Binary(_))) => Err(Refusal::malformed("frames must be JSON text").into()),
-        Some(Ok(Message::Close(_))) | None => Err(End::Gone),
-        Some(Err(_)) => Err(End::Unreadable { bytes_max: api.limits.frame_bytes }),
+        Some(Ok(Message::Binary(_))) => Err(ApiError::malformed("frames must be JSON text").into()),
+        Some(Ok(Message::Close(_))) | None => Err(CloseReason::Disconnected),
+        Some(Err(_)) => Err(CloseReason::Unreadable { bytes_max: api.limits.frame_bytes }),
     }
 }
 
 /// Returns the `failed` frame for a send that could not start. Without a request id, the socket closes instead.
-fn failed(send: &[u8], refusal: Refusal) -> Result<Utf8Bytes, End> {
-    let Ok(Named { request_id }) = parse(send) else { return Err(refusal.into()) };
-    Ok(ServerFrame::failed(request_id, &refusal).json()?.into())
+fn failed(send: &[u8], api_error: ApiError) -> Result<Utf8Bytes, CloseReason> {
+    let Ok(SendRequestId { request_id }) = parse(send) else { return Err(api_error.into()) };
+    Ok(ServerFrame::failed(request_id, &api_error).json()?.into())
 }
 
-fn too_slow(_missed: Missed) -> End {
-    End::Slow
+fn too_slow(_missed: Missed) -> CloseReason {
+    CloseReason::Slow
 }

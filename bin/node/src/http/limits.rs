@@ -26,9 +26,9 @@ pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum number of backup chunks, about 256 KiB each, queued for the client.
-pub const BACKUP_PIECES_MAX: usize = 4;
+pub const BACKUP_CHUNKS_MAX: usize = 4;
 /// A backup is aborted if the client reads nothing for this long.
-pub const BACKUP_PATIENCE: Duration = Duration::from_secs(30);
+pub const BACKUP_STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Read buffer size per WebSocket. It is small because client frames are small and the buffer is zeroed for every
 /// read.
@@ -44,6 +44,6 @@ pub const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval between WebSocket pings.
 pub const PING_INTERVAL: Duration = Duration::from_secs(5);
 /// A WebSocket client that sends nothing for this long is disconnected.
-pub const SILENCE_MAX: Duration = Duration::from_secs(20);
+pub const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Deadline for one WebSocket write. A client that misses it is disconnected as too slow.
 pub const FRAME_WRITE_TIMEOUT: Duration = Duration::from_secs(10);

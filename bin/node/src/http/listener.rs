@@ -26,7 +26,7 @@ use super::{
     Options, Patience,
     error::HttpError,
     limits,
-    opening::Prompt,
+    timeouts::TimeoutAcceptor,
     tls::{Reload, Tls},
 };
 use crate::{
@@ -85,7 +85,8 @@ impl Listener {
     /// requests.
     pub(super) async fn serve_http(
         self,
-        (router, metrics_router): (Router, Router),
+        router: Router,
+        metrics_router: Router,
         clients: Clients,
         mut shutdown: watch::Receiver<bool>,
     ) -> Result<(), HttpError> {
@@ -94,9 +95,9 @@ impl Listener {
         let patience = self.options.patience;
         let handle = Handle::new();
         let stop = handle.clone();
-        let metrics = self
-            .metrics
-            .map(|socket| tokio::spawn(scraped(socket, metrics_router, clients.clone()).boxed()));
+        let metrics = self.metrics.map(|socket| {
+            tokio::spawn(serve_metrics(socket, metrics_router, clients.clone()).boxed())
+        });
         let stopper = tokio::spawn(
             async move {
                 // A dropped sender also means shutdown.
@@ -108,8 +109,14 @@ impl Listener {
             .boxed(),
         );
         let bounds = self.options.limits;
-        let door = Door::new(&bounds, clients, self.reload.config(), patience);
-        let served = serve(self.socket, door, handle, router, (patience, &bounds));
+        let acceptor = Acceptor::new(&bounds, clients, self.reload.config(), patience);
+        let served = serve(
+            self.socket,
+            acceptor,
+            handle,
+            router,
+            ServeLimits { head_timeout: patience.head, bounds },
+        );
         let result = served.await.map_err(|source| HttpError::Serve { address, source });
         stopper.abort();
         if let Some(metrics) = metrics {
@@ -119,46 +126,60 @@ impl Listener {
     }
 }
 
+/// The limits that the HTTP server applies to each connection.
+struct ServeLimits {
+    head_timeout: std::time::Duration,
+    bounds: Limits,
+}
+
 async fn serve(
     socket: TcpListener,
-    door: Door,
+    acceptor: Acceptor,
     handle: Handle<SocketAddr>,
     router: Router,
-    (patience, bounds): (Patience, &Limits),
+    ServeLimits { head_timeout, bounds }: ServeLimits,
 ) -> io::Result<()> {
     let mut server = axum_server::from_tcp(socket)?.handle(handle);
     let builder = server.http_builder();
     builder
         .http1()
-        .header_read_timeout(patience.head)
+        .header_read_timeout(head_timeout)
         .max_headers(size(bounds.headers))
         .max_buf_size(size(bounds.head_bytes));
     builder
         .http2()
         .max_concurrent_streams(limits::HTTP2_STREAMS_MAX)
         .max_header_list_size(u32::try_from(bounds.head_bytes).unwrap_or(u32::MAX))
-        .keep_alive_interval(patience.head)
-        .keep_alive_timeout(patience.head);
+        .keep_alive_interval(head_timeout)
+        .keep_alive_timeout(head_timeout);
     let service = router.into_make_service_with_connect_info::<SocketAddr>();
-    server.acceptor(Prompt::new(door, patience.head)).serve(service).await
+    server.acceptor(TimeoutAcceptor::new(acceptor, head_timeout)).serve(service).await
 }
 
 /// Serves the metrics on loopback, including during shutdown. Scrapers need only a few connections.
-async fn scraped(socket: TcpListener, router: Router, clients: Clients) {
+async fn serve_metrics(socket: TcpListener, router: Router, clients: Clients) {
     let few = limits::METRICS_CONNECTIONS_MAX;
     let bounds = Limits { connections: few, connections_per_address: few, ..Limits::DEFAULT };
     let patience = Patience::default();
-    let door = Door::new(&bounds, clients, None, patience);
-    if let Err(error) = serve(socket, door, Handle::new(), router, (patience, &bounds)).await {
+    let acceptor = Acceptor::new(&bounds, clients, None, patience);
+    if let Err(error) = serve(
+        socket,
+        acceptor,
+        Handle::new(),
+        router,
+        ServeLimits { head_timeout: patience.head, bounds },
+    )
+    .await
+    {
         tracing::error!(%error, "the metrics listener failed");
     }
 }
 
 /// Applies the connection limits, and performs the TLS handshake if there is a certificate.
 #[derive(Clone)]
-enum Door {
-    Plain(Places),
-    Tls(RustlsAcceptor<Places>),
+enum Acceptor {
+    Plain(ConnectionLimits),
+    Tls(RustlsAcceptor<ConnectionLimits>),
 }
 
 /// A plain or TLS connection as one type, so that the HTTP stack is compiled only once.
@@ -166,22 +187,24 @@ trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
-impl Door {
+impl Acceptor {
     fn new(
         bounds: &Limits,
         clients: Clients,
         tls: Option<RustlsConfig>,
         patience: Patience,
     ) -> Self {
-        let places = Places::new(bounds, clients);
-        let Some(config) = tls else { return Self::Plain(places) };
+        let connection_limits = ConnectionLimits::new(bounds, clients);
+        let Some(config) = tls else { return Self::Plain(connection_limits) };
         Self::Tls(
-            RustlsAcceptor::new(config).handshake_timeout(patience.handshake).acceptor(places),
+            RustlsAcceptor::new(config)
+                .handshake_timeout(patience.handshake)
+                .acceptor(connection_limits),
         )
     }
 }
 
-impl<S: Send + 'static> Accept<TcpStream, S> for Door {
+impl<S: Send + 'static> Accept<TcpStream, S> for Acceptor {
     type Stream = Box<dyn Connection>;
     type Service = S;
     type Future = BoxFuture<'static, io::Result<(Self::Stream, S)>>;
@@ -191,7 +214,9 @@ impl<S: Send + 'static> Accept<TcpStream, S> for Door {
             Box::new(stream)
         }
         let stream = match self {
-            Self::Plain(places) => places.accept(stream, ()).map_ok(boxed).boxed(),
+            Self::Plain(connection_limits) => {
+                connection_limits.accept(stream, ()).map_ok(boxed).boxed()
+            }
             Self::Tls(tls) => tls.accept(stream, ()).map_ok(boxed).boxed(),
         };
         stream.map_ok(|stream| (stream, service)).boxed()
@@ -200,13 +225,13 @@ impl<S: Send + 'static> Accept<TcpStream, S> for Door {
 
 /// The total and per-address connection limits.
 #[derive(Clone, Debug)]
-struct Places {
+struct ConnectionLimits {
     all: budget::Places,
     addresses: Shares<IpAddr>,
     metrics: Clients,
 }
 
-impl Places {
+impl ConnectionLimits {
     fn new(bounds: &Limits, metrics: Clients) -> Self {
         Self {
             all: budget::Places::new(size(bounds.connections)),
@@ -216,11 +241,11 @@ impl Places {
     }
 
     /// Acquires a permit for a connection from this address. The error is the config key of the exceeded limit.
-    fn take(&self, from: IpAddr) -> Result<Place, &'static str> {
+    fn take(&self, from: IpAddr) -> Result<ConnectionPermit, &'static str> {
         let share = self.addresses.take(neighbourhood(from));
-        Ok(Place {
+        Ok(ConnectionPermit {
             _share: share.ok_or("limits.connections_per_address")?,
-            _place: self.all.take().ok_or("limits.connections")?,
+            _permit: self.all.take().ok_or("limits.connections")?,
             _open: self.metrics.connected(),
         })
     }
@@ -228,19 +253,19 @@ impl Places {
 
 /// The permits that a connection holds until it closes.
 #[derive(Debug)]
-struct Place {
+struct ConnectionPermit {
     _share: Share<IpAddr>,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
     _open: Open,
 }
 
-impl<S> Accept<TcpStream, S> for Places {
-    type Stream = Pin<Placed>;
+impl<S> Accept<TcpStream, S> for ConnectionLimits {
+    type Stream = Pin<PermittedStream>;
     type Service = S;
-    type Future = Ready<io::Result<(Pin<Placed>, S)>>;
+    type Future = Ready<io::Result<(Pin<PermittedStream>, S)>>;
 
     fn accept(&self, stream: TcpStream, service: S) -> Self::Future {
-        let placed = stream.peer_addr().and_then(|from| {
+        let permitted = stream.peer_addr().and_then(|from| {
             stream.set_nodelay(true)?;
             self.take(from.ip()).map_err(|limit| {
                 self.metrics.connections_refused.inc();
@@ -248,18 +273,21 @@ impl<S> Accept<TcpStream, S> for Places {
                 io::Error::from(io::ErrorKind::QuotaExceeded)
             })
         });
-        ready(placed.map(|place| (Pin::new(Placed { stream, _place: place }), service)))
+        ready(
+            permitted
+                .map(|permit| (Pin::new(PermittedStream { stream, _permit: permit }), service)),
+        )
     }
 }
 
 /// A TCP stream together with its permit.
 #[derive(Debug)]
-struct Placed {
+struct PermittedStream {
     stream: TcpStream,
-    _place: Place,
+    _permit: ConnectionPermit,
 }
 
-impl Deref for Placed {
+impl Deref for PermittedStream {
     type Target = TcpStream;
 
     fn deref(&self) -> &TcpStream {
@@ -267,7 +295,7 @@ impl Deref for Placed {
     }
 }
 
-impl DerefMut for Placed {
+impl DerefMut for PermittedStream {
     fn deref_mut(&mut self) -> &mut TcpStream {
         &mut self.stream
     }

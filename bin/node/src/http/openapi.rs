@@ -7,7 +7,7 @@ use axum::{http::header, response::IntoResponse};
 
 #[cfg(test)]
 pub(super) use self::document::document;
-use super::{request::Params, wire::Nothing};
+use super::{request::Params, wire::EmptyQuery};
 
 /// Regenerate with `HOLDFAST_REWRITE=1 cargo test -p node --lib openapi`.
 const DOCUMENT: &str = include_str!("openapi/document.json");
@@ -17,6 +17,6 @@ const DOCUMENT: &str = include_str!("openapi/document.json");
     get, path = "/v1/openapi.json", tag = "node", security(()),
     responses((status = 200, description = "The OpenAPI document", body = serde_json::Value)),
 ))]
-pub(super) async fn serve(_: Params<Nothing>) -> impl IntoResponse {
+pub(super) async fn serve(_: Params<EmptyQuery>) -> impl IntoResponse {
     ([(header::CONTENT_TYPE, "application/json")], DOCUMENT)
 }

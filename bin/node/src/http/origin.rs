@@ -15,7 +15,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 
-use super::{Api, Options, Tls, error::Refusal};
+use super::{Api, Options, Tls, error::ApiError};
 use crate::config::ClientUrl;
 
 /// The header in which a browser reports whether a request is same-origin.
@@ -63,7 +63,7 @@ impl Names {
             && self.names.contains(&origin.at.host);
         is_named
             || self.public.as_ref() == Some(origin)
-            || urls(clients).any(|url| is_same_place(&url, origin))
+            || urls(clients).any(|url| is_same_node(&url, origin))
     }
 
     /// Whether the node may be reached under this host name.
@@ -79,8 +79,8 @@ impl Names {
 /// Middleware that validates a request's host and origin, and adds CORS headers for the cluster's own origins.
 pub(super) async fn guard(State(api): State<Api>, request: Request, next: Next) -> Response {
     let clients = api.service.clients();
-    if let Err(refusal) = check_host(&api.names, &request, &clients) {
-        return refusal.into_response();
+    if let Err(api_error) = check_host(&api.names, &request, &clients) {
+        return api_error.into_response();
     }
     let Some(origin) = request.headers().get(header::ORIGIN).cloned() else {
         return next.run(request).await;
@@ -91,7 +91,7 @@ pub(super) async fn guard(State(api): State<Api>, request: Request, next: Next) 
     let does_something = !matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS);
     let is_guarded = does_something || request.uri().path() == EVENTS_PATH;
     let mut response = if is_guarded && !is_own && !is_allowed {
-        misnamed(&request).unwrap_or_else(foreign).into_response()
+        proxy_host_error(&request).unwrap_or_else(foreign).into_response()
     } else if is_preflight(&request) {
         if is_allowed { preflight() } else { foreign().into_response() }
     } else {
@@ -107,7 +107,7 @@ pub(super) async fn guard(State(api): State<Api>, request: Request, next: Next) 
 }
 
 /// Whether a browser reports that this node's own web client sent the request. Other clients send no such headers.
-pub(super) fn is_own_page(headers: &HeaderMap, authority: Option<&str>) -> bool {
+pub(super) fn is_own_web_client(headers: &HeaderMap, authority: Option<&str>) -> bool {
     match headers.get(SEC_FETCH_SITE) {
         Some(site) => site == "same-origin",
         // Browsers that predate this header send `Origin` with every POST.
@@ -139,16 +139,17 @@ fn is_own(headers: &HeaderMap, authority: Option<&str>) -> bool {
     origin.zip(authority).is_some_and(|((_, origin), own)| origin.eq_ignore_ascii_case(own))
 }
 
-fn check_host(names: &Names, request: &Request, clients: &[String]) -> Result<(), Refusal> {
+fn check_host(names: &Names, request: &Request, clients: &[String]) -> Result<(), ApiError> {
     let mut hosts = request.headers().get_all(header::HOST).iter();
     let (_, is_one) = (hosts.next(), hosts.next().is_none());
     let authority = authority(request.headers(), request.uri()).filter(|_| is_one);
-    let host =
-        authority.and_then(host).ok_or_else(|| Refusal::malformed("the request must have exactly one valid `Host` header"))?;
+    let host = authority.and_then(host).ok_or_else(|| {
+        ApiError::malformed("the request must have exactly one valid `Host` header")
+    })?;
     if names.knows(&host, clients) {
         return Ok(());
     }
-    Err(Refusal::new(
+    Err(ApiError::new(
         StatusCode::FORBIDDEN,
         "unknown_host",
         "this node does not serve that host name",
@@ -188,7 +189,7 @@ fn preflight() -> Response {
 
 /// Returns a specific error if the origin has this host but another port. The browser considers the request
 /// same-origin, so a proxy must have changed or dropped the port.
-fn misnamed(request: &Request) -> Option<Refusal> {
+fn proxy_host_error(request: &Request) -> Option<ApiError> {
     let headers = request.headers();
     let origin = parse(headers.get(header::ORIGIN)?)?;
     let named = authority(headers, request.uri())?;
@@ -198,7 +199,7 @@ fn misnamed(request: &Request) -> Option<Refusal> {
     if host(named)? != origin.at.host || !(is_same || is_portless) {
         return None;
     }
-    Some(Refusal::new(
+    Some(ApiError::new(
         StatusCode::FORBIDDEN,
         "foreign_origin",
         format!(
@@ -210,8 +211,8 @@ fn misnamed(request: &Request) -> Option<Refusal> {
     ))
 }
 
-fn foreign() -> Refusal {
-    Refusal::new(
+fn foreign() -> ApiError {
+    ApiError::new(
         StatusCode::FORBIDDEN,
         "foreign_origin",
         "requests from this origin are not allowed",
@@ -228,7 +229,7 @@ fn urls(clients: &[String]) -> impl Iterator<Item = ClientUrl> {
 }
 
 /// Whether both URLs refer to the same node, treating all loopback names as equal.
-fn is_same_place(url: &ClientUrl, origin: &ClientUrl) -> bool {
+fn is_same_node(url: &ClientUrl, origin: &ClientUrl) -> bool {
     url.https == origin.https
         && url.at.port == origin.at.port
         && (url.at.host == origin.at.host

@@ -13,10 +13,10 @@ use serde::de::DeserializeOwned;
 use super::{
     api::message,
     auth, cookie,
-    error::Refusal,
-    events::frame::{ClientFrame, Hello, Named},
+    error::ApiError,
+    events::frame::{ClientFrame, Hello, SendRequestId},
     origin,
-    range::{self, Asked},
+    range::{self, RequestedRange},
     request::{self, Consistency, Fresh, Key},
     tus, wire,
 };
@@ -29,7 +29,7 @@ pub struct Parser {
     pub place: Place,
     /// The name of the OpenAPI schema or header that it parses.
     pub name: &'static str,
-    read: fn(&[u8]) -> Result<Option<Action>, Refusal>,
+    read: fn(&[u8]) -> Result<Option<Action>, ApiError>,
 }
 
 /// A part of a request.
@@ -56,7 +56,7 @@ pub const PARSERS: &[Parser] = &[
     body::<wire::CreateChannel>("CreateChannel"),
     body::<wire::Invite>("Invite"),
     body::<wire::EditMessage>("EditMessage"),
-    body::<wire::Mark>("Mark"),
+    body::<wire::MarkRead>("Mark"),
     body::<wire::AddNode>("AddNode"),
     body::<wire::Replace>("Replace"),
     body::<wire::Transfer>("Transfer"),
@@ -70,18 +70,18 @@ pub const PARSERS: &[Parser] = &[
     body::<wire::SetPreference>("SetPreference"),
     body::<wire::OpenGroup>("OpenGroup"),
     body::<wire::ChangeFiles>("ChangeFiles"),
-    body::<wire::SetFace>("SetFace"),
+    body::<wire::SetImage>("SetFace"),
     parser(Place::Body, "SendMessage", |bytes| {
-        kept(Draft::from(request::parse::<wire::SendMessage>(bytes)?))
+        to_action(Draft::from(request::parse::<wire::SendMessage>(bytes)?))
     }),
-    parser(Place::Frame, "Hello", |bytes| unkept(request::parse::<Hello>(bytes))),
+    parser(Place::Frame, "Hello", |bytes| no_action(request::parse::<Hello>(bytes))),
     parser(Place::Frame, "ClientFrame", |bytes| {
-        let ClientFrame::Send(asked) = request::parse(bytes)?;
-        kept(Draft::from(asked.split().message))
+        let ClientFrame::Send(params) = request::parse(bytes)?;
+        to_action(Draft::from(params.split().message))
     }),
-    parser(Place::Frame, "Named", |bytes| unkept(request::parse::<Named>(bytes))),
+    parser(Place::Frame, "Named", |bytes| no_action(request::parse::<SendRequestId>(bytes))),
     parser(Place::Path, "id", |bytes| found(wire::parse_id(text(bytes)?))),
-    parser(Place::Path, "name", |bytes| unkept(chat::limits::name(text(bytes)?))),
+    parser(Place::Path, "name", |bytes| no_action(chat::limits::name(text(bytes)?))),
     parser(Place::Path, "emoji", |bytes| {
         found(Some(text(bytes)?).filter(|text| chat::plain::emoji(text)))
     }),
@@ -93,13 +93,13 @@ pub const PARSERS: &[Parser] = &[
     query::<wire::BodiesQuery>("BodiesQuery"),
     query::<wire::AuditQuery>("AuditQuery"),
     parser(Place::Query, "SearchQuery", |bytes| {
-        unkept(Search::from(read_query::<wire::SearchQuery>(bytes)?).check())
+        no_action(Search::from(read_query::<wire::SearchQuery>(bytes)?).check())
     }),
     query::<wire::FilesQuery>("FilesQuery"),
     query::<wire::BackupQuery>("BackupQuery"),
-    parser(Place::Query, "HistoryQuery", |bytes| unkept(message::window(&read_query(bytes)?))),
+    parser(Place::Query, "HistoryQuery", |bytes| no_action(message::window(&read_query(bytes)?))),
     parser(Place::Query, "Freshness", |bytes| {
-        unkept(Fresh::of(&read_query(bytes)?, &HeaderMap::new()))
+        no_action(Fresh::of(&read_query(bytes)?, &HeaderMap::new()))
     }),
     parser(Place::Header, "Authorization", |bytes| {
         found(auth::bearer(&headers(header::AUTHORIZATION, bytes)?)?)
@@ -109,24 +109,27 @@ pub const PARSERS: &[Parser] = &[
     }),
     parser(Place::Header, "Host", |bytes| found(origin::host(text(bytes)?))),
     parser(Place::Header, "Origin", |bytes| found(origin::parse(&value(bytes)?))),
-    parser(Place::Header, "Idempotency-Key", |bytes| unkept(Key::parse(&value(bytes)?))),
+    parser(Place::Header, "Idempotency-Key", |bytes| no_action(Key::parse(&value(bytes)?))),
     parser(Place::Header, "Holdfast-Min-Index", |bytes| {
         let headers = headers(request::MIN_INDEX, bytes)?;
-        unkept(Fresh::of(&Consistency::default(), &headers))
+        no_action(Fresh::of(&Consistency::default(), &headers))
     }),
     parser(Place::Header, "Holdfast-At-Index", |bytes| {
         let headers = headers(request::AT_INDEX, bytes)?;
-        unkept(Fresh::of(&Consistency::default(), &headers))
+        no_action(Fresh::of(&Consistency::default(), &headers))
     }),
     parser(Place::Header, "Upload-Metadata", |bytes| {
-        unkept(tus::describe(&headers(tus::METADATA, bytes)?, 0))
+        no_action(tus::describe(&headers(tus::METADATA, bytes)?, 0))
     }),
     parser(Place::Header, "Range", |bytes| {
         let headers = headers(header::RANGE, bytes)?;
-        found(Some(range::asked(&headers, "", 1_000)).filter(|asked| *asked != Asked::Whole))
+        found(
+            Some(range::requested(&headers, "", 1_000))
+                .filter(|params| *params != RequestedRange::Whole),
+        )
     }),
     parser(Place::Header, "Holdfast-Timeout-Ms", |bytes| {
-        found(request::patience(&headers(request::TIMEOUT_MS, bytes)?)?)
+        found(request::client_timeout(&headers(request::TIMEOUT_MS, bytes)?)?)
     }),
 ];
 
@@ -136,49 +139,49 @@ impl Parser {
     /// # Errors
     /// The input is invalid. The error is the message that the client would receive.
     pub fn parse(&self, bytes: &[u8]) -> Result<Option<Action>, String> {
-        (self.read)(bytes).map_err(|refusal| refusal.message)
+        (self.read)(bytes).map_err(|api_error| api_error.message)
     }
 }
 
-type Read = Result<Option<Action>, Refusal>;
+type Read = Result<Option<Action>, ApiError>;
 
 const fn parser(place: Place, name: &'static str, read: fn(&[u8]) -> Read) -> Parser {
     Parser { place, name, read }
 }
 
 const fn body<T: DeserializeOwned>(name: &'static str) -> Parser {
-    parser(Place::Body, name, |bytes| unkept(request::parse::<T>(bytes)))
+    parser(Place::Body, name, |bytes| no_action(request::parse::<T>(bytes)))
 }
 
 const fn query<T: DeserializeOwned>(name: &'static str) -> Parser {
-    parser(Place::Query, name, |bytes| unkept(read_query::<T>(bytes)))
+    parser(Place::Query, name, |bytes| no_action(read_query::<T>(bytes)))
 }
 
-fn read_query<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Refusal> {
+fn read_query<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ApiError> {
     let uri = Uri::try_from([b"/?", bytes].concat());
-    request::query(&uri.map_err(|error| Refusal::malformed(error.to_string()))?)
+    request::query(&uri.map_err(|error| ApiError::malformed(error.to_string()))?)
 }
 
-fn kept(draft: Draft) -> Read {
+fn to_action(draft: Draft) -> Read {
     Ok(Some(draft.action()?))
 }
 
-fn unkept<T, E: Into<Refusal>>(read: Result<T, E>) -> Read {
+fn no_action<T, E: Into<ApiError>>(read: Result<T, E>) -> Read {
     read.map(|_| None).map_err(Into::into)
 }
 
 fn found<T>(read: Option<T>) -> Read {
-    read.map(|_| None).ok_or_else(|| Refusal::malformed("the input contains no valid value"))
+    read.map(|_| None).ok_or_else(|| ApiError::malformed("the input contains no valid value"))
 }
 
-fn text(bytes: &[u8]) -> Result<&str, Refusal> {
-    str::from_utf8(bytes).map_err(|error| Refusal::malformed(error.to_string()))
+fn text(bytes: &[u8]) -> Result<&str, ApiError> {
+    str::from_utf8(bytes).map_err(|error| ApiError::malformed(error.to_string()))
 }
 
-fn value(bytes: &[u8]) -> Result<HeaderValue, Refusal> {
-    HeaderValue::from_bytes(bytes).map_err(|error| Refusal::malformed(error.to_string()))
+fn value(bytes: &[u8]) -> Result<HeaderValue, ApiError> {
+    HeaderValue::from_bytes(bytes).map_err(|error| ApiError::malformed(error.to_string()))
 }
 
-fn headers(name: HeaderName, bytes: &[u8]) -> Result<HeaderMap, Refusal> {
+fn headers(name: HeaderName, bytes: &[u8]) -> Result<HeaderMap, ApiError> {
     Ok(HeaderMap::from_iter([(name, value(bytes)?)]))
 }

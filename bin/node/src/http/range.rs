@@ -6,34 +6,34 @@ use axum::http::{HeaderMap, header};
 
 /// The requested part of a file.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) enum Asked {
+pub(super) enum RequestedRange {
     /// The whole file. This also covers anything but a single byte range, since a server may ignore `Range`.
     Whole,
     /// A range within the file.
     Part(Range<u64>),
     /// A range outside the file.
-    Beyond,
+    Unsatisfiable,
 }
 
 /// Parses `Range` for a file of length `bytes`. The range is ignored if `If-Range` does not match `tag`.
-pub(super) fn asked(headers: &HeaderMap, tag: &str, bytes: u64) -> Asked {
+pub(super) fn requested(headers: &HeaderMap, tag: &str, bytes: u64) -> RequestedRange {
     let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
     if text(header::IF_RANGE).is_some_and(|known| known != tag) {
-        return Asked::Whole;
+        return RequestedRange::Whole;
     }
     let range = text(header::RANGE).and_then(|range| range.trim().strip_prefix("bytes="));
-    range.and_then(|range| part(range, bytes)).unwrap_or(Asked::Whole)
+    range.and_then(|range| part(range, bytes)).unwrap_or(RequestedRange::Whole)
 }
 
 /// Whether `If-None-Match` matches this entity tag.
-pub(super) fn is_known(headers: &HeaderMap, tag: &str) -> bool {
+pub(super) fn is_cached(headers: &HeaderMap, tag: &str) -> bool {
     let known = headers.get(header::IF_NONE_MATCH).and_then(|value| value.to_str().ok());
     let is_it =
         |one: &str| matches!(one.trim().trim_start_matches("W/"), one if one == tag || one == "*");
     known.is_some_and(|known| known.split(',').any(is_it))
 }
 
-fn part(range: &str, bytes: u64) -> Option<Asked> {
+fn part(range: &str, bytes: u64) -> Option<RequestedRange> {
     let (first, last) = range.split_once('-')?;
     let number = |text: &str| {
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -48,7 +48,7 @@ fn part(range: &str, bytes: u64) -> Option<Asked> {
     if last.trim().parse().is_ok_and(|last: u64| !first.is_empty() && last < start) {
         return None;
     }
-    Some(if start < end { Asked::Part(start..end) } else { Asked::Beyond })
+    Some(if start < end { RequestedRange::Part(start..end) } else { RequestedRange::Unsatisfiable })
 }
 
 #[cfg(test)]
@@ -58,28 +58,30 @@ mod tests {
     #[test]
     fn parses_a_single_range_as_in_rfc_9110() {
         for (range, expected) in [
-            ("bytes=0-0", Asked::Part(0..1)),
-            ("bytes=2-", Asked::Part(2..10)),
-            ("bytes=2-99", Asked::Part(2..10)),
-            ("bytes=-3", Asked::Part(7..10)),
-            ("bytes=-99", Asked::Part(0..10)),
-            ("bytes=10-", Asked::Beyond),
-            ("bytes=-0", Asked::Beyond),
-            ("bytes=99999999999999999999999-", Asked::Beyond),
-            ("bytes=5-4", Asked::Whole),
-            ("bytes=0-1,3-4", Asked::Whole),
-            ("bytes=-", Asked::Whole),
-            ("bytes=a-b", Asked::Whole),
-            ("lines=1-2", Asked::Whole),
+            ("bytes=0-0", RequestedRange::Part(0..1)),
+            ("bytes=2-", RequestedRange::Part(2..10)),
+            ("bytes=2-99", RequestedRange::Part(2..10)),
+            ("bytes=-3", RequestedRange::Part(7..10)),
+            ("bytes=-99", RequestedRange::Part(0..10)),
+            ("bytes=10-", RequestedRange::Unsatisfiable),
+            ("bytes=-0", RequestedRange::Unsatisfiable),
+            ("bytes=99999999999999999999999-", RequestedRange::Unsatisfiable),
+            ("bytes=5-4", RequestedRange::Whole),
+            ("bytes=0-1,3-4", RequestedRange::Whole),
+            ("bytes=-", RequestedRange::Whole),
+            ("bytes=a-b", RequestedRange::Whole),
+            ("lines=1-2", RequestedRange::Whole),
         ] {
             let headers = HeaderMap::from_iter([(header::RANGE, range.parse().unwrap())]);
-            assert_eq!(asked(&headers, "\"7\"", 10), expected, "{range}");
+            assert_eq!(requested(&headers, "\"7\"", 10), expected, "{range}");
         }
-        assert_eq!(asked(&HeaderMap::new(), "\"7\"", 10), Asked::Whole);
-        for (tag, expected) in [("\"7\"", Asked::Part(1..10)), ("\"8\"", Asked::Whole)] {
+        assert_eq!(requested(&HeaderMap::new(), "\"7\"", 10), RequestedRange::Whole);
+        for (tag, expected) in
+            [("\"7\"", RequestedRange::Part(1..10)), ("\"8\"", RequestedRange::Whole)]
+        {
             let range = (header::RANGE, "bytes=1-".parse().unwrap());
             let headers = HeaderMap::from_iter([range, (header::IF_RANGE, tag.parse().unwrap())]);
-            assert_eq!(asked(&headers, "\"7\"", 10), expected, "{tag}");
+            assert_eq!(requested(&headers, "\"7\"", 10), expected, "{tag}");
         }
     }
 
@@ -93,7 +95,7 @@ mod tests {
             ("\"77\"", false),
         ] {
             let headers = HeaderMap::from_iter([(header::IF_NONE_MATCH, known.parse().unwrap())]);
-            assert_eq!(is_known(&headers, "\"7\""), is, "{known}");
+            assert_eq!(is_cached(&headers, "\"7\""), is, "{known}");
         }
     }
 }

@@ -26,7 +26,7 @@ use utoipa::{
 
 use super::{
     Api,
-    error::Refusal,
+    error::ApiError,
     json::{Object, with_whole_numbers},
     limits,
 };
@@ -47,11 +47,11 @@ pub(super) const AT_INDEX: HeaderName = HeaderName::from_static("holdfast-at-ind
 pub(super) const TIMEOUT_MS: HeaderName = HeaderName::from_static("holdfast-timeout-ms");
 
 /// Parses the client's timeout, if it sent one.
-pub(super) fn patience(headers: &HeaderMap) -> Result<Option<Duration>, Refusal> {
+pub(super) fn client_timeout(headers: &HeaderMap) -> Result<Option<Duration>, ApiError> {
     let Some(value) = headers.get(TIMEOUT_MS) else { return Ok(None) };
     let time_ms = value.to_str().ok().and_then(|text| text.parse().ok());
     time_ms.map(|time_ms| Some(Duration::from_millis(time_ms))).ok_or_else(|| {
-        Refusal::malformed("Holdfast-Timeout-Ms must be a decimal number of milliseconds")
+        ApiError::malformed("Holdfast-Timeout-Ms must be a decimal number of milliseconds")
     })
 }
 
@@ -59,26 +59,30 @@ pub(super) fn patience(headers: &HeaderMap) -> Result<Option<Duration>, Refusal>
 pub(super) struct Body<T>(pub(super) T);
 
 impl<T: DeserializeOwned> FromRequest<Api> for Body<T> {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request(request: Request, state: &Api) -> Result<Self, Refusal> {
+    async fn from_request(request: Request, state: &Api) -> Result<Self, ApiError> {
         let bytes = whole(request, state, state.limits.body_bytes).await?;
         if bytes.starts_with(GZIP) {
-            return Err(Refusal::encoded());
+            return Err(ApiError::encoded());
         }
         parse(&bytes).map(Self)
     }
 }
 
 /// Reads a whole request body of at most `bytes_max` bytes.
-pub(super) async fn whole(request: Request, api: &Api, bytes_max: u64) -> Result<Vec<u8>, Refusal> {
+pub(super) async fn whole(
+    request: Request,
+    api: &Api,
+    bytes_max: u64,
+) -> Result<Vec<u8>, ApiError> {
     let is_encoded = is_encoded(request.headers());
     let bytes = timeout(api.patience.body, read(request.into_body(), size(bytes_max)))
         .await
-        .map_err(|_elapsed| Refusal::body_late())?
-        .map_err(|_unreadable| Refusal::malformed("cannot read the request body"))?
-        .ok_or_else(|| Refusal::too_large(bytes_max))?;
-    if is_encoded { Err(Refusal::encoded()) } else { Ok(bytes) }
+        .map_err(|_elapsed| ApiError::body_late())?
+        .map_err(|_unreadable| ApiError::malformed("cannot read the request body"))?
+        .ok_or_else(|| ApiError::too_large(bytes_max))?;
+    if is_encoded { Err(ApiError::encoded()) } else { Ok(bytes) }
 }
 
 /// The gzip magic number, which cannot start valid JSON.
@@ -94,10 +98,10 @@ pub(super) fn is_encoded(headers: &HeaderMap) -> bool {
 
 /// Enforces the header count limit. hyper does this for HTTP/1, but not for HTTP/2, where a client may split its
 /// `Cookie` header into several that count as one.
-pub(super) fn check_count(headers: &HeaderMap, count_max: usize) -> Result<(), Refusal> {
+pub(super) fn check_count(headers: &HeaderMap, count_max: usize) -> Result<(), ApiError> {
     let cookies = headers.get_all(header::COOKIE).iter().count();
     let count = headers.len() - cookies.saturating_sub(1);
-    if count > count_max { Err(Refusal::too_many_headers(count_max)) } else { Ok(()) }
+    if count > count_max { Err(ApiError::too_many_headers(count_max)) } else { Ok(()) }
 }
 
 /// Reads a whole body; returns `None` if it is too large.
@@ -125,10 +129,10 @@ async fn read(body: body::Body, bytes_max: usize) -> Result<Option<Vec<u8>>, axu
 }
 
 /// Parses the JSON of a body or frame.
-pub(super) fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Refusal> {
+pub(super) fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ApiError> {
     serde_json::from_slice(&with_whole_numbers(bytes))
         .map(|Object(value)| value)
-        .map_err(|error| Refusal::malformed(format!("invalid JSON request: {error}")))
+        .map_err(|error| ApiError::malformed(format!("invalid JSON request: {error}")))
 }
 
 /// The peer address of a request. With a reverse proxy, this is the proxy's address.
@@ -136,9 +140,9 @@ pub(super) fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Refusal> {
 pub(super) struct Remote(pub(super) IpAddr);
 
 impl FromRequestParts<Api> for Remote {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, _api: &Api) -> Result<Self, Refusal> {
+    async fn from_request_parts(parts: &mut Parts, _api: &Api) -> Result<Self, ApiError> {
         let address = parts.extensions.get::<ConnectInfo<SocketAddr>>();
         let unknown = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
         Ok(Self(address.map_or(unknown, |ConnectInfo(address)| address.ip())))
@@ -149,17 +153,17 @@ impl FromRequestParts<Api> for Remote {
 pub(super) struct Params<T>(pub(super) T);
 
 impl<T: DeserializeOwned> FromRequestParts<Api> for Params<T> {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, _api: &Api) -> Result<Self, Refusal> {
+    async fn from_request_parts(parts: &mut Parts, _api: &Api) -> Result<Self, ApiError> {
         query(&parts.uri).map(Self)
     }
 }
 
 /// Parses the query string of a URL.
-pub(super) fn query<T: DeserializeOwned>(uri: &Uri) -> Result<T, Refusal> {
+pub(super) fn query<T: DeserializeOwned>(uri: &Uri) -> Result<T, ApiError> {
     let read = Query::try_from_uri(uri);
-    let Query(value) = read.map_err(|rejection| Refusal::malformed(rejection.body_text()))?;
+    let Query(value) = read.map_err(|rejection| ApiError::malformed(rejection.body_text()))?;
     Ok(value)
 }
 
@@ -167,12 +171,12 @@ pub(super) fn query<T: DeserializeOwned>(uri: &Uri) -> Result<T, Refusal> {
 pub(super) struct Segment(pub(super) String);
 
 impl FromRequestParts<Api> for Segment {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, state: &Api) -> Result<Self, Refusal> {
+    async fn from_request_parts(parts: &mut Parts, state: &Api) -> Result<Self, ApiError> {
         let Path(value) = Path::from_request_parts(parts, state)
             .await
-            .map_err(|rejection| Refusal::malformed(rejection.body_text()))?;
+            .map_err(|rejection| ApiError::malformed(rejection.body_text()))?;
         Ok(Self(value))
     }
 }
@@ -181,12 +185,12 @@ impl FromRequestParts<Api> for Segment {
 pub(super) struct Segments(pub(super) String, pub(super) String);
 
 impl FromRequestParts<Api> for Segments {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, state: &Api) -> Result<Self, Refusal> {
+    async fn from_request_parts(parts: &mut Parts, state: &Api) -> Result<Self, ApiError> {
         let Path((first, second)) = Path::from_request_parts(parts, state)
             .await
-            .map_err(|rejection| Refusal::malformed(rejection.body_text()))?;
+            .map_err(|rejection| ApiError::malformed(rejection.body_text()))?;
         Ok(Self(first, second))
     }
 }
@@ -201,7 +205,7 @@ pub(super) struct Key {
 
 impl Key {
     /// Parses the request's key, or generates one from the node's clock, which is never earlier than log time.
-    pub(super) fn of(headers: &HeaderMap, service: &Service) -> Result<Self, Refusal> {
+    pub(super) fn of(headers: &HeaderMap, service: &Service) -> Result<Self, ApiError> {
         let Some(value) = headers.get(IDEMPOTENCY_KEY) else {
             return Ok(Self { id: service.request_id()?, is_given: false });
         };
@@ -209,18 +213,18 @@ impl Key {
     }
 
     /// Parses an `Idempotency-Key` header.
-    pub(super) fn parse(value: &HeaderValue) -> Result<Self, Refusal> {
+    pub(super) fn parse(value: &HeaderValue) -> Result<Self, ApiError> {
         let text = value.to_str().map_err(|_source| Rejection::RequestIdMalformed)?;
         Ok(Self { id: RequestId::parse(text)?, is_given: true })
     }
 }
 
 impl FromRequestParts<Api> for Key {
-    type Rejection = Refusal;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, Refusal> {
+    async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
         if parts.uri.query().is_some_and(|query| !query.is_empty()) {
-            return Err(Refusal::malformed("write requests do not accept query parameters"));
+            return Err(ApiError::malformed("write requests do not accept query parameters"));
         }
         // The middleware resolved the key of every write before routing.
         parts.extensions.get().copied().map_or_else(|| Self::of(&parts.headers, &api.service), Ok)
@@ -238,13 +242,13 @@ pub(super) struct Consistency {
 
 impl Fresh {
     /// Returns the requested consistency level.
-    pub(super) fn of(query: &Consistency, headers: &HeaderMap) -> Result<Freshness, Refusal> {
+    pub(super) fn of(query: &Consistency, headers: &HeaderMap) -> Result<Freshness, ApiError> {
         match query.consistency.as_deref() {
             Some("stale") => return Ok(Freshness::Stale),
             Some("linearizable") => return Ok(Freshness::Linearizable),
             None => {}
             Some(_) => {
-                return Err(Refusal::malformed("`consistency` must be `linearizable` or `stale`"));
+                return Err(ApiError::malformed("`consistency` must be `linearizable` or `stale`"));
             }
         }
         Ok(match (index(headers, &AT_INDEX)?, index(headers, &MIN_INDEX)?) {
@@ -256,10 +260,10 @@ impl Fresh {
 }
 
 /// Parses a header that contains a log index.
-fn index(headers: &HeaderMap, name: &HeaderName) -> Result<Option<u64>, Refusal> {
+fn index(headers: &HeaderMap, name: &HeaderName) -> Result<Option<u64>, ApiError> {
     let Some(value) = headers.get(name) else { return Ok(None) };
     let index = value.to_str().ok().and_then(|text| text.parse().ok());
-    let malformed = || Refusal::malformed(format!("{name} must be a decimal log index"));
+    let malformed = || ApiError::malformed(format!("{name} must be a decimal log index"));
     index.map(Some).ok_or_else(malformed)
 }
 
@@ -307,11 +311,11 @@ impl IntoParams for Fresh {
 }
 
 /// Returns the consistency level of a request.
-pub(super) fn fresh(parts: &Parts) -> Result<Freshness, Refusal> {
+pub(super) fn fresh(parts: &Parts) -> Result<Freshness, ApiError> {
     Fresh::of(&query(&parts.uri)?, &parts.headers)
 }
 
 /// Whether the query string requests a stale read.
-pub(super) fn asks_stale(query: Option<&str>) -> bool {
+pub(super) fn is_stale_read(query: Option<&str>) -> bool {
     query.is_some_and(|query| query.split('&').any(|part| part == "consistency=stale"))
 }

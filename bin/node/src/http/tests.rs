@@ -1,38 +1,38 @@
 //! Tests of the client API over real sockets, against a single-node log.
 
-mod bounds;
-mod changes;
+mod account;
+mod admin;
+mod avatar_emoji;
 mod channel_deletion;
 mod conformance;
 mod cursor;
 mod downloads;
+mod edit_delete;
+mod encodings;
+mod event_updates;
 mod events;
-mod faces;
+mod fake_core;
 mod files;
-mod forms;
-mod kit;
-mod leaving;
+mod harness;
 mod limits;
 mod membership;
+mod message_action;
+mod metrics;
+mod normalization;
 mod openapi;
-mod page;
-mod paging;
-mod past;
-mod plain;
+mod pagination;
+mod point_in_time;
 mod read_access;
-mod retold;
 mod revocation;
 mod routes;
 mod schema_limits;
-mod scrape;
 mod search;
-mod service;
 mod settings;
 mod shares;
-mod slow;
-mod talk;
-mod team;
+mod slow_clients;
 mod tus;
+mod validation;
+mod web_client;
 
 /// Returns a new idempotency key.
 fn fresh_key() -> String {

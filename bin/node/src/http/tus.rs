@@ -15,7 +15,7 @@ use base64::{
 };
 use chat::{NewFile, limits, plain};
 
-use super::{error::Refusal, request::is_encoded};
+use super::{error::ApiError, request::is_encoded};
 
 pub(super) const RESUMABLE: HeaderName = HeaderName::from_static("tus-resumable");
 pub(super) const VERSION_HEADER: HeaderName = HeaderName::from_static("tus-version");
@@ -80,7 +80,7 @@ pub(super) async fn middleware(mut request: Request, next: Next) -> Response {
             response
         }
         Err(_invalid) => {
-            Refusal::malformed("`X-HTTP-Method-Override` must name an HTTP method").into_response()
+            ApiError::malformed("`X-HTTP-Method-Override` must name an HTTP method").into_response()
         }
     };
     response.headers_mut().insert(RESUMABLE, VERSION);
@@ -110,11 +110,11 @@ pub(super) fn is_declared(headers: &HeaderMap) -> bool {
 }
 
 /// Rejects a tus client that uses an unsupported version.
-pub(super) fn check_version(headers: &HeaderMap) -> Result<(), Refusal> {
+pub(super) fn check_version(headers: &HeaderMap) -> Result<(), ApiError> {
     if headers.get(RESUMABLE).is_none_or(|version| version == VERSION) {
         return Ok(());
     }
-    Err(Refusal::new(
+    Err(ApiError::new(
         StatusCode::PRECONDITION_FAILED,
         "tus_version",
         "this node supports only tus 1.0.0",
@@ -123,10 +123,10 @@ pub(super) fn check_version(headers: &HeaderMap) -> Result<(), Refusal> {
 }
 
 /// Rejects a request whose body is not the plain bytes of a file or chunk.
-pub(super) fn check_upload(headers: &HeaderMap) -> Result<(), Refusal> {
+pub(super) fn check_upload(headers: &HeaderMap) -> Result<(), ApiError> {
     check_version(headers)?;
     if let Some((_, feature)) = UNSUPPORTED.iter().find(|(name, _)| headers.contains_key(*name)) {
-        return Err(Refusal::new(
+        return Err(ApiError::new(
             StatusCode::BAD_REQUEST,
             "upload_unsupported",
             format!("this node does not support {feature}"),
@@ -139,11 +139,11 @@ pub(super) fn check_upload(headers: &HeaderMap) -> Result<(), Refusal> {
             "with curl, use `--data-binary @FILE` instead of `-F`",
         ));
     }
-    if is_encoded(headers) { Err(Refusal::encoded()) } else { Ok(()) }
+    if is_encoded(headers) { Err(ApiError::encoded()) } else { Ok(()) }
 }
 
 /// Requires tus clients to send the chunk content type.
-pub(super) fn check_chunk_type(headers: &HeaderMap) -> Result<(), Refusal> {
+pub(super) fn check_chunk_type(headers: &HeaderMap) -> Result<(), ApiError> {
     if !is_declared(headers) || has_type(headers, CHUNK_TYPE) {
         return Ok(());
     }
@@ -154,31 +154,32 @@ pub(super) fn check_chunk_type(headers: &HeaderMap) -> Result<(), Refusal> {
 }
 
 /// Returns the size of the file that a `POST` creates. `body_bytes` is the length of its body, if that is known.
-pub(super) fn file_size(headers: &HeaderMap, body_bytes: Option<u64>) -> Result<u64, Refusal> {
+pub(super) fn file_size(headers: &HeaderMap, body_bytes: Option<u64>) -> Result<u64, ApiError> {
     if number(headers, &OFFSET)?.is_some_and(|offset| offset > 0) {
-        return Err(Refusal::malformed("a new upload starts at offset 0: continue one with PATCH"));
+        return Err(ApiError::malformed(
+            "a new upload starts at offset 0: continue one with PATCH",
+        ));
     }
     if let Some(length) = number(headers, &LENGTH)? {
         return Ok(length);
     }
     // Such a body is not the whole file.
     if has_type(headers, CHUNK_TYPE) || is_declared(headers) && body_bytes == Some(0) {
-        return Err(Refusal::malformed("a tus upload needs `Upload-Length`"));
+        return Err(ApiError::malformed("a tus upload needs `Upload-Length`"));
     }
-    body_bytes.ok_or_else(|| {
-        Refusal::malformed("the upload needs `Upload-Length` or `Content-Length`")
-    })
+    body_bytes
+        .ok_or_else(|| ApiError::malformed("the upload needs `Upload-Length` or `Content-Length`"))
 }
 
 /// Returns the `Upload-Metadata` that `HEAD` must echo to a tus client.
-pub(super) fn verbatim_metadata(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
+pub(super) fn verbatim_metadata(headers: &HeaderMap) -> Result<Option<String>, ApiError> {
     let text = headers.get(METADATA).and_then(|value| value.to_str().ok());
     let Some(text) = text.filter(|text| is_declared(headers) && !text.is_empty()) else {
         return Ok(None);
     };
     limits::upload_metadata(text).map_err(|_too_long| {
         let bytes_max = limits::UPLOAD_METADATA_BYTES_MAX;
-        Refusal::malformed(format!("`Upload-Metadata` is longer than {bytes_max} bytes"))
+        ApiError::malformed(format!("`Upload-Metadata` is longer than {bytes_max} bytes"))
     })?;
     Ok(Some(text.to_owned()))
 }
@@ -189,25 +190,25 @@ fn has_type(headers: &HeaderMap, expected: &str) -> bool {
     essence.is_some_and(|essence| essence.trim_ascii().eq_ignore_ascii_case(expected.as_bytes()))
 }
 
-fn wrong_type(message: &str, hint: &str) -> Refusal {
-    Refusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "content_type_unsupported", message, hint)
+fn wrong_type(message: &str, hint: &str) -> ApiError {
+    ApiError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "content_type_unsupported", message, hint)
 }
 
 /// Parses a header that contains a byte count.
-pub(super) fn number(headers: &HeaderMap, name: &HeaderName) -> Result<Option<u64>, Refusal> {
+pub(super) fn number(headers: &HeaderMap, name: &HeaderName) -> Result<Option<u64>, ApiError> {
     let Some(value) = headers.get(name) else { return Ok(None) };
     let number = value.to_str().ok().filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()));
-    let malformed = || Refusal::malformed(format!("{name} must be a decimal number of bytes"));
+    let malformed = || ApiError::malformed(format!("{name} must be a decimal number of bytes"));
     number.and_then(|text| text.parse().ok()).map(Some).ok_or_else(malformed)
 }
 
 /// Parses the description of a file of length `bytes` from its headers.
-pub(super) fn describe(headers: &HeaderMap, bytes: u64) -> Result<NewFile, Refusal> {
+pub(super) fn describe(headers: &HeaderMap, bytes: u64) -> Result<NewFile, ApiError> {
     let known = metadata(headers)?;
     let text = |key: &str| known.get(key).map(String::as_str);
-    let pixels = |key: &str| -> Result<Option<u32>, Refusal> {
+    let pixels = |key: &str| -> Result<Option<u32>, ApiError> {
         let malformed = |_invalid| {
-            Refusal::malformed(format!("`{key}` in Upload-Metadata must be a number of pixels"))
+            ApiError::malformed(format!("`{key}` in Upload-Metadata must be a number of pixels"))
         };
         text(key).map(|text| text.parse().map_err(malformed)).transpose()
     };
@@ -220,10 +221,10 @@ pub(super) fn describe(headers: &HeaderMap, bytes: u64) -> Result<NewFile, Refus
     Ok(NewFile { name: name_of(name), kind: kind_of(kind), bytes, size })
 }
 
-fn metadata(headers: &HeaderMap) -> Result<BTreeMap<String, String>, Refusal> {
+fn metadata(headers: &HeaderMap) -> Result<BTreeMap<String, String>, ApiError> {
     let Some(value) = headers.get(METADATA) else { return Ok(BTreeMap::new()) };
     let malformed = || {
-        Refusal::malformed(
+        ApiError::malformed(
             "Upload-Metadata must have the form `filename BASE64,filetype BASE64`, with UTF-8 values",
         )
     };
@@ -258,7 +259,7 @@ fn kind_of(given: &str) -> String {
 mod tests {
     use super::*;
 
-    fn described(pairs: &[(&str, &str)]) -> Result<NewFile, Refusal> {
+    fn described(pairs: &[(&str, &str)]) -> Result<NewFile, ApiError> {
         let pairs = pairs.iter().map(|(key, value)| format!("{key} {}", BASE64.encode(value)));
         let metadata = pairs.collect::<Vec<_>>().join(",");
         describe(&HeaderMap::from_iter([(METADATA, metadata.parse().unwrap())]), 5)

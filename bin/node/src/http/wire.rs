@@ -1,8 +1,8 @@
 //! The JSON types of requests and responses, which are the public API contract. Ids are decimal strings, and times
 //! are RFC 3339 with microseconds. A request with an unknown field is rejected.
 
+mod avatar_emoji;
 mod cluster;
-mod face;
 mod file;
 mod message;
 mod search;
@@ -14,7 +14,9 @@ use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
-pub(super) use self::{cluster::*, face::*, file::*, message::*, search::*, settings::*, team::*};
+pub(super) use self::{
+    avatar_emoji::*, cluster::*, file::*, message::*, search::*, settings::*, team::*,
+};
 #[cfg(test)]
 use super::schema::{
     Attachments, Caption, DecimalId, Glob, Label, Limit, Name, Password, Role, Seq, Target, Text,
@@ -124,7 +126,8 @@ pub(super) struct EditMessage {
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]
 #[serde(deny_unknown_fields)]
-pub(super) struct Mark {
+#[cfg_attr(test, schema(as = Mark))]
+pub(super) struct MarkRead {
     #[cfg_attr(test, schema(value_type = Seq))]
     pub(super) upto: u64,
 }
@@ -173,7 +176,7 @@ pub(super) struct Paging {
 /// The query of a read that accepts only `consistency`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Plain {
+pub(super) struct ReadQuery {
     #[serde(rename = "consistency")]
     _consistency: Option<String>,
 }
@@ -181,7 +184,7 @@ pub(super) struct Plain {
 /// The query of a route that accepts no parameters.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Nothing {}
+pub(super) struct EmptyQuery {}
 
 /// Pagination parameters for conversations and saved messages.
 #[derive(Deserialize)]
@@ -280,7 +283,8 @@ pub(super) struct User {
 /// A new session, returned by registration, login and password reset.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
-pub(super) struct Opened {
+#[cfg_attr(test, schema(as = Opened))]
+pub(super) struct LoginResponse {
     pub(super) user: User,
     #[cfg_attr(test, schema(value_type = Token))]
     pub(super) token: String,
@@ -346,7 +350,7 @@ pub(super) struct UserItem {
     pub(super) role: &'static str,
     pub(super) deleted: bool,
     /// True if the user is suspended and cannot log in; otherwise absent.
-    #[serde(skip_serializing_if = "is_not")]
+    #[serde(skip_serializing_if = "is_false")]
     pub(super) suspended: bool,
     #[serde(flatten)]
     pub(super) profile: Profile,
@@ -359,7 +363,7 @@ pub(super) struct MemberItem {
     #[serde(flatten)]
     pub(super) user: UserItem,
     /// True if the member is a channel moderator; otherwise absent.
-    #[serde(skip_serializing_if = "is_not")]
+    #[serde(skip_serializing_if = "is_false")]
     pub(super) runs: bool,
 }
 
@@ -378,16 +382,16 @@ pub(super) struct Channel {
     pub(super) members: usize,
     pub(super) member: bool,
     /// True if you are a moderator of this channel; otherwise absent.
-    #[serde(skip_serializing_if = "is_not")]
+    #[serde(skip_serializing_if = "is_false")]
     pub(super) runs: bool,
     /// For a group DM, the usernames of the other members, which clients show as its title; otherwise absent.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) people: Vec<String>,
     /// True if the channel is archived (read-only); otherwise absent.
-    #[serde(skip_serializing_if = "is_not")]
+    #[serde(skip_serializing_if = "is_false")]
     pub(super) archived: bool,
     /// True for a default channel, which new users join automatically; otherwise absent.
-    #[serde(skip_serializing_if = "is_not")]
+    #[serde(skip_serializing_if = "is_false")]
     pub(super) newcomers: bool,
     #[cfg_attr(test, schema(value_type = Time))]
     pub(super) created: String,
@@ -441,22 +445,22 @@ impl From<Account> for Me {
 
 /// Predicate for omitting false fields.
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-const fn is_not(said: &bool) -> bool {
-    !*said
+const fn is_false(value: &bool) -> bool {
+    !*value
 }
 
-impl Opened {
+impl LoginResponse {
     /// Builds the response. Registration omits the unread count, because a new account has nothing to read.
-    pub(super) fn of(opened: service::Opened, tells_unread: bool) -> Self {
+    pub(super) fn of(opened: service::Opened, include_unread: bool) -> Self {
         let service::Opened { account, token, expires_us, .. } = opened;
-        let unread = tells_unread.then_some(account.unread);
+        let unread = include_unread.then_some(account.unread);
         Self { user: account.into(), token, expires: rfc3339(expires_us), unread }
     }
 }
 
 impl From<SendMessage> for Draft {
-    fn from(asked: SendMessage) -> Self {
-        let SendMessage { to, text, reply_to, after_request, files } = asked;
+    fn from(params: SendMessage) -> Self {
+        let SendMessage { to, text, reply_to, after_request, files } = params;
         let files = files.into_iter().map(|id| FileId(id.0)).collect();
         Self { to, text, reply_to: reply_to.map(|id| MessageId(id.0)), after_request, files }
     }

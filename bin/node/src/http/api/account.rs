@@ -5,8 +5,8 @@ use chat::{Rejection, SessionId};
 
 use super::super::{
     auth::Reader,
-    cookie::{Opener, Sender, SetCookie},
-    error::Refusal,
+    cookie::{CookiePolicy, SetCookie, TokenCaller},
+    error::ApiError,
     request::{Body, Key, Params, Remote, Segment},
     wire,
 };
@@ -36,19 +36,19 @@ super::table! {
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/register", tag = "account", security(()),
     request_body = wire::Register,
-    responses((status = 201, description = "The new account and its session token", body = wire::Opened)),
+    responses((status = 201, description = "The new account and its session token", body = wire::LoginResponse)),
 ))]
 async fn register(
     call: Call,
     key: Key,
-    sender: Sender,
+    cookies: CookiePolicy,
     Remote(address): Remote,
-    Body(asked): Body<wire::Register>,
-) -> Result<(StatusCode, SetCookie, Json<wire::Opened>), Refusal> {
-    let wire::Register { name, password, invite } = asked;
+    Body(params): Body<wire::Register>,
+) -> Result<(StatusCode, SetCookie, Json<wire::LoginResponse>), ApiError> {
+    let wire::Register { name, password, invite } = params;
     let opened = call.register(key.id, address, (&name, password, invite.as_deref())).await?;
-    let cookie = sender.remember(&opened.token, opened.lasts_us);
-    Ok((StatusCode::CREATED, cookie, Json(wire::Opened::of(opened, false))))
+    let cookie = cookies.set_cookie(&opened.token, opened.lasts_us);
+    Ok((StatusCode::CREATED, cookie, Json(wire::LoginResponse::of(opened, false))))
 }
 
 /// Log in.
@@ -57,18 +57,18 @@ async fn register(
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/login", tag = "account", security(()),
     request_body = wire::Login,
-    responses((status = 200, description = "The account and its session token", body = wire::Opened)),
+    responses((status = 200, description = "The account and its session token", body = wire::LoginResponse)),
 ))]
 async fn login(
     call: Call,
     key: Key,
-    sender: Sender,
+    cookies: CookiePolicy,
     Remote(address): Remote,
-    Body(asked): Body<wire::Login>,
-) -> Result<(SetCookie, Json<wire::Opened>), Refusal> {
-    let opened = call.log_in(key.id, address, (&asked.name, &asked.password)).await?;
-    let cookie = sender.remember(&opened.token, opened.lasts_us);
-    Ok((cookie, Json(wire::Opened::of(opened, true))))
+    Body(params): Body<wire::Login>,
+) -> Result<(SetCookie, Json<wire::LoginResponse>), ApiError> {
+    let opened = call.log_in(key.id, address, (&params.name, &params.password)).await?;
+    let cookie = cookies.set_cookie(&opened.token, opened.lasts_us);
+    Ok((cookie, Json(wire::LoginResponse::of(opened, true))))
 }
 
 /// Log out, ending the current session.
@@ -80,10 +80,10 @@ async fn logout(
     call: Call,
     caller: Caller,
     key: Key,
-    sender: Sender,
-) -> Result<(SetCookie, StatusCode), Refusal> {
+    cookies: CookiePolicy,
+) -> Result<(SetCookie, StatusCode), ApiError> {
     call.end_session(caller, key.id, caller.session).await?;
-    Ok((sender.forget(), StatusCode::NO_CONTENT))
+    Ok((cookies.clear_cookie(), StatusCode::NO_CONTENT))
 }
 
 /// Create a short-lived token.
@@ -97,13 +97,13 @@ async fn logout(
 ))]
 async fn token(
     call: Call,
-    Opener { caller, cookie }: Opener,
-    sender: Sender,
+    TokenCaller { caller, cookie }: TokenCaller,
+    cookies: CookiePolicy,
     key: Key,
-) -> Result<(SetCookie, Json<wire::ShortToken>), Refusal> {
+) -> Result<(SetCookie, Json<wire::ShortToken>), ApiError> {
     let Opened { account, token, expires_us, .. } = call.open_token(caller, key.id).await?;
-    let cookie = cookie.map_or_else(Sender::leave, |cookie| {
-        sender.remember(&cookie, call.session_lasts_us(caller))
+    let cookie = cookie.map_or_else(CookiePolicy::unchanged, |cookie| {
+        cookies.set_cookie(&cookie, call.session_lasts_us(caller))
     });
     let expires = wire::rfc3339(expires_us);
     Ok((cookie, Json(wire::ShortToken { user: account.into(), token, expires })))
@@ -116,8 +116,8 @@ async fn token(
 ))]
 async fn me(
     Reader { caller, call }: Reader,
-    _: Params<wire::Plain>,
-) -> Result<Json<wire::Me>, Refusal> {
+    _: Params<wire::ReadQuery>,
+) -> Result<Json<wire::Me>, ApiError> {
     Ok(Json(call.me(caller)?.into()))
 }
 
@@ -130,10 +130,10 @@ async fn set_profile(
     call: Call,
     caller: Caller,
     key: Key,
-    Body(mut asked): Body<wire::SetProfile>,
-) -> Result<Json<wire::Me>, Refusal> {
-    let status = asked.read_status()?;
-    Ok(Json(call.set_profile(caller, key.id, (asked.display_name, status)).await?.into()))
+    Body(mut params): Body<wire::SetProfile>,
+) -> Result<Json<wire::Me>, ApiError> {
+    let status = params.read_status()?;
+    Ok(Json(call.set_profile(caller, key.id, (params.display_name, status)).await?.into()))
 }
 
 /// Permanently delete your account.
@@ -149,12 +149,12 @@ async fn delete(
     call: Call,
     caller: Caller,
     key: Key,
-    sender: Sender,
-    Body(asked): Body<wire::DeleteAccount>,
-) -> Result<(SetCookie, StatusCode), Refusal> {
-    let wire::DeleteAccount { password, erase_messages } = asked;
+    cookies: CookiePolicy,
+    Body(params): Body<wire::DeleteAccount>,
+) -> Result<(SetCookie, StatusCode), ApiError> {
+    let wire::DeleteAccount { password, erase_messages } = params;
     call.delete_account(caller, key.id, (&password, erase_messages)).await?;
-    Ok((sender.forget(), StatusCode::NO_CONTENT))
+    Ok((cookies.clear_cookie(), StatusCode::NO_CONTENT))
 }
 
 /// Change your password and end all your other sessions.
@@ -167,9 +167,9 @@ async fn set_password(
     call: Call,
     caller: Caller,
     key: Key,
-    Body(asked): Body<wire::SetPassword>,
-) -> Result<StatusCode, Refusal> {
-    let wire::SetPassword { password, new_password } = asked;
+    Body(params): Body<wire::SetPassword>,
+) -> Result<StatusCode, ApiError> {
+    let wire::SetPassword { password, new_password } = params;
     call.set_password(caller, key.id, (&password, new_password)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -181,7 +181,7 @@ async fn set_password(
 ))]
 async fn preferences(
     Reader { caller, call }: Reader,
-    _: Params<wire::Plain>,
+    _: Params<wire::ReadQuery>,
 ) -> Json<wire::Preferences> {
     Json(wire::Preferences { items: call.preferences(caller) })
 }
@@ -200,9 +200,9 @@ async fn set_preference(
     caller: Caller,
     key: Key,
     Segment(name): Segment,
-    Body(asked): Body<wire::SetPreference>,
-) -> Result<StatusCode, Refusal> {
-    call.set_preference(caller, key.id, (name, asked.value)).await?;
+    Body(params): Body<wire::SetPreference>,
+) -> Result<StatusCode, ApiError> {
+    call.set_preference(caller, key.id, (name, params.value)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -213,7 +213,7 @@ async fn set_preference(
 ))]
 async fn sessions(
     Reader { caller, call }: Reader,
-    _: Params<wire::Plain>,
+    _: Params<wire::ReadQuery>,
 ) -> Json<wire::Page<wire::Session>> {
     let items = call.sessions(caller).into_iter().map(|session| wire::Session {
         id: session.id.to_string(),
@@ -235,7 +235,7 @@ async fn end_session(
     caller: Caller,
     key: Key,
     Segment(id): Segment,
-) -> Result<StatusCode, Refusal> {
+) -> Result<StatusCode, ApiError> {
     let session = wire::parse_id(&id).ok_or(Rejection::NoSuchSession)?;
     call.end_session(caller, key.id, SessionId(session)).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -248,7 +248,7 @@ async fn end_session(
 ))]
 async fn users(
     Reader { call, .. }: Reader,
-    Params(asked): Params<wire::Listing>,
-) -> Result<Json<wire::Page<wire::UserItem>>, Refusal> {
-    Ok(Json(call.accounts(asked.pattern(), asked.after.as_deref(), asked.limit)?.into()))
+    Params(params): Params<wire::Listing>,
+) -> Result<Json<wire::Page<wire::UserItem>>, ApiError> {
+    Ok(Json(call.accounts(params.pattern(), params.after.as_deref(), params.limit)?.into()))
 }

@@ -16,7 +16,7 @@ use tokio::{
     time::{error::Elapsed, timeout},
 };
 
-use super::super::{error::Refusal, limits, request::Params, wire};
+use super::super::{error::ApiError, limits, request::Params, wire};
 use crate::{
     errors::chain,
     service::{Call, Caller},
@@ -26,7 +26,7 @@ super::table! {
     get "/v1/admin/backup" => download,
 }
 
-type Pieces = mpsc::Sender<Result<Bytes, io::Error>>;
+type ChunkSender = mpsc::Sender<Result<Bytes, io::Error>>;
 
 /// Download a backup.
 ///
@@ -45,39 +45,39 @@ type Pieces = mpsc::Sender<Result<Bytes, io::Error>>;
 async fn download(
     call: Call,
     caller: Caller,
-    Params(asked): Params<wire::BackupQuery>,
-) -> Result<Response, Refusal> {
-    let backup = call.backup(caller, asked.files.unwrap_or(true)).await?;
-    let (pieces, sent) = mpsc::channel(limits::BACKUP_PIECES_MAX);
+    Params(query): Params<wire::BackupQuery>,
+) -> Result<Response, ApiError> {
+    let backup = call.backup(caller, query.files.unwrap_or(true)).await?;
+    let (chunks, sent) = mpsc::channel(limits::BACKUP_CHUNKS_MAX);
     let runtime = Handle::current();
     spawn_blocking(move || {
         let index = backup.index();
-        match backup.write(|piece| runtime.block_on(send(&pieces, piece))) {
+        match backup.write(|chunk| runtime.block_on(send(&chunks, chunk))) {
             Ok(()) => tracing::info!(account = caller.account.0, index, "backup completed"),
             Err(error) => {
                 let error = chain(&error);
                 tracing::error!(account = caller.account.0, index, error, "backup aborted");
                 // Abort the response, so that the client cannot mistake it for a complete backup.
-                drop(pieces.blocking_send(Err(io::Error::other(error))));
+                drop(chunks.blocking_send(Err(io::Error::other(error))));
             }
         }
     });
-    let pieces = stream::unfold(sent, async |mut sent| Some((sent.recv().await?, sent)));
+    let chunks = stream::unfold(sent, async |mut sent| Some((sent.recv().await?, sent)));
     let headers = [(header::CONTENT_TYPE, "application/octet-stream")];
-    Ok((headers, Body::from_stream(pieces)).into_response())
+    Ok((headers, Body::from_stream(chunks)).into_response())
 }
 
 /// Sends one chunk. A stalled client is dropped, because a running backup keeps purged files on disk.
-async fn send(pieces: &Pieces, piece: Bytes) -> Result<(), NotTaken> {
-    let sent = timeout(limits::BACKUP_PATIENCE, pieces.send(Ok(piece))).await?;
-    sent.map_err(|_closed| NotTaken::Gone)
+async fn send(chunks: &ChunkSender, chunk: Bytes) -> Result<(), SendError> {
+    let sent = timeout(limits::BACKUP_STALL_TIMEOUT, chunks.send(Ok(chunk))).await?;
+    sent.map_err(|_closed| SendError::Closed)
 }
 
 /// The reason a chunk could not be sent to the client.
 #[derive(Debug, thiserror::Error)]
-enum NotTaken {
+enum SendError {
     #[error("the connection was closed")]
-    Gone,
+    Closed,
     #[error("the client stopped reading")]
-    Late(#[from] Elapsed),
+    Stalled(#[from] Elapsed),
 }

@@ -4,7 +4,7 @@ use axum::{Json, http::StatusCode};
 
 use super::super::{
     auth::Reader,
-    error::Refusal,
+    error::ApiError,
     request::{Body, Key, Params, Segment, Segments},
     wire,
 };
@@ -16,15 +16,15 @@ super::table! {
     post "/v1/groups" => open_group,
     get "/v1/channels" => list,
     post "/v1/channels" => create,
-    get "/v1/channels/{name}" => one,
+    get "/v1/channels/{name}" => get_channel,
     patch "/v1/channels/{name}" => change,
     delete "/v1/channels/{name}" => delete_channel,
     post "/v1/channels/{name}/join" => join,
     post "/v1/channels/{name}/leave" => leave,
     get "/v1/channels/{name}/members" => members,
     delete "/v1/channels/{name}/members/{user}" => remove_member,
-    put "/v1/channels/{name}/runners/{user}" => add_runner,
-    delete "/v1/channels/{name}/runners/{user}" => remove_runner,
+    put "/v1/channels/{name}/runners/{user}" => add_moderator,
+    delete "/v1/channels/{name}/runners/{user}" => remove_moderator,
     post "/v1/channels/{name}/invites" => invite,
 }
 
@@ -38,9 +38,9 @@ async fn create(
     call: Call,
     caller: Caller,
     key: Key,
-    Body(asked): Body<wire::CreateChannel>,
-) -> Result<(StatusCode, Json<wire::Channel>), Refusal> {
-    let wire::CreateChannel { name, private, topic } = asked;
+    Body(params): Body<wire::CreateChannel>,
+) -> Result<(StatusCode, Json<wire::Channel>), ApiError> {
+    let wire::CreateChannel { name, private, topic } = params;
     let channel = call.create_channel(caller, key.id, (&name, &topic, private)).await?;
     Ok((StatusCode::CREATED, Json(channel.into())))
 }
@@ -53,9 +53,9 @@ async fn create(
 ))]
 async fn list(
     Reader { caller, call }: Reader,
-    Params(asked): Params<wire::Listing>,
-) -> Result<Json<wire::Page<wire::Channel>>, Refusal> {
-    let page = call.channels(caller, asked.pattern(), asked.after.as_deref(), asked.limit)?;
+    Params(params): Params<wire::Listing>,
+) -> Result<Json<wire::Page<wire::Channel>>, ApiError> {
+    let page = call.channels(caller, params.pattern(), params.after.as_deref(), params.limit)?;
     let items = page.items.into_iter().map(wire::Channel::from).collect();
     Ok(Json(wire::Page { items, next: page.next }))
 }
@@ -66,11 +66,11 @@ async fn list(
     params(("name" = schema::Name, Path), Fresh),
     responses((status = 200, description = "The channel", body = wire::Channel)),
 ))]
-async fn one(
+async fn get_channel(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
-    _: Params<wire::Plain>,
-) -> Result<Json<wire::Channel>, Refusal> {
+    _: Params<wire::ReadQuery>,
+) -> Result<Json<wire::Channel>, ApiError> {
     Ok(Json(call.channel(caller, &name)?.into()))
 }
 
@@ -87,7 +87,7 @@ async fn join(
     caller: Caller,
     key: Key,
     Segment(name): Segment,
-) -> Result<Json<wire::Channel>, Refusal> {
+) -> Result<Json<wire::Channel>, ApiError> {
     Ok(Json(call.join(caller, key.id, &name).await?.into()))
 }
 
@@ -102,7 +102,7 @@ async fn leave(
     caller: Caller,
     key: Key,
     Segment(name): Segment,
-) -> Result<StatusCode, Refusal> {
+) -> Result<StatusCode, ApiError> {
     call.leave(caller, key.id, &name).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -116,9 +116,9 @@ async fn leave(
 async fn members(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
-    Params(asked): Params<wire::Paging>,
-) -> Result<Json<wire::Page<wire::MemberItem>>, Refusal> {
-    Ok(Json(call.members(caller, &name, asked.after.as_deref(), asked.limit)?.into()))
+    Params(params): Params<wire::Paging>,
+) -> Result<Json<wire::Page<wire::MemberItem>>, ApiError> {
+    Ok(Json(call.members(caller, &name, params.after.as_deref(), params.limit)?.into()))
 }
 
 /// Add a user to a channel.
@@ -133,9 +133,9 @@ async fn invite(
     caller: Caller,
     key: Key,
     Segment(name): Segment,
-    Body(asked): Body<wire::Invite>,
-) -> Result<StatusCode, Refusal> {
-    call.invite(caller, key.id, (&name, &asked.user)).await?;
+    Body(params): Body<wire::Invite>,
+) -> Result<StatusCode, ApiError> {
+    call.invite(caller, key.id, (&name, &params.user)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -151,9 +151,9 @@ async fn change(
     caller: Caller,
     key: Key,
     Segment(name): Segment,
-    Body(asked): Body<wire::ChangeChannel>,
-) -> Result<Json<wire::Channel>, Refusal> {
-    Ok(Json(call.change_channel(caller, key.id, (&name, asked.into())).await?.into()))
+    Body(params): Body<wire::ChangeChannel>,
+) -> Result<Json<wire::Channel>, ApiError> {
+    Ok(Json(call.change_channel(caller, key.id, (&name, params.into())).await?.into()))
 }
 
 /// Permanently delete a channel with its messages and files.
@@ -169,7 +169,7 @@ async fn delete_channel(
     caller: Caller,
     key: Key,
     Segment(name): Segment,
-) -> Result<StatusCode, Refusal> {
+) -> Result<StatusCode, ApiError> {
     call.delete_channel(caller, key.id, &name).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -185,39 +185,39 @@ async fn remove_member(
     caller: Caller,
     key: Key,
     Segments(name, user): Segments,
-) -> Result<StatusCode, Refusal> {
+) -> Result<StatusCode, ApiError> {
     call.remove_member(caller, key.id, (&name, &user)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Make a member a channel moderator.
 #[cfg_attr(test, utoipa::path(
-    put, path = "/v1/channels/{name}/runners/{user}", tag = "channel",
+    put, path = "/v1/channels/{name}/runners/{user}", tag = "channel", operation_id = "add_runner",
     params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
     responses((status = 204, description = "The user is a moderator")),
 ))]
-async fn add_runner(
+async fn add_moderator(
     call: Call,
     caller: Caller,
     key: Key,
     Segments(name, user): Segments,
-) -> Result<StatusCode, Refusal> {
+) -> Result<StatusCode, ApiError> {
     call.set_runner(caller, key.id, (&name, &user, true)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Remove a member's channel moderator role.
 #[cfg_attr(test, utoipa::path(
-    delete, path = "/v1/channels/{name}/runners/{user}", tag = "channel",
+    delete, path = "/v1/channels/{name}/runners/{user}", tag = "channel", operation_id = "remove_runner",
     params(("name" = schema::Name, Path), ("user" = schema::Name, Path)),
     responses((status = 204, description = "The user is a regular member")),
 ))]
-async fn remove_runner(
+async fn remove_moderator(
     call: Call,
     caller: Caller,
     key: Key,
     Segments(name, user): Segments,
-) -> Result<StatusCode, Refusal> {
+) -> Result<StatusCode, ApiError> {
     call.set_runner(caller, key.id, (&name, &user, false)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -233,7 +233,7 @@ async fn open_group(
     call: Call,
     caller: Caller,
     key: Key,
-    Body(asked): Body<wire::OpenGroup>,
-) -> Result<Json<wire::Channel>, Refusal> {
-    Ok(Json(call.open_group(caller, key.id, &asked.users).await?.into()))
+    Body(params): Body<wire::OpenGroup>,
+) -> Result<Json<wire::Channel>, ApiError> {
+    Ok(Json(call.open_group(caller, key.id, &params.users).await?.into()))
 }

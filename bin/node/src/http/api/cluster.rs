@@ -3,7 +3,7 @@
 use axum::{Json, extract::State, http::HeaderName, response::IntoResponse};
 
 use super::{
-    super::{error::Refusal, page, request::Params, wire},
+    super::{error::ApiError, request::Params, web_client, wire},
     Api,
 };
 use crate::{
@@ -25,7 +25,7 @@ const HOST_TIME: HeaderName = HeaderName::from_static("holdfast-host-time");
 /// Check that the process is alive.
 #[cfg_attr(test, utoipa::path(
     get, path = "/healthz", tag = "node", security(()),
-    responses((status = 200, description = "alive", body = String, content_type = "text/plain")),
+    responses((status = 200, description = "The process is alive", body = String, content_type = "text/plain")),
 ))]
 async fn health() -> &'static str {
     "ok\n"
@@ -36,10 +36,10 @@ async fn health() -> &'static str {
 /// The `Holdfast-Host-Time` header contains the host's wall clock, which may be wrong.
 #[cfg_attr(test, utoipa::path(
     get, path = "/readyz", tag = "node", security(()),
-    responses((status = 200, description = "ready", body = String, content_type = "text/plain")),
+    responses((status = 200, description = "The node is ready", body = String, content_type = "text/plain")),
 ))]
 async fn ready(State(api): State<Api>) -> impl IntoResponse {
-    let readiness = api.service.readiness().map(|()| "ready\n").map_err(Refusal::from);
+    let readiness = api.service.readiness().map(|()| "ready\n").map_err(ApiError::from);
     ([(HOST_TIME, wire::rfc3339(clock::host_us()))], readiness)
 }
 
@@ -51,9 +51,9 @@ async fn ready(State(api): State<Api>) -> impl IntoResponse {
 async fn status(
     State(api): State<Api>,
     _caller: Caller,
-    _: Params<wire::Nothing>,
+    _: Params<wire::EmptyQuery>,
 ) -> Json<ClusterView> {
-    Json(page::cluster(&api.service))
+    Json(web_client::cluster(&api.service))
 }
 
 /// Get this node's state hash at a log index.
@@ -69,9 +69,9 @@ async fn status(
 async fn hash(
     call: Call,
     _caller: Caller,
-    Params(asked): Params<wire::HashQuery>,
-) -> Result<Json<wire::StateHash>, Refusal> {
-    let (index, hash) = (asked.index, call.hash_at(asked.index).await?);
+    Params(query): Params<wire::HashQuery>,
+) -> Result<Json<wire::StateHash>, ApiError> {
+    let (index, hash) = (query.index, call.hash_at(query.index).await?);
     Ok(Json(wire::StateHash { index, hash: format!("{hash:016x}") }))
 }
 
@@ -87,7 +87,7 @@ async fn bodies(
     call: Call,
     caller: Caller,
     Params(range): Params<wire::BodiesQuery>,
-) -> Result<Json<wire::BodyDigest>, Refusal> {
+) -> Result<Json<wire::BodyDigest>, ApiError> {
     let (after, upto) = (range.after.unwrap_or(0), range.upto.unwrap_or(u64::MAX));
     Ok(Json(call.body_digest(caller, after, upto).await?.into()))
 }

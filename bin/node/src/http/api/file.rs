@@ -21,10 +21,10 @@ use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 use super::super::{
     Api,
-    auth::Reader,
-    error::Refusal,
+    auth::{Reader, Writer},
+    error::ApiError,
     range,
-    range::Asked,
+    range::RequestedRange,
     request,
     request::{Key, Params, Segment, whole},
     tus, wire,
@@ -38,16 +38,16 @@ use crate::{
 };
 
 super::table! {
-    get "/v1/admin/files" => all,
+    get "/v1/admin/files" => file_usage,
     patch "/v1/admin/files" => change,
-    post "/v1/files" => begin,
+    post "/v1/files" => create_upload,
     options "/v1/files" => capabilities,
     options "/v1/files/{id}" => file_capabilities,
-    get "/v1/files/{id}" => show,
-    patch "/v1/files/{id}" => go_on,
-    delete "/v1/files/{id}" => give_up,
-    get "/v1/files/{id}/preview" => preview,
-    put "/v1/files/{id}/preview" => add_preview,
+    get "/v1/files/{id}" => download,
+    patch "/v1/files/{id}" => upload_chunk,
+    delete "/v1/files/{id}" => delete_upload,
+    get "/v1/files/{id}/preview" => thumbnail,
+    put "/v1/files/{id}/preview" => add_thumbnail,
 }
 
 /// Content security policy that lets a browser display a file and nothing else.
@@ -72,19 +72,19 @@ const SANDBOX: &str = "sandbox; default-src 'none'; img-src 'self'; style-src 'u
         (status = 412, description = "Unsupported tus version"),
     ),
 ))]
-async fn begin(
+async fn create_upload(
     State(api): State<Api>,
     call: Call,
     caller: Caller,
     key: Key,
     request: Request,
-) -> Result<Response, Refusal> {
+) -> Result<Response, ApiError> {
     let (Parts { headers, .. }, body) = request.into_parts();
     let (is_tus, body_bytes) = (tus::is_declared(&headers), body.size_hint().exact());
     let FileStanding { about, mut received } =
         match create(&call, caller, key, &headers, body_bytes).await {
             Ok(created) => created,
-            Err(refusal) => return Err(refuse(&api, &headers, body, refusal).await),
+            Err(api_error) => return Err(drain_body(&api, &headers, body, api_error).await),
         };
     let id = about.id;
     let is_repeated = received > 0 && key.is_given && !is_tus;
@@ -106,20 +106,20 @@ async fn create(
     key: Key,
     headers: &HeaderMap,
     body_bytes: Option<u64>,
-) -> Result<FileStanding, Refusal> {
+) -> Result<FileStanding, ApiError> {
     tus::check_upload(headers)?;
     let bytes = tus::file_size(headers, body_bytes)?;
     if headers.contains_key(tus::LENGTH) && body_bytes.is_some_and(|bytes| bytes > 0) {
         tus::check_chunk_type(headers)?;
     }
     let (about, metadata) = (tus::describe(headers, bytes)?, tus::verbatim_metadata(headers)?);
-    let created = call.begin_file(caller, key.id, about).await.map_err(|refusal| {
-        let mut refusal = Refusal::from(refusal);
-        if tus::is_declared(headers) && refusal.code == Rejection::FileTooLarge.code() {
+    let created = call.begin_file(caller, key.id, about).await.map_err(|api_error| {
+        let mut api_error = ApiError::from(api_error);
+        if tus::is_declared(headers) && api_error.code == Rejection::FileTooLarge.code() {
             // tus requires this status.
-            refusal.status = StatusCode::PAYLOAD_TOO_LARGE;
+            api_error.status = StatusCode::PAYLOAD_TOO_LARGE;
         }
-        refusal
+        api_error
     })?;
     if let Some(metadata) = metadata {
         call.set_upload_metadata(caller, created.about.id, metadata).await?;
@@ -129,23 +129,23 @@ async fn create(
 
 /// Drains the body of a request that failed with a client error, up to the body timeout. A client that is
 /// disconnected while still sending, such as curl over HTTP/2, reports a network error instead of the real one.
-async fn refuse(api: &Api, headers: &HeaderMap, body: Body, refusal: Refusal) -> Refusal {
+async fn drain_body(api: &Api, headers: &HeaderMap, body: Body, api_error: ApiError) -> ApiError {
     let is_sending = !headers.contains_key(header::EXPECT);
     let is_bounded = body.size_hint().upper().is_some_and(|bytes| bytes <= FILE_BYTES_MAX);
-    if refusal.status.is_client_error() && is_sending && is_bounded {
+    if api_error.status.is_client_error() && is_sending && is_bounded {
         let discard = body.into_data_stream().try_for_each(async |_bytes| Ok(()));
         // The error is returned whether or not the body arrives.
         drop(timeout(api.patience.body, discard).await);
     }
-    refusal
+    api_error
 }
 
 /// Get the supported tus version, extensions and maximum file size.
 #[cfg_attr(test, utoipa::path(
     options, path = "/v1/files", tag = "file", operation_id = "upload_options", security(()),
-    responses((status = 204, description = "see `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
+    responses((status = 204, description = "See `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
 ))]
-async fn capabilities(call: Call, _: Params<wire::Nothing>) -> Response {
+async fn capabilities(call: Call, _: Params<wire::EmptyQuery>) -> Response {
     tus::capabilities(call.file_bytes_max())
 }
 
@@ -153,9 +153,9 @@ async fn capabilities(call: Call, _: Params<wire::Nothing>) -> Response {
 #[cfg_attr(test, utoipa::path(
     options, path = "/v1/files/{id}", tag = "file", operation_id = "file_options", security(()),
     params(("id" = schema::DecimalId, Path)),
-    responses((status = 204, description = "see `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
+    responses((status = 204, description = "See `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
 ))]
-async fn file_capabilities(call: Call, query: Params<wire::Nothing>) -> Response {
+async fn file_capabilities(call: Call, query: Params<wire::EmptyQuery>) -> Response {
     capabilities(call, query).await
 }
 
@@ -170,17 +170,17 @@ async fn file_capabilities(call: Call, query: Params<wire::Nothing>) -> Response
         (status = 412, description = "Unsupported tus version"),
     ),
 ))]
-async fn go_on(
+async fn upload_chunk(
     State(api): State<Api>,
-    (call, caller): (Call, Caller),
+    Writer { call, caller }: Writer,
     _: Key,
     Segment(id): Segment,
     request: Request,
-) -> Result<Response, Refusal> {
+) -> Result<Response, ApiError> {
     let (Parts { headers, .. }, body) = request.into_parts();
     let (id, upload) = match resume(&call, caller, &id, &headers).await {
         Ok(resumed) => resumed,
-        Err(refusal) => return Err(refuse(&api, &headers, body, refusal).await),
+        Err(api_error) => return Err(drain_body(&api, &headers, body, api_error).await),
     };
     let offset = upload.received();
     let received = receive(&api, upload, body, offset).await?;
@@ -195,23 +195,23 @@ async fn resume(
     caller: Caller,
     id: &str,
     headers: &HeaderMap,
-) -> Result<(FileId, Upload), Refusal> {
+) -> Result<(FileId, Upload), ApiError> {
     tus::check_upload(headers)?;
     tus::check_chunk_type(headers)?;
     let offset = tus::number(headers, &tus::OFFSET)?;
     let offset =
-        offset.ok_or_else(|| Refusal::malformed("the `Upload-Offset` header is required"))?;
+        offset.ok_or_else(|| ApiError::malformed("the `Upload-Offset` header is required"))?;
     let (id, length) = (file_id(id)?, tus::number(headers, &tus::LENGTH)?);
     let upload = call.upload(caller, id, Some(offset)).await?;
     if length.is_some_and(|length| length != upload.size()) {
-        return Err(Refusal::malformed("`Upload-Length` cannot be changed"));
+        return Err(ApiError::malformed("`Upload-Length` cannot be changed"));
     }
     Ok((id, upload))
 }
 
 /// Streams a body that starts at offset `from` of the file into the log, skipping bytes that are already stored. If
 /// the body ends early, the bytes received so far are kept.
-async fn receive(api: &Api, mut upload: Upload, body: Body, from: u64) -> Result<u64, Refusal> {
+async fn receive(api: &Api, mut upload: Upload, body: Body, from: u64) -> Result<u64, ApiError> {
     let mut stream = body.into_data_stream();
     let mut broken = None;
     let mut known = upload.received() - from;
@@ -220,11 +220,11 @@ async fn receive(api: &Api, mut upload: Upload, body: Body, from: u64) -> Result
             Ok(Ok(Some(bytes))) => bytes,
             Ok(Ok(None)) => break,
             Ok(Err(_unreadable)) => {
-                broken = Some(Refusal::malformed("the request body ended unexpectedly"));
+                broken = Some(ApiError::malformed("the request body ended unexpectedly"));
                 break;
             }
             Err(_elapsed) => {
-                broken = Some(Refusal::body_late());
+                broken = Some(ApiError::body_late());
                 break;
             }
         };
@@ -258,13 +258,13 @@ fn put_progress(headers: &mut HeaderMap, received: u64, unsent: Option<&UploadVi
         (status = 416, description = "The range is outside the file"),
     ),
 ))]
-async fn show(
+async fn download(
     method: Method,
     headers: HeaderMap,
     Reader { caller, call }: Reader,
     Segment(id): Segment,
-    _: Params<wire::Plain>,
-) -> Result<Response, Refusal> {
+    _: Params<wire::ReadQuery>,
+) -> Result<Response, ApiError> {
     tus::check_version(&headers)?;
     let FileStanding { about, received } = call.file(caller, file_id(&id)?)?;
     let mut response = match (received == about.bytes, method == Method::HEAD) {
@@ -291,15 +291,15 @@ async fn contents(
     caller: Caller,
     about: &FileView,
     request: &HeaderMap,
-) -> Result<Response, Refusal> {
+) -> Result<Response, ApiError> {
     let tag = format!("\"{}-{:x}\"", about.id, call.file_version(caller, about.id).await?);
-    let mut response = if range::is_known(request, &tag) {
+    let mut response = if range::is_cached(request, &tag) {
         StatusCode::NOT_MODIFIED.into_response()
     } else {
-        let (status, part) = match range::asked(request, &tag, about.bytes) {
-            Asked::Whole => (StatusCode::OK, 0..about.bytes),
-            Asked::Part(part) => (StatusCode::PARTIAL_CONTENT, part),
-            Asked::Beyond => return Ok(beyond(about.bytes)),
+        let (status, part) = match range::requested(request, &tag, about.bytes) {
+            RequestedRange::Whole => (StatusCode::OK, 0..about.bytes),
+            RequestedRange::Part(part) => (StatusCode::PARTIAL_CONTENT, part),
+            RequestedRange::Unsatisfiable => return Ok(range_not_satisfiable(about.bytes)),
         };
         let download = call.download(caller, about.id, part.clone())?;
         let mut response = (status, body_of(download)).into_response();
@@ -312,7 +312,7 @@ async fn contents(
         response
     };
     let headers = response.headers_mut();
-    make_harmless(headers, Picture::of(&about.kind), &about.name);
+    set_safe_content_headers(headers, Picture::of(&about.kind), &about.name);
     put(headers, header::ETAG, tag);
     headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
     Ok(response)
@@ -322,25 +322,25 @@ async fn contents(
 fn body_of(download: Download) -> Body {
     Body::from_stream(stream::try_unfold(download, async |mut download| {
         let next =
-            download.next().await.map_err(|refusal| std::io::Error::other(refusal.message))?;
+            download.next().await.map_err(|api_error| std::io::Error::other(api_error.message))?;
         Ok::<_, std::io::Error>(next.map(|bytes| (bytes, download)))
     }))
 }
 
-fn beyond(bytes: u64) -> Response {
-    let refusal = Refusal::new(
+fn range_not_satisfiable(bytes: u64) -> Response {
+    let api_error = ApiError::new(
         StatusCode::RANGE_NOT_SATISFIABLE,
         "range_invalid",
         format!("the range is outside the file, which is {bytes} bytes long"),
         "request a range within the file",
     );
-    let mut response = refusal.into_response();
+    let mut response = api_error.into_response();
     put(response.headers_mut(), header::CONTENT_RANGE, format!("bytes */{bytes}"));
     response
 }
 
 /// Sets the headers that stop a browser from executing the file's content.
-fn make_harmless(headers: &mut HeaderMap, picture: Option<Picture>, name: &str) {
+fn set_safe_content_headers(headers: &mut HeaderMap, picture: Option<Picture>, name: &str) {
     let kind = picture.map_or(tus::ANY_KIND, Picture::kind);
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
     let place = if picture.is_some() { "inline" } else { "attachment" };
@@ -386,13 +386,13 @@ fn put(headers: &mut HeaderMap, name: HeaderName, value: String) {
         (status = 412, description = "Unsupported tus version"),
     ),
 ))]
-async fn give_up(
+async fn delete_upload(
     call: Call,
     caller: Caller,
     key: Key,
     headers: HeaderMap,
     Segment(id): Segment,
-) -> Result<StatusCode, Refusal> {
+) -> Result<StatusCode, ApiError> {
     tus::check_version(&headers)?;
     call.drop_file(caller, key.id, file_id(&id)?).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -400,18 +400,18 @@ async fn give_up(
 
 /// Get a file's thumbnail, as supplied by its uploader.
 #[cfg_attr(test, utoipa::path(
-    get, path = "/v1/files/{id}/preview", tag = "file",
+    get, path = "/v1/files/{id}/preview", tag = "file", operation_id = "preview",
     params(("id" = schema::DecimalId, Path), Fresh),
     responses((status = 200, description = "The thumbnail", body = String, content_type = "image/*")),
 ))]
-async fn preview(
+async fn thumbnail(
     Reader { caller, call }: Reader,
     Segment(id): Segment,
-    _: Params<wire::Plain>,
-) -> Result<Response, Refusal> {
+    _: Params<wire::ReadQuery>,
+) -> Result<Response, ApiError> {
     let (picture, bytes) = call.preview(caller, file_id(&id)?).await?;
     let mut response = bytes.into_response();
-    make_harmless(response.headers_mut(), Some(picture), "preview");
+    set_safe_content_headers(response.headers_mut(), Some(picture), "preview");
     Ok(response)
 }
 
@@ -420,18 +420,18 @@ async fn preview(
 /// The body is a PNG, JPEG, GIF, WebP or AVIF image of at most 60 KiB, with a matching `Content-Type`. Only the
 /// first thumbnail is kept.
 #[cfg_attr(test, utoipa::path(
-    put, path = "/v1/files/{id}/preview", tag = "file",
+    put, path = "/v1/files/{id}/preview", tag = "file", operation_id = "add_preview",
     params(("id" = schema::DecimalId, Path)),
     request_body(content = Option<schema::Thumbnail>, content_type = "image/*"),
     responses((status = 204, description = "The file has a thumbnail")),
 ))]
-async fn add_preview(
+async fn add_thumbnail(
     State(api): State<Api>,
-    (call, caller): (Call, Caller),
+    Writer { call, caller }: Writer,
     _: Key,
     Segment(id): Segment,
     request: Request,
-) -> Result<StatusCode, Refusal> {
+) -> Result<StatusCode, ApiError> {
     let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     let picture = Picture::of(kind.unwrap_or_default()).ok_or(Rejection::FileInvalid)?;
     let bytes = whole(request, &api, PIECE_BYTES_MAX as u64).await?;
@@ -444,12 +444,12 @@ async fn add_preview(
     get, path = "/v1/admin/files", tag = "admin", operation_id = "files", params(wire::FilesQuery),
     responses((status = 200, description = "Usage, limits and the largest files", body = wire::Files)),
 ))]
-async fn all(
+async fn file_usage(
     call: Call,
     caller: Caller,
-    Params(asked): Params<wire::FilesQuery>,
-) -> Result<Json<wire::Files>, Refusal> {
-    let (usage, largest) = call.files(caller, asked.limit).await?;
+    Params(params): Params<wire::FilesQuery>,
+) -> Result<Json<wire::Files>, ApiError> {
+    let (usage, largest) = call.files(caller, params.limit).await?;
     Ok(Json(wire::Files::of(&usage, largest)))
 }
 
@@ -463,9 +463,9 @@ async fn change(
     call: Call,
     caller: Caller,
     key: Key,
-    request::Body(asked): request::Body<wire::ChangeFiles>,
-) -> Result<Json<wire::Files>, Refusal> {
-    call.set_file_limits(caller, key.id, asked.into()).await?;
+    request::Body(params): request::Body<wire::ChangeFiles>,
+) -> Result<Json<wire::Files>, ApiError> {
+    call.set_file_limits(caller, key.id, params.into()).await?;
     let (usage, largest) = call.files(caller, None).await?;
     Ok(Json(wire::Files::of(&usage, largest)))
 }

@@ -8,7 +8,7 @@ use election::{Micros, NodeId, StoreId};
 use replication::{Change, Member, Setting};
 
 use super::super::{
-    error::Refusal,
+    error::ApiError,
     request::{Body, Key, Params, Segment},
     wire,
 };
@@ -35,23 +35,24 @@ super::table! {
 /// It joins as a learner and is promoted to voter automatically once it has caught up.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/nodes", tag = "admin", request_body = wire::AddNode,
-    responses((status = 201, description = "The node was added as a learner", body = wire::Changed)),
+    responses((status = 201, description = "The node was added as a learner", body = wire::ClusterChanged)),
 ))]
 async fn add(
     call: Call,
     caller: Caller,
     _: Key,
-    Body(asked): Body<wire::AddNode>,
-) -> Result<(StatusCode, Json<wire::Changed>), Refusal> {
-    if !(1..=NODE_ID_MAX).contains(&asked.node) {
-        return Err(Refusal::malformed(format!("a node id must be between 1 and {NODE_ID_MAX}")));
+    Body(params): Body<wire::AddNode>,
+) -> Result<(StatusCode, Json<wire::ClusterChanged>), ApiError> {
+    if !(1..=NODE_ID_MAX).contains(&params.node) {
+        return Err(ApiError::malformed(format!("a node id must be between 1 and {NODE_ID_MAX}")));
     }
-    let allowed = |what: &str, allowed: &str| Refusal::malformed(format!("{what} must be {allowed}"));
-    let peer: HostPort = asked.peer.parse().map_err(|()| allowed("peer", HostPort::ALLOWED))?;
+    let allowed =
+        |what: &str, allowed: &str| ApiError::malformed(format!("{what} must be {allowed}"));
+    let peer: HostPort = params.peer.parse().map_err(|()| allowed("peer", HostPort::ALLOWED))?;
     let client: ClientUrl =
-        asked.client.parse().map_err(|()| allowed("client", ClientUrl::ALLOWED))?;
+        params.client.parse().map_err(|()| allowed("client", ClientUrl::ALLOWED))?;
     let member = Member {
-        node: NodeId(asked.node),
+        node: NodeId(params.node),
         store: None,
         peer: peer.to_string(),
         client: client.to_string(),
@@ -64,14 +65,14 @@ async fn add(
 #[cfg_attr(test, utoipa::path(
     delete, path = "/v1/admin/cluster/nodes/{node}", tag = "admin",
     params(("node" = super::NodeNumber, Path, description = "The node id")),
-    responses((status = 200, description = "The node is no longer a member", body = wire::Changed)),
+    responses((status = 200, description = "The node is no longer a member", body = wire::ClusterChanged)),
 ))]
 async fn remove(
     call: Call,
     caller: Caller,
     _: Key,
     Segment(node): Segment,
-) -> Result<Json<wire::Changed>, Refusal> {
+) -> Result<Json<wire::ClusterChanged>, ApiError> {
     change(&call, caller, Change::Remove(number(&node)?)).await
 }
 
@@ -83,31 +84,31 @@ async fn remove(
     post, path = "/v1/admin/cluster/nodes/{node}/replace", tag = "admin",
     request_body = wire::Replace,
     params(("node" = super::NodeNumber, Path, description = "The node id")),
-    responses((status = 200, description = "The node rejoins as a learner", body = wire::Changed)),
+    responses((status = 200, description = "The node rejoins as a learner", body = wire::ClusterChanged)),
 ))]
 async fn replace(
     call: Call,
     caller: Caller,
     _: Key,
     Segment(node): Segment,
-    Body(asked): Body<wire::Replace>,
-) -> Result<Json<wire::Changed>, Refusal> {
-    let lost = asked.disk.as_deref().map(disk).transpose()?;
+    Body(params): Body<wire::Replace>,
+) -> Result<Json<wire::ClusterChanged>, ApiError> {
+    let lost = params.disk.as_deref().map(disk).transpose()?;
     change(&call, caller, Change::Replace(number(&node)?, lost)).await
 }
 
 /// Transfer leadership to the given node, or to the best candidate.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/transfer", tag = "admin", request_body = wire::Transfer,
-    responses((status = 200, description = "The leader is transferring leadership", body = wire::Changed)),
+    responses((status = 200, description = "The leader is transferring leadership", body = wire::ClusterChanged)),
 ))]
 async fn transfer(
     call: Call,
     caller: Caller,
     _: Key,
-    Body(asked): Body<wire::Transfer>,
-) -> Result<Json<wire::Changed>, Refusal> {
-    change(&call, caller, Change::Transfer(asked.to.map(NodeId))).await
+    Body(params): Body<wire::Transfer>,
+) -> Result<Json<wire::ClusterChanged>, ApiError> {
+    change(&call, caller, Change::Transfer(params.to.map(NodeId))).await
 }
 
 /// Get the cluster's failover settings.
@@ -118,8 +119,8 @@ async fn transfer(
 async fn cluster_settings(
     call: Call,
     caller: Caller,
-    _: Params<wire::Nothing>,
-) -> Result<Json<wire::ClusterSettings>, Refusal> {
+    _: Params<wire::EmptyQuery>,
+) -> Result<Json<wire::ClusterSettings>, ApiError> {
     let (settings, min_delay_ms) = call.cluster_settings(caller).await?;
     Ok(Json(wire::ClusterSettings {
         auto_shrink: settings.auto_shrink,
@@ -144,7 +145,7 @@ async fn fence(
     caller: Caller,
     key: Key,
     Segment(node): Segment,
-) -> Result<(StatusCode, Json<wire::DrillStarted>), Refusal> {
+) -> Result<(StatusCode, Json<wire::DrillStarted>), ApiError> {
     let (by, drill) = call.start_fence_drill(caller, number(&node)?, key.id).await?;
     Ok((StatusCode::ACCEPTED, Json(wire::DrillStarted { by: by.0, drill })))
 }
@@ -160,7 +161,7 @@ async fn confirm_time(
     call: Call,
     caller: Caller,
     _: Key,
-) -> Result<Json<wire::TimeConfirmed>, Refusal> {
+) -> Result<Json<wire::TimeConfirmed>, ApiError> {
     let (node, confirmed, time_us) = call.confirm_time(caller).await?;
     Ok(Json(wire::TimeConfirmed { node: node.0, confirmed, time: wire::rfc3339(time_us) }))
 }
@@ -168,20 +169,20 @@ async fn confirm_time(
 /// Change the failover settings, which control how the cluster handles unresponsive nodes.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/admin/cluster/settings", tag = "admin", request_body = wire::SetCluster,
-    responses((status = 200, description = "The settings apply to all nodes", body = wire::Changed)),
+    responses((status = 200, description = "The settings apply to all nodes", body = wire::ClusterChanged)),
 ))]
 async fn set(
     call: Call,
     caller: Caller,
     _: Key,
-    Body(asked): Body<wire::SetCluster>,
-) -> Result<Json<wire::Changed>, Refusal> {
+    Body(params): Body<wire::SetCluster>,
+) -> Result<Json<wire::ClusterChanged>, ApiError> {
     let span = |millis: u64| Micros(millis.saturating_mul(1_000));
     let settings: Vec<Setting> = [
-        asked.auto_shrink.map(Setting::AutoShrink),
-        asked.dead_after_ms.map(|millis| Setting::DeadAfter(span(millis))),
-        asked.solo_after_ms.map(|millis| Setting::SoloAfter(span(millis))),
-        asked.min_copies.map(Setting::MinCopies),
+        params.auto_shrink.map(Setting::AutoShrink),
+        params.dead_after_ms.map(|millis| Setting::DeadAfter(span(millis))),
+        params.solo_after_ms.map(|millis| Setting::SoloAfter(span(millis))),
+        params.min_copies.map(Setting::MinCopies),
     ]
     .into_iter()
     .flatten()
@@ -203,7 +204,7 @@ async fn drain(
     caller: Caller,
     _: Key,
     Segment(node): Segment,
-) -> Result<StatusCode, Refusal> {
+) -> Result<StatusCode, ApiError> {
     drain_or_undo(&call, caller, &node, false).await
 }
 
@@ -218,7 +219,7 @@ async fn undrain(
     caller: Caller,
     _: Key,
     Segment(node): Segment,
-) -> Result<StatusCode, Refusal> {
+) -> Result<StatusCode, ApiError> {
     drain_or_undo(&call, caller, &node, true).await
 }
 
@@ -227,7 +228,7 @@ async fn drain_or_undo(
     caller: Caller,
     node: &str,
     undo: bool,
-) -> Result<StatusCode, Refusal> {
+) -> Result<StatusCode, ApiError> {
     call.drain(caller, number(node)?, undo).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -236,23 +237,25 @@ async fn change(
     call: &Call,
     caller: Caller,
     change: Change,
-) -> Result<Json<wire::Changed>, Refusal> {
+) -> Result<Json<wire::ClusterChanged>, ApiError> {
     changed(call.change_cluster(caller, change).await?)
 }
 
-fn changed(index: u64) -> Result<Json<wire::Changed>, Refusal> {
-    Ok(Json(wire::Changed { index: index.to_string() }))
+fn changed(index: u64) -> Result<Json<wire::ClusterChanged>, ApiError> {
+    Ok(Json(wire::ClusterChanged { index: index.to_string() }))
 }
 
 /// Parses a disk id as shown in the cluster status.
-fn disk(text: &str) -> Result<StoreId, Refusal> {
+fn disk(text: &str) -> Result<StoreId, ApiError> {
     let read = u128::from_str_radix(text, 16).ok().filter(|_| text.len() == 32);
-    let malformed = || Refusal::malformed("a disk id must be 32 hex digits, as shown in the cluster status");
+    let malformed =
+        || ApiError::malformed("a disk id must be 32 hex digits, as shown in the cluster status");
     read.map(StoreId).ok_or_else(malformed)
 }
 
-fn number(text: &str) -> Result<NodeId, Refusal> {
+fn number(text: &str) -> Result<NodeId, ApiError> {
     let node = wire::parse_id(text).filter(|node| (1..=NODE_ID_MAX).contains(node));
-    let malformed = || Refusal::malformed(format!("a node id must be between 1 and {NODE_ID_MAX}"));
+    let malformed =
+        || ApiError::malformed(format!("a node id must be between 1 and {NODE_ID_MAX}"));
     node.map(NodeId).ok_or_else(malformed)
 }

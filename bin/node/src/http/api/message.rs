@@ -5,7 +5,7 @@ use chat::{MessageId, Rejection, Target, Window};
 
 use super::super::{
     auth::Reader,
-    error::Refusal,
+    error::ApiError,
     request::{Body, Key, Params, Segment},
     wire,
 };
@@ -20,7 +20,7 @@ super::table! {
     post "/v1/direct/{user}/read" => mark_direct,
     get "/v1/conversations" => conversations,
     post "/v1/messages" => send,
-    get "/v1/messages/{id}" => one,
+    get "/v1/messages/{id}" => get_message,
     patch "/v1/messages/{id}" => edit,
     delete "/v1/messages/{id}" => delete,
     post "/v1/messages/{id}/remove" => remove,
@@ -39,13 +39,13 @@ async fn send(
     call: Call,
     caller: Caller,
     key: Key,
-    Body(asked): Body<wire::SendMessage>,
-) -> Result<(StatusCode, Json<wire::Message>), Refusal> {
-    let sent = call.send(caller, key.id, &asked.into()).await?;
+    Body(params): Body<wire::SendMessage>,
+) -> Result<(StatusCode, Json<wire::Message>), ApiError> {
+    let sent = call.send(caller, key.id, &params.into()).await?;
     // With a server-generated key, only the node can have retried, so the message is new to the client.
     let is_retry = sent.is_repeated && key.is_given;
     let status = if is_retry { StatusCode::OK } else { StatusCode::CREATED };
-    Ok((status, Json(wire::Message::from(sent.message).answering(key.id))))
+    Ok((status, Json(wire::Message::from(sent.message).with_request_id(key.id))))
 }
 
 /// Get a page of a channel's history, by ascending `seq`. Returns the newest messages by default.
@@ -57,9 +57,9 @@ async fn send(
 async fn channel_history(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
-    Params(asked): Params<wire::HistoryQuery>,
-) -> Result<Json<wire::History>, Refusal> {
-    history(&call, caller, &service::channel(&name)?, &asked).await
+    Params(params): Params<wire::HistoryQuery>,
+) -> Result<Json<wire::History>, ApiError> {
+    history(&call, caller, &service::channel(&name)?, &params).await
 }
 
 /// Get a page of a direct conversation's history, by ascending `seq`. Returns the newest messages by default.
@@ -71,26 +71,26 @@ async fn channel_history(
 async fn direct_history(
     Reader { caller, call }: Reader,
     Segment(name): Segment,
-    Params(asked): Params<wire::HistoryQuery>,
-) -> Result<Json<wire::History>, Refusal> {
-    history(&call, caller, &service::user(&name)?, &asked).await
+    Params(params): Params<wire::HistoryQuery>,
+) -> Result<Json<wire::History>, ApiError> {
+    history(&call, caller, &service::user(&name)?, &params).await
 }
 
 /// Mark a channel as read up to a message. The read marker never moves back.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/channels/{name}/read", tag = "message",
     params(("name" = schema::Name, Path)),
-    request_body = wire::Mark,
-    responses((status = 204, description = "read")),
+    request_body = wire::MarkRead,
+    responses((status = 204, description = "The read marker was updated")),
 ))]
 async fn mark_channel(
     call: Call,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
-    Body(asked): Body<wire::Mark>,
-) -> Result<StatusCode, Refusal> {
-    call.mark(caller, key.id, (service::channel(&name)?, asked.upto)).await?;
+    Body(params): Body<wire::MarkRead>,
+) -> Result<StatusCode, ApiError> {
+    call.mark(caller, key.id, (service::channel(&name)?, params.upto)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -98,17 +98,17 @@ async fn mark_channel(
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/direct/{user}/read", tag = "message",
     params(("user" = schema::Name, Path)),
-    request_body = wire::Mark,
-    responses((status = 204, description = "read")),
+    request_body = wire::MarkRead,
+    responses((status = 204, description = "The read marker was updated")),
 ))]
 async fn mark_direct(
     call: Call,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
-    Body(asked): Body<wire::Mark>,
-) -> Result<StatusCode, Refusal> {
-    call.mark(caller, key.id, (service::user(&name)?, asked.upto)).await?;
+    Body(params): Body<wire::MarkRead>,
+) -> Result<StatusCode, ApiError> {
+    call.mark(caller, key.id, (service::user(&name)?, params.upto)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -119,9 +119,9 @@ async fn mark_direct(
 ))]
 async fn conversations(
     Reader { caller, call }: Reader,
-    Params(asked): Params<wire::InboxQuery>,
-) -> Result<Json<wire::Page<wire::Conversation>>, Refusal> {
-    let (items, next) = call.conversations(caller, asked.after, asked.limit).await?;
+    Params(params): Params<wire::InboxQuery>,
+) -> Result<Json<wire::Page<wire::Conversation>>, ApiError> {
+    let (items, next) = call.conversations(caller, params.after, params.limit).await?;
     let items = items.into_iter().map(wire::Conversation::from).collect();
     Ok(Json(wire::Page { items, next: next.map(|activity| activity.to_string()) }))
 }
@@ -132,11 +132,11 @@ async fn conversations(
     params(("id" = schema::DecimalId, Path), Fresh),
     responses((status = 200, description = "The message", body = wire::Message)),
 ))]
-async fn one(
+async fn get_message(
     Reader { caller, call }: Reader,
     Segment(id): Segment,
-    _: Params<wire::Plain>,
-) -> Result<Json<wire::Message>, Refusal> {
+    _: Params<wire::ReadQuery>,
+) -> Result<Json<wire::Message>, ApiError> {
     Ok(Json(call.message(caller, message_id(&id)?).await?.into()))
 }
 
@@ -152,9 +152,9 @@ async fn edit(
     caller: Caller,
     key: Key,
     Segment(id): Segment,
-    Body(asked): Body<wire::EditMessage>,
-) -> Result<Json<wire::Message>, Refusal> {
-    let change = (message_id(&id)?, asked.text.as_str());
+    Body(params): Body<wire::EditMessage>,
+) -> Result<Json<wire::Message>, ApiError> {
+    let change = (message_id(&id)?, params.text.as_str());
     Ok(Json(call.edit(caller, key.id, change).await?.into()))
 }
 
@@ -172,7 +172,7 @@ async fn delete(
     caller: Caller,
     key: Key,
     Segment(id): Segment,
-) -> Result<Json<wire::Message>, Refusal> {
+) -> Result<Json<wire::Message>, ApiError> {
     Ok(Json(call.delete(caller, key.id, message_id(&id)?).await?.into()))
 }
 
@@ -189,7 +189,7 @@ async fn remove(
     caller: Caller,
     key: Key,
     Segment(id): Segment,
-) -> Result<Json<wire::Message>, Refusal> {
+) -> Result<Json<wire::Message>, ApiError> {
     Ok(Json(call.remove_message(caller, key.id, message_id(&id)?).await?.into()))
 }
 
@@ -201,10 +201,10 @@ async fn history(
     call: &Call,
     caller: Caller,
     to: &Target,
-    asked: &wire::HistoryQuery,
-) -> Result<Json<wire::History>, Refusal> {
-    let part = (window(asked)?, asked.limit);
-    let found = match asked.thread {
+    params: &wire::HistoryQuery,
+) -> Result<Json<wire::History>, ApiError> {
+    let part = (window(params)?, params.limit);
+    let found = match params.thread {
         Some(seq) => call.thread(caller, to, seq, part).await?,
         None => call.history(caller, to, part).await?,
     };
@@ -212,12 +212,12 @@ async fn history(
 }
 
 /// Returns the history window that a query selects.
-pub(in crate::http) fn window(asked: &wire::HistoryQuery) -> Result<Window, Refusal> {
-    match (asked.before, asked.after, asked.around) {
+pub(in crate::http) fn window(params: &wire::HistoryQuery) -> Result<Window, ApiError> {
+    match (params.before, params.after, params.around) {
         (None, None, None) => Ok(Window::Newest),
         (Some(seq), None, None) => Ok(Window::Before(seq)),
         (None, Some(seq), None) => Ok(Window::After(seq)),
         (None, None, Some(seq)) => Ok(Window::Around(seq)),
-        _ => Err(Refusal::malformed("use only one of `before`, `after` and `around`")),
+        _ => Err(ApiError::malformed("use only one of `before`, `after` and `around`")),
     }
 }

@@ -3,7 +3,7 @@
 use axum::Json;
 
 use super::super::{
-    error::Refusal,
+    error::ApiError,
     request::{Body, Key, Params},
     wire,
 };
@@ -22,8 +22,8 @@ super::table! {
 async fn show(
     call: Call,
     caller: Caller,
-    _: Params<wire::Nothing>,
-) -> Result<Json<wire::Settings>, Refusal> {
+    _: Params<wire::EmptyQuery>,
+) -> Result<Json<wire::Settings>, ApiError> {
     Ok(Json(call.settings(caller).await?.into()))
 }
 
@@ -40,7 +40,7 @@ async fn change(
     call: Call,
     caller: Caller,
     key: Key,
-    Body(asked): Body<wire::ChangeSettings>,
-) -> Result<Json<wire::Settings>, Refusal> {
-    Ok(Json(call.change_settings(caller, key.id, asked.into()).await?.into()))
+    Body(params): Body<wire::ChangeSettings>,
+) -> Result<Json<wire::Settings>, ApiError> {
+    Ok(Json(call.change_settings(caller, key.id, params.into()).await?.into()))
 }

@@ -5,12 +5,12 @@ use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::ToSchema;
 
-use super::socket::End;
+use super::socket::CloseReason;
 #[cfg(test)]
 use crate::http::schema::{Caption, DecimalId, Emoji, Name, Seq, Target, Uuid7};
 use crate::{
     http::{
-        error::{ErrorObject, Refusal},
+        error::{ApiError, ErrorObject},
         wire::{Channel, Id, Message, SendMessage, UserItem},
     },
     service::{ClusterView, Happened},
@@ -78,7 +78,7 @@ impl SendFrame {
 
 /// The request id of an otherwise malformed send, so that the `failed` frame can refer to it.
 #[derive(Deserialize)]
-pub(in crate::http) struct Named {
+pub(in crate::http) struct SendRequestId {
     pub(super) request_id: String,
 }
 
@@ -232,21 +232,21 @@ impl ServerFrame {
     }
 
     /// Serializes the frame.
-    pub(super) fn json(&self) -> Result<String, End> {
+    pub(super) fn json(&self) -> Result<String, CloseReason> {
         json(self)
     }
 
-    pub(super) fn failed(request_id: String, refusal: &Refusal) -> Self {
-        Self::Failed { request_id, error: refusal.object(), retry: refusal.may_retry }
+    pub(super) fn failed(request_id: String, api_error: &ApiError) -> Self {
+        Self::Failed { request_id, error: api_error.object(), retry: api_error.may_retry }
     }
 }
 
 /// Serializes a frame or part of one.
-pub(super) fn json(value: &impl Serialize) -> Result<String, End> {
+pub(super) fn json(value: &impl Serialize) -> Result<String, CloseReason> {
     let mut json = Vec::with_capacity(USUAL_BYTES);
     let written = serde_json::to_writer(&mut json, value).ok();
     written.and_then(|()| String::from_utf8(json).ok()).ok_or_else(|| {
         tracing::error!("cannot serialize a WebSocket frame");
-        End::Gone
+        CloseReason::Disconnected
     })
 }

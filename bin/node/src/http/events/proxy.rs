@@ -9,7 +9,7 @@ use std::{
 use axum::http::{HeaderMap, StatusCode, header};
 use tokio::time::Instant;
 
-use crate::http::{error::Refusal, origin};
+use crate::http::{error::ApiError, origin};
 
 /// Time to remember such a request. The web client probes soon after its WebSocket fails.
 const REMEMBERED: Duration = Duration::from_secs(30);
@@ -19,11 +19,11 @@ const FAULT: &str = "the reverse proxy in front of this node drops `Upgrade`: co
 
 /// The time at which a WebSocket request last arrived without `Upgrade`.
 #[derive(Clone, Debug, Default)]
-pub(in crate::http) struct Proxy(Arc<Mutex<Option<Instant>>>);
+pub(in crate::http) struct ProxyDetector(Arc<Mutex<Option<Instant>>>);
 
-impl Proxy {
+impl ProxyDetector {
     /// Returns the error for a failed handshake. `found` describes what the request lacks.
-    pub(super) fn refuse(&self, headers: &HeaderMap, found: String) -> Refusal {
+    pub(super) fn handshake_error(&self, headers: &HeaderMap, found: String) -> ApiError {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_recent = last.is_some_and(|last| last.elapsed() < REMEMBERED);
         let (code, message, hint) = if is_stripped(headers) {
@@ -31,13 +31,21 @@ impl Proxy {
                 tracing::warn!("{FAULT}");
             }
             *last = Some(Instant::now());
-            ("not_a_websocket", FAULT.to_owned(), "for nginx, see its documentation on WebSocket proxying")
-        } else if is_recent && origin::is_own_page(headers, None) {
-            ("upgrade_dropped", FAULT.to_owned(), "for nginx, see its documentation on WebSocket proxying")
+            (
+                "not_a_websocket",
+                FAULT.to_owned(),
+                "for nginx, see its documentation on WebSocket proxying",
+            )
+        } else if is_recent && origin::is_own_web_client(headers, None) {
+            (
+                "upgrade_dropped",
+                FAULT.to_owned(),
+                "for nginx, see its documentation on WebSocket proxying",
+            )
         } else {
             ("not_a_websocket", found, "open this path as a WebSocket")
         };
-        Refusal::new(StatusCode::BAD_REQUEST, code, message, hint)
+        ApiError::new(StatusCode::BAD_REQUEST, code, message, hint)
     }
 }
 

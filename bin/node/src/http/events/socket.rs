@@ -10,17 +10,17 @@ use tokio_tungstenite::tungstenite::{
     protocol::{CloseFrame, frame::coding::CloseCode},
 };
 
-use super::{frame::ServerFrame, handshake::WebSocket, woken::Woken};
-use crate::http::error::Refusal;
+use super::{frame::ServerFrame, handshake::WebSocket, poll_on_wake::PollOnWake};
+use crate::http::error::ApiError;
 
 /// The close code for a missing or ended session, like HTTP 401.
 const UNAUTHORIZED: CloseCode = CloseCode::Library(4401);
 
 /// The reason a WebSocket closes.
 #[derive(Debug)]
-pub(super) enum End {
+pub(super) enum CloseReason {
     /// The client disconnected.
-    Gone,
+    Disconnected,
     /// The client sent an invalid or oversized frame.
     Unreadable {
         /// The frame size limit.
@@ -29,80 +29,83 @@ pub(super) enum End {
     /// The client cannot keep up with the events.
     Slow,
     /// The node is shutting down.
-    Leaving,
+    Shutdown,
     /// An error ends the connection.
-    Refused(Box<Refusal>),
+    Failed(Box<ApiError>),
 }
 
-impl From<Refusal> for End {
-    fn from(refusal: Refusal) -> Self {
-        Self::Refused(Box::new(refusal))
+impl From<ApiError> for CloseReason {
+    fn from(api_error: ApiError) -> Self {
+        Self::Failed(Box::new(api_error))
     }
 }
 
 /// The server side of a WebSocket.
 #[derive(Debug)]
 pub(super) struct Socket {
-    frames: Woken<WebSocket>,
+    frames: PollOnWake<WebSocket>,
     write_timeout: Duration,
     /// Whether buffered frames need a flush.
-    is_fed: bool,
+    needs_flush: bool,
 }
 
 impl Socket {
     pub(super) fn new(frames: WebSocket, write_timeout: Duration) -> Self {
-        Self { frames: Woken::new(frames), write_timeout, is_fed: false }
+        Self { frames: PollOnWake::new(frames), write_timeout, needs_flush: false }
     }
 
     /// Receives the next frame, or `None` once the client has disconnected. Cancel safe.
-    pub(super) async fn hear(&mut self) -> Option<Result<Message, tungstenite::Error>> {
+    pub(super) async fn receive(&mut self) -> Option<Result<Message, tungstenite::Error>> {
         self.frames.next().await
     }
 
     /// Buffers a frame, to be written no later than the next [`flush`](Self::flush).
-    pub(super) async fn feed(&mut self, frame: &ServerFrame) -> Result<(), End> {
+    pub(super) async fn feed(&mut self, frame: &ServerFrame) -> Result<(), CloseReason> {
         self.feed_text(frame.json()?.into()).await
     }
 
     /// Buffers a serialized frame, to be written no later than the next [`flush`](Self::flush).
-    pub(super) async fn feed_text(&mut self, text: Utf8Bytes) -> Result<(), End> {
+    pub(super) async fn feed_text(&mut self, text: Utf8Bytes) -> Result<(), CloseReason> {
         self.put(Message::Text(text)).await
     }
 
     /// Writes all buffered frames.
-    pub(super) async fn flush(&mut self) -> Result<(), End> {
-        if !mem::take(&mut self.is_fed) {
+    pub(super) async fn flush(&mut self) -> Result<(), CloseReason> {
+        if !mem::take(&mut self.needs_flush) {
             return Ok(());
         }
-        in_time(self.write_timeout, self.frames.get_mut().flush()).await
+        with_timeout(self.write_timeout, self.frames.get_mut().flush()).await
     }
 
     /// Buffers a ping.
-    pub(super) async fn ping(&mut self) -> Result<(), End> {
+    pub(super) async fn ping(&mut self) -> Result<(), CloseReason> {
         self.put(Message::Ping(Vec::new().into())).await
     }
 
     /// Buffers the heartbeat frame, if any. Browsers cannot observe pings.
-    pub(super) async fn show(&mut self, sign: Option<Utf8Bytes>) -> Result<(), End> {
-        match sign {
-            Some(sign) => self.feed_text(sign).await,
+    pub(super) async fn send_heartbeat(
+        &mut self,
+        heartbeat: Option<Utf8Bytes>,
+    ) -> Result<(), CloseReason> {
+        match heartbeat {
+            Some(heartbeat) => self.feed_text(heartbeat).await,
             None => Ok(()),
         }
     }
 
-    async fn put(&mut self, message: Message) -> Result<(), End> {
-        self.is_fed = true;
-        in_time(self.write_timeout, self.frames.get_mut().feed(message)).await
+    async fn put(&mut self, message: Message) -> Result<(), CloseReason> {
+        self.needs_flush = true;
+        with_timeout(self.write_timeout, self.frames.get_mut().feed(message)).await
     }
 
     /// Closes the socket, sending the reason and the cursor to resume from.
-    pub(super) async fn close(mut self, end: &End, cursor: Option<u64>) {
-        let Some((code, refusal)) = last_word(end) else {
+    pub(super) async fn close(mut self, end: &CloseReason, cursor: Option<u64>) {
+        let Some((code, api_error)) = close_error(end) else {
             return;
         };
-        let frame = ServerFrame::Error { error: refusal.object(), retry: refusal.may_retry };
+        let frame = ServerFrame::Error { error: api_error.object(), retry: api_error.may_retry };
         let cursor = cursor.map_or_else(|| "null".to_owned(), |cursor| format!("\"{cursor}\""));
-        let reason = format!("{{\"code\":\"{}\",\"cursor\":{cursor}}}", refusal.code);
+        let reason = format!("{{\"code\":\"{}\",\"cursor\":{cursor}}}", api_error.code);
         let close = Message::Close(Some(CloseFrame { code, reason: reason.into() }));
         let goodbye = async {
             self.feed(&frame).await?;
@@ -116,37 +119,37 @@ impl Socket {
     }
 }
 
-fn last_word(end: &End) -> Option<(CloseCode, Refusal)> {
+fn close_error(end: &CloseReason) -> Option<(CloseCode, ApiError)> {
     match end {
-        End::Gone => None,
-        End::Unreadable { bytes_max } => {
+        CloseReason::Disconnected => None,
+        CloseReason::Unreadable { bytes_max } => {
             let message = format!("frames must be JSON text of at most {bytes_max} bytes");
-            Some((CloseCode::Policy, Refusal::malformed(message)))
+            Some((CloseCode::Policy, ApiError::malformed(message)))
         }
-        End::Slow => {
+        CloseReason::Slow => {
             let message = "this client is reading events too slowly";
-            let mut refusal = Refusal::unavailable("too_slow", message);
-            "reconnect from the cursor, or read the history".clone_into(&mut refusal.hint);
-            Some((CloseCode::Again, refusal))
+            let mut api_error = ApiError::unavailable("too_slow", message);
+            "reconnect from the cursor, or read the history".clone_into(&mut api_error.hint);
+            Some((CloseCode::Again, api_error))
         }
-        End::Leaving => {
-            let refusal = Refusal::unavailable("draining", "this node is shutting down");
-            Some((CloseCode::Away, refusal))
+        CloseReason::Shutdown => {
+            let api_error = ApiError::unavailable("draining", "this node is shutting down");
+            Some((CloseCode::Away, api_error))
         }
-        End::Refused(refusal) if refusal.may_retry => {
-            Some((CloseCode::Again, Refusal::clone(refusal)))
+        CloseReason::Failed(api_error) if api_error.may_retry => {
+            Some((CloseCode::Again, ApiError::clone(api_error)))
         }
-        End::Refused(refusal) if refusal.status == StatusCode::UNAUTHORIZED => {
-            Some((UNAUTHORIZED, Refusal::clone(refusal)))
+        CloseReason::Failed(api_error) if api_error.status == StatusCode::UNAUTHORIZED => {
+            Some((UNAUTHORIZED, ApiError::clone(api_error)))
         }
-        End::Refused(refusal) => Some((CloseCode::Policy, Refusal::clone(refusal))),
+        CloseReason::Failed(api_error) => Some((CloseCode::Policy, ApiError::clone(api_error))),
     }
 }
 
-async fn in_time(
+async fn with_timeout(
     limit: Duration,
     write: impl Future<Output = Result<(), tungstenite::Error>>,
-) -> Result<(), End> {
+) -> Result<(), CloseReason> {
     let mut write = pin!(write);
     // A write that completes immediately needs no timer.
     let written = match write.as_mut().now_or_never() {
@@ -155,7 +158,7 @@ async fn in_time(
     };
     match written {
         Ok(Ok(())) => Ok(()),
-        Ok(Err(_closed)) => Err(End::Gone),
-        Err(_elapsed) => Err(End::Slow),
+        Ok(Err(_closed)) => Err(CloseReason::Disconnected),
+        Err(_elapsed) => Err(CloseReason::Slow),
     }
 }

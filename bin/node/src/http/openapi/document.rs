@@ -25,8 +25,14 @@ const HEADERS: [(&str, &str); 9] = [
          or as the event cursor to receive all later changes.",
     ),
     ("Holdfast-Time", "The cluster's clock. Use it for the timestamp in idempotency keys."),
-    ("Holdfast-Age-Ms", "For a stale read, its maximum staleness: writes acknowledged within this many milliseconds may be missing."),
-    ("Idempotency-Key", "The idempotency key of the write, including one that the server generated."),
+    (
+        "Holdfast-Age-Ms",
+        "For a stale read, its maximum staleness: writes acknowledged within this many milliseconds may be missing.",
+    ),
+    (
+        "Idempotency-Key",
+        "The idempotency key of the write, including one that the server generated.",
+    ),
     ("Retry-After", "The number of seconds to wait before retrying."),
     ("WWW-Authenticate", "`Bearer`"),
     ("Tus-Version", "The supported tus version."),
@@ -50,7 +56,7 @@ pub(in crate::http) fn document() -> Value {
     components["securitySchemes"] = json!({"token": token});
     components["headers"] = headers();
     components["parameters"] = parameters();
-    components["responses"] = error::STATUSES.iter().map(refusal).collect();
+    components["responses"] = error::STATUSES.iter().map(error_response).collect();
     let code = &mut components["schemas"]["ErrorObject"]["properties"]["code"];
     code["enum"] = error::codes().collect();
     code["x-statuses"] =
@@ -80,9 +86,9 @@ fn complete(operation: &mut Value, path: &str, method: &str) {
     // A handler may declare additional statuses.
     let named: Vec<_> =
         responses.keys().filter(|status| status.as_str() >= "400").cloned().collect();
-    for status in kind.refusals().map(|status| status.to_string()).chain(named) {
-        let refusal = refer("responses", &status);
-        responses.insert(status, refusal);
+    for status in kind.error_statuses().map(|status| status.to_string()).chain(named) {
+        let error_response = refer("responses", &status);
+        responses.insert(status, error_response);
     }
 }
 
@@ -123,7 +129,7 @@ fn headers() -> Value {
 }
 
 /// Returns the error response for a status.
-fn refusal((status, about): &(u16, &str)) -> (String, Value) {
+fn error_response((status, about): &(u16, &str)) -> (String, Value) {
     let more = match status {
         401 => Some("WWW-Authenticate"),
         405 => Some("Allow"),
@@ -134,8 +140,9 @@ fn refusal((status, about): &(u16, &str)) -> (String, Value) {
     };
     let names = ["Holdfast-Index", "Holdfast-Time"].into_iter().chain(more);
     let content = json!({"application/json": {"schema": refer("schemas", "ErrorBody")}});
-    let answer = json!({"description": about, "headers": refer_headers(names), "content": content});
-    (status.to_string(), answer)
+    let response =
+        json!({"description": about, "headers": refer_headers(names), "content": content});
+    (status.to_string(), response)
 }
 
 /// The properties of a route that determine its shared parameters and responses.
@@ -168,7 +175,7 @@ impl Kind {
     }
 
     /// Returns the error statuses that the route can produce.
-    fn refusals(&self) -> impl Iterator<Item = u16> {
+    fn error_statuses(&self) -> impl Iterator<Item = u16> {
         let asks = self.is_write || !self.is_open;
         [
             (400, true),

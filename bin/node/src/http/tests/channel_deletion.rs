@@ -4,12 +4,12 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use super::{
+    admin::start_with_owner,
     fresh_key,
-    kit::{Answer, Node, Socket, hear, two},
-    team::founded,
+    harness::{Node, Socket, TestResponse, recv_frame, two_users},
 };
 
-async fn delete(node: &Node, token: &str, channel: &str) -> Answer {
+async fn delete(node: &Node, token: &str, channel: &str) -> TestResponse {
     node.call(Method::DELETE, &format!("/v1/channels/{channel}"), Some(token), None).await
 }
 
@@ -23,7 +23,7 @@ async fn leave(node: &Node, token: &str, channel: &str) {
 async fn frames_until_direct_message(socket: &mut Socket) -> Vec<String> {
     let mut frames = Vec::new();
     loop {
-        let frame = hear(socket).await;
+        let frame = recv_frame(socket).await;
         if frame["message"]["conversation"].as_str().is_some_and(|to| to.starts_with('@')) {
             return frames;
         }
@@ -34,8 +34,8 @@ async fn frames_until_direct_message(socket: &mut Socket) -> Vec<String> {
 
 #[tokio::test]
 async fn channel_deleted_by_an_owner_is_unreadable() {
-    let (node, olga) = founded().await;
-    let (ann, bob) = two(&node).await;
+    let (node, olga) = start_with_owner().await;
+    let (ann, bob) = two_users(&node).await;
     node.post("/v1/channels/general/invites", &olga, json!({"user": "ann"})).await;
     let message = node.send(&ann, "#general", "hunter2").await;
     node.call(Method::PUT, &format!("/v1/messages/{message}/saved"), Some(&ann), None).await;
@@ -61,17 +61,20 @@ async fn channel_deleted_by_an_owner_is_unreadable() {
     let left = json!({"type": "member", "cursor": cursor, "conversation": "#general", "user": "ann", "change": "left"});
     let deleted =
         json!({"type": "channel_deleted", "cursor": cursor, "conversation": "#general", "id": id});
-    assert_eq!([hear(&mut of_member).await, hear(&mut of_member).await], [left, deleted.clone()]);
-    assert_eq!(hear(&mut of_outsider).await, deleted);
+    assert_eq!(
+        [recv_frame(&mut of_member).await, recv_frame(&mut of_member).await],
+        [left, deleted.clone()]
+    );
+    assert_eq!(recv_frame(&mut of_outsider).await, deleted);
 
     let created = node.post("/v1/channels", &ann, json!({"name": "general"})).await;
     assert_eq!(created.status, StatusCode::CREATED);
     for path in paths {
         let request = node.request(Method::GET, path).bearer_auth(&ann);
-        let earlier = Answer::of(request.header("Holdfast-At-Index", before)).await;
-        for answer in [node.get(path, &ann).await, earlier] {
-            assert!(!answer.status.is_server_error(), "{path}: {answer:?}");
-            assert!(!answer.json.to_string().contains("hunter2"), "{path}: {answer:?}");
+        let earlier = TestResponse::of(request.header("Holdfast-At-Index", before)).await;
+        for response in [node.get(path, &ann).await, earlier] {
+            assert!(!response.status.is_server_error(), "{path}: {response:?}");
+            assert!(!response.json.to_string().contains("hunter2"), "{path}: {response:?}");
         }
     }
     let audited = &node.get("/v1/admin/audit", &olga).await.json["items"][0];
@@ -80,8 +83,8 @@ async fn channel_deleted_by_an_owner_is_unreadable() {
 
 #[tokio::test]
 async fn only_members_learn_that_a_private_channel_was_deleted() {
-    let (node, olga) = founded().await;
-    let (ann, bob) = two(&node).await;
+    let (node, olga) = start_with_owner().await;
+    let (ann, bob) = two_users(&node).await;
     let cursor = node.service.applied_now().to_string();
     node.post("/v1/channels", &ann, json!({"name": "board", "private": true})).await;
     node.post("/v1/channels/board/invites", &ann, json!({"user": "bob"})).await;
@@ -107,12 +110,12 @@ async fn only_members_learn_that_a_private_channel_was_deleted() {
 
 #[tokio::test]
 async fn a_send_retried_after_its_channel_was_deleted_gets_its_first_outcome() {
-    let (node, olga) = founded().await;
+    let (node, olga) = start_with_owner().await;
     let key = fresh_key();
     let send = || {
         let request = node.request(Method::POST, "/v1/messages").bearer_auth(&olga);
         let body = json!({"to": "#general", "text": "hello"});
-        Answer::of(request.header("Idempotency-Key", &key).json(&body))
+        TestResponse::of(request.header("Idempotency-Key", &key).json(&body))
     };
     let first = send().await.json;
     delete(&node, &olga, "general").await;

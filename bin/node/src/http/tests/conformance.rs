@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{
     super::{api, limits, openapi},
-    kit::{Answer, Node, OWNER_TOKEN, PASSWORD},
+    harness::{Node, OWNER_TOKEN, PASSWORD, TestResponse},
 };
 
 /// Routes that need no token. The WebSocket may receive one later, in a frame.
@@ -23,7 +23,7 @@ const OPEN: [&str; 7] = [
 const PROBES: [&str; 2] = ["/healthz", "/readyz"];
 
 /// A node with some users and content, and its OpenAPI document.
-struct World {
+struct Fixture {
     node: Node,
     token: String,
     document: Value,
@@ -75,7 +75,7 @@ impl Route {
     }
 }
 
-impl World {
+impl Fixture {
     async fn start() -> Self {
         let node = Node::start();
         let owner = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
@@ -86,10 +86,11 @@ impl World {
         assert_eq!(made.status, StatusCode::CREATED);
         node.send(&token, "@bob", "hello").await;
         let file = node.request(Method::POST, "/v1/files").bearer_auth(&token);
-        let file = Answer::of(file.body("hello")).await;
+        let file = TestResponse::of(file.body("hello")).await;
         assert_eq!(file.json["id"], "6");
         let preview = node.request(Method::PUT, "/v1/files/6/preview").bearer_auth(&token);
-        let preview = Answer::of(preview.header("content-type", "image/png").body("hello")).await;
+        let preview =
+            TestResponse::of(preview.header("content-type", "image/png").body("hello")).await;
         assert_eq!(preview.status, StatusCode::NO_CONTENT);
         Self { node, token, document: openapi::document() }
     }
@@ -130,15 +131,15 @@ impl World {
         route: Route,
         request: reqwest::RequestBuilder,
         (status, code): (u16, &str),
-    ) -> Answer {
-        let answer = Answer::of(request).await;
-        let what = format!("{}: {answer:?}", route.name());
-        assert_eq!(answer.status.as_u16(), status, "{what}");
-        assert_eq!(answer.code(), code, "{what}");
-        in_due_form(&answer, &what);
+    ) -> TestResponse {
+        let response = TestResponse::of(request).await;
+        let what = format!("{}: {response:?}", route.name());
+        assert_eq!(response.status.as_u16(), status, "{what}");
+        assert_eq!(response.code(), code, "{what}");
+        assert_error_format(&response, &what);
         let described = &self.operation(route)["responses"];
         assert!(!described[status.to_string()].is_null(), "{what}: not documented");
-        answer
+        response
     }
 }
 
@@ -148,17 +149,17 @@ fn with(path: &str, parameter: &str) -> String {
 }
 
 /// Asserts the properties that all error responses share.
-fn in_due_form(answer: &Answer, what: &str) {
-    let object = answer.json.as_object().unwrap();
+fn assert_error_format(response: &TestResponse, what: &str) {
+    let object = response.json.as_object().unwrap();
     assert_eq!(object.keys().collect::<Vec<_>>(), ["error"], "{what}");
     let error = object["error"].as_object().unwrap();
     assert_eq!(error.keys().collect::<Vec<_>>(), ["code", "hint", "message"], "{what}");
-    assert_eq!(answer.header("content-type"), "application/json", "{what}");
-    assert_eq!(answer.header("cache-control"), "no-store", "{what}");
-    assert!(answer.header("holdfast-index").parse::<u64>().is_ok(), "{what}");
-    assert!(answer.header("holdfast-time").ends_with('Z'), "{what}");
-    let has = |name: &str| answer.headers.contains_key(name);
-    let status = answer.status.as_u16();
+    assert_eq!(response.header("content-type"), "application/json", "{what}");
+    assert_eq!(response.header("cache-control"), "no-store", "{what}");
+    assert!(response.header("holdfast-index").parse::<u64>().is_ok(), "{what}");
+    assert!(response.header("holdfast-time").ends_with('Z'), "{what}");
+    let has = |name: &str| response.headers.contains_key(name);
+    let status = response.status.as_u16();
     assert_eq!(has("retry-after"), matches!(status, 429 | 503), "{what}");
     assert_eq!(has("www-authenticate"), status == 401, "{what}");
     assert_eq!(has("allow"), status == 405, "{what}");
@@ -204,47 +205,47 @@ fn body_of(schema: &Value) -> Value {
 
 #[tokio::test]
 async fn routes_require_a_valid_token() {
-    let world = World::start().await;
+    let fixture = Fixture::start().await;
     for route in Route::all().filter(|route| !route.is_open()) {
-        let plain = |headers: HeaderMap| world.request(route, &route.filled()).headers(headers);
+        let plain = |headers: HeaderMap| fixture.request(route, &route.filled()).headers(headers);
         let with = |token: &str| {
             let mut headers = HeaderMap::new();
             headers.insert("authorization", token.parse().unwrap());
             plain(headers)
         };
-        world.refused(route, with("Basic YTpi"), (401, "unauthenticated")).await;
-        world.refused(route, with("Bearer AAAA"), (401, "session_ended")).await;
+        fixture.refused(route, with("Basic YTpi"), (401, "unauthenticated")).await;
+        fixture.refused(route, with("Bearer AAAA"), (401, "session_ended")).await;
         let method = Method::from_bytes(route.method.to_uppercase().as_bytes()).unwrap();
-        let bare = world.node.request(method, &route.filled());
-        world.refused(route, bare, (401, "unauthenticated")).await;
+        let bare = fixture.node.request(method, &route.filled());
+        fixture.refused(route, bare, (401, "unauthenticated")).await;
     }
 }
 
 #[tokio::test]
 async fn headers_and_queries_are_parsed_strictly() {
-    let world = World::start().await;
+    let fixture = Fixture::start().await;
     for route in Route::all().filter(|route| !PROBES.contains(&route.path)) {
-        let request = |path: &str| world.request(route, path);
+        let request = |path: &str| fixture.request(route, path);
         let path = route.filled();
-        world.refused(route, request(&with(&path, "colour=red")), (400, "malformed")).await;
+        fixture.refused(route, request(&with(&path, "colour=red")), (400, "malformed")).await;
         for time in ["soon", "-1", "1.5", ""] {
             let request = request(&path).header("Holdfast-Timeout-Ms", time);
-            world.refused(route, request, (400, "malformed")).await;
+            fixture.refused(route, request, (400, "malformed")).await;
         }
         if route.is_write() {
             let request = request(&path).header("Idempotency-Key", "7");
-            world.refused(route, request, (400, "request_id_malformed")).await;
+            fixture.refused(route, request, (400, "request_id_malformed")).await;
         }
-        if world.takes(route, "consistency") {
+        if fixture.takes(route, "consistency") {
             for index in ["soon", "-1", ""] {
                 let request = request(&path).header("Holdfast-Min-Index", index);
-                world.refused(route, request, (400, "malformed")).await;
+                fixture.refused(route, request, (400, "malformed")).await;
             }
-            world
+            fixture
                 .refused(route, request(&with(&path, "consistency=often")), (400, "malformed"))
                 .await;
         }
-        if world.takes(route, "limit") {
+        if fixture.takes(route, "limit") {
             for (limit, refusal) in [
                 ("0", (422, "limit_invalid")),
                 ("201", (422, "limit_invalid")),
@@ -252,9 +253,9 @@ async fn headers_and_queries_are_parsed_strictly() {
                 ("-1", (400, "malformed")),
             ] {
                 let request = request(&with(&path, &format!("limit={limit}")));
-                world.refused(route, request, refusal).await;
+                fixture.refused(route, request, refusal).await;
             }
-            let most = Answer::of(request(&with(&path, "limit=200"))).await;
+            let most = TestResponse::of(request(&with(&path, "limit=200"))).await;
             assert_eq!(most.status, StatusCode::OK, "{}", route.name());
         }
     }
@@ -262,14 +263,14 @@ async fn headers_and_queries_are_parsed_strictly() {
 
 #[tokio::test]
 async fn bodies_are_parsed_strictly() {
-    let world = World::start().await;
+    let fixture = Fixture::start().await;
     for route in Route::all() {
-        let Some(schema) = world.body_schema(route) else { continue };
+        let Some(schema) = fixture.body_schema(route) else { continue };
         let path = route.filled();
         let good = body_of(schema);
-        let send = |body: String| world.request(route, &path).body(body);
+        let send = |body: String| fixture.request(route, &path).body(body);
         for body in ["", "{", "[]", "null", "7", "{} {}"] {
-            world.refused(route, send(body.to_owned()), (400, "malformed")).await;
+            fixture.refused(route, send(body.to_owned()), (400, "malformed")).await;
         }
         let mut bodies = vec![];
         for field in good.as_object().unwrap().keys() {
@@ -286,17 +287,17 @@ async fn bodies_are_parsed_strictly() {
         stranger["colour"] = "red".into();
         bodies.push(stranger);
         for body in bodies {
-            world.refused(route, send(body.to_string()), (400, "malformed")).await;
+            fixture.refused(route, send(body.to_string()), (400, "malformed")).await;
         }
         let large = " ".repeat(crate::config::size(crate::config::Limits::DEFAULT.body_bytes))
             + &good.to_string();
-        world.refused(route, send(large), (413, "too_large")).await;
+        fixture.refused(route, send(large), (413, "too_large")).await;
     }
 }
 
 #[tokio::test]
 async fn invalid_values_return_422_with_a_specific_code() {
-    let world = World::start().await;
+    let fixture = Fixture::start().await;
     let cases = [
         ("post", "/v1/register", "name", json!("no name"), "name_invalid"),
         ("post", "/v1/register", "password", json!("short"), "password_invalid"),
@@ -314,16 +315,16 @@ async fn invalid_values_return_422_with_a_specific_code() {
     ];
     for (method, path, field, value, code) in cases {
         let route = Route { method, path };
-        let mut body = body_of(world.body_schema(route).unwrap());
+        let mut body = body_of(fixture.body_schema(route).unwrap());
         body[field] = value;
-        let request = world.request(route, path).json(&body);
-        world.refused(route, request, (422, code)).await;
+        let request = fixture.request(route, path).json(&body);
+        fixture.refused(route, request, (422, code)).await;
     }
 }
 
 #[tokio::test]
 async fn unknown_methods_and_paths_use_the_standard_error_format() {
-    let world = World::start().await;
+    let fixture = Fixture::start().await;
     for route in Route::all() {
         let mut known: Vec<_> = Route::all()
             .filter(|other| other.path == route.path)
@@ -338,49 +339,49 @@ async fn unknown_methods_and_paths_use_the_standard_error_format() {
                 continue;
             }
             let method = Method::from_bytes(method.as_bytes()).unwrap();
-            let answer = Answer::of(world.node.request(method, &route.filled())).await;
-            let what = format!("{}: {answer:?}", route.name());
-            assert_eq!((answer.status.as_u16(), answer.code()), (405, "method_not_allowed"));
-            in_due_form(&answer, &what);
-            let mut allowed: Vec<_> = answer.header("allow").split(',').map(str::trim).collect();
+            let response = TestResponse::of(fixture.node.request(method, &route.filled())).await;
+            let what = format!("{}: {response:?}", route.name());
+            assert_eq!((response.status.as_u16(), response.code()), (405, "method_not_allowed"));
+            assert_error_format(&response, &what);
+            let mut allowed: Vec<_> = response.header("allow").split(',').map(str::trim).collect();
             allowed.sort_unstable();
             assert_eq!(allowed, known, "{what}");
         }
         let beyond = format!("{}/beyond/it", route.filled().split('?').next().unwrap());
-        let answer = Answer::of(world.node.request(Method::GET, &beyond)).await;
-        assert_eq!((answer.status.as_u16(), answer.code()), (404, "not_found"), "{beyond}");
-        in_due_form(&answer, &beyond);
+        let response = TestResponse::of(fixture.node.request(Method::GET, &beyond)).await;
+        assert_eq!((response.status.as_u16(), response.code()), (404, "not_found"), "{beyond}");
+        assert_error_format(&response, &beyond);
     }
 }
 
 #[tokio::test]
 async fn requests_fail_within_their_timeout_without_a_leader() {
-    let world = World::start().await;
-    world.node.held.depose(true);
+    let fixture = Fixture::start().await;
+    fixture.node.core.set_leaderless(true);
     // Run concurrently, because each request waits for a leader until its timeout.
     let routes = Route::all().filter(|route| route.path != "/v1/events");
-    futures_util::future::join_all(routes.map(|route| without_a_leader(&world, route))).await;
+    futures_util::future::join_all(routes.map(|route| without_a_leader(&fixture, route))).await;
 }
 
-async fn without_a_leader(world: &World, route: Route) {
+async fn without_a_leader(fixture: &Fixture, route: Route) {
     let alone = ["/healthz", "/v1/openapi.json", "/v1/cluster", "/v1/cluster/hash", "/metrics"];
-    let request = |path: &str| world.request(route, path).header("Holdfast-Timeout-Ms", "1500");
+    let request = |path: &str| fixture.request(route, path).header("Holdfast-Timeout-Ms", "1500");
     if alone.contains(&route.path) {
-        let answer = Answer::of(request(&route.filled())).await;
-        assert_eq!(answer.status, StatusCode::OK, "{}: it needs no leader", route.name());
+        let response = TestResponse::of(request(&route.filled())).await;
+        assert_eq!(response.status, StatusCode::OK, "{}: it needs no leader", route.name());
     } else if route.method == "options" {
-        let answer = Answer::of(request(&route.filled())).await;
-        assert_eq!(answer.status, StatusCode::NO_CONTENT, "{}: it needs no leader", route.name());
+        let response = TestResponse::of(request(&route.filled())).await;
+        assert_eq!(response.status, StatusCode::NO_CONTENT, "{}: it needs no leader", route.name());
     } else if route.path != "/readyz" {
         // Readiness depends on the known leader, which the test harness does not clear.
         let begun = std::time::Instant::now();
-        world.refused(route, request(&route.filled()), (503, "unavailable")).await;
+        fixture.refused(route, request(&route.filled()), (503, "unavailable")).await;
         assert!(begun.elapsed() < limits::REQUEST_TIMEOUT, "{}", route.name());
     }
-    if world.takes(route, "consistency") {
+    if fixture.takes(route, "consistency") {
         let stale = with(&route.filled(), "consistency=stale");
-        let answer = Answer::of(request(&stale)).await;
-        assert_eq!(answer.status, StatusCode::OK, "{}: {answer:?}", route.name());
-        answer.header("holdfast-age-ms").parse::<u64>().unwrap();
+        let response = TestResponse::of(request(&stale)).await;
+        assert_eq!(response.status, StatusCode::OK, "{}: {response:?}", route.name());
+        response.header("holdfast-age-ms").parse::<u64>().unwrap();
     }
 }

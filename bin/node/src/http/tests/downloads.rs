@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::{
     files::upload,
-    kit::{Answer, Node, two},
+    harness::{Node, TestResponse, two_users},
 };
 use crate::{genesis::token_hash, service::Freshness};
 
@@ -23,8 +23,8 @@ async fn two_files_with_the_same_id_have_different_etags() {
         let path =
             upload(&node, &ann, "a.png", contents.into()).await.header("location").to_owned();
         let get = || node.request(Method::GET, &path).bearer_auth(&ann);
-        let etag = Answer::of(get()).await.header("etag").to_owned();
-        let cached = Answer::of(get().header(header::IF_NONE_MATCH, &etag)).await;
+        let etag = TestResponse::of(get()).await.header("etag").to_owned();
+        let cached = TestResponse::of(get().header(header::IF_NONE_MATCH, &etag)).await;
         assert_eq!(cached.status, StatusCode::NOT_MODIFIED);
         if let Some((old_path, old_etag)) = &seen {
             assert_eq!(path, *old_path);
@@ -45,7 +45,7 @@ async fn a_running_download_ends_with_the_permission() {
         [("/v1/channels/board/leave", "no_such_file"), ("/v1/logout", "session_ended")]
     {
         let node = Node::start();
-        let (ann, bob) = two(&node).await;
+        let (ann, bob) = two_users(&node).await;
         node.post("/v1/channels", &ann, json!({"name": "board", "private": true})).await;
         node.post("/v1/channels/board/invites", &ann, json!({"user": "bob"})).await;
         let id = upload(&node, &ann, "a.png", vec![7; BYTES]).await.json["id"].clone();

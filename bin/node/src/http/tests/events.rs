@@ -7,18 +7,20 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::{
     fresh_key,
-    kit::{Node, hear, hear_end, numbers, say, texts, texts_and_others, two},
+    harness::{
+        Node, numbers, recv_frame, recv_until_close, send_frame, texts, texts_and_others, two_users,
+    },
 };
 use crate::{config::Limits, fold::kept::EVENTS_KEPT_MAX, service::follow::REPLAY_PAGE};
 
 #[tokio::test]
 async fn subscriber_receives_a_message() {
     let node = Node::start();
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let (mut socket, ready) = node.follow(&bob, None).await;
     assert!(ready["cursor"].as_str().unwrap().parse::<u64>().unwrap() > 0);
     let id = node.send(&ann, "@bob", "hi").await;
-    let frame = hear(&mut socket).await;
+    let frame = recv_frame(&mut socket).await;
     assert_eq!((&frame["type"], &frame["cursor"]), (&json!("message"), &json!(id)));
     assert_eq!(frame["message"]["conversation"], "@ann");
     assert_eq!(frame["message"]["author"], "ann");
@@ -27,7 +29,7 @@ async fn subscriber_receives_a_message() {
 #[tokio::test]
 async fn subscription_resumes_from_its_cursor_without_gaps_or_duplicates() {
     let node = Node::start();
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let count = REPLAY_PAGE + 3;
     let mut ids = Vec::new();
     for n in 0..count {
@@ -48,7 +50,7 @@ async fn subscription_resumes_from_its_cursor_without_gaps_or_duplicates() {
 #[tokio::test]
 async fn resumed_subscription_replays_non_message_events() {
     let node = Node::start();
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let (socket, ready) = node.follow(&bob, None).await;
     drop(socket);
     node.post("/v1/channels", &ann, json!({"name": "general"})).await;
@@ -58,7 +60,7 @@ async fn resumed_subscription_replays_non_message_events() {
     let (mut socket, _) = node.follow(&bob, ready["cursor"].as_str()).await;
     let mut last = 0;
     for kind in ["channel", "member", "message", "read"] {
-        let frame = hear(&mut socket).await;
+        let frame = recv_frame(&mut socket).await;
         assert_eq!(frame["type"], kind, "{frame}");
         let cursor: u64 = frame["cursor"].as_str().unwrap().parse().unwrap();
         assert!(cursor > last);
@@ -69,12 +71,12 @@ async fn resumed_subscription_replays_non_message_events() {
 #[tokio::test]
 async fn cursor_older_than_the_event_buffer_is_replayed_from_the_log() {
     let node = Node::start();
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let (_, before) = node.follow(&bob, None).await;
     node.post("/v1/channels", &ann, json!({"name": "general"})).await;
     let (_, behind) = node.follow(&bob, None).await;
     let count = EVENTS_KEPT_MAX + REPLAY_PAGE + 7;
-    node.pour(&ann, "@bob", (0..count).map(|n| n.to_string())).await;
+    node.send_many(&ann, "@bob", (0..count).map(|n| n.to_string())).await;
 
     let (mut socket, _) = node.follow(&bob, behind["cursor"].as_str()).await;
     let (texts, others) = texts_and_others(&mut socket, count).await;
@@ -94,12 +96,12 @@ async fn cursor_older_than_the_event_buffer_is_replayed_from_the_log() {
 #[tokio::test]
 async fn slow_subscriber_is_closed_with_a_resume_cursor() {
     let node = Node::start();
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let (mut slow, _) = node.follow(&bob, None).await;
     // More than the socket buffers and the event buffer hold together.
     let count = EVENTS_KEPT_MAX + 2_048;
-    node.pour(&ann, "@bob", (0..count).map(|n| format!("{n:04000}"))).await;
-    let (frames, close) = hear_end(&mut slow).await;
+    node.send_many(&ann, "@bob", (0..count).map(|n| format!("{n:04000}"))).await;
+    let (frames, close) = recv_until_close(&mut slow).await;
     let (error, messages) = frames.split_last().unwrap();
     assert_eq!((&error["error"]["code"], &error["retry"]), (&json!("too_slow"), &json!(true)));
     assert_eq!(u16::from(close.code), 1013);
@@ -117,7 +119,7 @@ async fn slow_subscriber_is_closed_with_a_resume_cursor() {
 #[tokio::test]
 async fn sends_are_acknowledged_and_keep_their_order() {
     let node = Node::start();
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let (mut socket, _) = node.follow(&ann, None).await;
     let keys: Vec<String> = (0..100).map(|_| fresh_key()).collect();
     for (n, key) in keys.iter().enumerate() {
@@ -131,7 +133,7 @@ async fn sends_are_acknowledged_and_keep_their_order() {
     socket.flush().await.unwrap();
     let mut answered = Vec::new();
     while answered.len() < keys.len() {
-        let frame = hear(&mut socket).await;
+        let frame = recv_frame(&mut socket).await;
         if frame["type"] != "message" {
             assert_eq!(frame["type"], "sent", "{frame}");
             answered.push(frame["request_id"].as_str().unwrap().to_owned());
@@ -154,10 +156,10 @@ async fn sends_are_acknowledged_and_keep_their_order() {
 #[tokio::test]
 async fn socket_is_not_read_while_its_send_pipeline_is_full() {
     let node = Node::start();
-    let (ann, _) = two(&node).await;
+    let (ann, _) = two_users(&node).await;
     let (socket, _) = node.follow(&ann, None).await;
     let (mut sink, mut stream) = socket.split();
-    node.held.pause(true);
+    node.core.pause(true);
     let at_once = crate::config::size(Limits::DEFAULT.sends_in_flight);
     let count = at_once + 100;
     let give = async {
@@ -167,14 +169,14 @@ async fn socket_is_not_read_while_its_send_pipeline_is_full() {
                 json!({"type": "send", "request_id": key, "to": "@bob", "text": n.to_string()});
             sink.send(Message::text(frame.to_string())).await.unwrap();
         }
-        while node.held.waiting() < at_once {
+        while node.core.waiting() < at_once {
             tokio::task::yield_now().await;
         }
         for _ in 0..100 {
             tokio::task::yield_now().await;
-            assert_eq!(node.held.waiting(), at_once);
+            assert_eq!(node.core.waiting(), at_once);
         }
-        node.held.pause(false);
+        node.core.pause(false);
     };
     let mut unanswered = count;
     let take = async {
@@ -191,14 +193,17 @@ async fn socket_is_not_read_while_its_send_pipeline_is_full() {
 #[tokio::test]
 async fn failed_send_reports_whether_to_retry() {
     let node = Node::start();
-    let (ann, _) = two(&node).await;
+    let (ann, _) = two_users(&node).await;
     let (mut socket, _) = node.follow(&ann, None).await;
     let key = fresh_key();
     let mut failed = async |frame: Value| {
-        say(&mut socket, &frame).await;
-        let answer = hear(&mut socket).await;
-        assert_eq!(answer["type"], "failed", "{answer}");
-        (answer["error"]["code"].as_str().unwrap().to_owned(), answer["retry"].as_bool().unwrap())
+        send_frame(&mut socket, &frame).await;
+        let response = recv_frame(&mut socket).await;
+        assert_eq!(response["type"], "failed", "{response}");
+        (
+            response["error"]["code"].as_str().unwrap().to_owned(),
+            response["retry"].as_bool().unwrap(),
+        )
     };
     let send = |text: &str| json!({"type": "send", "request_id": key, "to": "@bob", "text": text});
     assert_eq!(failed(send("")).await, ("text_empty".to_owned(), false));
@@ -223,8 +228,8 @@ async fn invalid_hello_closes_the_socket_with_a_reason() {
     ];
     for (frame, code, close_code) in cases {
         let mut socket = node.connect().await;
-        say(&mut socket, &frame).await;
-        let (frames, close) = hear_end(&mut socket).await;
+        send_frame(&mut socket, &frame).await;
+        let (frames, close) = recv_until_close(&mut socket).await;
         assert_eq!(frames[0]["type"], "error");
         assert_eq!(
             (&frames[0]["error"]["code"], &frames[0]["retry"]),
@@ -239,8 +244,8 @@ async fn cursor_past_the_end_of_the_log_is_rejected() {
     let node = Node::start();
     let ann = node.register("ann").await;
     let mut socket = node.connect().await;
-    say(&mut socket, &json!({"type": "hello", "token": ann, "after": "1000000"})).await;
-    let (frames, _) = hear_end(&mut socket).await;
+    send_frame(&mut socket, &json!({"type": "hello", "token": ann, "after": "1000000"})).await;
+    let (frames, _) = recv_until_close(&mut socket).await;
     assert_eq!(frames[0]["error"]["code"], "cursor_ahead");
 }
 
@@ -252,7 +257,7 @@ async fn oversized_frame_closes_the_socket() {
     let long = Message::text(" ".repeat(crate::config::size(Limits::DEFAULT.frame_bytes) + 1));
     // The node may close before it has read the whole frame.
     if socket.send(long).await.is_ok() {
-        let (frames, close) = hear_end(&mut socket).await;
+        let (frames, close) = recv_until_close(&mut socket).await;
         assert_eq!(frames[0]["error"]["code"], "malformed");
         assert_eq!(u16::from(close.code), 1008);
     }
@@ -261,11 +266,11 @@ async fn oversized_frame_closes_the_socket() {
 #[tokio::test]
 async fn ending_a_session_closes_its_sockets_immediately() {
     let node = Node::start();
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let (mut socket, ready) = node.follow(&bob, None).await;
     node.call(Method::POST, "/v1/logout", Some(&bob), None).await;
     node.send(&ann, "@bob", "for another session").await;
-    let (frames, close) = hear_end(&mut socket).await;
+    let (frames, close) = recv_until_close(&mut socket).await;
     assert_eq!(frames[0]["error"]["code"], "session_ended", "{frames:?}");
     assert_eq!(frames.len(), 1, "an ended session receives no events");
     assert_eq!(u16::from(close.code), 4401);
@@ -276,12 +281,12 @@ async fn ending_a_session_closes_its_sockets_immediately() {
 #[tokio::test]
 async fn shutdown_closes_sockets_with_a_retryable_error() {
     let node = Node::start();
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let (mut socket, _) = node.follow(&bob, None).await;
     let id = node.send(&ann, "@bob", "last").await;
-    assert_eq!(hear(&mut socket).await["cursor"], json!(id));
+    assert_eq!(recv_frame(&mut socket).await["cursor"], json!(id));
     node.begin_stop();
-    let (frames, close) = hear_end(&mut socket).await;
+    let (frames, close) = recv_until_close(&mut socket).await;
     assert_eq!(
         (&frames[0]["error"]["code"], &frames[0]["retry"]),
         (&json!("draining"), &json!(true))
@@ -295,24 +300,24 @@ async fn shutdown_closes_sockets_with_a_retryable_error() {
 #[tokio::test]
 async fn subscriber_receives_only_events_it_may_see() {
     let node = Node::start();
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let carl = node.register("carl").await;
     let (mut socket, _) = node.follow(&carl, None).await;
     node.post("/v1/channels", &ann, json!({"name": "plans", "private": true})).await;
     node.send(&ann, "@bob", "secret").await;
     node.send(&bob, "@carl", "open").await;
-    assert_eq!(hear(&mut socket).await["message"]["text"], "open");
+    assert_eq!(recv_frame(&mut socket).await["message"]["text"], "open");
     node.post("/v1/channels", &ann, json!({"name": "general"})).await;
-    let channel = hear(&mut socket).await;
+    let channel = recv_frame(&mut socket).await;
     assert_eq!(
         (&channel["type"], &channel["channel"]["name"]),
         (&json!("channel"), &json!("general"))
     );
     node.call(Method::POST, "/v1/channels/general/join", Some(&carl), None).await;
-    let member = hear(&mut socket).await;
+    let member = recv_frame(&mut socket).await;
     assert_eq!((&member["type"], &member["user"]), (&json!("member"), &json!("carl")));
     node.post("/v1/direct/bob/read", &carl, json!({"upto": 1})).await;
-    let read = hear(&mut socket).await;
+    let read = recv_frame(&mut socket).await;
     assert_eq!(
         (&read["type"], &read["conversation"], &read["upto"]),
         (&json!("read"), &json!("@bob"), &json!(1))

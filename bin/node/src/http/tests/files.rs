@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::{
     fresh_key,
-    kit::{Answer, Node, OWNER_TOKEN, PASSWORD, hear},
+    harness::{Node, OWNER_TOKEN, PASSWORD, TestResponse, recv_frame},
 };
 use crate::{genesis::token_hash, service::UPLOADS_OF_ONE_MAX};
 
@@ -24,19 +24,19 @@ fn metadata(pairs: &[(&str, &str)]) -> String {
     pairs.collect::<Vec<_>>().join(",")
 }
 
-pub(super) async fn upload(node: &Node, token: &str, name: &str, body: Vec<u8>) -> Answer {
+pub(super) async fn upload(node: &Node, token: &str, name: &str, body: Vec<u8>) -> TestResponse {
     let request = node.request(Method::POST, "/v1/files").bearer_auth(token);
     let about = metadata(&[("filename", name), ("filetype", "image/png")]);
-    Answer::of(request.header("Upload-Metadata", about).body(body)).await
+    TestResponse::of(request.header("Upload-Metadata", about).body(body)).await
 }
 
-async fn send(node: &Node, token: &str, text: &str, files: &[&Value]) -> Answer {
+async fn send(node: &Node, token: &str, text: &str, files: &[&Value]) -> TestResponse {
     node.post("/v1/messages", token, json!({"to": "#general", "text": text, "files": files})).await
 }
 
 /// Creates `#general` with Ann (its creator) and Bob, and returns their tokens.
 async fn general(node: &Node) -> (String, String) {
-    let (ann, bob) = super::kit::two(node).await;
+    let (ann, bob) = super::harness::two_users(node).await;
     node.post("/v1/channels", &ann, json!({"name": "general"})).await;
     node.call(Method::POST, "/v1/channels/general/join", Some(&bob), None).await;
     (ann, bob)
@@ -54,9 +54,9 @@ async fn uploaded_file_can_be_attached_and_downloaded() {
     let file = upload(&node, &ann, "../tabl\u{e9} 1.png", sent.clone()).await;
     assert_eq!(file.status, StatusCode::CREATED, "{}", file.json);
     let id = &file.json["id"];
-    let told =
+    let reported =
         json!({"id": id, "name": "tabl\u{e9} 1.png", "type": "image/png", "bytes": sent.len()});
-    assert_eq!(file.json, told);
+    assert_eq!(file.json, reported);
     let path = format!("/v1/files/{}", id.as_str().unwrap());
     assert_eq!(file.header("location"), path);
     assert_eq!(node.get(&path, &bob).await.code(), "no_such_file", "the file is not attached yet");
@@ -64,14 +64,14 @@ async fn uploaded_file_can_be_attached_and_downloaded() {
     let (mut of_bob, _) = node.follow(&bob, None).await;
     let message = send(&node, &ann, "", &[id]).await;
     assert_eq!(message.status, StatusCode::CREATED, "{}", message.json);
-    assert_eq!(message.json["files"], json!([told]));
-    assert_eq!(hear(&mut of_bob).await["message"]["files"], json!([told]));
+    assert_eq!(message.json["files"], json!([reported]));
+    assert_eq!(recv_frame(&mut of_bob).await["message"]["files"], json!([reported]));
     let history = node.get("/v1/channels/general/messages", &bob).await;
-    assert_eq!(history.json["items"][0]["files"], json!([told]));
+    assert_eq!(history.json["items"][0]["files"], json!([reported]));
 
-    let answer = get(&node, &bob, &path).send().await.unwrap();
-    let head = answer.headers().clone();
-    assert_eq!(answer.bytes().await.unwrap(), sent);
+    let response = get(&node, &bob, &path).send().await.unwrap();
+    let head = response.headers().clone();
+    assert_eq!(response.bytes().await.unwrap(), sent);
     for (name, value) in [
         ("content-type", "image/png"),
         (
@@ -111,12 +111,12 @@ async fn range_and_conditional_requests_are_supported() {
         assert_eq!(part.bytes().await.unwrap(), sent[first..=last], "{first} to {last}");
     }
     let beyond = get(&node, &ann, &path).header(header::RANGE, format!("bytes={end}-"));
-    let beyond = Answer::of(beyond).await;
+    let beyond = TestResponse::of(beyond).await;
     assert_eq!((beyond.status.as_u16(), beyond.code()), (416, "range_invalid"));
     assert_eq!(beyond.header("content-range"), format!("bytes */{end}"));
-    let whole = Answer::of(get(&node, &ann, &path)).await;
+    let whole = TestResponse::of(get(&node, &ann, &path)).await;
     let known = get(&node, &ann, &path).header(header::IF_NONE_MATCH, whole.header("etag"));
-    assert_eq!(Answer::of(known).await.status, StatusCode::NOT_MODIFIED);
+    assert_eq!(TestResponse::of(known).await.status, StatusCode::NOT_MODIFIED);
 }
 
 #[tokio::test]
@@ -129,19 +129,19 @@ async fn upload_resumes_at_its_offset() {
         .header("Tus-Resumable", "1.0.0")
         .header("Upload-Length", sent.len())
         .header("Upload-Metadata", metadata(&[("filename", "a.bin")]));
-    let begun = Answer::of(begin).await;
+    let begun = TestResponse::of(begin).await;
     assert_eq!((begun.status, begun.header("upload-offset")), (StatusCode::CREATED, "0"));
     let path = begun.header("location").to_owned();
-    let go_on = async |token: &str, offset: usize, body: &[u8]| {
+    let upload_chunk = async |token: &str, offset: usize, body: &[u8]| {
         let part = node.request(Method::PATCH, &path).bearer_auth(token);
         let part = part.header("Upload-Offset", offset).body(body.to_vec());
-        Answer::of(part.header(header::CONTENT_TYPE, "application/offset+octet-stream")).await
+        TestResponse::of(part.header(header::CONTENT_TYPE, "application/offset+octet-stream")).await
     };
     // Chunks both smaller and larger than one log entry.
     let mut at = 0;
     for size in [1, 999, PIECE_BYTES_MAX, 70_000, usize::MAX] {
         let end = sent.len().min(at + size.min(sent.len()));
-        let part = go_on(&ann, at, &sent[at..end]).await;
+        let part = upload_chunk(&ann, at, &sent[at..end]).await;
         assert_eq!(part.status, StatusCode::NO_CONTENT, "{}", part.json);
         assert_eq!(part.header("upload-offset"), end.to_string());
         let head = node.request(Method::HEAD, &path).bearer_auth(&ann).send().await.unwrap();
@@ -150,11 +150,11 @@ async fn upload_resumes_at_its_offset() {
         at = end;
     }
     assert_eq!(get(&node, &ann, &path).send().await.unwrap().bytes().await.unwrap(), sent);
-    assert_eq!(go_on(&ann, 5, b"x").await.code(), "file_gap");
-    assert_eq!(go_on(&ann, sent.len(), b"x").await.code(), "too_large");
-    assert_eq!(go_on(&bob, sent.len(), b"").await.code(), "no_such_file");
+    assert_eq!(upload_chunk(&ann, 5, b"x").await.code(), "file_gap");
+    assert_eq!(upload_chunk(&ann, sent.len(), b"x").await.code(), "too_large");
+    assert_eq!(upload_chunk(&bob, sent.len(), b"").await.code(), "no_such_file");
     let old = node.request(Method::PATCH, &path).bearer_auth(&ann).header("Tus-Resumable", "0.2.2");
-    let old = Answer::of(old.header("Upload-Offset", 0)).await;
+    let old = TestResponse::of(old.header("Upload-Offset", 0)).await;
     assert_eq!((old.code(), old.header("tus-version")), ("tus_version", "1.0.0"));
 }
 
@@ -165,7 +165,7 @@ async fn retried_upload_creates_one_file() {
     let (key, sent) = (fresh_key(), bytes(PIECE_BYTES_MAX + 1));
     let again = async || {
         let request = node.request(Method::POST, "/v1/files").bearer_auth(&ann);
-        Answer::of(request.header("Idempotency-Key", &key).body(sent.clone())).await
+        TestResponse::of(request.header("Idempotency-Key", &key).body(sent.clone())).await
     };
     let (first, second) = (again().await, again().await);
     assert_eq!((first.status, second.status), (StatusCode::CREATED, StatusCode::OK));
@@ -190,9 +190,9 @@ async fn only_images_are_inline_and_thumbnails_are_limited() {
     ] {
         let request = node.request(Method::POST, "/v1/files").bearer_auth(&ann);
         let body = "<script>alert(1)</script>";
-        let file = Answer::of(request.header(header::CONTENT_TYPE, kind).body(body)).await;
+        let file = TestResponse::of(request.header(header::CONTENT_TYPE, kind).body(body)).await;
         assert_eq!(file.json["type"], kind);
-        let read = Answer::of(get(&node, &ann, file.header("location"))).await;
+        let read = TestResponse::of(get(&node, &ann, file.header("location"))).await;
         assert_eq!(read.header("content-type"), served, "{kind}");
         let is_shown = read.header("content-disposition").starts_with("inline");
         assert_eq!(is_shown, served == "image/gif", "{kind}");
@@ -202,7 +202,7 @@ async fn only_images_are_inline_and_thumbnails_are_limited() {
     assert_eq!(node.get(&path, &ann).await.code(), "not_found");
     let put = async |kind: &str, body: Vec<u8>| {
         let request = node.request(Method::PUT, &path).bearer_auth(&ann);
-        Answer::of(request.header(header::CONTENT_TYPE, kind).body(body)).await
+        TestResponse::of(request.header(header::CONTENT_TYPE, kind).body(body)).await
     };
     assert_eq!(put("image/svg+xml", bytes(9)).await.code(), "file_invalid");
     assert_eq!(put("image/webp", bytes(PIECE_BYTES_MAX + 1)).await.code(), "too_large");
@@ -220,7 +220,8 @@ async fn invalid_uploads_and_attachments_are_rejected() {
     let (ann, _) = general(&node).await;
     let begin = async |length: &str, about: &str| {
         let request = node.request(Method::POST, "/v1/files").bearer_auth(&ann);
-        Answer::of(request.header("Upload-Length", length).header("Upload-Metadata", about)).await
+        TestResponse::of(request.header("Upload-Length", length).header("Upload-Metadata", about))
+            .await
     };
     let large = begin("26214401", "").await;
     assert_eq!((large.status.as_u16(), large.code()), (422, "file_too_large"));
@@ -241,7 +242,7 @@ async fn files_require_all_nodes_to_be_upgraded() {
     let node = Node::start();
     let (ann, _) = general(&node).await;
     let file = upload(&node, &ann, "a.png", bytes(5)).await;
-    node.held.stay_at(5);
+    node.core.set_feature_level(5);
     assert_eq!(upload(&node, &ann, "b.png", bytes(5)).await.code(), "upgrade_under_way");
     let message = send(&node, &ann, "hi", &[&file.json["id"]]).await;
     assert_eq!((message.status.as_u16(), message.code()), (503, "upgrade_under_way"));
@@ -261,14 +262,14 @@ async fn admins_see_file_usage_and_set_file_limits() {
     );
     send(&node, &ann, "", &[&large.json["id"]]).await;
     let path = "/v1/admin/files";
-    let told = node.get(path, &owner).await.json;
+    let reported = node.get(path, &owner).await.json;
     let limits = json!([25 << 20, 10_u64 << 30, null, null]);
-    let of = |told: &Value| {
-        ["file_bytes", "all_bytes", "retention", "warning"].map(|key| told[key].clone())
+    let of = |reported: &Value| {
+        ["file_bytes", "all_bytes", "retention", "warning"].map(|key| reported[key].clone())
     };
-    assert_eq!(json!(of(&told)), limits);
-    assert_eq!((&told["files"], &told["bytes"]), (&json!(2), &json!(3_001)));
-    let largest = &told["largest"];
+    assert_eq!(json!(of(&reported)), limits);
+    assert_eq!((&reported["files"], &reported["bytes"]), (&json!(2), &json!(3_001)));
+    let largest = &reported["largest"];
     assert_eq!(largest[0]["name"], "a.png");
     assert_eq!(
         (&largest[0]["user"], &largest[0]["conversation"]),
@@ -281,10 +282,10 @@ async fn admins_see_file_usage_and_set_file_limits() {
         async |token: &str, body| node.call(Method::PATCH, path, Some(token), Some(body)).await;
     let body = json!({"file_bytes": 2_000, "all_bytes": 3_700, "retention": 86_400});
     assert_eq!(change(&ann, body.clone()).await.code(), "not_allowed");
-    let told = change(&owner, body).await.json;
-    assert_eq!(told["retention"], 86_400);
-    assert!(told["warning"].as_str().unwrap().contains("81%"), "{told}");
-    assert_eq!(told["percent"], 81);
+    let reported = change(&owner, body).await.json;
+    assert_eq!(reported["retention"], 86_400);
+    assert!(reported["warning"].as_str().unwrap().contains("81%"), "{reported}");
+    assert_eq!(reported["percent"], 81);
     assert_eq!(upload(&node, &ann, "c", bytes(2_001)).await.code(), "file_too_large");
     assert_eq!(upload(&node, &ann, "c", bytes(1)).await.code(), "your_files_full");
     assert_eq!(change(&owner, json!({"all_bytes": u64::MAX})).await.code(), "file_limits_invalid");

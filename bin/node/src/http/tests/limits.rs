@@ -19,7 +19,7 @@ use tokio_tungstenite::{
 
 use super::{
     super::{Options, limits},
-    kit::{Answer, Node, PASSWORD, hear, hear_end, options},
+    harness::{Node, PASSWORD, TestResponse, options, recv_frame, recv_until_close},
 };
 use crate::config::Limits;
 
@@ -31,9 +31,9 @@ fn limited(limits: Limits) -> Node {
 async fn status_of(node: &Node, head: &str) -> Option<u16> {
     let mut stream = TcpStream::connect(node.address).await.unwrap();
     stream.write_all(head.as_bytes()).await.ok()?;
-    let mut answer = [0; 12];
-    stream.read_exact(&mut answer).await.ok()?;
-    std::str::from_utf8(&answer).unwrap().strip_prefix("HTTP/1.1 ")?.parse().ok()
+    let mut response = [0; 12];
+    stream.read_exact(&mut response).await.ok()?;
+    std::str::from_utf8(&response).unwrap().strip_prefix("HTTP/1.1 ")?.parse().ok()
 }
 
 /// Pads JSON with trailing spaces.
@@ -42,7 +42,7 @@ fn padded(json: &str, bytes: usize) -> String {
 }
 
 /// Waits until the node accepts a connection again.
-async fn answers(node: &Node) {
+async fn wait_until_accepting(node: &Node) {
     let deadline = Instant::now() + Duration::from_secs(10);
     while node.client.get(format!("http://{}/healthz", node.address)).send().await.is_err() {
         assert!(Instant::now() < deadline, "no permit was released");
@@ -75,7 +75,7 @@ async fn connection_limit_closes_the_next_connection() {
         let mut next = TcpStream::connect(node.address).await.unwrap();
         assert!(is_closed(&mut next).await);
         drop(held);
-        answers(&node).await;
+        wait_until_accepting(&node).await;
     }
 }
 
@@ -109,7 +109,7 @@ async fn body_size_limit_is_configurable() {
     let send = async |bytes: usize| {
         let body = padded(r#"{"to":"@bob","text":"a"}"#, bytes);
         let request = node.request(Method::POST, "/v1/messages").bearer_auth(&ann);
-        Answer::of(request.body(body)).await
+        TestResponse::of(request.body(body)).await
     };
     assert_eq!(send(110_000).await.code(), "no_such_user");
     let refused = send(110_001).await;
@@ -147,11 +147,11 @@ async fn frame_size_limit_is_configurable() {
         Message::text(padded(&send, bytes))
     };
     socket.send(frame(110_000)).await.unwrap();
-    let answer = hear(&mut socket).await;
-    assert_eq!(answer["error"]["code"], "no_such_user", "{answer}");
+    let response = recv_frame(&mut socket).await;
+    assert_eq!(response["error"]["code"], "no_such_user", "{response}");
     // The node may close before it has read the whole frame.
     if socket.send(frame(110_001)).await.is_ok() {
-        let (frames, close) = hear_end(&mut socket).await;
+        let (frames, close) = recv_until_close(&mut socket).await;
         assert_eq!(frames[0]["error"]["code"], "malformed");
         assert!(frames[0]["error"]["message"].as_str().unwrap().contains("110000"));
         assert_eq!(u16::from(close.code), 1008);
@@ -166,7 +166,7 @@ async fn failed_logins_are_rate_limited_whether_or_not_the_user_exists() {
         let body = json!({"name": name, "password": password});
         node.call(Method::POST, "/v1/login", None, Some(body)).await
     };
-    let mut answers = Vec::new();
+    let mut wait_until_accepting = Vec::new();
     for name in ["ann", "nobody"] {
         // Successful logins are not counted.
         if name == "ann" {
@@ -182,9 +182,9 @@ async fn failed_logins_are_rate_limited_whether_or_not_the_user_exists() {
         assert_eq!((refused.status, refused.code()), (StatusCode::TOO_MANY_REQUESTS, "too_fast"));
         let wait: u64 = refused.header("retry-after").parse().unwrap();
         assert!((1..=30).contains(&wait), "{wait}");
-        answers.push(refused.json);
+        wait_until_accepting.push(refused.json);
     }
-    assert_eq!(answers[0], answers[1]);
+    assert_eq!(wait_until_accepting[0], wait_until_accepting[1]);
 }
 
 #[tokio::test]

@@ -3,15 +3,15 @@
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
-use super::kit::{Answer, Node, OWNER_TOKEN, PASSWORD};
+use super::harness::{Node, OWNER_TOKEN, PASSWORD, TestResponse};
 
 const NODES: &str = "/v1/admin/cluster/nodes";
 
 /// A method, the path after [`NODES`], a body, and the expected status and code.
-type Asked = (Method, &'static str, Option<&'static str>, (u16, &'static str));
+type Case = (Method, &'static str, Option<&'static str>, (u16, &'static str));
 
 /// Operator requests and the responses of a single-node cluster.
-const ASKED: [Asked; 16] = [
+const CASES: [Case; 16] = [
     (Method::POST, "", Some(r#"{"node":2,"peer":"b:7410","client":"https://b:7411"}"#), (201, "")),
     // The node is already a member with these addresses.
     (
@@ -47,14 +47,14 @@ const ASKED: [Asked; 16] = [
     (Method::DELETE, "/9/drain", None, (404, "not_member")),
 ];
 
-async fn ask(
+async fn send_request(
     node: &Node,
     token: &str,
     (method, path, body): (Method, &str, Option<&str>),
-) -> Answer {
+) -> TestResponse {
     let request = node.request(method, path).bearer_auth(token);
     let request = request.header("Holdfast-Timeout-Ms", "200");
-    Answer::of(match body {
+    TestResponse::of(match body {
         Some(body) => request.json(&serde_json::from_str::<Value>(body).unwrap()),
         None => request,
     })
@@ -63,29 +63,33 @@ async fn ask(
 
 async fn owner(node: &Node) -> String {
     let body = json!({"name": "ann", "password": PASSWORD, "invite": OWNER_TOKEN});
-    let answer = node.call(Method::POST, "/v1/register", None, Some(body)).await;
-    answer.json["token"].as_str().unwrap().to_owned()
+    let response = node.call(Method::POST, "/v1/register", None, Some(body)).await;
+    response.json["token"].as_str().unwrap().to_owned()
 }
 
 #[tokio::test]
 async fn each_membership_error_has_its_code() {
     let node = Node::start();
     let owner = owner(&node).await;
-    for (method, path, body, (status, code)) in ASKED {
+    for (method, path, body, (status, code)) in CASES {
         let what = format!("{method} {path} {body:?}");
-        let answer = ask(&node, &owner, (method, &format!("{NODES}{path}"), body)).await;
-        assert_eq!(answer.status.as_u16(), status, "{what}: {answer:?}");
+        let response = send_request(&node, &owner, (method, &format!("{NODES}{path}"), body)).await;
+        assert_eq!(response.status.as_u16(), status, "{what}: {response:?}");
         if code.is_empty() {
-            let index = answer.json["index"].as_str().unwrap();
+            let index = response.json["index"].as_str().unwrap();
             assert!(index.parse::<u64>().unwrap() > 0, "{what}");
         } else {
-            assert_eq!(answer.code(), code, "{what}");
+            assert_eq!(response.code(), code, "{what}");
         }
     }
     let path = "/v1/admin/cluster/transfer";
     for body in ["{}", r#"{"to":null}"#, r#"{"to":2}"#] {
-        let answer = ask(&node, &owner, (Method::POST, path, Some(body))).await;
-        assert_eq!((answer.status.as_u16(), answer.code()), (503, "no_successor"), "{answer:?}");
+        let response = send_request(&node, &owner, (Method::POST, path, Some(body))).await;
+        assert_eq!(
+            (response.status.as_u16(), response.code()),
+            (503, "no_successor"),
+            "{response:?}"
+        );
     }
 }
 
@@ -94,14 +98,15 @@ async fn regular_users_cannot_change_membership() {
     let node = Node::start();
     let owner = owner(&node).await;
     let bob = node.register("bob").await;
-    for (method, path, body, (status, _)) in ASKED {
+    for (method, path, body, (status, _)) in CASES {
         if status != 400 {
-            let answer = ask(&node, &bob, (method, &format!("{NODES}{path}"), body)).await;
-            assert_eq!(answer.status, StatusCode::FORBIDDEN, "{path}: {answer:?}");
-            assert_eq!(answer.code(), "not_allowed");
+            let response =
+                send_request(&node, &bob, (method, &format!("{NODES}{path}"), body)).await;
+            assert_eq!(response.status, StatusCode::FORBIDDEN, "{path}: {response:?}");
+            assert_eq!(response.code(), "not_allowed");
         }
     }
     let transfer = (Method::POST, "/v1/admin/cluster/transfer", Some("{}"));
-    assert_eq!(ask(&node, &bob, transfer).await.code(), "not_allowed");
+    assert_eq!(send_request(&node, &bob, transfer).await.code(), "not_allowed");
     drop(owner);
 }

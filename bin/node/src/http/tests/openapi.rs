@@ -13,7 +13,7 @@ use super::{
         api, error, openapi,
         parsers::{PARSERS, Place},
     },
-    kit::Node,
+    harness::Node,
 };
 
 /// Visits every value in the document, with its JSON pointer.
@@ -61,9 +61,12 @@ fn every_body_and_frame_has_a_listed_parser() {
         described.extend(schema.as_str().and_then(|reference| reference.rsplit('/').next()));
     }
     // `SendRequestId` only recovers the id from a malformed frame, and is not documented.
-    let is_told = |name: &&str| *name != "Named";
+    let is_documented = |name: &&str| *name != "Named";
     let of_json = PARSERS.iter().filter(|one| matches!(one.place, Place::Body | Place::Frame));
-    assert_eq!(of_json.map(|one| one.name).filter(is_told).collect::<BTreeSet<_>>(), described);
+    assert_eq!(
+        of_json.map(|one| one.name).filter(is_documented).collect::<BTreeSet<_>>(),
+        described
+    );
 }
 
 #[test]
@@ -192,8 +195,8 @@ fn every_error_code_is_documented_and_unique() {
     }
     assert_eq!(described.len(), meanings.len());
     for rejection in rejections {
-        let refusal = error::Refusal::from(rejection);
-        let status = refusal.status.as_u16();
+        let api_error = error::ApiError::from(rejection);
+        let status = api_error.status.as_u16();
         assert!(error::STATUSES.iter().any(|(known, _)| *known == status), "{rejection}");
     }
 }
@@ -212,8 +215,8 @@ fn served_document_matches_the_generated_one() {
 #[tokio::test]
 async fn document_is_served_without_a_token() {
     let node = Node::start();
-    let answer = node.call(Method::GET, "/v1/openapi.json", None, None).await;
-    assert_eq!(answer.status, StatusCode::OK);
-    assert_eq!(answer.header("content-type"), "application/json");
-    assert_eq!(answer.json, openapi::document());
+    let response = node.call(Method::GET, "/v1/openapi.json", None, None).await;
+    assert_eq!(response.status, StatusCode::OK);
+    assert_eq!(response.header("content-type"), "application/json");
+    assert_eq!(response.json, openapi::document());
 }

@@ -17,7 +17,7 @@ use super::{
     super::{api, openapi},
     files::upload,
     fresh_key,
-    kit::{self, Answer, Node, OWNER_TOKEN, PASSWORD},
+    harness::{self, Node, OWNER_TOKEN, PASSWORD, TestResponse},
 };
 
 const TEXT: &str = "secret-channel-text";
@@ -215,8 +215,10 @@ impl Team {
         write(&cat, "PATCH /v1/me", json!({"display_name": DISPLAY_NAME})).await;
         let file = id(upload(&node, &cat, FILE_NAME, FILE_BYTES.into()).await.json);
         let thumbnail = node.request(Method::PUT, &format!("/v1/files/{file}/preview"));
-        Answer::of(thumbnail.bearer_auth(&cat).header("content-type", "image/png").body(THUMBNAIL))
-            .await;
+        TestResponse::of(
+            thumbnail.bearer_auth(&cat).header("content-type", "image/png").body(THUMBNAIL),
+        )
+        .await;
         let message = json!({"to": format!("#{CHANNEL}"), "text": TEXT, "files": [file]});
         let message = id(write(&cat, "POST /v1/messages", message).await);
         let direct_message = node.send(&cat, "@bob", DIRECT_TEXT).await;
@@ -330,8 +332,8 @@ impl Team {
     /// Replays all events on a WebSocket.
     async fn replay(&self) -> (StatusCode, String) {
         let mut socket = self.node.connect().await;
-        kit::say(&mut socket, &kit::hello(&self.bob, Some("0"))).await;
-        let first = kit::hear(&mut socket).await;
+        harness::send_frame(&mut socket, &harness::hello(&self.bob, Some("0"))).await;
+        let first = harness::recv_frame(&mut socket).await;
         if first["type"] != "ready" {
             assert_eq!(first["error"]["code"], "session_ended", "{first}");
             return (StatusCode::UNAUTHORIZED, String::new());
@@ -339,7 +341,7 @@ impl Team {
         let last = self.node.send(&self.ann, "@bob", "end of the replay").await;
         let mut frames = String::new();
         loop {
-            let frame = kit::hear(&mut socket).await;
+            let frame = harness::recv_frame(&mut socket).await;
             if frame["message"]["id"] == last {
                 return (StatusCode::OK, frames);
             }
@@ -418,7 +420,7 @@ async fn a_retried_write_does_not_show_a_message_after_a_kick() {
     let (key, path) = (fresh_key(), format!("/v1/messages/{}", team.message));
     let react = || {
         let request = team.node.request(Method::PUT, &format!("{path}/reactions/%F0%9F%91%8D"));
-        Answer::of(request.bearer_auth(&team.bob).header("Idempotency-Key", &key))
+        TestResponse::of(request.bearer_auth(&team.bob).header("Idempotency-Key", &key))
     };
     assert_eq!(react().await.json["text"], TEXT);
     team.apply(Loss::Kicked).await;

@@ -4,18 +4,18 @@ use reqwest::{Method, StatusCode};
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::kit::{Answer, Node, OWNER_TOKEN, PASSWORD, options};
+use super::harness::{Node, OWNER_TOKEN, PASSWORD, TestResponse, options};
 
 #[tokio::test]
 async fn setup_token_registers_the_owner() {
     let node = Node::start();
     let body = json!({"name": "Ann", "password": PASSWORD, "invite": OWNER_TOKEN});
-    let answer = node.call(Method::POST, "/v1/register", None, Some(body)).await;
-    assert_eq!(answer.status, StatusCode::CREATED, "{}", answer.json);
-    assert_eq!(answer.json["user"], json!({"name": "ann", "role": "owner"}));
-    let token = answer.json["token"].as_str().unwrap();
+    let response = node.call(Method::POST, "/v1/register", None, Some(body)).await;
+    assert_eq!(response.status, StatusCode::CREATED, "{}", response.json);
+    assert_eq!(response.json["user"], json!({"name": "ann", "role": "owner"}));
+    let token = response.json["token"].as_str().unwrap();
     assert_eq!(token.len(), 43, "32 bytes as base64url");
-    assert!(answer.json["expires"].as_str().unwrap().ends_with('Z'));
+    assert!(response.json["expires"].as_str().unwrap().ends_with('Z'));
     let me = node.get("/v1/me", token).await;
     assert_eq!(me.json, json!({"name": "ann", "role": "owner", "unread": 0}));
 }
@@ -68,7 +68,7 @@ async fn retried_send_returns_the_first_message() {
     let send = async |text: &str, key: Option<&str>| {
         let request = node.request(Method::POST, "/v1/messages").bearer_auth(&ann);
         let request = request.json(&json!({"to": "@bob", "text": text}));
-        Answer::of(match key {
+        TestResponse::of(match key {
             Some(key) => request.header("Idempotency-Key", key),
             None => request,
         })
@@ -89,7 +89,7 @@ async fn registration_and_login_are_idempotent() {
     let node = Node::start();
     let twice = async |path: &str, password: &str, key: &str| {
         let request = node.request(Method::POST, path).header("Idempotency-Key", key);
-        Answer::of(request.json(&json!({"name": "ann", "password": password}))).await
+        TestResponse::of(request.json(&json!({"name": "ann", "password": password}))).await
     };
     let key = node.get("/v1/me", "x").await;
     assert_eq!(key.code(), "session_ended");
@@ -110,10 +110,10 @@ async fn registration_and_login_are_idempotent() {
     let login = super::fresh_key();
     let (one, two) =
         (twice("/v1/login", PASSWORD, &login).await, twice("/v1/login", PASSWORD, &login).await);
-    for answer in [&one, &two] {
-        assert_eq!(answer.status, StatusCode::OK, "{}", answer.json);
-        assert_eq!(answer.json["unread"], 0);
-        let me = node.get("/v1/me", answer.json["token"].as_str().unwrap()).await;
+    for response in [&one, &two] {
+        assert_eq!(response.status, StatusCode::OK, "{}", response.json);
+        assert_eq!(response.json["unread"], 0);
+        let me = node.get("/v1/me", response.json["token"].as_str().unwrap()).await;
         assert_eq!(me.status, StatusCode::OK, "both tokens belong to the same session");
     }
     let sessions = node.get("/v1/me/sessions", one.json["token"].as_str().unwrap()).await;
@@ -197,8 +197,8 @@ async fn private_channel_is_invisible_until_invited() {
     assert_eq!(made.status, StatusCode::CREATED);
     for path in ["/v1/channels/plans", "/v1/channels/plans/messages", "/v1/channels/plans/members"]
     {
-        let answer = node.get(path, &bob).await;
-        assert_eq!((answer.status, answer.code()), (StatusCode::NOT_FOUND, "no_such_channel"));
+        let response = node.get(path, &bob).await;
+        assert_eq!((response.status, response.code()), (StatusCode::NOT_FOUND, "no_such_channel"));
     }
     let invited = node.post("/v1/channels/plans/invites", &ann, json!({"user": "bob"})).await;
     assert_eq!(invited.status, StatusCode::NO_CONTENT, "{}", invited.json);
@@ -233,7 +233,7 @@ async fn read_reports_its_staleness() {
     stale.header("holdfast-age-ms").parse::<u64>().unwrap();
     let index = stale.header("holdfast-index").to_owned();
     let session = node.request(Method::GET, "/v1/me").bearer_auth(&ann);
-    let session = Answer::of(session.header("Holdfast-Min-Index", &index)).await;
+    let session = TestResponse::of(session.header("Holdfast-Min-Index", &index)).await;
     assert_eq!(session.status, StatusCode::OK);
     assert!(session.headers.get("holdfast-age-ms").is_none());
 }
@@ -242,16 +242,20 @@ async fn read_reports_its_staleness() {
 async fn node_with_a_full_disk_rejects_reads_of_future_indexes_immediately() {
     let node = Node::start();
     let ann = node.register("ann").await;
-    node.held.fill();
+    node.core.fill_disk();
     let begun = Instant::now();
     for (name, ahead) in [("Holdfast-Min-Index", 1), ("Holdfast-At-Index", 9)] {
         let index = node.service.applied_now() + ahead;
         let read = node.request(Method::GET, "/v1/me").bearer_auth(&ann).header(name, index);
-        let read = Answer::of(read).await;
+        let read = TestResponse::of(read).await;
         assert_eq!((read.status, read.code()), (StatusCode::SERVICE_UNAVAILABLE, "behind"));
     }
     assert!(begun.elapsed() < options().request_timeout / 2, "{:?}", begun.elapsed());
-    assert_eq!(node.get("/v1/me", &ann).await.status, StatusCode::OK, "current state is still readable");
+    assert_eq!(
+        node.get("/v1/me", &ann).await.status,
+        StatusCode::OK,
+        "current state is still readable"
+    );
 }
 
 #[tokio::test]
@@ -259,8 +263,8 @@ async fn health_and_readiness_are_open_and_the_cluster_needs_a_token() {
     let node = Node::start();
     let ann = node.register("ann").await;
     for path in ["/healthz", "/readyz", "/"] {
-        let answer = node.call(Method::GET, path, None, None).await;
-        assert_eq!(answer.status, StatusCode::OK, "{path}");
+        let response = node.call(Method::GET, path, None, None).await;
+        assert_eq!(response.status, StatusCode::OK, "{path}");
     }
     let closed = node.call(Method::GET, "/v1/cluster", None, None).await;
     assert_eq!((closed.status, closed.code()), (StatusCode::UNAUTHORIZED, "unauthenticated"));
@@ -273,13 +277,13 @@ async fn state_hash_is_available_by_index() {
     let node = Node::start();
     let ann = node.register("ann").await;
     let applied = node.service.applied_now();
-    let told = node.get(&format!("/v1/cluster/hash?index={applied}"), &ann).await;
-    assert_eq!(told.json["index"], applied, "{}", told.json);
+    let reported = node.get(&format!("/v1/cluster/hash?index={applied}"), &ann).await;
+    assert_eq!(reported.json["index"], applied, "{}", reported.json);
     node.post("/v1/channels", &ann, json!({"name": "general"})).await;
     let later = node.get(&format!("/v1/cluster/hash?index={}", applied + 1), &ann).await;
-    assert_ne!(later.json["hash"], told.json["hash"]);
+    assert_ne!(later.json["hash"], reported.json["hash"]);
     let again = node.get(&format!("/v1/cluster/hash?index={applied}"), &ann).await;
-    assert_eq!(again.json, told.json, "the past does not change");
+    assert_eq!(again.json, reported.json, "the past does not change");
     let gone = node.get("/v1/cluster/hash?index=0", &ann).await;
     assert_eq!(
         (gone.status, &gone.json["error"]["code"]),

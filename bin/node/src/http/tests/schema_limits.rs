@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{
     super::openapi,
     files::upload,
-    kit::{Answer, Node, OWNER_TOKEN, PASSWORD},
+    harness::{Node, OWNER_TOKEN, PASSWORD, TestResponse},
 };
 
 /// The body fields that are probed: the operation, the field, and the rest of a valid body.
@@ -125,7 +125,7 @@ async fn check(what: &str, schema: &Value, request: impl AsyncFn(u64) -> Request
     let max = limit(["maximum", "maxItems", "maxLength"]);
     let max = max.unwrap_or_else(|| panic!("{what} has no upper limit: {schema}"));
     for size in min.checked_sub(1).into_iter().chain([min, max, max + 1]) {
-        let response = Answer::of(request(size).await).await;
+        let response = TestResponse::of(request(size).await).await;
         let is_refused = matches!(response.status.as_u16(), 400 | 413 | 422);
         assert_eq!(is_refused, !(min..=max).contains(&size), "{what} = {size}: {response:?}");
     }
@@ -192,7 +192,7 @@ async fn parameters_and_thumbnails_are_accepted_up_to_their_documented_limits() 
     let length = probe.parameter("post /v1/files", "Upload-Length");
     let raised =
         probe.request("patch /v1/admin/files").json(&json!({"file_bytes": length["maximum"]}));
-    assert!(Answer::of(raised).await.status.is_success());
+    assert!(TestResponse::of(raised).await.status.is_success());
     check("file size", length, async |size| {
         probe.request("post /v1/files").header("Upload-Length", size)
     })

@@ -8,7 +8,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::{runtime::Runtime, time::Instant};
 
-use super::kit::{Node, two};
+use super::harness::{Node, two_users};
 
 /// Returns the bodies of all results, across all pages.
 async fn found(node: &Node, token: &str, query: &str) -> Vec<String> {
@@ -31,7 +31,7 @@ async fn channel(node: &Node, token: &str, name: &str, private: bool) {
 #[tokio::test]
 async fn search_finds_only_readable_messages() {
     let node = Node::start();
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     channel(&node, &ann, "general", false).await;
     channel(&node, &ann, "hush", true).await;
     node.send(&ann, "#general", "lunch in the open").await;
@@ -57,7 +57,7 @@ async fn search_finds_only_readable_messages() {
 #[tokio::test]
 async fn edits_and_deletions_affect_search_immediately() {
     let node = Node::start();
-    let (ann, _) = two(&node).await;
+    let (ann, _) = two_users(&node).await;
     channel(&node, &ann, "general", false).await;
     let id = node.send(&ann, "#general", "first words").await;
     let path = format!("/v1/messages/{id}");
@@ -71,7 +71,7 @@ async fn edits_and_deletions_affect_search_immediately() {
 #[tokio::test]
 async fn invalid_search_is_rejected() {
     let node = Node::start();
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     channel(&node, &ann, "hush", true).await;
     for (query, status, code) in [
         ("", 400, "search_malformed"),
@@ -86,8 +86,8 @@ async fn invalid_search_is_rejected() {
         ("q=a&in=%23hush", 404, "no_such_channel"),
         ("q=a&in=nowhere", 404, "no_such_channel"),
     ] {
-        let answer = node.get(&format!("/v1/search?{query}"), &bob).await;
-        assert_eq!((answer.status.as_u16(), answer.code()), (status, code), "{query}");
+        let response = node.get(&format!("/v1/search?{query}"), &bob).await;
+        assert_eq!((response.status.as_u16(), response.code()), (status, code), "{query}");
     }
 }
 

@@ -3,7 +3,7 @@
 use reqwest::{Method, StatusCode};
 use serde_json::json;
 
-use super::kit::{Node, OWNER_TOKEN, PASSWORD};
+use super::harness::{Node, OWNER_TOKEN, PASSWORD};
 
 const SETTINGS: &str = "/v1/admin/settings";
 
@@ -33,8 +33,8 @@ async fn settings_support_partial_updates_and_require_permission() {
     let body = json!({"name": "carol", "password": PASSWORD});
     let late = node.call(Method::POST, "/v1/register", None, Some(body)).await;
     assert_eq!(late.code(), "registration_closed");
-    for answer in [node.get(SETTINGS, &bob).await, set(&bob, Some(json!({}))).await] {
-        assert_eq!((answer.status, answer.code()), (StatusCode::FORBIDDEN, "not_allowed"));
+    for response in [node.get(SETTINGS, &bob).await, set(&bob, Some(json!({}))).await] {
+        assert_eq!((response.status, response.code()), (StatusCode::FORBIDDEN, "not_allowed"));
     }
     // A rejected update changes no other setting.
     let wrong = set(&owner, Some(json!({"registration": "open", "erase_within": 0}))).await;

@@ -19,7 +19,10 @@ use tokio_tungstenite::{
 use super::{
     super::Options,
     fresh_key,
-    kit::{Answer, Node, PASSWORD, hear, hear_end, hello, options, say, two},
+    harness::{
+        Node, PASSWORD, TestResponse, hello, options, recv_frame, recv_until_close, send_frame,
+        two_users,
+    },
 };
 use crate::{
     config::Limits,
@@ -53,16 +56,19 @@ async fn eventually(mut condition: impl AsyncFnMut() -> bool) {
 }
 
 #[track_caller]
-fn assert_exceeded(answer: &Answer, limit: &str) {
-    assert_eq!((answer.status, answer.code()), (StatusCode::TOO_MANY_REQUESTS, "share_exceeded"));
-    assert_eq!(answer.header("retry-after"), "1");
-    assert!(answer.json["error"]["message"].as_str().unwrap().contains(limit), "{answer:?}");
+fn assert_exceeded(response: &TestResponse, limit: &str) {
+    assert_eq!(
+        (response.status, response.code()),
+        (StatusCode::TOO_MANY_REQUESTS, "share_exceeded")
+    );
+    assert_eq!(response.header("retry-after"), "1");
+    assert!(response.json["error"]["message"].as_str().unwrap().contains(limit), "{response:?}");
 }
 
 #[tokio::test]
 async fn an_account_gets_a_third_of_the_websockets() {
     let node = limited(Limits { websockets: 6, ..Limits::DEFAULT });
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let open_with_header = async || {
         let mut request = format!("ws://{}/v1/events", node.address).into_client_request().unwrap();
         request.headers_mut().insert("authorization", format!("Bearer {ann}").parse().unwrap());
@@ -71,11 +77,13 @@ async fn an_account_gets_a_third_of_the_websockets() {
     let (first, _second) = (node.follow(&ann, None).await, open_with_header().await.unwrap());
 
     let mut third = node.connect().await;
-    say(&mut third, &hello(&ann, None)).await;
-    let (frames, close) = tokio::time::timeout(LONG, hear_end(&mut third)).await.unwrap();
+    send_frame(&mut third, &hello(&ann, None)).await;
+    let (frames, close) = tokio::time::timeout(LONG, recv_until_close(&mut third)).await.unwrap();
     assert_eq!(frames[0]["error"]["code"], "share_exceeded");
     assert_eq!((&frames[0]["retry"], u16::from(close.code)), (&json!(true), 1013));
-    let Err(Error::Http(refused)) = open_with_header().await else { panic!("a third WebSocket was opened") };
+    let Err(Error::Http(refused)) = open_with_header().await else {
+        panic!("a third WebSocket was opened")
+    };
     assert_eq!(refused.status(), StatusCode::TOO_MANY_REQUESTS);
 
     node.follow(&bob, None).await;
@@ -86,7 +94,7 @@ async fn an_account_gets_a_third_of_the_websockets() {
 #[tokio::test]
 async fn an_account_gets_half_of_the_search_queue() {
     let node = limited(Limits::DEFAULT);
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let (call, caller) = session(&node, &ann).await;
     let search = Search { text: "word".to_owned(), ..Search::default() };
     let paused = node.service.pause_searches().await;
@@ -94,7 +102,7 @@ async fn an_account_gets_half_of_the_search_queue() {
         (0..SEARCHES_PER_ACCOUNT_MAX).map(|_| call.search(caller, &search).boxed()).collect();
     assert!(waiting.iter_mut().all(|search| search.now_or_never().is_none()));
     let flood = join_all((0..80).map(|_| node.get("/v1/search?q=word", &ann))).await;
-    flood.iter().for_each(|answer| assert_exceeded(answer, "32 parallel searches"));
+    flood.iter().for_each(|response| assert_exceeded(response, "32 parallel searches"));
 
     let (_, other) = session(&node, &bob).await;
     let mut others = call.search(other, &search).boxed();
@@ -108,27 +116,27 @@ async fn an_account_gets_half_of_the_search_queue() {
 #[tokio::test]
 async fn an_account_gets_half_of_the_request_queue_over_all_its_connections() {
     let node = limited(Limits { queued_requests: 16, sends_in_flight: 5, ..Limits::DEFAULT });
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let mut sockets = [node.follow(&ann, None).await.0, node.follow(&ann, None).await.0];
     let send = || json!({"type": "send", "request_id": fresh_key(), "to": "@bob", "text": "a"});
-    node.held.pause(true);
+    node.core.pause(true);
     for socket in &mut sockets {
         for _ in 0..4 {
-            say(socket, &send()).await;
+            send_frame(socket, &send()).await;
         }
     }
-    eventually(async || node.held.waiting() == 8).await;
+    eventually(async || node.core.waiting() == 8).await;
 
-    say(&mut sockets[0], &send()).await;
-    let failed = hear(&mut sockets[0]).await;
+    send_frame(&mut sockets[0], &send()).await;
+    let failed = recv_frame(&mut sockets[0]).await;
     assert_eq!(
         (&failed["error"]["code"], &failed["retry"]),
         (&json!("share_exceeded"), &json!(true))
     );
     assert_exceeded(&node.get("/v1/me", &ann).await, "8 unanswered requests");
     let resume = async {
-        eventually(async || node.held.waiting() == 9).await;
-        node.held.pause(false);
+        eventually(async || node.core.waiting() == 9).await;
+        node.core.pause(false);
     };
     tokio::join!(node.send(&bob, "@ann", "served"), resume);
     eventually(async || node.get("/v1/me", &ann).await.status == StatusCode::OK).await;
@@ -138,7 +146,7 @@ async fn an_account_gets_half_of_the_request_queue_over_all_its_connections() {
 async fn slow_bodies_of_one_client_leave_capacity_for_others() {
     const BODY_BYTES: usize = 128 << 10;
     let node = limited(Limits { in_flight_bytes: 1 << 20, ..Limits::DEFAULT });
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let mut stalled = Vec::new();
     // Half of the bytes with a session, and a quarter without one.
     for (path, token, count) in [("/v1/messages", ann.as_str(), 4), ("/v1/login", "unknown", 2)] {
@@ -170,9 +178,9 @@ async fn slow_bodies_of_one_client_leave_capacity_for_others() {
 #[tokio::test]
 async fn stalled_downloads_count_against_their_account() {
     let node = limited(Limits::DEFAULT);
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let upload = node.request(Method::POST, "/v1/files").bearer_auth(&ann).body("content");
-    let id = Answer::of(upload).await.json["id"].as_str().unwrap().to_owned();
+    let id = TestResponse::of(upload).await.json["id"].as_str().unwrap().to_owned();
     node.post("/v1/messages", &ann, json!({"to": "@bob", "text": "", "files": [id]})).await;
     let (call, caller) = session(&node, &ann).await;
     let download = |_| call.download(caller, FileId(id.parse().unwrap()), 0..7).unwrap();
@@ -188,7 +196,7 @@ async fn stalled_downloads_count_against_their_account() {
 #[tokio::test]
 async fn accounts_take_turns_at_point_in_time_reads() {
     let node = limited(Limits::DEFAULT);
-    let (ann, bob) = two(&node).await;
+    let (ann, bob) = two_users(&node).await;
     let index = node.service.applied_now();
     let call = node.service.call(Instant::now() + LONG);
     let read = |token| call.reader(token_hash(token), Freshness::At(index));

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{
     fresh_key,
-    kit::{Answer, Node},
+    harness::{Node, TestResponse},
 };
 
 const CHUNK: (&str, &str) = ("Content-Type", "application/offset+octet-stream");
@@ -32,13 +32,13 @@ impl Client {
         path: &str,
         headers: &[(&str, &str)],
         body: &str,
-    ) -> Answer {
+    ) -> TestResponse {
         let mut request = self.node.request(method, path).bearer_auth(&self.token);
         if !headers.iter().any(|(name, _)| *name == "Tus-Resumable") {
             request = request.header("Tus-Resumable", "1.0.0");
         }
         let request = headers.iter().fold(request, |it, (name, value)| it.header(*name, *value));
-        let response = Answer::of(request.body(body.to_owned())).await;
+        let response = TestResponse::of(request.body(body.to_owned())).await;
         assert_eq!(response.header("tus-resumable"), "1.0.0", "{response:?}");
         response
     }
@@ -51,11 +51,11 @@ impl Client {
         created.header("location").to_owned()
     }
 
-    async fn head(&self, path: &str) -> Answer {
+    async fn head(&self, path: &str) -> TestResponse {
         self.send(Method::HEAD, path, &[], "").await
     }
 
-    async fn patch(&self, path: &str, offset: &str, body: &str) -> Answer {
+    async fn patch(&self, path: &str, offset: &str, body: &str) -> TestResponse {
         self.send(Method::PATCH, path, &[CHUNK, ("Upload-Offset", offset)], body).await
     }
 }
@@ -65,7 +65,7 @@ async fn options_lists_the_capabilities_and_ignores_the_version() {
     let node = Node::start();
     for path in [FILES, "/v1/files/7"] {
         let request = node.request(Method::OPTIONS, path).header("Tus-Resumable", "0.2.2");
-        let response = Answer::of(request).await;
+        let response = TestResponse::of(request).await;
         assert_eq!(response.status, StatusCode::NO_CONTENT);
         assert_eq!(response.header("tus-version"), "1.0.0");
         assert_eq!(response.header("tus-max-size"), FILE_BYTES_DEFAULT.to_string());
@@ -122,7 +122,7 @@ async fn metadata_is_limited_and_does_not_block_a_rolling_upgrade() {
     assert_eq!(client.head(&path).await.header("upload-metadata"), longest);
     let headers = [("Upload-Length", "5"), ("Upload-Metadata", &format!("{longest}k"))];
     assert_eq!(client.send(Method::POST, FILES, &headers, "").await.code(), "malformed");
-    client.node.held.stay_at(ACCESS_LEVEL - 1);
+    client.node.core.set_feature_level(ACCESS_LEVEL - 1);
     client.create(&[("Upload-Metadata", "filename YQ==")]).await;
 }
 

@@ -154,7 +154,8 @@ pub(in crate::http) struct TimeConfirmed {
 /// The result of a cluster change.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
-pub(in crate::http) struct Changed {
+#[cfg_attr(test, schema(as = Changed))]
+pub(in crate::http) struct ClusterChanged {
     /// A log index at which the change is in effect.
     #[cfg_attr(test, schema(value_type = DecimalId))]
     pub(in crate::http) index: String,

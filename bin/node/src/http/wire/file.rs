@@ -108,13 +108,14 @@ pub(in crate::http) struct Files {
     #[serde(skip_serializing_if = "Option::is_none")]
     warning: Option<String>,
     /// The largest files, in descending order of size.
-    largest: Vec<Large>,
+    largest: Vec<LargeFileItem>,
 }
 
 /// One of the largest files.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
-pub(in crate::http) struct Large {
+#[cfg_attr(test, schema(as = Large))]
+pub(in crate::http) struct LargeFileItem {
     #[cfg_attr(test, schema(value_type = DecimalId))]
     id: String,
     bytes: u64,
@@ -135,8 +136,8 @@ pub(in crate::http) struct Large {
 }
 
 impl From<ChangeFiles> for SetFileLimits {
-    fn from(asked: ChangeFiles) -> Self {
-        let ChangeFiles { file_bytes, all_bytes, retention } = asked;
+    fn from(params: ChangeFiles) -> Self {
+        let ChangeFiles { file_bytes, all_bytes, retention } = params;
         let keep = retention.map(|Keep(keep)| match keep {
             chat::Keep::For { within_us } => KeepFiles::For { within_us },
             chat::Keep::AsAll | chat::Keep::Forever => KeepFiles::AsMessages,
@@ -167,12 +168,12 @@ impl Files {
             bytes,
             percent,
             warning: (percent >= WARN_PERCENT).then(warning),
-            largest: largest.into_iter().map(Large::from).collect(),
+            largest: largest.into_iter().map(LargeFileItem::from).collect(),
         }
     }
 }
 
-impl From<LargeFile> for Large {
+impl From<LargeFile> for LargeFileItem {
     fn from(file: LargeFile) -> Self {
         let LargeFile { id, bytes, by, time_us, name, message } = file;
         let (conversation, message) = message.unzip();

@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 
 #[cfg(test)]
 use super::super::schema::{DecimalId, DisplayName, Label, Null, Seq, Time, True, Uuid7};
-use super::{File, is_not, rfc3339};
+use super::{File, is_false, rfc3339};
 
 /// A message. The format is the same in all responses and frames.
 #[derive(Clone, Debug, Serialize)]
@@ -17,7 +17,7 @@ use super::{File, is_not, rfc3339};
 #[serde(untagged)]
 pub(in crate::http) enum Message {
     /// A readable message.
-    Shown(Shown),
+    Visible(VisibleMessage),
     /// A deleted message. Deletion for everyone and deletion only for you look the same.
     Deleted(Tombstone),
 }
@@ -25,7 +25,8 @@ pub(in crate::http) enum Message {
 /// A readable message.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
-pub(in crate::http) struct Shown {
+#[cfg_attr(test, schema(as = Shown))]
+pub(in crate::http) struct VisibleMessage {
     #[cfg_attr(test, schema(value_type = DecimalId))]
     id: String,
     #[cfg_attr(test, schema(value_type = Label))]
@@ -50,20 +51,20 @@ pub(in crate::http) struct Shown {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     mentions: Vec<String>,
     /// The number of direct and nested replies; absent if zero.
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(skip_serializing_if = "is_zero")]
     replies: u64,
     /// The `seq` of the thread's first message; absent if the message is not in a thread.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<Seq>))]
     thread: Option<u64>,
     /// True if the message is pinned; otherwise absent.
-    #[serde(skip_serializing_if = "is_not")]
+    #[serde(skip_serializing_if = "is_false")]
     pinned: bool,
     /// The attachments, in order; absent if there are none. With attachments, the text may be empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     files: Vec<File>,
     /// The number of attachments that have expired; absent if zero.
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(skip_serializing_if = "is_zero")]
     files_gone: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<Uuid7>))]
@@ -93,7 +94,7 @@ pub(in crate::http) struct Tombstone {
     #[cfg_attr(test, schema(value_type = Null))]
     text: (),
     /// The number of direct and nested replies; absent if zero.
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(skip_serializing_if = "is_zero")]
     replies: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<Uuid7>))]
@@ -102,17 +103,16 @@ pub(in crate::http) struct Tombstone {
 
 /// Predicate for omitting zero counts.
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-const fn is_none(count: &u64) -> bool {
+const fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 
 impl Message {
     /// Adds the id of the request that sent the message.
-    pub(in crate::http) fn answering(mut self, request: RequestId) -> Self {
+    pub(in crate::http) fn with_request_id(mut self, request: RequestId) -> Self {
         let request_id = match &mut self {
-            Self::Shown(Shown { request_id, .. }) | Self::Deleted(Tombstone { request_id, .. }) => {
-                request_id
-            }
+            Self::Visible(VisibleMessage { request_id, .. })
+            | Self::Deleted(Tombstone { request_id, .. }) => request_id,
         };
         *request_id = Some(request.to_string());
         self
@@ -136,7 +136,7 @@ impl From<MessageView> for Message {
                 replies: details.replies,
                 request_id: None,
             }),
-            Some(content) => Self::Shown(Shown {
+            Some(content) => Self::Visible(VisibleMessage {
                 id,
                 conversation,
                 seq,

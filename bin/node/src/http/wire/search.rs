@@ -47,7 +47,8 @@ pub(in crate::http) struct SearchQuery {
 /// A search result.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
-pub(in crate::http) struct Found {
+#[cfg_attr(test, schema(as = Found))]
+pub(in crate::http) struct SearchResult {
     #[serde(flatten)]
     message: Message,
     /// An excerpt of the message, as strings that alternate between context and match, starting with context.
@@ -55,13 +56,13 @@ pub(in crate::http) struct Found {
 }
 
 impl From<SearchQuery> for service::Search {
-    fn from(asked: SearchQuery) -> Self {
-        let SearchQuery { q: text, to, from: author, before, after, limit, next, .. } = asked;
+    fn from(query: SearchQuery) -> Self {
+        let SearchQuery { q: text, to, from: author, before, after, limit, next, .. } = query;
         Self { text, to, author, before, after, limit, next: next.map(MessageId) }
     }
 }
 
-impl From<service::Found> for Found {
+impl From<service::Found> for SearchResult {
     fn from(found: service::Found) -> Self {
         Self { message: found.message.into(), excerpt: found.excerpt }
     }

@@ -76,8 +76,8 @@ impl From<service::Settings> for Settings {
 }
 
 impl From<ChangeSettings> for service::ChangeSettings {
-    fn from(asked: ChangeSettings) -> Self {
-        let ChangeSettings { registration, erase_within, retention } = asked;
+    fn from(params: ChangeSettings) -> Self {
+        let ChangeSettings { registration, erase_within, retention } = params;
         let (registration, keep) = (registration.map(Into::into), retention.map(|keep| keep.0));
         Self { registration, erase_within_s: erase_within, keep }
     }

@@ -12,7 +12,7 @@ use super::super::schema::{
     DecimalId, DisplayName, FilePath, GroupMembers, InviteChannels, InviteLifetime, InviteUses,
     Limit, Name, Password, PreferenceValue, Retention, Role, StatusText, Time, Token,
 };
-use super::{super::error::Refusal, Id, Registration, parse_id, rfc3339};
+use super::{super::error::ApiError, Id, Registration, parse_id, rfc3339};
 use crate::{clock::utc, service};
 
 /// The request body of `POST /v1/admin/invites`.
@@ -110,7 +110,8 @@ pub(in crate::http) struct AuditQuery {
 /// An audit log entry for an action by an owner or admin. Fields that do not apply to the action are absent.
 #[derive(Default, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
-pub(in crate::http) struct Audited {
+#[cfg_attr(test, schema(as = Audited))]
+pub(in crate::http) struct AuditEntry {
     #[cfg_attr(test, schema(value_type = DecimalId))]
     id: String,
     #[cfg_attr(test, schema(value_type = Time))]
@@ -275,8 +276,8 @@ impl TryFrom<KeepText> for Keep {
 }
 
 impl From<NewInvite> for service::NewInvite {
-    fn from(asked: NewInvite) -> Self {
-        Self { uses: asked.uses, lifetime_s: asked.expires_in, channels: asked.channels }
+    fn from(params: NewInvite) -> Self {
+        Self { uses: params.uses, lifetime_s: params.expires_in, channels: params.channels }
     }
 }
 
@@ -303,19 +304,19 @@ impl From<service::Link> for Link {
 }
 
 impl From<ChangeUser> for service::ChangeUser {
-    fn from(asked: ChangeUser) -> Self {
-        let role = asked.role.map(|role| match role {
+    fn from(params: ChangeUser) -> Self {
+        let role = params.role.map(|role| match role {
             RoleName::Member => chat::Role::Member,
             RoleName::Admin => chat::Role::Admin,
             RoleName::Owner => chat::Role::Owner,
         });
-        Self { role, suspended: asked.suspended }
+        Self { role, suspended: params.suspended }
     }
 }
 
 impl From<ChangeChannel> for service::ChangeChannel {
-    fn from(asked: ChangeChannel) -> Self {
-        let ChangeChannel { name, topic, archived, newcomers, retention } = asked;
+    fn from(params: ChangeChannel) -> Self {
+        let ChangeChannel { name, topic, archived, newcomers, retention } = params;
         let keep = retention.map(|keep| keep.0);
         Self { name, topic, archived, for_newcomers: newcomers, keep }
     }
@@ -323,13 +324,13 @@ impl From<ChangeChannel> for service::ChangeChannel {
 
 impl SetProfile {
     /// Takes the requested status. Fails if `status_until` is invalid or given without `status`.
-    pub(in crate::http) fn read_status(&mut self) -> Result<Option<chat::Status>, Refusal> {
-        let no_time = || Refusal::malformed("`status_until` must be an RFC 3339 timestamp");
+    pub(in crate::http) fn read_status(&mut self) -> Result<Option<chat::Status>, ApiError> {
+        let no_time = || ApiError::malformed("`status_until` must be an RFC 3339 timestamp");
         let until = self.status_until.as_deref().map(utc::from_rfc3339);
         let until_us = until.map(|until| until.ok_or_else(no_time)).transpose()?;
         match self.status.take() {
             None if until_us.is_some() => {
-                Err(Refusal::malformed("`status_until` requires `status`"))
+                Err(ApiError::malformed("`status_until` requires `status`"))
             }
             text => Ok(text.map(|text| chat::Status { text, until_us })),
         }
@@ -349,9 +350,9 @@ impl Profile {
     }
 }
 
-impl From<AuditView> for Audited {
+impl From<AuditView> for AuditEntry {
     fn from(view: AuditView) -> Self {
-        let told = Self {
+        let entry = Self {
             id: view.index.to_string(),
             time: rfc3339(view.time_us),
             by: view.by,
@@ -360,36 +361,36 @@ impl From<AuditView> for Audited {
             ..Self::default()
         };
         match view.deed {
-            Deed::RoleSet { role, .. } => Self { act: "role", role: Some(role.as_str()), ..told },
-            Deed::Suspended { suspended: true, .. } => Self { act: "suspend", ..told },
-            Deed::Suspended { suspended: false, .. } => Self { act: "readmit", ..told },
-            Deed::ResetOpened { .. } => Self { act: "reset", ..told },
-            Deed::ResetRevoked { .. } => Self { act: "revoke_reset", ..told },
-            Deed::ChannelDeleted { .. } => Self { act: "delete_channel", ..told },
+            Deed::RoleSet { role, .. } => Self { act: "role", role: Some(role.as_str()), ..entry },
+            Deed::Suspended { suspended: true, .. } => Self { act: "suspend", ..entry },
+            Deed::Suspended { suspended: false, .. } => Self { act: "readmit", ..entry },
+            Deed::ResetOpened { .. } => Self { act: "reset", ..entry },
+            Deed::ResetRevoked { .. } => Self { act: "revoke_reset", ..entry },
+            Deed::ChannelDeleted { .. } => Self { act: "delete_channel", ..entry },
             Deed::InviteMade { invite } => {
-                Self { act: "invite", invite: Some(invite.to_string()), ..told }
+                Self { act: "invite", invite: Some(invite.to_string()), ..entry }
             }
             Deed::InviteRevoked { invite } => {
-                Self { act: "revoke_invite", invite: Some(invite.to_string()), ..told }
+                Self { act: "revoke_invite", invite: Some(invite.to_string()), ..entry }
             }
             Deed::RegistrationSet { registration } => {
-                Self { act: "registration", registration: Some(registration.into()), ..told }
+                Self { act: "registration", registration: Some(registration.into()), ..entry }
             }
             Deed::EraseWithinSet { within_us } => {
                 let seconds = within_us / chat::limits::SECOND_US;
-                Self { act: "erase_within", erase_within: Some(seconds), ..told }
+                Self { act: "erase_within", erase_within: Some(seconds), ..entry }
             }
-            Deed::Set(Setting::KeepForever) => Self { act: "retention", ..told },
+            Deed::Set(Setting::KeepForever) => Self { act: "retention", ..entry },
             Deed::Set(Setting::KeepFor { within_us }) => {
                 let seconds = within_us / chat::limits::SECOND_US;
-                Self { act: "retention", retention: Some(seconds), ..told }
+                Self { act: "retention", retention: Some(seconds), ..entry }
             }
-            Deed::FileLimitsSet { .. } => Self { act: "file_limits", ..told },
-            Deed::EmojiRemoved { .. } => Self { act: "remove_emoji", ..told },
-            Deed::ChannelSet { .. } => Self { act: "channel", ..told },
-            Deed::MemberRemoved { .. } => Self { act: "remove_member", ..told },
+            Deed::FileLimitsSet { .. } => Self { act: "file_limits", ..entry },
+            Deed::EmojiRemoved { .. } => Self { act: "remove_emoji", ..entry },
+            Deed::ChannelSet { .. } => Self { act: "channel", ..entry },
+            Deed::MemberRemoved { .. } => Self { act: "remove_member", ..entry },
             Deed::MessageRemoved { message, .. } => {
-                Self { act: "remove_message", message: Some(message.to_string()), ..told }
+                Self { act: "remove_message", message: Some(message.to_string()), ..entry }
             }
         }
     }
