@@ -68,7 +68,7 @@ const SANDBOX: &str = "sandbox; default-src 'none'; img-src 'self'; style-src 'u
     ),
     responses(
         (status = 201, description = "The new file; `Location` contains its URL", body = wire::File),
-        (status = 200, description = "The file that an earlier request with this idempotency key created", body = wire::File),
+        (status = 200, description = "The file, if this is a retry", body = wire::File),
         (status = 412, description = "Unsupported tus version"),
     ),
 ))]

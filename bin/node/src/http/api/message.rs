@@ -32,7 +32,7 @@ super::table! {
     request_body = wire::SendMessage,
     responses(
         (status = 201, description = "The new message", body = wire::Message),
-        (status = 200, description = "The message that an earlier request with this idempotency key sent", body = wire::Message),
+        (status = 200, description = "The original message, if this is a retry", body = wire::Message),
     ),
 ))]
 async fn send(

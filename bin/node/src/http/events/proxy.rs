@@ -14,8 +14,8 @@ use crate::http::{error::ApiError, origin};
 /// Time to remember such a request. The web client probes soon after its WebSocket fails.
 const REMEMBERED: Duration = Duration::from_secs(30);
 
-const FAULT: &str = "the reverse proxy in front of this node drops `Upgrade`: configure it to pass `Upgrade` and `Connection` \
- for `/v1/events`";
+const FAULT: &str = "the reverse proxy in front of this node drops `Upgrade`: configure it to \
+    pass `Upgrade` and `Connection` for `/v1/events`";
 
 /// The time at which a WebSocket request last arrived without `Upgrade`.
 #[derive(Clone, Debug, Default)]

@@ -13,9 +13,9 @@ use super::super::{
     schema::{DecimalId, Time, Uuid7},
 };
 
-const ABOUT: &str = "Team chat on a replicated log. Any node can serve any request. A write takes effect at most once per \
- `Idempotency-Key`, and returns once it is durable on a quorum. Reads are linearizable by default. Unknown \
- fields and parameters are rejected.";
+const ABOUT: &str = "Team chat on a replicated log. Any node can serve any request. A write takes \
+    effect at most once per `Idempotency-Key`, and returns once it is durable on a quorum. Reads \
+    are linearizable by default. Unknown fields and parameters are rejected.";
 
 /// The response headers and their descriptions.
 const HEADERS: [(&str, &str); 9] = [
@@ -105,7 +105,8 @@ fn parameters() -> Value {
     let header = |name: &str, about: &str, schema: Value| json!({"name": name, "in": "header", "description": about, "schema": schema});
     let key = "Makes retries safe: a write takes effect at most once per key. The server generates a key if this \
      header is absent.";
-    let wait = "The client's timeout in milliseconds. The node responds within this time, if necessary with 503 or 504.";
+    let wait = "The client's timeout in milliseconds. The node responds within this time, if \
+        necessary with 503 or 504.";
     let milliseconds = json!({"type": "integer", "minimum": 0, "maximum": u64::MAX});
     json!({
         "Idempotency-Key": header("Idempotency-Key", key, json!(Uuid7::schema())),

@@ -50,7 +50,9 @@ const CASES: [Case; 16] = [
 async fn send_request(
     node: &Node,
     token: &str,
-    (method, path, body): (Method, &str, Option<&str>),
+    method: Method,
+    path: &str,
+    body: Option<&str>,
 ) -> TestResponse {
     let request = node.request(method, path).bearer_auth(token);
     let request = request.header("Holdfast-Timeout-Ms", "200");
@@ -73,7 +75,7 @@ async fn each_membership_error_has_its_code() {
     let owner = owner(&node).await;
     for (method, path, body, (status, code)) in CASES {
         let what = format!("{method} {path} {body:?}");
-        let response = send_request(&node, &owner, (method, &format!("{NODES}{path}"), body)).await;
+        let response = send_request(&node, &owner, method, &format!("{NODES}{path}"), body).await;
         assert_eq!(response.status.as_u16(), status, "{what}: {response:?}");
         if code.is_empty() {
             let index = response.json["index"].as_str().unwrap();
@@ -84,7 +86,7 @@ async fn each_membership_error_has_its_code() {
     }
     let path = "/v1/admin/cluster/transfer";
     for body in ["{}", r#"{"to":null}"#, r#"{"to":2}"#] {
-        let response = send_request(&node, &owner, (Method::POST, path, Some(body))).await;
+        let response = send_request(&node, &owner, Method::POST, path, Some(body)).await;
         assert_eq!(
             (response.status.as_u16(), response.code()),
             (503, "no_successor"),
@@ -100,13 +102,13 @@ async fn regular_users_cannot_change_membership() {
     let bob = node.register("bob").await;
     for (method, path, body, (status, _)) in CASES {
         if status != 400 {
-            let response =
-                send_request(&node, &bob, (method, &format!("{NODES}{path}"), body)).await;
+            let response = send_request(&node, &bob, method, &format!("{NODES}{path}"), body).await;
             assert_eq!(response.status, StatusCode::FORBIDDEN, "{path}: {response:?}");
             assert_eq!(response.code(), "not_allowed");
         }
     }
-    let transfer = (Method::POST, "/v1/admin/cluster/transfer", Some("{}"));
-    assert_eq!(send_request(&node, &bob, transfer).await.code(), "not_allowed");
+    let transfer =
+        send_request(&node, &bob, Method::POST, "/v1/admin/cluster/transfer", Some("{}")).await;
+    assert_eq!(transfer.code(), "not_allowed");
     drop(owner);
 }
