@@ -1,5 +1,5 @@
-//! Whatever interrupts a checkpoint, a compaction or a state transfer: the archive is then as it was before or
-//! after, nothing live is missing, and the work can be done again.
+//! After an interrupted checkpoint, compaction or state transfer, the archive is in the old or the new state, no
+//! live entry is missing, and the work can be repeated.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -14,7 +14,7 @@ use crate::wal_model::{IDENTITY, small};
 /// The log ends here; what lies beyond comes from other nodes.
 const LAST: u64 = 300;
 const TRANSFERRED: u64 = 400;
-/// Combinations of what a crash may leave: up to so many all, else so many drawn.
+/// Crash outcomes: all are tried up to the first number; otherwise the second number is sampled.
 const LIMITS: (usize, usize) = (128, 20);
 
 pub(crate) fn entry(index: u64) -> Entry {
@@ -24,7 +24,7 @@ pub(crate) fn entry(index: u64) -> Entry {
     Entry::new(index, 1, EntryKind::Command, payload.into())
 }
 
-/// What the state at this checkpoint says: ever more is dead.
+/// The live set at this checkpoint, which shrinks over time.
 pub(crate) fn live_at(index: u64) -> Arc<IndexSet> {
     let is_live = |entry: &u64| match index {
         0..=200 => !entry.is_multiple_of(4),
@@ -43,7 +43,7 @@ pub(crate) fn id(index: u64) -> CheckpointId {
     CheckpointId { index, term: 1, bytes: state.len() as u64, checksum: crc32fast::hash(&state) }
 }
 
-/// What is done, one after the other.
+/// A step of the workload.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Step {
     Checkpoint(u64),
@@ -111,7 +111,7 @@ fn transfer(archive: &Archive, reader: &Reader) -> Result<(), Error> {
     Ok(())
 }
 
-/// What the archive says once so many steps are done: the checkpoints and where history ends.
+/// The expected checkpoints and end of history after `steps` steps.
 fn expected(steps: usize) -> (Vec<u64>, u64) {
     let (mut checkpoints, mut upto) = (Vec::new(), 0);
     for step in &STEPS[..steps] {
@@ -141,7 +141,7 @@ pub(crate) fn filled() -> SimDisk {
     disk
 }
 
-/// Open the archive and do the steps from one on; says how many are done then, and why no more.
+/// Opens the archive and runs the steps from `from`. Returns the number completed and the final result.
 fn work(disk: &SimDisk, log: &Log, from: usize) -> (usize, Result<(), Error>) {
     match Archive::open(disk.io(), IDENTITY, &small()) {
         Ok(archive) => go_on(&archive, log, from),
@@ -158,7 +158,7 @@ fn go_on(archive: &Archive, log: &Log, from: usize) -> (usize, Result<(), Error>
     (STEPS.len(), Ok(()))
 }
 
-/// So many steps were done, and perhaps a part of the next.
+/// Checks the archive after `done` steps and possibly part of the next.
 fn judge(disk: &SimDisk, done: usize, what: &str) -> Archive {
     let opened = Archive::open(disk.io(), IDENTITY, &small());
     let archive = opened.unwrap_or_else(|error| panic!("{what}: {error}"));
@@ -184,7 +184,7 @@ fn judge(disk: &SimDisk, done: usize, what: &str) -> Archive {
     archive
 }
 
-/// Do the rest. No dead byte is left after that, and no file that is not listed.
+/// Runs the remaining steps, then checks that no dead bytes or unlisted files remain.
 fn finish(disk: &SimDisk, done: usize, what: &str) {
     disk.crash();
     let (log, _) = Log::open(disk.io(), small()).unwrap();
@@ -209,9 +209,9 @@ fn finish(disk: &SimDisk, done: usize, what: &str) {
     assert_eq!(kept, archive.checkpoints().len(), "{what}: {names:?}");
 }
 
-/// F7, F12, F20: at every I/O call the power goes, and of what is not synced anything may be there, garbage too.
+/// F7, F12, F20: power fails at every I/O call, leaving any subset of unsynced data, or garbage.
 #[test]
-fn whatever_a_crash_leaves_is_an_archive() {
+fn archive_survives_any_crash() {
     let full = filled();
     let (mut states, mut seen, mut random) = (0, HashSet::new(), Random(1));
     for garbage in [false, true] {
@@ -243,9 +243,8 @@ fn whatever_a_crash_leaves_is_an_archive() {
     assert!(states > 300, "{states}");
 }
 
-/// F1, F21: each call of each kind fails in its turn, or finds the disk full. What there was can be read all the
-/// time. Unless it is not known what `ARCHIVE` says, the same process goes on, and leaves nothing behind; the
-/// next one does in any case.
+/// F1, F21: each call fails in turn, with an I/O error or a full disk. Existing data stays readable. The same
+/// process continues without leaking files unless the state of `ARCHIVE` is unknown; the next process always does.
 #[test]
 fn every_call_may_fail_once() {
     let full = filled();
@@ -274,7 +273,7 @@ fn every_call_may_fail_once() {
                     end.unwrap_or_else(|error| panic!("{what}: {error}"));
                     let names = disk.names();
                     judge(&disk, STEPS.len(), &what);
-                    // Only what could not be removed then, or was made all the same, is removed now.
+                    // Only files whose removal or creation failed are left to clean up.
                     let may_leave =
                         fault == Fault::Eio && matches!(call, Call::Remove | Call::Create);
                     assert!(may_leave || disk.names() == names, "{what}: {names:?}");

@@ -1,4 +1,4 @@
-//! The files of an archive, byte by byte: `wal_golden` holds today's code to them.
+//! Golden archive files. `wal_golden` checks that the code still writes them.
 
 use std::sync::Arc;
 
@@ -47,7 +47,7 @@ pub(crate) fn archived() -> SimDisk {
     disk
 }
 
-/// Golden bytes of format v1: they hold what was put into them.
+/// The golden bytes of format v1 decode to the original data.
 #[test]
 fn the_golden_archive_holds_what_was_written() {
     let disk = golden("archive");
@@ -63,7 +63,7 @@ fn the_golden_archive_holds_what_was_written() {
     assert_eq!(archive.stage(staged()).unwrap().history_upto(), 13);
 }
 
-/// A later version of each file is refused and says so.
+/// A newer version of each file is rejected with a version error.
 #[test]
 fn a_golden_archive_of_a_later_version_is_refused() {
     // The last file is staged history, which is opened when it is adopted.
@@ -82,7 +82,7 @@ fn a_golden_archive_of_a_later_version_is_refused() {
             }
             file.write_at(&bytes, slot * 65_536).unwrap();
         }
-        // What is staged is opened when it is gone on with.
+        // Staged files are opened when the transfer resumes.
         let opened = Archive::open(disk.io(), IDENTITY, &Options::default());
         let error = opened.and_then(|archive| archive.stage(staged())).unwrap_err();
         assert!(matches!(error, Error::Version { found: 2, supported: 1, .. }), "{name}: {error}");

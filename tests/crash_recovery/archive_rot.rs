@@ -1,5 +1,5 @@
-//! A sector of an archive rots, vanishes, comes from elsewhere or cannot be read: nothing garbled is served, what
-//! lies beside it is, and other nodes mend it.
+//! Corrupt, lost, misdirected and unreadable archive sectors: bad data is never served, other data still is, and
+//! repair from other nodes works.
 
 use tests::sim::disk::SimDisk;
 use wal::{Archive, CHUNK_BYTES, Error, IndexSet, Log, Sieve};
@@ -35,7 +35,7 @@ fn archived() -> SimDisk {
     disk
 }
 
-/// Reads all: what is there is right. Which live entries and which checkpoints are damaged.
+/// Reads and verifies everything. Returns the damaged live entries and checkpoints.
 fn lost(archive: &Archive, what: &str) -> (IndexSet, Vec<u64>) {
     let (live, mut entries, mut checkpoints) = (live_at(200), IndexSet::default(), Vec::new());
     assert_eq!((archive.upto(), archive.checkpoints()), (UPTO, CHECKPOINTS.map(id).to_vec()));
@@ -60,7 +60,7 @@ fn lost(archive: &Archive, what: &str) -> (IndexSet, Vec<u64>) {
     (entries, checkpoints)
 }
 
-/// What it is called, and how it is done to a sector.
+/// A named way of damaging a sector.
 type Strike = (&'static str, fn(&SimDisk, &str, u64));
 const STRIKES: [Strike; 5] = [
     ("rotten", |disk, name, sector| disk.corrupt(name, sector * 512 + sector * 37 % 512, 4)),
@@ -72,7 +72,7 @@ const STRIKES: [Strike; 5] = [
 
 /// F14, F18, F19.
 #[test]
-fn a_bad_sector_costs_what_lies_there_until_it_is_put_back() {
+fn bad_sector_loses_only_its_data_until_repaired() {
     let whole = archived();
     let names = whole.names().into_iter();
     let names =
@@ -86,7 +86,7 @@ fn a_bad_sector_costs_what_lies_there_until_it_is_put_back() {
                 let what = format!("sector {sector} of {name} {damage}");
                 let archive = open(&disk);
                 let (entries, checkpoints) = lost(&archive, &what);
-                // What cannot be read takes the blocks in which it lies with it.
+                // An unreadable sector loses every block that overlaps it.
                 let most = if damage == "unreadable" { 26 } else { 3 };
                 assert!(entries.count(0, UPTO) <= most, "{what}: {entries:?}");
                 let (log, _) = Log::open(disk.io(), small()).unwrap();

@@ -1,4 +1,4 @@
-//! What a crash may leave, and what a node makes of it.
+//! Crash recovery tests for the WAL and the archive.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -23,6 +23,6 @@ mod wal_sectors;
 mod wal_slots;
 mod wal_states;
 
-/// Watched, so that a length read from a damaged file never becomes an allocation.
+/// Tracks allocations, to catch a corrupt length being used as an allocation size.
 #[global_allocator]
 static ALLOCATOR: tests::crash::Allocations = tests::crash::Allocations;

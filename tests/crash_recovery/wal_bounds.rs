@@ -1,4 +1,4 @@
-//! The log at its bounds.
+//! The log at its limits.
 
 use tests::sim::disk::SimDisk;
 use wal::{BINDINGS_MAX, Entry, EntryKind, Error, Op, Options};
@@ -7,7 +7,7 @@ use crate::wal_model::{open, small};
 
 /// A segment start repeats every binding, and must fit and come back.
 #[test]
-fn as_many_nodes_as_allowed_are_bound_across_segments() {
+fn maximum_bindings_survive_rotation() {
     let disk = SimDisk::new(1);
     let (mut log, _) = open(&disk, &small()).unwrap();
     let bound = (1..=BINDINGS_MAX as u64).map(|node| (node, u128::from(node) << 70));
@@ -31,9 +31,9 @@ fn as_many_nodes_as_allowed_are_bound_across_segments() {
     assert!(recovery.bindings.into_iter().eq(bound));
 }
 
-/// The manifest lists 1,850 segments; the log says so when it needs one more, and opens with that many.
+/// The manifest holds 1,850 segments. One more is an error, and a full manifest still opens.
 #[test]
-fn a_full_manifest_is_said_to_be_full() {
+fn full_manifest_is_reported() {
     let disk = SimDisk::new(2);
     let options = Options { entry_bytes_max: 18 * 1024, spare_segments: 0, ..small() };
     let (mut log, _) = open(&disk, &options).unwrap();
@@ -56,8 +56,7 @@ fn a_full_manifest_is_said_to_be_full() {
     assert_eq!(log.reader().entry(1).unwrap().map(|entry| entry.payload.len()), Some(18 * 1024));
 }
 
-/// F12: a manifest of many segments takes several sectors, which a crash may keep in part; then another
-/// one while that is put right.
+/// F12: a large manifest spans several sectors, so a crash may tear it, and again during its repair.
 #[test]
 fn a_torn_manifest_leaves_the_one_before() {
     let disk = SimDisk::new(3);

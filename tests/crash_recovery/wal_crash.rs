@@ -1,4 +1,4 @@
-//! Random histories on a simulated disk, cut short at random calls and at every call.
+//! Random workloads on a simulated disk, crashing at random calls and at every call.
 
 use tests::sim::disk::SimDisk;
 use wal::{Error, Log, Options};
@@ -22,7 +22,7 @@ fn acknowledged_survives_any_crash() {
     }
 }
 
-/// Open, work, and end in one way or another.
+/// Runs one process lifetime: open, work, then stop or crash.
 fn live_once(disk: &SimDisk, options: &Options, model: &mut Model, random: &mut Random) {
     // Opening may be cut short too, several times.
     let (mut log, recovery) = loop {
@@ -59,7 +59,7 @@ fn live_once(disk: &SimDisk, options: &Options, model: &mut Model, random: &mut 
     }
 }
 
-/// False when the power went.
+/// Returns false if the power failed.
 fn work(log: &mut Log, model: &mut Model, random: &mut Random) -> bool {
     for _ in 0..random.below(60) {
         for _ in 0..random.below(6) {
@@ -82,7 +82,7 @@ fn work(log: &mut Log, model: &mut Model, random: &mut Random) -> bool {
 }
 
 #[test]
-fn every_call_of_a_history_may_be_the_last() {
+fn workload_survives_crash_at_every_call() {
     for seed in 0..4 {
         let calls = history(seed, None).1.calls();
         for n in 0..calls {
@@ -95,12 +95,12 @@ fn every_call_of_a_history_may_be_the_last() {
 }
 
 #[test]
-fn every_call_of_a_recovery_may_be_the_last() {
+fn recovery_survives_crash_at_every_call() {
     let (calls, mut recoveries) = (history(9, None).1.calls(), 0);
     for n in (0..calls).step_by(7) {
         let (mut model, disk) = history(9, Some(n));
         disk.crash();
-        // What the first recovery finds, every later one finds.
+        // Every later recovery must match the first.
         let whole = disk.fork(n);
         let before = whole.calls();
         let (log, recovery) = open(&whole, &small()).unwrap();

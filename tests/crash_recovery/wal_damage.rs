@@ -1,5 +1,5 @@
-//! Bit rot, lost and misdirected writes, lost files: without effect, or said to be there, with all
-//! around it to be read and all of it to be put back; never a panic, never an entry that was not written.
+//! Bit flips, lost and misdirected writes, and lost files are harmless, or are reported and repairable while other
+//! entries stay readable. They never cause a panic or an entry that was not written.
 
 use tests::sim::disk::SECTOR_BYTES;
 use wal::{Damage, Error, Log};
@@ -9,9 +9,9 @@ use crate::{
     wal_repair::{Outcome, appended, damageable},
 };
 
-/// F14, F15, F16, F19, traps 11 and 17: of whatever bit.
+/// F14, F15, F16, F19, traps 11 and 17: holds for any bit.
 #[test]
-fn a_flipped_bit_is_harmless_or_said_and_mended() {
+fn flipped_bit_is_harmless_or_reported_and_repaired() {
     for closed in [false, true] {
         let (disk, truth) = damageable(closed);
         let (mut mended, mut refused) = (0, 0);
@@ -39,7 +39,7 @@ fn a_flipped_bit_is_harmless_or_said_and_mended() {
 
 /// F12, F16, trap 12: a sector that never reached the disk, of a batch that was acknowledged.
 #[test]
-fn a_lost_sector_is_harmless_or_said_and_mended() {
+fn lost_sector_is_harmless_or_reported_and_repaired() {
     let (disk, truth) = damageable(true);
     for name in disk.names() {
         for sector in disk.used_sectors(&name) {
@@ -50,9 +50,9 @@ fn a_lost_sector_is_harmless_or_said_and_mended() {
     }
 }
 
-/// F14: a sector in a wrong place.
+/// F14: a sector written at the wrong offset.
 #[test]
-fn a_misdirected_write_is_harmless_or_said_and_mended() {
+fn misdirected_write_is_harmless_or_reported_and_repaired() {
     let (disk, truth) = damageable(false);
     let segment = "seg-00000000000000000001.wal";
     let sectors = disk.used_sectors(segment);
@@ -66,7 +66,7 @@ fn a_misdirected_write_is_harmless_or_said_and_mended() {
     }
 }
 
-/// F23, trap 15: a lost file is named, and never taken for the end.
+/// F23, trap 15: a lost file is reported, and never mistaken for the end of the log.
 #[test]
 fn a_lost_file_is_named() {
     let (disk, truth) = damageable(true);
@@ -96,9 +96,9 @@ fn a_lost_file_is_named() {
     }
 }
 
-/// A caller that cannot repair the damage gets an error: which file, which byte, what to do.
+/// A caller that cannot repair the damage gets an error with the file, the offset and the remedy.
 #[test]
-fn the_error_says_where_and_what_to_do() {
+fn error_names_location_and_remedy() {
     let (disk, _) = appended();
     disk.corrupt("seg-00000000000000000001.wal", 4096 + 512 + 1000, 1);
     let (_log, recovery) = open(&disk, &small()).unwrap();
@@ -109,7 +109,7 @@ fn the_error_says_where_and_what_to_do() {
 }
 
 #[test]
-fn a_log_of_another_is_told_by_its_identity() {
+fn foreign_log_is_detected_by_its_identity() {
     let (disk, _) = damageable(true);
     let (_log, recovery) = open(&disk, &small()).unwrap();
     assert_eq!(recovery.identity, crate::wal_model::IDENTITY);

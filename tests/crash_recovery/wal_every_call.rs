@@ -1,5 +1,4 @@
-//! Every call of a history fails in its turn, once: the first write, the second, ... until the history
-//! goes through; and so for each kind of call, with an error and with a full disk.
+//! Fails each I/O call of a workload in turn, for each kind of call, with an I/O error and with a full disk.
 
 use tests::{
     crash::{Contents, Model, Random, open, small},
@@ -11,8 +10,7 @@ fn options() -> Options {
     Options { spare_segments: 2, ..small() }
 }
 
-/// Two processes that rotate, keep spares, write footers and stop in order. How the first that did not
-/// come to its end came to it.
+/// Runs two processes that rotate, make spares, write footers and shut down cleanly. Returns the first error.
 fn live(disk: &SimDisk, model: &mut Model, seed: u64) -> Result<(), Error> {
     let mut random = Random(seed);
     for life in 0..2 {
@@ -36,8 +34,8 @@ fn live(disk: &SimDisk, model: &mut Model, seed: u64) -> Result<(), Error> {
     Ok(())
 }
 
-/// After the failure the machine goes on, or dies too: either way nothing acknowledged is missing, and
-/// the log works on.
+/// Checks, with and without a power loss after the failure, that no acknowledged data is missing and the log still
+/// works.
 fn check(disk: &SimDisk, model: &Model, what: &str) {
     for dies in [false, true] {
         let (disk, mut model) = (disk.fork(7), model.clone());
@@ -61,7 +59,7 @@ fn work_on(log: &mut Log, model: &mut Model) {
     assert!(log.sync().unwrap() > 0);
 }
 
-/// F1, F2, F20: of each kind of call each in its turn fails with `EIO`.
+/// F1, F2, F20: each call of each kind fails in turn with `EIO`.
 #[test]
 fn every_call_of_every_kind_may_fail_once() {
     for call in Call::ALL {
@@ -81,7 +79,7 @@ fn every_call_of_every_kind_may_fail_once() {
     }
 }
 
-/// F21: the same with `ENOSPC`, where a disk can be full. Only what needs room may fail for it.
+/// F21: the same with `ENOSPC`. Only operations that need space may fail.
 #[test]
 fn every_write_and_every_new_file_may_find_the_disk_full() {
     for call in [Call::Write, Call::Create] {
@@ -98,8 +96,8 @@ fn every_write_and_every_new_file_may_find_the_disk_full() {
     }
 }
 
-/// F21: on a disk of every size the log goes on as far as its room goes, then refuses; opening needs no
-/// room; with room it goes on.
+/// F21: on a disk of any size, the log runs until it is full and then fails. Recovery needs no space, and the log
+/// resumes once there is some.
 #[test]
 fn a_full_disk_of_any_size_loses_nothing() {
     let whole = SimDisk::new(0);

@@ -17,7 +17,7 @@ fn entry(index: u64, len: usize) -> Op {
 
 /// Traps 6 and 8.
 #[test]
-fn nothing_is_tried_again_after_a_failed_write_or_sync() {
+fn failed_write_or_sync_is_never_retried() {
     for fail in [SimDisk::fail_write_after, SimDisk::fail_sync_after] {
         let disk = SimDisk::new(4);
         let (mut log, _) = open(&disk, &small()).unwrap();
@@ -38,7 +38,7 @@ fn nothing_is_tried_again_after_a_failed_write_or_sync() {
     }
 }
 
-/// What was found once is there after a loss of power, too.
+/// An entry that recovery found must survive a power loss.
 fn one_entry_is_found_and_stays(disk: &SimDisk) {
     let (log, recovery) = open(disk, &small()).unwrap();
     assert_eq!(recovery.last, (1, 1));
@@ -48,10 +48,10 @@ fn one_entry_is_found_and_stays(disk: &SimDisk) {
     assert_eq!(recovery.last, (1, 1));
 }
 
-/// After a failed sync the cache shows what is not on the disk, and the next sync succeeds. A process
-/// that starts then must not take the cache's word (F2).
+/// After a failed sync, the cache holds data that is not on disk and the next sync succeeds. A new process must not
+/// trust the cache (F2).
 #[test]
-fn the_cache_is_not_believed_after_a_failed_sync() {
+fn cache_is_not_trusted_after_failed_sync() {
     let disk = SimDisk::new(5);
     let (mut log, _) = open(&disk, &small()).unwrap();
     log.stage(1, entry(1, 100));
@@ -66,10 +66,9 @@ fn the_cache_is_not_believed_after_a_failed_sync() {
     one_entry_is_found_and_stays(&disk);
 }
 
-/// A killed process leaves writes that no one synced. Whoever finds them must sync them before anything
-/// rests on them (F3).
+/// A killed process leaves unsynced writes. Recovery must sync them before relying on them (F3).
 #[test]
-fn what_was_found_after_a_kill_survives_a_crash() {
+fn data_recovered_after_kill_survives_crash() {
     for seed in 0..50 {
         let disk = SimDisk::new(seed);
         let (mut log, _) = open(&disk, &small()).unwrap();
@@ -81,9 +80,9 @@ fn what_was_found_after_a_kill_survives_a_crash() {
     }
 }
 
-/// The names too: a process killed while it made the log may have synced none of them.
+/// The same for directory entries, if a process is killed while creating the log.
 #[test]
-fn a_log_whose_making_was_killed_survives_a_crash() {
+fn log_survives_crash_after_kill_during_creation() {
     let whole = SimDisk::new(0);
     drop(open(&whole, &small()).unwrap());
     for n in 0..whole.calls() {
@@ -104,7 +103,7 @@ fn a_log_whose_making_was_killed_survives_a_crash() {
     }
 }
 
-/// F7: files that were copied there, from a backup, and whose names nobody synced.
+/// F7: files restored from a backup, whose directory entries were never synced.
 #[test]
 fn a_log_that_was_copied_survives_a_crash() {
     let (original, _) = damageable(true);
@@ -135,7 +134,7 @@ fn a_log_that_was_copied_survives_a_crash() {
 }
 
 #[test]
-fn a_truncation_and_what_replaces_it_take_effect_together() {
+fn truncation_and_replacement_are_atomic() {
     let mut found = BTreeSet::new();
     for seed in 0..200 {
         let disk = SimDisk::new(seed);
@@ -155,13 +154,13 @@ fn a_truncation_and_what_replaces_it_take_effect_together() {
         let (_log, recovery) = open(&disk, &small()).unwrap();
         found.insert(recovery.last);
     }
-    assert_eq!(found, [(5, 1), (6, 2)].into(), "neither or both, and each of the two is met");
+    assert_eq!(found, [(5, 1), (6, 2)].into(), "both outcomes occur, and no other");
 }
 
-/// F21: without room for a spare segment nothing fails, without room for any the log stops, opens again
-/// on the full disk, and goes on as soon as there is room.
+/// F21: lack of space for a spare is harmless. Without space for any segment the log stops, reopens on the full
+/// disk, and resumes once there is space.
 #[test]
-fn without_room_for_a_spare_the_log_goes_on_while_it_can() {
+fn log_continues_without_space_for_a_spare() {
     let disk = SimDisk::new(6);
     let (mut log, _) = open(&disk, &small()).unwrap();
     // Manifest, vote file, one segment, and not enough for another.
@@ -191,8 +190,7 @@ fn without_room_for_a_spare_the_log_goes_on_while_it_can() {
     assert_eq!(log.sync().unwrap(), 1);
 }
 
-/// A sector that was being written may hold anything on a bad disk. Then recovery may stop, but it must
-/// not lose or make up anything.
+/// On a bad disk, an interrupted write may leave garbage. Recovery may then fail, but must not lose or invent data.
 #[test]
 fn garbage_is_never_taken_for_data() {
     let mut stopped = 0;

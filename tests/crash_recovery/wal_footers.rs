@@ -1,4 +1,4 @@
-//! Seal footers and crashes: a footer saves reading, and never says anything else than the batches.
+//! Seal footers under crashes: a footer saves a scan and never contradicts the batches.
 
 use tests::sim::disk::SimDisk;
 use wal::{Entry, EntryKind, Error, HardState, Log, Op, Options, Recovery};
@@ -7,11 +7,11 @@ use crate::wal_model::{Contents, Model, Random, open, small};
 
 /// The last one of a small segment.
 const TRAILER_SECTOR: u64 = 64 * 1024 / 512 - 1;
-/// Where its footer area begins.
+/// Offset of its footer area.
 const FOOTER_OFFSET: u64 = 56 * 1024;
 const FIRST_SEGMENT: &str = "seg-00000000000000000001.wal";
 
-/// What a scan of every batch finds, without any footer; none when there is no log yet.
+/// Recovers by a full scan, without footers; `None` if there is no log yet.
 fn scan(disk: &SimDisk) -> Option<Recovery> {
     let disk = disk.fork(0);
     if !Log::exists(&disk.io()).unwrap() {
@@ -25,7 +25,7 @@ fn scan(disk: &SimDisk) -> Option<Recovery> {
     Some(Log::open(disk.io(), small()).unwrap().1)
 }
 
-/// Opens a log and compares what its footers say with what a scan finds; true when they saved any reading.
+/// Compares recovery from footers with a full scan. The flag is true if the footers saved any reads.
 fn open_both_ways(disk: &SimDisk, options: &Options) -> (Log, Recovery, bool) {
     let scanned = scan(disk);
     let (log, recovery) = open(disk, options).unwrap();
@@ -36,10 +36,9 @@ fn open_both_ways(disk: &SimDisk, options: &Options) -> (Log, Recovery, bool) {
     (log, recovery, saved)
 }
 
-/// F20: random histories, each life ended by a stop, a kill or a crash anywhere, footers half-written or
-/// not written among them.
+/// F20: random workloads that end in a shutdown, kill or crash, including with partly written or missing footers.
 #[test]
-fn footers_say_what_a_scan_finds_after_every_end() {
+fn footers_match_scan_after_any_shutdown() {
     let (mut saved, mut stops) = (0, 0);
     for seed in 0..150 {
         let disk = SimDisk::new(seed);
@@ -88,10 +87,10 @@ fn entry(index: u64, len: usize) -> Op {
     Op::Append(vec![Entry::new(index, 1, EntryKind::Command, payload.into())])
 }
 
-/// A stop is cut short, and of its last words only the footer reaches the disk. Whatever is written in
-/// their place, with the same sequence numbers, counts; the footer does not.
+/// A shutdown is interrupted and only its footer reaches the disk. Batches written later with the same sequence
+/// numbers override the footer.
 #[test]
-fn the_footer_of_a_stop_that_did_not_end_is_not_believed() {
+fn footer_of_interrupted_shutdown_is_ignored() {
     for seed in 0..100 {
         let disk = SimDisk::new(seed);
         let (mut log, _) = open(&disk, &small()).unwrap();
@@ -122,7 +121,7 @@ fn the_footer_of_a_stop_that_did_not_end_is_not_believed() {
     }
 }
 
-/// F1: a footer is written like everything else. When that fails the log stops, and has lost nothing.
+/// F1: a failed footer write stops the log like any other, and loses nothing.
 #[test]
 fn a_failed_footer_stops_the_log() {
     for fail in [SimDisk::fail_write_after, SimDisk::fail_sync_after] {
@@ -146,7 +145,7 @@ fn a_failed_footer_stops_the_log() {
     }
 }
 
-/// A full disk does not matter: a footer goes where zeros are already.
+/// A footer overwrites preallocated zeros, so a full disk does not matter.
 #[test]
 fn a_footer_needs_no_room() {
     let disk = SimDisk::new(1);
@@ -164,10 +163,10 @@ fn a_footer_needs_no_room() {
     assert_eq!((recovery.last, recovery.scanned_bytes, saved), ((20, 1), 0, true));
 }
 
-/// F16, F19: the index of a sealed segment is lost and with it some sector of a batch, of histories that
-/// append, truncate and append again, also within one batch. What reads is what was in force.
+/// F16, F19: a sealed segment loses its index and one batch sector, after appends and truncations, even within one
+/// batch. Reads return only current entries.
 #[test]
-fn an_index_rebuilt_around_damage_finds_nothing_that_was_replaced() {
+fn index_rebuilt_around_corruption_omits_replaced_entries() {
     let (mut lost, mut read) = (0, 0);
     for seed in 0..6 {
         let disk = SimDisk::new(seed);
@@ -233,10 +232,10 @@ fn an_index_rebuilt_around_damage_finds_nothing_that_was_replaced() {
     assert!(lost > 1000 && read > 10 * lost, "{lost} lost, {read} read");
 }
 
-/// F16, F19: an entry that was replaced lies, its frame good, in a batch whose header is damaged, so that no
-/// opening sees it. It is not found either where a segment without a footer is indexed by strides.
+/// F16, F19: a replaced entry has a valid frame in a batch with a corrupt header, so recovery misses it. The sparse
+/// index of a segment without a footer must not find it either.
 #[test]
-fn what_damage_hid_is_not_found_where_it_was_replaced() {
+fn replaced_entry_hidden_by_corruption_is_not_returned() {
     let disk = SimDisk::new(7);
     let write = |log: &mut Log, ticket, op| {
         log.stage(ticket, op);
@@ -250,7 +249,7 @@ fn what_damage_hid_is_not_found_where_it_was_replaced() {
     }
     log.stage(6, Op::TruncateAfter(3));
     write(&mut log, 7, entry(4, 120));
-    // The segment is full, and nobody has written its footer yet.
+    // The segment is full, and its footer is not written yet.
     for index in 5..=14 {
         write(&mut log, index + 3, entry(index, 7000));
     }

@@ -1,4 +1,4 @@
-//! What crash states once found, each as a story of its own.
+//! Regression tests for bugs found by crash-state exploration.
 
 use tests::sim::disk::{SECTOR_BYTES, SimDisk};
 use wal::{Entry, EntryKind, Error, Log, Op, Options};
@@ -6,7 +6,7 @@ use wal::{Entry, EntryKind, Error, Log, Op, Options};
 use crate::wal_model::{open, small};
 
 const FIRST_SEGMENT: &str = "seg-00000000000000000001.wal";
-/// Where the footer of a small segment begins.
+/// First sector of a small segment's footer.
 const FOOTER_SECTOR: u64 = 56 * 1024 / SECTOR_BYTES as u64;
 
 fn plain(index: u64, fill: u8, len: usize) -> Entry {
@@ -20,10 +20,10 @@ fn append(log: &mut Log, ticket: u64, (first, last): (u64, u64), fill: u8, len: 
     assert_eq!(log.sync().unwrap(), ticket);
 }
 
-/// F16, F23: a slot of the manifest is lost. Did the other one hold the state before, the epoch before would
-/// seem to be the last one, and that ended in order: what was acknowledged after it would be missed.
+/// F16, F23: a manifest slot is lost. If the other held the previous state, the previous epoch's clean shutdown
+/// would look final and later acknowledged writes would be lost.
 #[test]
-fn a_lost_manifest_slot_does_not_hide_what_followed_an_orderly_stop() {
+fn lost_manifest_slot_does_not_hide_writes_after_clean_shutdown() {
     let disk = SimDisk::new(1);
     let (mut log, _) = open(&disk, &small()).unwrap();
     append(&mut log, 1, (1, 3), 1, 100);
@@ -41,8 +41,8 @@ fn a_lost_manifest_slot_does_not_hide_what_followed_an_orderly_stop() {
     }
 }
 
-/// F16, F19: a sealed segment whose index has rotted, and with it the batch that replaced some entries.
-/// The old ones are whole and must not be read in place of the new.
+/// F16, F19: a sealed segment's index is corrupt, and so is the batch that replaced some entries. The intact old
+/// entries must not be returned.
 #[test]
 fn a_rebuilt_index_finds_no_entry_that_was_replaced() {
     let disk = SimDisk::new(2);
@@ -73,8 +73,8 @@ fn a_rebuilt_index_finds_no_entry_that_was_replaced() {
     }
 }
 
-/// F16: a lost batch had truncated and replaced, and what follows it is torn. Nothing that is left says
-/// where the log was cut, so what stood there before must not be taken for the log.
+/// F16: a lost batch truncated and replaced entries, and the next one is torn. The truncation point is unknown, so
+/// the old entries must not be trusted.
 #[test]
 fn a_lost_truncation_before_a_torn_batch_is_not_forgotten() {
     let disk = SimDisk::new(3);
@@ -98,10 +98,10 @@ fn a_lost_truncation_before_a_torn_batch_is_not_forgotten() {
     }
 }
 
-/// F16, F20: the manifest is lost in both slots or in one, and the header of a segment. What may hold batches
-/// is not taken for what a crash left of a file being made.
+/// F16, F20: one or both manifest slots and a segment header are lost. A file that may hold batches must not be
+/// removed as an orphan.
 #[test]
-fn a_segment_without_a_header_is_no_leftover_while_a_batch_is_in_it() {
+fn headerless_segment_with_batches_is_not_an_orphan() {
     let disk = SimDisk::new(4);
     let options = Options { spare_segments: 0, ..small() };
     let (mut log, _) = open(&disk, &options).unwrap();
@@ -125,10 +125,10 @@ fn a_segment_without_a_header_is_no_leftover_while_a_batch_is_in_it() {
     }
 }
 
-/// F16, F20: a crash leaves the last of several batches that nobody was told of, and the start before them
-/// rots: how many there were is not known. Nothing in the segment counts, and nothing ever does again.
+/// F16, F20: a crash leaves only the last of several unacknowledged batches, and the segment start is corrupt, so
+/// their number is unknown. The segment is ignored permanently.
 #[test]
-fn a_start_lost_before_unacknowledged_batches_is_set_aside_for_good() {
+fn segment_with_lost_start_and_unacknowledged_batches_is_set_aside() {
     let disk = SimDisk::new(5);
     let (mut log, _) = open(&disk, &small()).unwrap();
     log.stage(1, Op::Append((1..=8).map(|index| plain(index, 1, 3000)).collect()));

@@ -1,7 +1,7 @@
-//! Format v1 as it is written down, byte by byte: today's code writes these very bytes, and reads them.
+//! Golden files of format v1: the code must write and read exactly these bytes.
 //!
-//! `tests/golden/README.md` says how the files are made and read. When a difference is meant, write them
-//! again: `GOLDEN=write cargo test -p tests --no-default-features --test crash_recovery golden`.
+//! `tests/golden/README.md` explains how the files are made and read. After an intended change, regenerate them:
+//! `GOLDEN=write cargo test -p tests --no-default-features --test crash_recovery golden`.
 
 use std::{fmt::Write as _, fs, path::PathBuf, sync::Arc};
 
@@ -13,7 +13,7 @@ use crate::archive_golden;
 pub(crate) const IDENTITY: Identity = Identity { cluster: 0xc0ffee, node: 3, store: 0x5709e };
 const FIRST: &str = "seg-00000000000000000001.wal";
 const SECOND: &str = "seg-00000000000000000002.wal";
-/// Entries that rot, and a byte in the frame of each.
+/// The entries to corrupt, each with the offset of a byte in its frame.
 const ROTTEN: [(u64, u64); 2] = [(5, 0x18d4), (6, 0x1914)];
 /// Bytes in a line of a golden file.
 const ROW: usize = 32;
@@ -43,7 +43,7 @@ fn entry(index: u64, term: u64) -> Entry {
         2 => EntryKind::Config,
         _ => EntryKind::Command,
     };
-    // Entries of zeros fill a segment and no golden file.
+    // Zero-filled entries fill a segment without enlarging the golden file.
     let payload = match index {
         1 => Vec::new(),
         7..=11 => vec![0; 11_000],
@@ -230,7 +230,7 @@ pub(crate) fn golden(name: &str) -> SimDisk {
 
 /// Golden bytes of format v1: the encoder writes what it wrote when they were made.
 #[test]
-fn todays_code_writes_the_golden_bytes() {
+fn encoder_writes_the_golden_bytes() {
     for (name, make) in MADE {
         let today = dump(&make());
         if std::env::var_os("GOLDEN").is_some_and(|value| value == "write") {
@@ -245,7 +245,7 @@ fn todays_code_writes_the_golden_bytes() {
     }
 }
 
-/// Golden bytes of format v1: they hold what was put into them, whoever reads them and whenever.
+/// The golden bytes of format v1 must always decode to the original data.
 #[test]
 fn the_golden_bytes_hold_what_was_written() {
     for (name, last) in [("stopped", 12), ("torn", 13)] {
@@ -265,7 +265,7 @@ fn the_golden_bytes_hold_what_was_written() {
     }
 }
 
-/// Golden bytes of a log without its beginning: they say what that amounted to.
+/// The golden bytes of a purged log preserve the state before its first batch.
 #[test]
 fn the_golden_anchor_is_understood() {
     let disk = golden("purged");
@@ -280,8 +280,8 @@ fn the_golden_anchor_is_understood() {
     assert!(!disk.names().iter().any(|name| name == FIRST || name == SECOND));
 }
 
-/// Golden bytes with damage: what was acknowledged and cannot be read is missed, and nothing else; what was
-/// repaired is there again.
+/// Golden bytes with corruption: exactly the unreadable acknowledged entries are faulty, and repaired ones are
+/// readable.
 #[test]
 fn the_golden_damage_is_found() {
     for (name, lost) in [("rotten", &[5, 6][..]), ("repaired", &[6])] {
@@ -297,8 +297,7 @@ fn the_golden_damage_is_found() {
     }
 }
 
-/// A log of a later version, made by hand from golden bytes, is refused and says so: in each file that has
-/// a version.
+/// Golden bytes edited to a newer version are rejected with a version error, for each versioned file.
 #[test]
 fn golden_bytes_of_a_later_version_are_refused() {
     for (name, at, len) in [("MANIFEST", 0, 65_536), ("MANIFEST", 65_536, 65_536), (FIRST, 0, 128)]

@@ -1,4 +1,4 @@
-//! What a segment start lists of damage, and what is known of it when that start is lost as well.
+//! Faulty ranges listed in a segment start, and recovery when that start is lost too.
 
 use tests::sim::disk::SimDisk;
 use wal::{Entry, EntryKind, Error, FAULTY_RANGES_MAX, FaultyKind, FaultyRange, Log, Op};
@@ -21,15 +21,15 @@ fn append(log: &mut Log, ticket: u64, index: u64, term: u64, len: usize) {
     assert_eq!(log.sync().unwrap(), ticket);
 }
 
-/// Without what a suspect range may be called once something follows it.
+/// The ranges without their kind, which may change once a suspect range is followed by more data.
 fn bounds(faulty: &[FaultyRange]) -> Vec<(u64, u64, u64, u64)> {
     faulty.iter().map(|r| (r.first, r.last, r.term_min, r.term_max)).collect()
 }
 
-/// F16, F20: the start that lists what is faulty rots: within the log all of it is found again where it
-/// is, and every later header tells that the end is in doubt.
+/// F16, F20: if the start that lists the faulty ranges is corrupt, they are rediscovered in place, and later
+/// headers still mark the end as uncertain.
 #[test]
-fn what_is_faulty_is_not_forgotten_with_the_start_that_lists_it() {
+fn faulty_ranges_survive_loss_of_the_segment_start() {
     for (what, disk, truth) in damages() {
         let (mut log, recovery) = open(&disk, &small()).unwrap();
         let (index, term) = recovery.last;
@@ -56,7 +56,7 @@ fn what_is_faulty_is_not_forgotten_with_the_start_that_lists_it() {
     }
 }
 
-/// F16: that the doubt is over is known as well when the batch that said so is lost.
+/// F16: the end stays settled even if the batch that settled it is lost.
 #[test]
 fn a_doubt_that_was_settled_does_not_come_back() {
     let (_, disk, _) = damages().into_iter().find(|(what, ..)| *what == "the last header").unwrap();
@@ -82,10 +82,10 @@ fn a_doubt_that_was_settled_does_not_come_back() {
     }
 }
 
-/// F16: 256 ranges can be listed. Of one more that is found while a repair is in line it is told when that
-/// is written.
+/// F16: at most 256 ranges can be listed. One more, found while a repair is queued, is reported after that is
+/// written.
 #[test]
-fn what_is_found_at_the_bound_waits_for_room_in_the_list() {
+fn range_found_at_the_limit_waits_for_a_free_slot() {
     let disk = SimDisk::new(1);
     let (mut log, _) = open(&disk, &small()).unwrap();
     // The first one takes a fresh segment when it is repaired.

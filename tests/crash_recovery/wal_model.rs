@@ -1,3 +1,3 @@
-//! The model of a log that every test here holds it to.
+//! The reference model that these tests check the log against.
 
 pub(crate) use tests::crash::{Contents, IDENTITY, Model, Random, open, small};

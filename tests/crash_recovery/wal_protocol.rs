@@ -1,4 +1,4 @@
-//! What the log asks of its disk, and in which order: not what a crash shows of it, but every call.
+//! Checks the order of the log's I/O calls directly, without relying on a crash to expose a mistake.
 
 mod recorder;
 mod rules;
@@ -12,7 +12,7 @@ use crate::{
     wal_repair::damageable,
 };
 
-/// Make the log, if need be, and open it, with every call judged.
+/// Creates the log if needed and opens it, checking every call.
 fn open(recorder: &Recorder, options: &Options) -> Result<(Log, Contents), Error> {
     let (log, recovery) = open_raw(recorder, options)?;
     let contents = Contents::try_of(&log, &recovery)?;
@@ -38,10 +38,10 @@ fn entry(index: u64, len: usize) -> Op {
     )])
 }
 
-/// F1 F3 F4 F5 F7 F8 F10 F13 F16 F22 F23, trap 7: random histories of several processes, each killed or cut short
-/// anywhere, keep to the order of calls that the rules ask for.
+/// F1 F3 F4 F5 F7 F8 F10 F13 F16 F22 F23, trap 7: random workloads of several processes, each killed or crashed at
+/// any point, follow the required call order.
 #[test]
-fn every_call_keeps_to_the_rules_whenever_a_process_dies() {
+fn io_calls_follow_the_rules_across_crashes() {
     let (mut maps, mut rotations, mut cuts, mut removals) = (0, 0, 0, 0);
     for seed in 0..100 {
         let disk = SimDisk::new(seed);
@@ -54,7 +54,7 @@ fn every_call_keeps_to_the_rules_whenever_a_process_dies() {
             if random.below(3) == 0 {
                 disk.cut_power_after(random.below(500));
             }
-            // Where it is cut short the process alone may have ended.
+            // The interruption may have ended only the process.
             drop(live(&recorder, &options, &mut model, &mut random));
             let dead = recorder.protocol();
             (maps, rotations, cuts) =
@@ -62,7 +62,7 @@ fn every_call_keeps_to_the_rules_whenever_a_process_dies() {
             removals += dead.removals;
             if random.below(2) == 0 {
                 disk.crash();
-                // What was in doubt is on the disk now or is gone.
+                // Unsynced data is now either on disk or gone.
                 protocol = Protocol::default();
             } else {
                 disk.kill();
@@ -74,7 +74,7 @@ fn every_call_keeps_to_the_rules_whenever_a_process_dies() {
     assert!(removals > 100, "{removals}");
 }
 
-/// One process: until it ends or the power does.
+/// Runs one process until it ends or the power fails.
 fn live(
     recorder: &Recorder,
     options: &Options,
@@ -115,10 +115,10 @@ fn live(
     Ok(())
 }
 
-/// F7, F17: a process dies while it makes a lost file anew. The next one finds the file, and syncs its name
-/// before anything rests on it.
+/// F7, F17: a process dies while recreating a lost file. The next one syncs the directory entry before relying on
+/// it.
 #[test]
-fn a_file_that_a_dead_process_made_anew_keeps_its_name() {
+fn file_recreated_by_dead_process_keeps_its_directory_entry() {
     let (disk, _) = damageable(true);
     for name in ["MANIFEST", "VOTE"] {
         let lost = disk.fork(1);
@@ -162,10 +162,10 @@ fn an_append_costs_one_write_and_one_flush() {
     }
 }
 
-/// F17: a vote lies in two files, in one of them twice, and all three are synced before it is called
+/// F17: a vote is stored in the log and in both slots of the vote file, and all three are synced before it is
 /// durable.
 #[test]
-fn a_vote_costs_one_flush_in_each_of_its_three_places() {
+fn vote_costs_one_flush_for_each_of_its_three_copies() {
     let disk = SimDisk::new(2);
     let recorder = Recorder::new(disk.io(), Protocol::default());
     let (mut log, _) = open(&recorder, &small()).unwrap();
@@ -182,10 +182,10 @@ fn a_vote_costs_one_flush_in_each_of_its_three_places() {
     protocol.acknowledged();
 }
 
-/// F2: after a failed sync the next process syncs and drops from the cache what it may have spoilt,
-/// before it reads a byte of it; of a large segment, piece by piece.
+/// F2: after a failed sync, the next process syncs and evicts the affected pages before reading them, in chunks for
+/// a large segment.
 #[test]
-fn a_process_after_a_failed_sync_asks_the_disk_and_not_the_cache() {
+fn recovery_after_failed_sync_bypasses_the_cache() {
     let bytes = 8 << 20;
     let large = Options { segment_bytes: bytes, small_segment_bytes: bytes, ..small() };
     let large = Options { entry_bytes_max: 1 << 20, ..large };
@@ -240,8 +240,7 @@ fn recovery_maps_nothing() {
     assert!(recorder.protocol().maps > 2);
 }
 
-/// F20: opening a torn log writes zeros into sectors that are there already and nothing else, whatever
-/// it finds; it takes no room.
+/// F20: recovering a torn log only zeroes existing sectors, so it needs no space.
 #[test]
 fn recovery_needs_no_room() {
     let mut cuts = 0;

@@ -1,5 +1,4 @@
-//! Where a log begins when its first segments were dropped, and what nothing but the vote file tells of
-//! that.
+//! The start of a purged log, including when only the vote file records it.
 
 use tests::sim::disk::SimDisk;
 use wal::{Entry, EntryKind, Error, Log, Op};
@@ -24,10 +23,9 @@ fn purged() -> SimDisk {
     disk
 }
 
-/// What replaced the end of a segment lies in the next one: neither can go alone, whether the process that
-/// replaced it is asked or the next.
+/// A segment whose tail was replaced in the next one cannot be purged without it, before or after a restart.
 #[test]
-fn segments_that_share_entries_go_together() {
+fn segments_that_share_entries_are_purged_together() {
     let disk = SimDisk::new(3);
     let (mut log, _) = open(&disk, &small()).unwrap();
     let entries = |indexes: std::ops::RangeInclusive<u64>, term| {
@@ -56,7 +54,8 @@ fn segments_that_share_entries_go_together() {
     assert_eq!((recovery.base, recovery.last), ((20, 2), (21, 2)));
 }
 
-/// F23: the first segment is lost, and the manifest, which alone lists it. What follows does not begin the log.
+/// F23: the first segment and the manifest are both lost. The next segment must not be mistaken for the start of
+/// the log.
 #[test]
 fn a_lost_segment_is_not_taken_for_a_dropped_one() {
     let disk = purged();
@@ -79,9 +78,9 @@ fn a_lost_segment_is_not_taken_for_a_dropped_one() {
     }
 }
 
-/// However much was dropped over time, the manifest lists only what is there.
+/// The manifest lists only existing segments, however many were purged.
 #[test]
-fn what_was_dropped_long_ago_takes_no_room() {
+fn purged_segments_leave_the_manifest() {
     let disk = SimDisk::new(2);
     Log::create(&disk.io(), IDENTITY, &small()).unwrap();
     let (mut log, _) = open(&disk, &small()).unwrap();

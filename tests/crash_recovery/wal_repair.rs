@@ -1,4 +1,4 @@
-//! What a damaged log still tells, and what it is once its faulty entries were put back.
+//! The behaviour of a damaged log before and after its faulty entries are repaired.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use wal::{Entry, EntryKind, Error, FaultyKind, Log, Op, Recovery, RepairError};
 
 use crate::wal_model::{Contents, Model, Random, open, small};
 
-/// What a log held before it was damaged.
+/// A log's contents before it was damaged.
 #[derive(Debug)]
 pub(crate) struct Truth {
     pub(crate) contents: Contents,
@@ -15,18 +15,18 @@ pub(crate) struct Truth {
     history: BTreeSet<(u64, u64, u32)>,
 }
 
-/// What opening a damaged log came to.
+/// The outcome of opening a damaged log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Outcome {
-    /// It holds what it held.
+    /// The contents are unchanged.
     Harmless,
     /// It does not open.
     Refused,
-    /// It said what was lost, and holds it again.
+    /// The loss was reported and repaired.
     Mended,
 }
 
-/// A log with something of everything in it, and what it holds.
+/// A log with every kind of record, and its contents.
 pub(crate) fn damageable(closed: bool) -> (SimDisk, Truth) {
     let disk = SimDisk::new(1);
     let (mut model, mut random) = (Model::new(), Random(6));
@@ -56,12 +56,12 @@ pub(crate) fn damageable(closed: bool) -> (SimDisk, Truth) {
 }
 
 impl Truth {
-    /// Open a damaged log: it holds what it held, or does not open, or says what it lost, reads around that
-    /// and takes it back.
+    /// Opens a damaged log and checks that it is unchanged, fails to open, or reports the loss, serves the other
+    /// entries and can be repaired.
     #[track_caller]
     pub(crate) fn judge(&self, disk: &SimDisk, what: &str) -> Outcome {
         let mut outcome = Outcome::Harmless;
-        // What a footer stands for is not read by an opening that believes it, but by the next.
+        // A recovery that trusts a footer skips its batches; only the next one reads them.
         for _ in 0..2 {
             let (mut log, recovery) = match open(disk, &small()) {
                 Ok(opened) => opened,
@@ -83,7 +83,7 @@ impl Truth {
         outcome
     }
 
-    /// It opens and is what it was.
+    /// Asserts that the log opens with its original contents.
     #[track_caller]
     pub(crate) fn expect_whole(&self, disk: &SimDisk, what: &str) {
         let (log, recovery) =
@@ -93,8 +93,8 @@ impl Truth {
         assert!(found == self.contents, "{what}: {found:?} is not {:?}", self.contents);
     }
 
-    /// All that reads is what was written, all that does not is said to be faulty, and neither vote nor
-    /// bindings went back.
+    /// Asserts that readable entries are correct, all others are marked faulty, and neither vote nor bindings
+    /// regressed.
     #[track_caller]
     pub(crate) fn expect_around(&self, log: &Log, recovery: &Recovery, what: &str) {
         assert_eq!(recovery.hard_state, self.contents.hard_state, "{what}");
@@ -133,7 +133,7 @@ impl Truth {
         entry.is_intact() && self.history.contains(&(entry.index, entry.term, entry.checksum))
     }
 
-    /// Put back what is faulty, as a leader would.
+    /// Repairs the faulty entries, as a leader would.
     pub(crate) fn mend(&self, log: &mut Log, what: &str) {
         let ops = self.ops_to_mend(log, what);
         for (ticket, op) in (1..).zip(ops) {
@@ -184,7 +184,7 @@ const SEGMENT: &str = "seg-00000000000000000001.wal";
 /// The last one of [`appended`].
 const LAST: &str = "seg-00000000000000000003.wal";
 
-/// Where its last batch begins: that of the term and vote, with three entries.
+/// Offset of its last batch, which holds the term, the vote and three entries.
 fn last_batch(disk: &SimDisk) -> u64 {
     let last = disk.used_sectors(LAST).into_iter().filter(|sector| *sector < 100).max().unwrap();
     (last - 5) * 512
@@ -244,9 +244,9 @@ pub(crate) fn damages() -> Vec<(&'static str, SimDisk, Truth)> {
     damages
 }
 
-/// F20: what a first opening finds, a second one finds too, although the log went on in between.
+/// F20: a second recovery finds the same damage as the first, despite writes in between.
 #[test]
-fn the_doubt_outlives_whatever_is_written_after_it() {
+fn recorded_damage_survives_later_writes() {
     for (what, disk, truth) in damages() {
         let Ok((mut log, recovery)) = open(&disk, &small()) else {
             panic!("{what} is refused");
@@ -283,8 +283,8 @@ fn the_doubt_outlives_whatever_is_written_after_it() {
     }
 }
 
-/// F16, F20: a crash at any call of the opening and the repair leaves a log that says the same, or that has
-/// taken back what was put in; and it can be mended then.
+/// F16, F20: after a crash at any call of recovery or repair, the log reports the same damage or has applied the
+/// repairs, and can still be repaired.
 #[test]
 fn a_crash_at_every_call_of_a_repair_loses_nothing() {
     let mut crashes = 0;
@@ -312,9 +312,9 @@ fn a_crash_at_every_call_of_a_repair_loses_nothing() {
     assert!(crashes > 100, "{crashes}");
 }
 
-/// F16: only what was lost can be put back, and being refused harms nothing.
+/// F16: only lost entries can be repaired, and a rejected repair is harmless.
 #[test]
-fn only_what_was_lost_can_be_put_back() {
+fn only_lost_entries_can_be_repaired() {
     let (_, disk, truth) = damages().swap_remove(0);
     let (mut log, recovery) = open(&disk, &small()).unwrap();
     let range = recovery.faulty[0];
@@ -331,7 +331,7 @@ fn only_what_was_lost_can_be_put_back() {
     truth.mend(&mut log, "refused before");
 }
 
-/// F16: a faulty range above a truncation is gone, and what is appended there reads.
+/// F16: a truncation clears the faulty ranges above it, and entries appended there are readable.
 #[test]
 fn a_truncation_takes_faulty_entries_with_it() {
     for (what, disk, _) in damages().into_iter().take(2) {
@@ -352,7 +352,7 @@ fn a_truncation_takes_faulty_entries_with_it() {
     }
 }
 
-/// F19: a bad checksum met by a read marks the entry, which can then be put back, for good.
+/// F19: a read that finds a bad checksum marks the entry, which can then be repaired permanently.
 #[test]
 fn a_read_that_meets_damage_marks_it_for_repair() {
     let disk = SimDisk::new(3);
@@ -388,10 +388,10 @@ fn a_read_that_meets_damage_marks_it_for_repair() {
     assert_eq!(log.reader().read(1, 30, usize::MAX).unwrap(), entries);
 }
 
-/// F16, F20: a log that is damaged, mended - the power may go meanwhile - and written to, again and again,
-/// with all the damage of before still on the disk.
+/// F16, F20: a log is repeatedly damaged, repaired (with possible power loss) and written to, while all earlier
+/// damage stays on disk.
 #[test]
-fn damage_after_damage_is_said_and_mended() {
+fn repeated_damage_is_reported_and_repaired() {
     let (mut mended, mut refused) = (0, 0);
     for seed in 0..100 {
         let disk = SimDisk::new(seed);
@@ -400,7 +400,7 @@ fn damage_after_damage_is_said_and_mended() {
         for life in 0..8 {
             let (mut log, recovery) = open(&disk, &small()).unwrap();
             model.recover(Contents::of(&log, &recovery));
-            // Of what the last sync wrote a lost sector cannot be told from a torn write.
+            // In the last sync, a lost sector is indistinguishable from a torn write.
             let mut old = Vec::new();
             for round in 0..4 {
                 if round == 3 {
@@ -409,7 +409,7 @@ fn damage_after_damage_is_said_and_mended() {
                 for _ in 0..=random.below(3) {
                     model.stage(&mut log, &mut random);
                 }
-                // Something that is written, whatever was drawn.
+                // Always write something, whatever the random choices.
                 let (last, term) = model.last();
                 let payload = vec![1; 100 + random.place(2000)].into();
                 let entry = Entry::new(last + 1, term, EntryKind::Command, payload);
@@ -442,7 +442,7 @@ fn damage_after_damage_is_said_and_mended() {
             }
             let what = format!("seed {seed}, life {life}: byte {at} of {name}");
             if random.below(2) == 0 {
-                // The power goes while it is mended.
+                // The power fails during the repair.
                 disk.cut_power_after(random.below(40));
                 if let Ok((mut log, _)) = open(&disk, &small()) {
                     for (ticket, op) in (1..).zip(truth.ops_to_mend(&log, &what)) {

@@ -1,7 +1,7 @@
-//! The 24 rules of what disks do (`docs/traps.md`), and which test holds the log to each.
+//! Checks that each of the 24 disk rules (`docs/internals/pitfalls.md`) has a test.
 //!
-//! A test says so in its doc comment, by the rule's name: `/// F7: ...`. `cargo test -p tests --test
-//! crash_recovery every_rule -- --nocapture` prints the list.
+//! A test names its rules in its doc comment: `/// F7: ...`.
+//! `cargo test -p tests --test crash_recovery every_rule -- --nocapture` prints the list.
 
 use std::{
     collections::BTreeMap,
@@ -12,33 +12,33 @@ use std::{
 
 /// The rules, in short.
 const RULES: [&str; 24] = [
-    "after a failed write or sync nothing is tried again",
-    "after a failed sync the cache lies, to the next process too: sync, drop, then read",
-    "what a killed process wrote is synced before anything rests on it",
+    "a failed write or sync is never retried",
+    "after a failed sync the cache is unreliable, even for the next process: sync, drop, then read",
+    "a killed process's writes are synced before anything relies on them",
     "written with pwrite alone, mapped only to read and only when sealed",
-    "a mapped file is never cut, written or used again",
-    "recovery, scrub and repair read with pread: a bad sector is a value",
+    "a mapped file is never truncated, written or reused",
+    "recovery, scrub and repair use pread, so a bad sector is an error and not a signal",
     "the directory is synced after a name is made, before anything refers to it",
-    "nothing durable refers to a length that is not",
-    "a tail of zeros is what a crash leaves",
+    "nothing durable refers to an unsynced file length",
+    "a crash can leave a tail of zeros",
     "segments are filled with real zeros and synced, then overwritten",
     "fdatasync on the hot path, never fsync",
-    "a sector is written whole or not at all, and nothing larger is",
+    "only single-sector writes are atomic",
     "a durable batch shares no sector with a new one",
-    "every checksum knows its segment and its place",
-    "a crash is not corruption, and corruption no crash",
-    "only what was provably never acknowledged is cut",
-    "term and vote lie in two files, and are never made up",
-    "a snapshot is checksummed, and a bad one is no empty state",
+    "every checksum covers its segment and offset",
+    "crashes and corruption are distinguished",
+    "only provably unacknowledged data is truncated",
+    "term and vote are stored in two files, and are never invented",
+    "a snapshot is checksummed, and a corrupt one is not treated as empty",
     "every read is checked",
-    "recovery repeats, survives a crash, needs no room, and destroys no evidence",
-    "a full disk is refused in time, survived and recovered from",
-    "one process at a time, and only the disk's own",
+    "recovery is idempotent, survives a crash, needs no space, and destroys no evidence",
+    "a full disk is detected in time, survived and recovered from",
+    "one process at a time, and only the node that owns the data directory",
     "a lost file is never the end of the log",
-    "a disk that says synced too fast is reported",
+    "a disk whose syncs are implausibly fast is reported",
 ];
 
-/// Where tests of the log lie, and of what the node does for it.
+/// The directories searched for tests.
 const FOLDERS: [&str; 3] = ["wal", "tests", "bin/node"];
 
 #[test]

@@ -1,5 +1,4 @@
-//! What single sectors may do to a log: some of a batch's are written and some are not, some come from
-//! elsewhere, some change after they were read.
+//! Sector-level faults: torn batches, misdirected sectors, and corruption after a read.
 
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -51,10 +50,10 @@ fn last_of(disk: &SimDisk) -> Result<(u64, Recovery), Error> {
     Ok((entries.len() as u64, recovery))
 }
 
-/// F12 F15: of a batch that was being written any subset of sectors may be there. All of them: it is
-/// kept. Not all: it is gone, and the log opens, since a crash is no damage.
+/// F12 F15: any subset of an interrupted batch's sectors may reach the disk. The batch is kept only if all do; the
+/// log opens either way.
 #[test]
-fn a_batch_is_there_with_all_its_sectors_or_not_at_all() {
+fn batch_is_recovered_completely_or_not_at_all() {
     for sectors in LENGTHS {
         let disk = SimDisk::new(sectors);
         let len = usize::try_from(sectors).unwrap() * SECTOR_BYTES - 200;
@@ -91,10 +90,10 @@ fn a_tail_of_zeros_is_a_clean_end() {
     assert_eq!((last, recovery.tail), (1, TailVerdict::CleanEnd));
 }
 
-/// F14: an old batch that appears a second time, behind the end, is no batch there: its checksum knows
-/// its place. It is debris, and what was acknowledged stays.
+/// F14: a copy of an old batch after the end fails its checksum, which covers the offset. Acknowledged data is
+/// unaffected.
 #[test]
-fn an_old_batch_behind_the_end_is_no_batch() {
+fn copy_of_old_batch_after_the_end_is_ignored() {
     let disk = SimDisk::new(14);
     let (log, batches) = written(&disk, IDENTITY, &[300, 300, 300]);
     drop(log);
@@ -109,10 +108,9 @@ fn an_old_batch_behind_the_end_is_no_batch() {
     }
 }
 
-/// F14 F22: a batch of another log is none of this one's, though all before it is the same and it lies
-/// where the next one belongs.
+/// F14 F22: another log's batch is rejected, even at the right offset after an identical prefix.
 #[test]
-fn a_batch_of_another_log_is_no_batch() {
+fn batch_of_another_log_is_rejected() {
     let other = Identity { store: IDENTITY.store + 1, ..IDENTITY };
     let (mine, theirs) = (SimDisk::new(1), SimDisk::new(2));
     drop(written(&mine, IDENTITY, &[300, 300]).0);
@@ -125,10 +123,9 @@ fn a_batch_of_another_log_is_no_batch() {
     }
 }
 
-/// F16 F23: batches of which nothing is left, at the end of the log, are missed: the manifest, written
-/// since, knows that they were durable.
+/// F16 F23: batches that vanish from the end of the log are detected by the manifest's durable watermark.
 #[test]
-fn an_end_that_is_lost_without_a_trace_is_missed() {
+fn tail_lost_without_trace_is_detected() {
     let disk = SimDisk::new(23);
     let (mut log, batches) = written(&disk, IDENTITY, &[700, 700, 700]);
     // A spare is taken up.
@@ -142,10 +139,9 @@ fn an_end_that_is_lost_without_a_trace_is_missed() {
     }
 }
 
-/// F16: that an earlier run was stopped in order says nothing of the end of a later one: its last batch is
-/// missed when it rots.
+/// F16: an earlier clean shutdown does not hide corruption of a later run's last batch.
 #[test]
-fn a_stop_in_order_speaks_for_its_own_run_alone() {
+fn clean_shutdown_applies_only_to_its_own_epoch() {
     let disk = SimDisk::new(24);
     let (log, _) = written(&disk, IDENTITY, &[700, 700]);
     log.close().unwrap();
@@ -166,10 +162,10 @@ fn a_stop_in_order_speaks_for_its_own_run_alone() {
     }
 }
 
-/// A batch of a history that did not happen, of the same log, at the right place and with the right
-/// number, follows another batch than the one before it: it is told by the chain.
+/// The checksum chain rejects a batch from a divergent history of the same log, even with the right offset and
+/// number.
 #[test]
-fn a_batch_of_another_history_is_no_batch() {
+fn batch_of_divergent_history_is_rejected() {
     let (mine, lost) = (SimDisk::new(1), SimDisk::new(2));
     drop(written(&mine, IDENTITY, &[300, 301]).0);
     let (log, batches) = written(&lost, IDENTITY, &[300, 302, 303]);
@@ -189,10 +185,9 @@ fn copy_sector(from: &SimDisk, number: u64, to: &SimDisk) {
     segment.sync_data().unwrap();
 }
 
-/// F19: what changes on the disk after the log was opened is found by whoever reads it, in the segment
-/// being written and in a sealed one, and by nobody else: the entries around it are read as before.
+/// F19: corruption after opening, in the active or a sealed segment, fails only reads of the affected entry.
 #[test]
-fn a_byte_that_rots_under_an_open_log_is_never_read() {
+fn byte_corrupted_under_open_log_is_never_returned() {
     for (count, index) in [(10, 1), (10, 4), (10, 7), (30, 1), (30, 4), (30, 7)] {
         let disk = SimDisk::new(index);
         let (log, batches) = written(&disk, IDENTITY, &vec![3000; count]);
@@ -207,10 +202,10 @@ fn a_byte_that_rots_under_an_open_log_is_never_read() {
     }
 }
 
-/// F16 F20: an acknowledged batch is not cut, whatever became of it and however often the log is
-/// opened, though it may look like one that a crash tore: every byte that is left stays where it is.
+/// F16 F20: an acknowledged batch is never truncated or modified by any number of recoveries, even if it looks
+/// torn.
 #[test]
-fn a_batch_that_was_acknowledged_is_not_cut() {
+fn acknowledged_batch_is_never_truncated() {
     let disk = SimDisk::new(16);
     let (log, batches) = written(&disk, IDENTITY, &[300, 3000, 300, 300]);
     drop(log);

@@ -1,4 +1,4 @@
-//! What becomes of a log whose `MANIFEST` or `VOTE` is damaged, in one of its two slots or in both.
+//! Recovery when one or both slots of `MANIFEST` or `VOTE` are damaged.
 
 use tests::sim::disk::SimDisk;
 use wal::{
@@ -14,7 +14,7 @@ use crate::{
 /// The files, and how many sectors a slot has.
 const FILES: [(&str, u64); 2] = [("MANIFEST", 128), ("VOTE", 8)];
 
-/// What it is called, and how it is done to a sector.
+/// A named way of damaging a sector.
 type Strike = (&'static str, fn(&SimDisk, &str, u64));
 const STRIKES: [Strike; 4] = [
     ("zeroed", |disk, name, sector| disk.zero_sector(name, sector)),
@@ -35,8 +35,7 @@ fn expect_doubled(disk: &SimDisk, what: &str) {
     }
 }
 
-/// F14, F17: one slot of either file is damaged, whichever and however: nothing is missed, and the next
-/// opening has put it right.
+/// F14, F17: any damage to one slot of either file loses nothing, and the next recovery repairs it.
 #[test]
 fn a_bad_slot_costs_nothing() {
     for closed in [false, true] {
@@ -57,10 +56,10 @@ fn a_bad_slot_costs_nothing() {
     }
 }
 
-/// F17: a file that ends before its second slot, or within it, is as one with a bad slot, and both hold the
-/// state after the next opening.
+/// F17: a file truncated before or within its second slot behaves like one with a bad slot, and recovery restores
+/// both.
 #[test]
-fn a_slot_that_was_cut_off_costs_nothing() {
+fn truncated_slot_loses_nothing() {
     let (disk, truth) = damageable(true);
     for (name, size) in FILES {
         for left in [0, 100] {
@@ -75,8 +74,8 @@ fn a_slot_that_was_cut_off_costs_nothing() {
     }
 }
 
-/// F17, F20: wherever a crash interrupts the storing of both files at an opening, and whichever of their
-/// slots rots after it, the next opening finds what was there.
+/// F17, F20: the state survives a crash at any point while recovery stores both files, followed by corruption of
+/// any one slot.
 #[test]
 fn a_crash_while_both_slots_are_written_leaves_one_that_is_good() {
     let (disk, truth) = damageable(false);
@@ -93,10 +92,9 @@ fn a_crash_while_both_slots_are_written_leaves_one_that_is_good() {
     }
 }
 
-/// F12, F17: a slot is bad, and the power goes while it is written anew, which leaves garbage. The good one is
-/// written only after that.
+/// F12, F17: power fails while a bad slot is rewritten, leaving garbage. The good slot is written only afterwards.
 #[test]
-fn a_crash_while_a_bad_slot_is_mended_leaves_the_good_one() {
+fn crash_while_repairing_bad_slot_keeps_the_good_one() {
     let (disk, truth) = damageable(true);
     let whole = disk.fork(1);
     drop(open(&whole, &small()).unwrap());
@@ -137,7 +135,7 @@ const LOSSES: [Loss; 3] = [
     }),
 ];
 
-/// It says that this file was made anew.
+/// Asserts that recovery reports this file as rebuilt.
 #[track_caller]
 fn expect_rebuilt(recovery: &Recovery, name: &str, what: &str) {
     let [rebuilt] = &recovery.rebuilt[..] else { panic!("{what}: {recovery:?}") };
@@ -158,10 +156,10 @@ fn expect_refused(disk: &SimDisk, name: &str, what: &str) {
     assert_eq!(disk.image(), image, "{what}: nothing is changed");
 }
 
-/// F17, F23: the manifest is lost in both slots, or the vote file is, and the log was stopped in order: the
-/// other file says that nothing came after that, so all of it is there, and both files are again.
+/// F17, F23: the manifest or the vote file is lost after a clean shutdown. The other file confirms the shutdown, so
+/// nothing is lost and the file is rebuilt.
 #[test]
-fn of_a_stopped_log_either_file_is_made_anew() {
+fn either_file_is_rebuilt_after_clean_shutdown() {
     let (disk, truth) = damageable(true);
     for (name, _) in FILES {
         for (loss, lose) in LOSSES {
@@ -184,8 +182,8 @@ fn of_a_stopped_log_either_file_is_made_anew() {
     }
 }
 
-/// F16, F23: without the manifest nobody knows whether a segment followed, unless the log was stopped in order.
-/// All that is there is kept, the end is in doubt until it is settled, and no opening forgets that.
+/// F16, F23: without the manifest or a clean shutdown, a later segment may be missing. All data is kept, and the
+/// end stays uncertain across restarts until it is settled.
 #[test]
 fn without_a_manifest_the_end_of_a_killed_log_is_in_doubt() {
     let (disk, truth) = damageable(false);
@@ -211,10 +209,9 @@ fn without_a_manifest_the_end_of_a_killed_log_is_in_doubt() {
     }
 }
 
-/// F23: a segment that is lost with the manifest was written last, or before: what was in it is missed, or the
-/// end is in doubt.
+/// F23: if a segment is lost with the manifest, its entries are reported as faulty or the end is uncertain.
 #[test]
-fn a_segment_lost_with_the_manifest_is_missed() {
+fn segment_lost_with_the_manifest_is_detected() {
     let (disk, truth) = damageable(false);
     for name in disk.names().iter().filter(|name| name.starts_with("seg-")) {
         let disk = disk.fork(1);
@@ -235,9 +232,9 @@ fn a_segment_lost_with_the_manifest_is_missed() {
     }
 }
 
-/// F17: a vote cannot be had from anywhere else, so without the vote file the log must have all of it for sure.
+/// F17: a vote cannot be repaired from peers, so without the vote file the log's tail must be certain.
 #[test]
-fn a_vote_is_taken_from_the_log_when_its_end_is_beyond_doubt_and_never_else() {
+fn vote_is_recovered_from_the_log_only_if_its_end_is_certain() {
     let (disk, truth) = damageable(false);
     for (loss, lose) in LOSSES {
         let whole = disk.fork(1);
@@ -269,7 +266,7 @@ fn a_vote_is_taken_from_the_log_when_its_end_is_beyond_doubt_and_never_else() {
     }
 }
 
-/// F22: whose log it is, all of it must say alike.
+/// F22: all files must have the same identity.
 #[test]
 fn without_a_manifest_a_segment_of_another_log_is_refused() {
     let (disk, _) = damageable(true);
@@ -292,10 +289,10 @@ fn without_a_manifest_a_segment_of_another_log_is_refused() {
     }
 }
 
-/// A log that was opened and never written to is one; without the file that says so it is still none that a
-/// crash left half-made.
+/// A log that was opened but never written is not mistaken for an interrupted creation, even if one metadata file
+/// is lost.
 #[test]
-fn an_empty_log_that_was_opened_is_not_made_anew() {
+fn opened_empty_log_is_not_recreated() {
     let disk = SimDisk::new(5);
     drop(open(&disk, &small()).unwrap());
     disk.crash();
@@ -310,10 +307,10 @@ fn an_empty_log_that_was_opened_is_not_made_anew() {
     }
 }
 
-/// F17, F20: the power goes at every call of an opening that makes a file anew, and again at the next one: what
-/// was found at first is found in the end, and nothing is forgotten.
+/// F17, F20: power fails at every call of a recovery that rebuilds a file, and again in the next one. The final
+/// result matches the first.
 #[test]
-fn a_crash_while_a_file_is_made_anew_changes_nothing() {
+fn crash_while_rebuilding_a_file_changes_nothing() {
     for closed in [false, true] {
         let (disk, truth) = damageable(closed);
         for (name, _) in FILES {

@@ -1,7 +1,6 @@
-//! A disk that fails a call: real processes under `strace`, which has the Nth call of a kind answer
-//! with an error instead of being made.
+//! Fault injection into real processes: `strace` makes the Nth syscall of a kind fail.
 //!
-//! Left out only where nothing may be traced; a run leaves a mark that the gate looks for.
+//! Skipped only where tracing is not allowed. A run leaves a marker that CI checks.
 
 use std::path::Path;
 
@@ -13,21 +12,20 @@ use tests::{
 
 use crate::program;
 
-/// Which call of each thread fails: in opening, in the first appends, later.
+/// The call numbers to fail in each thread: during recovery, in the first appends, and later.
 const PLACES: [u64; 9] = [1, 2, 3, 4, 6, 9, 14, 22, 35];
 
-/// What runs with a fault came to.
+/// Outcome counts of the runs with a fault.
 #[derive(Debug, Default)]
 struct Faulty {
-    /// The fault struck.
+    /// The fault was triggered.
     struck: u64,
     /// The process ended because of it.
     ended: u64,
 }
 
-/// F1, F2, F6: after a failed write or sync nothing is tried again and nothing is acknowledged, the
-/// process ends and names the file; a restart finds everything acknowledged. Without room for a spare
-/// the log goes on.
+/// F1, F2, F6: a failed write or sync is neither retried nor acknowledged; the process exits and names the file,
+/// and a restart finds all acknowledged data. Lack of space for a spare is not fatal.
 #[test]
 fn a_failed_call_ends_the_process_and_a_restart_loses_nothing() {
     if !can_trace() {
@@ -61,7 +59,7 @@ struct Log<'a> {
 }
 
 impl Log<'_> {
-    /// Append with this fault, and check what came of it.
+    /// Appends with this fault and checks the outcome.
     fn run(&mut self, round: u64, fault: &str, faulty: &mut Faulty) {
         const SEED: u64 = 7;
         let plan = Plan::draw(SEED, round);
@@ -81,7 +79,7 @@ impl Log<'_> {
         }
         let struck = trace.struck();
         faulty.struck += u64::from(!struck.is_empty());
-        // A footer that cannot be read is done without.
+        // An unreadable footer is tolerated.
         let is_borne = |strike: &Strike| strike.is_spare() || strike.is_read();
         let told = fault.contains("ENOSPC") || struck.iter().all(is_borne);
         match output.status.code() {
@@ -90,13 +88,13 @@ impl Log<'_> {
                 faulty.ended += 1;
                 let dir = self.dir.display().to_string();
                 assert!(complaint.contains(&dir), "{fault}: {complaint}");
-                let advice = ["make room on its disk", "its disk fails: check it"];
+                let advice = ["free up space on its disk", "its disk is failing: check it"];
                 assert!(advice.iter().any(|one| complaint.contains(one)), "{fault}: {complaint}");
             }
             code => panic!("{fault}: ended with {code:?}: {complaint}"),
         }
         for strike in struck.iter().filter(|strike| !is_borne(strike)) {
-            // That it has no more to submit is said on another thread.
+            // The "closing" message is printed by another thread.
             let touched = strike.after.iter().find(|call| !call.contains("\"closing"));
             assert_eq!(touched, None, "{fault}: after it failed");
         }

@@ -1,6 +1,6 @@
-//! A disk that fills up under a log: a small ext4 of its own, filled to the last block.
+//! Full-disk tests on a small dedicated ext4 file system.
 //!
-//! Left out only where nothing may be mounted; a run leaves a mark that the gate looks for.
+//! Skipped only where mounting is not allowed. A run leaves a marker that CI checks.
 
 use std::{
     fs,
@@ -18,7 +18,7 @@ use wal::{Entry, EntryKind, Error, Io, Log, Op, Options, RealIo, Writer};
 const DISK_BYTES: u64 = 64 << 20;
 const SEGMENT_BYTES: u64 = 1 << 20;
 const PAYLOAD_BYTES: usize = 8_000;
-/// Whatever does not happen in this time does not happen.
+/// Timeout for any wait.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 fn options() -> Options {
@@ -79,11 +79,11 @@ fn segments(dir: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// F10, F20, F21: what was made ahead can be written on a disk without a free block; then the log says
-/// which file it cannot make. Nothing that was acknowledged is lost, opening and closing need no room,
-/// and with room it goes on.
+/// F10, F20, F21: preallocated segments are writable on a full disk; after that, the error names the file that
+/// cannot be created. No acknowledged data is lost, opening and closing need no space, and the log resumes once
+/// there is some.
 #[test]
-fn the_spares_can_be_written_on_a_full_disk_and_then_the_log_stops_in_words() {
+fn spares_are_writable_on_full_disk_then_log_fails_clearly() {
     let Some(disk) = SmallDisk::mount(DISK_BYTES) else { return };
     let dir = disk.path().join("log");
     let (mut log, _) = open(&dir);
@@ -127,10 +127,9 @@ fn the_spares_can_be_written_on_a_full_disk_and_then_the_log_stops_in_words() {
     Mark::new(env!("CARGO_TARGET_TMPDIR"), "full-log").leave();
 }
 
-/// F21: with too little room for a spare the log goes on in small segments, and the attempts leave
-/// nothing behind that takes up what is left.
+/// F21: without space for a spare, the log continues in small segments, and failed attempts leak no space.
 #[test]
-fn attempts_to_make_a_spare_take_no_room_away() {
+fn failed_spare_creation_leaks_no_space() {
     let Some(disk) = SmallDisk::mount(DISK_BYTES) else { return };
     let dir = disk.path().join("log");
     let (mut log, _) = open(&dir);
@@ -145,9 +144,9 @@ fn attempts_to_make_a_spare_take_no_room_away() {
     assert_eq!(open(&dir).1, last);
 }
 
-/// F21: the writer notices by itself that there is room again.
+/// F21: the writer notices when space is freed.
 #[test]
-fn the_writer_goes_on_by_itself_when_there_is_room_again() {
+fn writer_resumes_when_space_is_freed() {
     let Some(disk) = SmallDisk::mount(DISK_BYTES) else { return };
     let dir = disk.path().join("log");
     let (log, _) = open(&dir);
@@ -172,9 +171,9 @@ fn the_writer_goes_on_by_itself_when_there_is_room_again() {
     assert_eq!(open(&dir).1, last);
 }
 
-/// A log that cannot be made says why, leaves little, and is made when there is room.
+/// A failed creation reports the cause, leaves little on disk, and succeeds once there is space.
 #[test]
-fn a_log_that_finds_no_room_is_made_later() {
+fn creation_on_full_disk_can_be_retried() {
     let Some(disk) = SmallDisk::mount(DISK_BYTES) else { return };
     let dir = disk.path().join("log");
     let io = io(&dir);

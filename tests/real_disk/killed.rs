@@ -14,8 +14,8 @@ use tests::{
 
 use crate::program;
 
-/// F3, F15, F16, F20: everything acknowledged is there, in order, byte for byte, and then a part of
-/// what was submitted; nothing is ever called damaged; opening twice gives the same.
+/// F3, F15, F16, F20: recovery finds all acknowledged entries, intact and in order, then a prefix of the other
+/// submitted ones. It reports no damage and is idempotent.
 #[test]
 fn a_kill_at_any_moment_loses_nothing_acknowledged() {
     let dir = tempfile::tempdir().unwrap();
@@ -36,8 +36,8 @@ fn a_kill_at_any_moment_loses_nothing_acknowledged() {
     }
 }
 
-/// F16, F20, F21: the same on a disk that fills up and empties meanwhile: what ends a process is the
-/// kill or the full disk, and a restart needs no room.
+/// F16, F20, F21: the same on a disk that repeatedly fills up. A process ends by the kill or the full disk, and a
+/// restart needs no space.
 #[test]
 fn a_kill_on_a_disk_that_fills_up_loses_nothing_acknowledged() {
     let Some(disk) = SmallDisk::mount(32 << 20) else { return };
@@ -45,7 +45,7 @@ fn a_kill_on_a_disk_that_fills_up_loses_nothing_acknowledged() {
     let disk = &disk;
     let totals = thread::scope(|scope| {
         scope.spawn(move || {
-            // Full for a while, and not for a moment, until all rounds are done.
+            // Alternate between a full disk and brief free space until all rounds are done.
             for free_bytes in [0, 300 << 10, 1 << 20].into_iter().cycle() {
                 disk.fill_up_to(free_bytes);
                 let moment = stopped.recv_timeout(Duration::from_millis(30));

@@ -1,9 +1,9 @@
-//! The log on a real disk, under real processes.
+//! Tests of the log with real disks and processes.
 //!
 //! - `faults`: a failed write or sync ends the process, and a restart loses nothing acknowledged
-//! - `full`: a disk that fills up is told of in time, and got over
+//! - `full`: a full disk is reported in time, and the log recovers
 //! - `killed`: `kill -9` at any moment loses nothing acknowledged
-//! - `rot`: what goes bad on the disk under the page cache is found
+//! - `corruption`: corruption hidden by the page cache is found
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 

@@ -1,7 +1,6 @@
-//! A medium that goes bad below everything that is cached of it: an ext4 of its own in a file, which is
-//! changed behind its back.
+//! Corruption hidden by the page cache, made by editing the image file of a mounted ext4.
 //!
-//! Left out only where nothing may be mounted; a run leaves a mark that the gate looks for.
+//! Skipped only where mounting is not allowed. A run leaves a marker that CI checks.
 
 use std::{
     fs::{self, File},
@@ -48,7 +47,7 @@ fn log(dir: &Path) -> Log {
     log
 }
 
-/// Where on the medium the middle of an entry's payload is.
+/// The image offset of the middle of an entry's payload.
 fn place_of(image: &Path, index: u64) -> u64 {
     let payload = entry(index).payload;
     let wanted = &payload[PAYLOAD_BYTES / 2..][..32];
@@ -59,9 +58,9 @@ fn place_of(image: &Path, index: u64) -> u64 {
     at as u64 * 8
 }
 
-/// F19: a segment that is mapped and cached reads as it was; the scrub reads what is there.
+/// F19: a mapped, cached segment still reads correctly, but the scrub reads the disk.
 #[test]
-fn the_scrub_finds_what_has_rotted_below_the_cache_of_a_mapped_segment() {
+fn scrub_finds_corruption_hidden_by_the_cache() {
     let Some(disk) = SmallDisk::mount(DISK_BYTES) else { return };
     let log = log(&disk.path().join("log"));
     let reader = log.reader();
@@ -80,7 +79,7 @@ fn the_scrub_finds_what_has_rotted_below_the_cache_of_a_mapped_segment() {
     let mut found = Vec::new();
     loop {
         let step = scrub.step(1 << 20);
-        assert!(!step.is_cached, "ext4 lets everyone past its cache");
+        assert!(!step.is_cached, "ext4 supports direct reads");
         found.extend(step.findings);
         if step.is_pass_over {
             break;

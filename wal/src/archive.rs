@@ -1,4 +1,4 @@
-//! The archive: checkpoints, and of the log before them only what somebody can still read.
+//! The archive: checkpoints (Raft's snapshots), plus the older log entries that are still live.
 //!
 //! ```text
 //! 1 ............... upto ............... newest checkpoint ....... last entry
@@ -6,16 +6,17 @@
 //! | live entries, gaps   | every entry
 //! ```
 //!
-//! The archive lies in the log's directory, and whoever has that log open may open it. It has no thread and no
-//! clock: its caller sets the pace.
+//! The archive is stored in the log's directory and may be opened only while that log is open. It has no thread or
+//! clock: the caller drives it.
 //!
-//! What always holds: a file is whole and durable before `ARCHIVE` lists it, and is removed only after it is
-//! no longer listed, so a crash leaves one state or the next, and files that mean nothing; readers go on with
-//! the files that there were when the read began.
+//! Invariants:
+//! - a file is complete and durable before `ARCHIVE` lists it, and is removed only after it is unlisted, so a crash
+//!   leaves the old or the new state, plus orphan files;
+//! - a read keeps using the files that existed when it began.
 //!
-//! **Erased or lost.** An entry that is not in the archive was dead by the state at the checkpoint
-//! [`Archive::live_at`]. What is dead at one checkpoint is dead at every later one. So whoever knows from a
-//! state at that index or later that the entry is live knows that it is lost, and has it put back.
+//! **Erased or lost.** An entry that is absent from the archive was dead at the checkpoint [`Archive::live_at`],
+//! and dead entries stay dead. So if the state at that index or later shows the entry as live, it has been lost and
+//! must be repaired.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -54,9 +55,9 @@ pub use self::{
 };
 use crate::{Entry, Identity, Options, Reader, disk::io::Io, error::Error};
 
-/// How much of a log is taken over in one step.
+/// Bytes of the log moved to the history per step.
 const TAKEN_BYTES: usize = 1 << 20;
-/// The archive is content with this many history files; beyond, each new one gets longer.
+/// Target number of history files; beyond it, new files get larger.
 const FILES_WANTED_MAX: u64 = 512;
 
 /// Checkpoints and history. Cheap to clone; any thread may use it.
@@ -69,11 +70,11 @@ pub struct Archive {
 struct Shared {
     book: Book,
     put_back: PutBack,
-    /// How long a history file becomes.
+    /// Target size of a history file.
     file_bytes: u64,
 }
 
-/// Entries of the log from `first` on, dense; none when the first of them is not there or damaged.
+/// Reads consecutive log entries from `first`; empty if that entry is missing or corrupt.
 fn read_log(reader: &Reader, first: u64, last: u64, bytes_max: usize) -> Result<Vec<Entry>, Error> {
     match reader.read(first, last, bytes_max) {
         Err(error @ (Error::Io { .. } | Error::Poisoned)) => Err(error),
@@ -82,23 +83,22 @@ fn read_log(reader: &Reader, first: u64, last: u64, bytes_max: usize) -> Result<
 }
 
 impl Archive {
-    /// Open the archive in the directory of a log that is open, or begin one. Its history files are about as
-    /// long as the log's segments.
+    /// Opens or creates the archive in the directory of an open log. History files are about the size of a segment.
     ///
     /// # Errors
-    /// [`Error::Damaged`] when there are files of one and `ARCHIVE` does not say which; when it is another
-    /// node's or of a later version; when the disk cannot be read or written.
+    /// [`Error::Damaged`] if archive files exist but `ARCHIVE` is unreadable. Also fails if the archive belongs to
+    /// another node or a newer version, or on an I/O error.
     pub fn open(io: Arc<dyn Io>, identity: Identity, options: &Options) -> Result<Self, Error> {
         let (book, put_back) = (Book::open(io, identity)?, PutBack::default());
         let shared = Shared { book, put_back, file_bytes: options.segment_bytes };
         Ok(Self { shared: Arc::new(shared) })
     }
 
-    /// Remove an archive that cannot be opened, or is not wanted. What the log has dropped is then left on other
-    /// nodes alone: [stage](Archive::stage) it from there.
+    /// Removes an unreadable or unwanted archive. Purged entries then exist only on other nodes:
+    /// [stage](Archive::stage) them from there.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If a write fails.
     pub fn remove(io: &dyn Io) -> Result<(), Error> {
         Book::remove(io)
     }
@@ -109,8 +109,8 @@ impl Archive {
         self.files().checkpoints.iter().map(|checkpoint| checkpoint.kept.id).collect()
     }
 
-    /// The checkpoints from which a log whose first entry is `first` goes on: after a checkpoint has come from
-    /// another node, the log can begin anew far behind the older one.
+    /// The checkpoints from which a log that starts at `first` can be replayed. After a state transfer, the log may
+    /// start well after the older checkpoint.
     #[must_use]
     pub fn checkpoints_before(&self, first: u64) -> Vec<CheckpointId> {
         let mut ids = self.checkpoints();
@@ -118,23 +118,23 @@ impl Archive {
         ids
     }
 
-    /// The last entry that is history: the log may drop all up to it.
+    /// The last index covered by the history. The log may be purged up to it.
     #[must_use]
     pub fn upto(&self) -> u64 {
         self.files().upto
     }
 
-    /// The checkpoint by which history was sifted last.
+    /// The index of the checkpoint that the history was last filtered by.
     #[must_use]
     pub fn live_at(&self) -> u64 {
         self.files().live_at
     }
 
-    /// Forget the checkpoints, of which none can be read; the history stays. What the log has dropped is then
-    /// known again when a checkpoint is [staged](Archive::stage) from another node.
+    /// Drops all checkpoints, for use when none is readable, and keeps the history. The state is restored by
+    /// [staging](Archive::stage) a checkpoint from another node.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If a write fails.
     pub fn drop_checkpoints(&self) -> Result<(), Error> {
         let dropped =
             self.book().change(None, |listing| !mem::take(&mut listing.checkpoints).is_empty());
@@ -149,11 +149,11 @@ impl Archive {
         CheckpointWriter::begin(self, index, term)
     }
 
-    /// The bytes of a checkpoint from `offset` on, checked: at most `bytes_max`, and no further than to the
-    /// next multiple of [`CHUNK_BYTES`]; nothing at its end. None when it is not kept, or not any more.
+    /// Reads and verifies up to `bytes_max` bytes of a checkpoint at `offset`, stopping at the next multiple of
+    /// [`CHUNK_BYTES`]. Returns empty bytes at the end, and `None` for an unknown checkpoint.
     ///
     /// # Errors
-    /// [`Error::Rotten`] when the chunk in which they lie is damaged. Otherwise when the system refuses.
+    /// [`Error::Rotten`] if the chunk is corrupt, or an I/O error.
     pub fn read_checkpoint(
         &self,
         id: &CheckpointId,
@@ -164,11 +164,11 @@ impl Archive {
         checkpoint.map(|checkpoint| checkpoint.read(offset, bytes_max)).transpose()
     }
 
-    /// Put a damaged chunk of a checkpoint back, as another node reads it: the whole chunk that begins at
-    /// `offset`. False when it is none of this checkpoint.
+    /// Repairs the checkpoint chunk at `offset` with another node's copy. Returns false if `bytes` is not a whole
+    /// chunk of this checkpoint.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If a write fails.
     pub fn put_back_chunk(
         &self,
         id: &CheckpointId,
@@ -184,17 +184,16 @@ impl Archive {
         files.checkpoints.iter().find(|checkpoint| checkpoint.kept.id == *id).cloned()
     }
 
-    /// The entry at `index`; none when it is not history or not in it.
+    /// The entry at `index`, or `None` if the history does not contain it.
     ///
     /// # Errors
-    /// [`Error::Rotten`] when it is damaged, or damage hides whether it is there. Otherwise when the system
-    /// refuses.
+    /// [`Error::Rotten`] if the entry is corrupt or corruption hides whether it exists, or an I/O error.
     pub fn entry(&self, index: u64) -> Result<Option<Entry>, Error> {
         Ok(self.pick(&[index])?.pop())
     }
 
-    /// The entries at these indexes, which ascend; those that are not history or not in it are left out.
-    /// Neighbours cost little more than one.
+    /// Reads the entries at the given ascending indexes, skipping those not in the history. Adjacent entries share
+    /// a read.
     ///
     /// # Errors
     /// As [`Archive::entry`], for the first that fails.
@@ -228,19 +227,19 @@ impl Archive {
         Ok(picked)
     }
 
-    /// The entries after `after` up to `upto` that are there, ascending; at most `bytes_max` bytes (32 for
-    /// each entry, and its payload), but at least one if there is any.
+    /// Reads the stored entries in `after + 1..=upto`, in order: at most `bytes_max` bytes (32 per entry plus its
+    /// payload), but at least one entry if any exists.
     ///
     /// # Errors
-    /// [`Error::Rotten`] when something before the first of them is damaged; else they end there. Otherwise
-    /// when the system refuses.
+    /// [`Error::Rotten`] if corruption precedes the first entry (later corruption only ends the result), or an I/O
+    /// error.
     pub fn entries(&self, after: u64, upto: u64, bytes_max: usize) -> Result<Vec<Entry>, Error> {
         self.files().entries(after, upto, bytes_max)
     }
 
-    /// Keep an entry that the history has lost, as another node reads it. From now on [`Archive::entry`] finds
-    /// it, and the next compaction writes it; until then it is in memory. False when it is damaged, or so many
-    /// wait that a compaction must come first.
+    /// Repairs a lost history entry with another node's copy. [`Archive::entry`] serves it from memory until the
+    /// next compaction writes it. Returns false if the entry is corrupt or the buffer is full until a compaction
+    /// runs.
     #[must_use]
     pub fn put_back(&self, entry: Entry) -> bool {
         let lengths = self.files().history.iter().map(|file| file.sifted.bytes).max();
@@ -248,9 +247,9 @@ impl Archive {
         self.shared.put_back.insert(entry, longest.saturating_mul(2))
     }
 
-    /// What history should become by the state at the newest checkpoint, in which these entries are live: it
-    /// reaches to the older one, so that a node can start from either. One that was adopted stands alone, with all
-    /// history up to it; so does one behind which the log began anew. Nothing before there is any.
+    /// Builds the compaction filter from the entries that are live at the newest checkpoint. The history extends to
+    /// the older checkpoint, so a node can start from either. If the checkpoint was adopted, or the log restarted
+    /// after it, the history extends up to that checkpoint. Returns `None` if there is no history to build yet.
     #[must_use]
     pub fn sieve(
         &self,
@@ -270,11 +269,11 @@ impl Archive {
         })
     }
 
-    /// Move what is live from the log to the history, and drop what is dead from it. Nothing happens before
+    /// Starts a compaction, which moves live log entries to the history and drops dead ones. Nothing happens before
     /// the first [step](Compaction::step).
     ///
     /// # Panics
-    /// When the log, or what is known to be live, does not reach as far as the history should.
+    /// If `sieve.upto` is beyond the end of the log or beyond `sieve.live_at`.
     #[must_use]
     pub fn compact(&self, reader: &Reader, sieve: Sieve) -> Compaction {
         let last = reader.bounds().1;
@@ -283,12 +282,12 @@ impl Archive {
         Compaction::new(self, reader, sieve)
     }
 
-    /// Move what is live of a whole log to the history, by the state at the checkpoint `live_at`: the log ends
-    /// before that, and is about to be [given up](crate::Log::follow) for it. What cannot be read there is missing
-    /// then. Only for a log that no other one corrects: its end need never have been committed.
+    /// Moves all entries that are live at the checkpoint `live_at` to the history, before the log, which ends
+    /// earlier, is [discarded](crate::Log::follow). Unreadable entries are skipped. Only for a log that no other
+    /// log overrides, since its tail may be uncommitted.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If a write fails.
     pub fn take_over(&self, reader: &Reader, live: IndexSet, live_at: u64) -> Result<(), Error> {
         let (mut live, upto) = (Arc::new(live), reader.bounds().1);
         loop {
@@ -304,16 +303,16 @@ impl Archive {
         }
     }
 
-    /// Take in a checkpoint and its history from other nodes, or go on with that. One of another checkpoint is
-    /// given up, but for the history that fits this one too.
+    /// Starts or resumes receiving a checkpoint and its history from other nodes. A transfer of another checkpoint
+    /// is abandoned, but history that is valid for both is kept.
     ///
     /// # Errors
-    /// When the disk cannot be read or written.
+    /// On an I/O error.
     pub fn stage(&self, id: CheckpointId) -> Result<Staging, Error> {
         Staging::begin(self, id)
     }
 
-    /// Read everything again, over and over.
+    /// Creates a scrubber that rereads the archive in a loop.
     #[must_use]
     pub fn scrub(&self) -> ArchiveScrub {
         ArchiveScrub::new(self)
@@ -329,7 +328,7 @@ impl Archive {
         self.files().history.iter().map(|file| file.sifted.bytes).sum()
     }
 
-    /// How long a history file becomes: longer where there would be too many of them.
+    /// Target size of a history file, raised to limit the number of files.
     fn file_bytes(&self) -> u64 {
         self.shared.file_bytes.max(self.history_bytes() / FILES_WANTED_MAX)
     }

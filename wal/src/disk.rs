@@ -1,4 +1,4 @@
-//! The way to the disk, and what can stand in its place: a simulated one, a layer over it, a copy in memory.
+//! The file system abstraction: real I/O, wrapping layers and an in-memory overlay.
 
 pub(crate) mod aligned;
 pub(crate) mod io;

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 
-/// What an entry is for. The log itself treats a payload as bytes; it knows the kinds to list
-/// configuration entries after a restart, and to begin a segment after a checkpoint.
+/// The kind of an entry. Payloads are opaque to the log; it uses the kind to list configuration entries after a
+/// restart and to start a new segment after a checkpoint.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
 pub enum EntryKind {
-    /// A command for the fold.
+    /// A command for the fold (the state machine).
     Command = 1,
     /// Nothing: a new leader's first entry of its term.
     NoOp = 2,
@@ -18,17 +18,17 @@ pub enum EntryKind {
     Checkpoint = 4,
 }
 
-/// One entry: made once by a leader, the same on every disk and on the wire.
+/// A log entry: created once by a leader, identical on every disk and on the wire.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Entry {
     /// Position in the log, from 1.
     pub index: u64,
     /// Term of the leader that made it.
     pub term: u64,
-    /// What the payload is.
+    /// The kind of payload.
     pub kind: EntryKind,
-    /// The entry checksum: over kind, index, term and payload, and no position, so that it holds on
-    /// disk, on the wire and in transfer. On disk it is what the payload is checked by.
+    /// Checksum of kind, index, term and payload. It excludes the file position, so it is valid on disk and on the
+    /// wire.
     pub checksum: u32,
     /// The bytes.
     pub payload: Bytes,
@@ -56,7 +56,7 @@ impl Entry {
         Self { index, term, kind, checksum, payload }
     }
 
-    /// Does the checksum hold?
+    /// Whether the checksum is valid.
     #[must_use]
     pub fn is_intact(&self) -> bool {
         let Self { index, term, kind, ref payload, .. } = *self;
@@ -64,7 +64,7 @@ impl Entry {
     }
 }
 
-/// The checksum of an entry's content, or, with 0 as its kind, of what a frame of another type holds.
+/// The checksum of an entry's content. Other frame types use kind 0.
 pub(crate) fn content_checksum(kind: u8, index: u64, term: u64, payload: &[u8]) -> u32 {
     let mut head = [0; 16];
     let (first, second) = head.split_at_mut(8);

@@ -1,4 +1,4 @@
-//! What can go wrong with a log, said so that someone can act on it: which file, which byte, what to do.
+//! WAL errors, with the file, the offset and the remedy.
 
 use std::{
     fmt, io,
@@ -9,75 +9,75 @@ use rustix::io::Errno;
 
 use crate::FaultyRange;
 
-/// Why the log cannot go on.
+/// An error of the log or the archive.
 #[derive(Debug, thiserror::Error)]
-#[expect(clippy::error_impl_error, reason = "everybody says wal::Error")]
+#[expect(clippy::error_impl_error, reason = "callers write wal::Error")]
 pub enum Error {
-    /// The operating system refused.
+    /// A system call failed.
     #[error("cannot {action} {path}{}", advice(.source))]
     Io {
-        /// What was tried.
+        /// The attempted operation.
         action: &'static str,
-        /// On which file.
+        /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The OS error.
         source: io::Error,
     },
-    /// Bytes are not what was written and acknowledged. Nothing was changed.
+    /// Acknowledged data is corrupt. Nothing was changed.
     #[error(
         "{path} is damaged at byte {offset}: {damage}; nothing was changed. Keep a copy of the \
          directory. In a cluster, replace this node's disk (`chatctl cluster replace N`) and let it \
          catch up from the others; a single server has only its backup"
     )]
     Damaged {
-        /// Which file.
+        /// The file.
         path: PathBuf,
-        /// Where in it.
+        /// The byte offset.
         offset: u64,
-        /// What was found.
+        /// The kind of corruption.
         damage: Damage,
     },
-    /// The log held this entry and cannot read it. Everything around it reads.
+    /// This entry is unreadable. Other entries are not affected.
     #[error(
         "entry {index} is damaged on this disk (indexes {} to {}) and waits to be repaired from another \
          node", range.first, range.last
     )]
     Faulty {
-        /// Which entry.
+        /// The entry's index.
         index: u64,
-        /// What is faulty with it.
+        /// The faulty range that contains it.
         range: FaultyRange,
     },
-    /// A part of a checkpoint or of the history cannot be read. Everything around it reads.
+    /// Part of a checkpoint or of the history is unreadable. The rest is not affected.
     #[error(
-        "{path} is damaged at byte {offset}: {damage}; that part waits to be put back from another node"
+        "{path} is damaged at byte {offset}: {damage}; that part is waiting to be repaired from another node"
     )]
     Rotten {
-        /// Which file.
+        /// The file.
         path: PathBuf,
-        /// Where in it.
+        /// The byte offset.
         offset: u64,
-        /// What was found.
+        /// The kind of corruption.
         damage: Damage,
     },
-    /// The log held this entry and was told to drop it.
+    /// The entry has been purged.
     #[error("entry {index} is no longer in the log, which begins with {first}")]
     Purged {
-        /// Which entry.
+        /// The entry's index.
         index: u64,
-        /// The first that the log can hold.
+        /// The first index of the log.
         first: u64,
     },
-    /// Another process has the log.
+    /// Another process has the log open.
     #[error("{path} is held by another process: is this node running already?")]
     Locked {
         /// The lock file.
         path: PathBuf,
     },
-    /// A log is there already, or what is left of one.
+    /// A log, or the remains of one, already exists.
     #[error("{path} exists: a log is there already, or what is left of one")]
     Exists {
-        /// What was found.
+        /// The existing file.
         path: PathBuf,
     },
     /// There is no log.
@@ -89,32 +89,32 @@ pub enum Error {
     /// Written by a newer version.
     #[error("{path} has format {found}, and this version reads {supported}: use a newer version")]
     Version {
-        /// Which file.
+        /// The file.
         path: PathBuf,
-        /// What it says.
+        /// The file's format version.
         found: u16,
-        /// The newest that is understood.
+        /// The newest supported version.
         supported: u16,
     },
-    /// A write or sync failed before; what reached the disk is not known. Only a restart finds out.
+    /// An earlier write or sync failed, so the disk's contents are unknown until a restart.
     #[error("the log stopped after a failed write or sync; restart the node")]
     Poisoned,
     /// The manifest cannot list another segment, or `ARCHIVE` another file.
-    #[error("{path} lists {limit} files, and that is all it can")]
+    #[error("{path} has reached its limit of {limit} files")]
     TooManySegments {
-        /// What lists them.
+        /// The manifest file.
         path: PathBuf,
-        /// How many it can list.
+        /// The maximum number of files.
         limit: usize,
     },
-    /// An option is out of its bounds.
+    /// An option is out of range.
     #[error("option {name} = {value} is out of bounds: {rule}")]
     Options {
-        /// Which option.
+        /// The option's name.
         name: &'static str,
-        /// What it is.
+        /// The given value.
         value: u64,
-        /// What it must be.
+        /// The violated constraint.
         rule: &'static str,
     },
 }
@@ -125,8 +125,7 @@ impl Error {
         move |source| Self::Io { action, path: path.to_path_buf(), source }
     }
 
-    /// A copy of this error for another caller that waits for the same write; what cannot be copied becomes
-    /// [`Error::Poisoned`].
+    /// Duplicates the error for another waiter on the same write. Non-I/O errors become [`Error::Poisoned`].
     pub(crate) fn again(&self) -> Self {
         let Self::Io { action, path, source } = self else { return Self::Poisoned };
         let source = source
@@ -135,7 +134,7 @@ impl Error {
         Self::Io { action, path: path.clone(), source }
     }
 
-    /// Is there no room on the disk for what was to be written?
+    /// Whether the write failed for lack of disk space.
     #[must_use]
     pub fn is_full(&self) -> bool {
         use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
@@ -144,22 +143,22 @@ impl Error {
     }
 }
 
-/// What to do when the system says this, in brackets.
+/// A hint in parentheses for this OS error.
 fn advice(source: &io::Error) -> &'static str {
     match Errno::from_io_error(source) {
-        Some(Errno::NOSPC | Errno::DQUOT) => " (make room on its disk)",
+        Some(Errno::NOSPC | Errno::DQUOT) => " (free up space on its disk)",
         Some(Errno::ACCESS | Errno::PERM) => " (it must belong to the user that runs this)",
-        Some(Errno::ROFS) => " (its file system must be writable; a failing disk can end that)",
+        Some(Errno::ROFS) => " (its file system must be writable; a failing disk can make it read-only)",
         Some(Errno::NOENT) => " (is its disk mounted?)",
-        Some(Errno::IO) => " (its disk fails: check it)",
+        Some(Errno::IO) => " (its disk is failing: check it)",
         Some(_) | None => "",
     }
 }
 
-/// Does the error say that the disk does not give back what it holds, or that the file has been cut short?
+/// Whether this is a media error or an unexpected end of file.
 pub(crate) fn is_of_disk(error: &io::Error) -> bool {
     match Errno::from_io_error(error) {
-        // Linux has a number for most ways in which a medium or what leads to it can fail.
+        // Linux has several codes for failures of the medium or its transport.
         Some(
             Errno::IO
             | Errno::NODATA
@@ -174,20 +173,20 @@ pub(crate) fn is_of_disk(error: &io::Error) -> bool {
     }
 }
 
-/// What is wrong with the bytes.
+/// The kind of corruption.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Damage {
     /// A header fails its checksum.
     Header,
-    /// A header belongs to another file or place.
+    /// A header belongs to another file or offset.
     Misplaced,
     /// A batch does not follow the one before it.
     OutOfSequence,
-    /// A batch fails its checksum, and a later one says that it was acknowledged.
+    /// A batch fails its checksum, and a later one shows that it was acknowledged.
     Acknowledged,
-    /// The last batch is damaged, and not in a way that a crash leaves: it may have been acknowledged.
+    /// The last batch is corrupt in a way that a crash cannot cause. It may have been acknowledged.
     Suspect,
-    /// The log ends before what the manifest or the vote file knows to be durable.
+    /// The log ends before the durable watermark in the manifest or vote file.
     LostTail,
     /// An entry fails its checksum.
     Entry,
@@ -205,17 +204,17 @@ pub enum Damage {
     Unlisted,
     /// The disk cannot read it.
     Unreadable,
-    /// The footer of a full segment cannot be believed. Nothing is lost with it.
+    /// The footer of a full segment is invalid. No data is lost.
     Footer,
-    /// Batches are lost, and what is left does not tell what they did.
+    /// Batches are lost, and their effects cannot be inferred from the rest.
     Unbounded,
-    /// A node's disk was bound, and the record of it is lost.
+    /// The record that binds a node to its store is lost.
     LostBinding,
-    /// More is faulty than can be listed.
+    /// There are too many faulty ranges to list.
     TooMuch,
-    /// The manifest, which would have listed what followed, was lost.
+    /// The manifest is lost, so later segments may be missing unnoticed.
     Unlisting,
-    /// The log was opened more often than the manifest knows: its newest state is lost.
+    /// The manifest is stale: the log has a newer epoch.
     Stale,
 }
 
@@ -223,35 +222,35 @@ impl fmt::Display for Damage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Header => "a header fails its checksum",
-            Self::Misplaced => "a header belongs to another file or place",
+            Self::Misplaced => "a header belongs to another file or offset",
             Self::OutOfSequence => "a batch does not follow the one before it",
             Self::Acknowledged => "an acknowledged batch fails its checksum",
             Self::Suspect => {
-                "the last batch fails its checksum in a way that no crash leaves, and may have been \
-                 acknowledged"
+                "the last batch fails its checksum in a way that a crash cannot cause, and may have been \
+acknowledged"
             }
-            Self::LostTail => "the log ends before what is known to have been durable",
+            Self::LostTail => "the log ends before its last known durable write",
             Self::Entry => "an entry fails its checksum",
             Self::Chunk => "a part of a checkpoint fails its checksum",
-            Self::Contents => "the checksums hold but the contents make no sense",
+            Self::Contents => "the checksums are valid but the contents are not",
             Self::FileMissing => "the file is not there",
             Self::FileShort => "the file is shorter than its header says",
             Self::BothSlots => "neither of its two slots can be read",
             Self::Footer => {
-                "the footer cannot be believed (nothing is lost: it is written again at the next start)"
+                "the footer is invalid (no data is lost: it is rewritten at the next start)"
             }
             Self::Unreadable => "the disk cannot read it",
             Self::Unlisted => "a segment that the manifest does not list holds data",
             Self::Unbounded => {
-                "batches are lost, and what is left of the log does not tell what they did"
+                "batches are lost, and their effects cannot be inferred from the rest of the log"
             }
-            Self::LostBinding => "the record of which disk a node is was lost",
-            Self::TooMuch => "more of the log is damaged than can be listed",
+            Self::LostBinding => "the record that binds a node to its data directory was lost",
+            Self::TooMuch => "the log has too many damaged ranges to list",
             Self::Unlisting => {
                 "the log seems to end here, but the manifest is lost, and with it the list of the \
                  segments that may have followed"
             }
-            Self::Stale => "its newest state is lost: the log was opened more often than it says",
+            Self::Stale => "its newest state is lost: the log was opened more often than it records",
         })
     }
 }

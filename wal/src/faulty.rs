@@ -1,10 +1,11 @@
-//! What the log is known to have lost: which indexes, of which terms, and whether its end is in doubt.
+//! Tracks lost entries: their indexes and terms, and whether the end of the log is uncertain.
 //!
-//! What always holds: ranges are ascending and disjoint; a faulty index is never taken for one that the
-//! log does not hold (F16); a range ends by repair, truncation or, for the end, by being
-//! settled, and in no other way.
+//! Invariants:
+//! - ranges are ascending and disjoint;
+//! - a faulty index is never mistaken for an absent one (F16);
+//! - a range is cleared only by repair or truncation or, for the end, by settling.
 
-/// How many ranges can be faulty at once: a segment start lists them all.
+/// Maximum number of faulty ranges. A segment start record must list them all.
 pub const FAULTY_RANGES_MAX: usize = 256;
 
 /// Entries that the log held and cannot read.
@@ -18,11 +19,11 @@ pub struct FaultyRange {
     pub term_min: u64,
     /// No entry in it has a higher term.
     pub term_max: u64,
-    /// What is known of it.
+    /// The kind of fault.
     pub kind: FaultyKind,
 }
 
-/// What is known of a faulty range.
+/// The kind of a faulty range.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
 pub enum FaultyKind {
@@ -30,48 +31,48 @@ pub enum FaultyKind {
     Corrupt = 1,
     /// It may have been acknowledged.
     Suspect = 2,
-    /// From `first` on there may have been acknowledged entries, nobody knows how many. What the log
-    /// holds there now was written later.
+    /// An unknown number of acknowledged entries from `first` on may be lost. Entries now stored there were written
+    /// later.
     EndUnknown = 3,
 }
 
-/// Why an entry cannot repair the log.
+/// The reason why a repair was rejected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum RepairError {
     /// The entry at this index can be read, or the log holds none.
     #[error("entry {index} is not faulty")]
     NotFaulty {
-        /// Which index.
+        /// The entry's index.
         index: u64,
     },
-    /// What was lost was of another term.
-    #[error("entry {index} of term {term} is not the one lost: that was of term {min} to {max}")]
+    /// The lost entry had a different term.
+    #[error("entry {index} has term {term}, but the lost entry had a term from {min} to {max}")]
     OtherTerm {
-        /// Which index.
+        /// The entry's index.
         index: u64,
         /// The term of the entry offered.
         term: u64,
         /// The lowest term that the lost one can have.
         min: u64,
-        /// The highest.
+        /// The highest term that the lost one can have.
         max: u64,
     },
-    /// The entry's checksum does not hold.
+    /// The entry fails its checksum.
     #[error("entry {index} fails its checksum")]
     Damaged {
-        /// Which index.
+        /// The entry's index.
         index: u64,
     },
-    /// The entry is larger than the log takes.
-    #[error("entry {index} exceeds the bound of an entry")]
+    /// The entry exceeds the size limit.
+    #[error("entry {index} exceeds the entry size limit")]
     TooLarge {
-        /// Which index.
+        /// The entry's index.
         index: u64,
     },
     /// It would leave more faulty ranges than can be listed: repair from an end of a range.
-    #[error("entry {index} would divide a range, and no more than 256 can be listed")]
+    #[error("entry {index} would split a faulty range, and the limit is 256 ranges")]
     TooManyRanges {
-        /// Which index.
+        /// The entry's index.
         index: u64,
     },
 }
@@ -88,7 +89,7 @@ impl FaultyKind {
 }
 
 impl FaultyRange {
-    /// Does the range hold this index?
+    /// Whether the range contains `index`.
     #[must_use]
     pub const fn contains(&self, index: u64) -> bool {
         self.first <= index && index <= self.last
@@ -101,12 +102,12 @@ impl FaultyRange {
     }
 }
 
-/// All that is faulty. Code that decides what to write to a log keeps a copy of its own, beside the log's.
+/// The set of faulty ranges. Code that decides what to write to a log keeps its own copy.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Faulty {
     /// The faulty ranges within the log.
     ranges: Vec<FaultyRange>,
-    /// From where on the end is in doubt.
+    /// Set if the end of the log is uncertain.
     end: Option<FaultyRange>,
 }
 
@@ -117,19 +118,19 @@ impl Faulty {
         self.ranges.iter().chain(&self.end).copied().collect()
     }
 
-    /// Can everything be read, and is the end where it seems to be?
+    /// Whether all entries are readable and the end of the log is certain.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.ranges.is_empty() && self.end.is_none()
     }
 
-    /// May there have been more than the log holds?
+    /// Whether entries may have been lost from the end of the log.
     #[must_use]
     pub const fn is_end_in_doubt(&self) -> bool {
         self.end.is_some()
     }
 
-    /// Are there more ranges than a segment start can list?
+    /// Whether there are more ranges than a segment start can list.
     pub(crate) fn is_beyond_bound(&self) -> bool {
         self.ranges.len() + usize::from(self.end.is_some()) > FAULTY_RANGES_MAX
     }
@@ -146,12 +147,12 @@ impl Faulty {
         self.ranges.get(self.ranges.partition_point(|range| range.last < index))
     }
 
-    /// Add a range; where it meets another, the new one takes its place.
+    /// Adds a range, replacing the parts of others that it overlaps.
     ///
     /// # Panics
-    /// When it is none: its end before its beginning, or its highest term below its lowest.
+    /// If its indexes or terms are inverted.
     pub fn mark(&mut self, new: FaultyRange) {
-        assert!(new.first <= new.last && new.term_min <= new.term_max, "{new:?} is a range");
+        assert!(new.first <= new.last && new.term_min <= new.term_max, "{new:?} is not a valid range");
         if new.kind == FaultyKind::EndUnknown {
             self.doubt_end(new.first, new.term_min);
             return;
@@ -182,7 +183,7 @@ impl Faulty {
         }
     }
 
-    /// From `first` on, entries of `term_min` or later may be lost.
+    /// Records that entries from `first` on, of term `term_min` or later, may be lost.
     pub fn doubt_end(&mut self, first: u64, term_min: u64) {
         let (first, term_min) = match self.end {
             Some(end) => (first.min(end.first), term_min.min(end.term_min)),
@@ -197,12 +198,12 @@ impl Faulty {
         });
     }
 
-    /// The doubt about the end is over.
+    /// Marks the end of the log as certain again.
     pub const fn settle(&mut self) {
         self.end = None;
     }
 
-    /// The entry at `index`, of this term, is there again.
+    /// Records that the entry at `index`, of this term, was repaired.
     pub fn repair(&mut self, index: u64, term: u64) {
         let Some(at) = self.ranges.iter().position(|range| range.contains(index)) else { return };
         let range = self.ranges.remove(at);
@@ -220,7 +221,7 @@ impl Faulty {
         self.ranges.splice(at..at, parts);
     }
 
-    /// Nothing above `index` is in the log any more.
+    /// Drops the ranges above `index` after a truncation.
     pub fn truncate_after(&mut self, index: u64) {
         self.ranges.retain(|range| range.first <= index);
         if let Some(range) = self.ranges.last_mut() {
@@ -231,7 +232,7 @@ impl Faulty {
         }
     }
 
-    /// Nothing up to `index` is in the log any more, and nobody needs it.
+    /// Drops the ranges up to `index` after a purge.
     pub fn purge(&mut self, index: u64) {
         self.ranges.retain(|range| range.last > index);
         if let Some(range) = self.ranges.first_mut() {
@@ -242,10 +243,10 @@ impl Faulty {
         }
     }
 
-    /// May an entry of this index and term take a faulty one's place?
+    /// Checks that an entry with this index and term may replace a faulty one.
     ///
     /// # Errors
-    /// When nothing is faulty there, something else was, or it would divide one range too many.
+    /// If the index is not faulty, the term does not match, or the split would exceed the range limit.
     pub fn admits(&self, index: u64, term: u64) -> Result<(), RepairError> {
         let range = self.get(index).ok_or(RepairError::NotFaulty { index })?;
         if !(range.term_min..=range.term_max).contains(&term) {
@@ -292,9 +293,9 @@ mod tests {
         );
     }
 
-    /// What is asked of an entry that takes a lost one's place (F16).
+    /// The requirements for a replacement entry (F16).
     #[test]
-    fn a_repair_divides_a_range_and_narrows_the_terms_on_both_sides() {
+    fn repair_splits_range_and_narrows_terms() {
         let mut faulty = of(&[range(10, 20, 1, 5)]);
         assert_eq!(faulty.admits(9, 1), Err(RepairError::NotFaulty { index: 9 }));
         let other = RepairError::OtherTerm { index: 15, term: 6, min: 1, max: 5 };
@@ -311,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn the_doubt_about_the_end_outlives_truncations_and_ends_when_settled() {
+    fn uncertain_end_survives_truncation_until_settled() {
         let mut faulty = Faulty::default();
         faulty.doubt_end(10, 3);
         assert_eq!(faulty.get(10), None, "nothing that the log holds is in doubt");
@@ -323,7 +324,7 @@ mod tests {
 
     /// 256 ranges can be listed, and a repair never makes one more.
     #[test]
-    fn a_repair_that_would_divide_one_range_too_many_is_refused() {
+    fn repair_beyond_range_limit_is_rejected() {
         let mut faulty = Faulty::default();
         for n in 1..=len_u64() {
             faulty.mark(range(n * 10, n * 10 + 5, 1, 1));

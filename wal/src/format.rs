@@ -1,4 +1,4 @@
-//! What is on disk, byte by byte, as `FORMAT.md` says it: a file for each kind of record.
+//! The on-disk format specified in `FORMAT.md`, with one module per record type.
 
 pub(crate) mod batch;
 pub(crate) mod codec;

@@ -1,8 +1,9 @@
-//! Looking at a log and what lies behind it without changing them: what each file says, and what opening would
-//! make of them.
+//! Read-only inspection of a log and its archive: the contents of each file, and the result that recovery would
+//! have.
 //!
-//! What always holds: nothing is written (the log is opened through an [`Overlay`]); whether the log is
-//! whole is judged by opening it and by nothing else; what is counted here beside that is only told.
+//! Invariants:
+//! - nothing is written (the log is opened through an [`Overlay`]);
+//! - only recovery decides whether the log is intact; the other figures are informational.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -30,68 +31,65 @@ use crate::{
     recovery::Footers,
 };
 
-/// Everything that can be said of a log without using it.
+/// The result of inspecting a log.
 #[derive(Debug)]
 pub struct Inspection {
-    /// What opening the log would find, or why it would be refused.
+    /// The result that opening the log would have.
     pub contents: Result<Recovery, Error>,
-    /// The log's identity, as its manifest says; without one, as a segment says.
+    /// The log's identity from its manifest or, failing that, its vote file.
     pub identity: Option<Identity>,
-    /// How often the log has been opened, as its manifest says.
+    /// The number of times that the log has been opened, from its manifest.
     pub epoch: Option<u32>,
     /// `MANIFEST`.
     pub manifest: SlotFile,
     /// `VOTE`.
     pub vote: SlotFile,
-    /// Term and vote as `VOTE` says.
+    /// Term and vote from `VOTE`.
     pub voted: Option<HardState>,
-    /// Further places where segments are damaged, the first of them, when the log cannot be opened because the
-    /// disk cannot read it.
+    /// The first corrupt locations in segments. Filled only if a disk error prevents opening the log.
     pub places: Vec<Found>,
-    /// Every segment that is listed or there: those in use in the order of their batches, then the
-    /// others by number.
+    /// All listed or existing segments: those in use in batch order, then the others by number.
     pub segments: Vec<SegmentView>,
-    /// What lies behind the log; nothing when nobody knows whose it is.
+    /// The archive; empty if the log's identity is unknown.
     pub archive: ArchiveView,
 }
 
 /// A file of two slots.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct SlotFile {
-    /// Is there such a file?
+    /// Whether the file exists.
     pub exists: bool,
     /// Both slots.
     pub slots: [SlotState; 2],
 }
 
-/// What a slot holds.
+/// The state of a slot.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum SlotState {
     /// Nothing was ever written to it.
     #[default]
     Empty,
-    /// A state; of two, the one with the higher number counts.
+    /// A valid state. The slot with the higher sequence number is current.
     Readable {
-        /// How often the file had been written.
+        /// The file's write count.
         seq: u64,
     },
-    /// The slot fails its checksum: a write was cut short, or the disk has changed it.
+    /// The slot fails its checksum: a torn write, or corruption.
     Unreadable,
     /// A state of a later version.
     Newer,
 }
 
-/// Look at the log in `io`. This takes the lock, so that nobody changes the log meanwhile.
+/// Inspects the log in `io`, holding its lock so that it cannot change.
 ///
 /// # Errors
-/// When there is no log, it is in use or of a later version, or its directory cannot be read. Damage is
-/// no error here.
+/// If the log is missing, in use or of a newer version, or its directory is unreadable. Corruption is reported in
+/// the result.
 pub fn inspect(io: &Arc<dyn Io>) -> Result<Inspection, Error> {
     look(io, Depth::AsOpened)
 }
 
-/// Look at the log as [`inspect`] does, but read every byte of every batch, whatever the footers say, and the
-/// footers too, and all that lies behind the log.
+/// Like [`inspect`], but reads every byte of the batches, the footers and the archive.
 ///
 /// # Errors
 /// As [`inspect`].
@@ -99,15 +97,15 @@ pub fn verify(io: &Arc<dyn Io>) -> Result<Inspection, Error> {
     look(io, Depth::EveryByte)
 }
 
-/// How much is read.
+/// The amount of data to read.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Depth {
-    /// What opening reads.
+    /// Only the data that recovery reads.
     AsOpened,
     EveryByte,
 }
 
-/// Of a full segment the cache may show what the disk no longer holds.
+/// Drops cached segment pages, which could hide corruption on disk.
 fn drop_caches(io: &dyn Io) -> Result<(), Error> {
     let names = io.list().map_err(Error::io("list", &io.path("")))?;
     for name in names.iter().filter(|name| segment::id_of(name).is_some()) {
@@ -118,7 +116,7 @@ fn drop_caches(io: &dyn Io) -> Result<(), Error> {
 }
 
 fn look(io: &Arc<dyn Io>, depth: Depth) -> Result<Inspection, Error> {
-    // Opening writes to an overlay of its own; this one stays as the directory is.
+    // Recovery writes to a second overlay; this one mirrors the directory.
     let below = Overlay::over(Arc::clone(io))?;
     let manifest_slots = slots::look(&below, MANIFEST)?;
     let vote_slots = slots::look(&below, VOTE)?;
@@ -160,7 +158,7 @@ fn look(io: &Arc<dyn Io>, depth: Depth) -> Result<Inspection, Error> {
     })
 }
 
-/// Open the log on an overlay. That the log is damaged, or cannot be read, is a finding.
+/// Opens the log on an overlay. Corruption and read errors go into the inner result.
 fn open(below: &Arc<dyn Io>, footers: Footers) -> Result<Result<(Log, Recovery), Error>, Error> {
     let above: Arc<dyn Io> = Arc::new(Overlay::over(Arc::clone(below))?);
     match Log::open_with(above, Options { spare_segments: 0, ..Options::default() }, footers) {

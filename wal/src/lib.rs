@@ -1,15 +1,15 @@
-//! The storage engine: an append-only, checksummed, group-committed log on one disk.
+//! A write-ahead log (WAL): append-only, checksummed and group-committed, on one disk.
 //!
-//! An operation has a ticket. Once a ticket is called durable, it and all before it are on the disk and every
-//! later opening finds them, in order, or says that the disk has lost or changed them. Of what came
-//! after it a first part may be found, and nothing else ever: no gap, and no byte that was not written.
+//! Each operation has a ticket (a sequence number). Once a ticket is reported durable, it and all earlier ones are
+//! on disk, and every later recovery either finds them in order or reports the corruption. Of the later operations,
+//! recovery may find a prefix, but never a gap or a byte that was not written.
 //!
 //! ```text
-//! stage -> line --write--> active segment --sync--> durable       readers: memory, else segments
-//!                          | header | batch | batch | zeros ... |
+//! stage -> queue --write--> active segment --sync--> durable       readers: memory, else segments
+//!                           | header | batch | batch | zeros ... |
 //! ```
 //!
-//! What is on disk, byte by byte, and how the end of a log is judged: `FORMAT.md`.
+//! `FORMAT.md` specifies the on-disk format and the recovery rules.
 
 mod entry;
 mod error;

@@ -1,9 +1,10 @@
-//! The log's engine: one owner, no thread, no clock. In production the writer thread drives it, in tests the
-//! simulator does.
+//! The log engine. It has one owner, no thread and no clock, and is driven by the writer thread or the simulator.
 //!
-//! What always holds: a ticket counts as durable only after its batch, every batch before it and, when
-//! term or vote changed, the vote file are synced; after a failed write or sync nothing is tried again
-//! (F1); a segment is in the manifest before its first batch is written.
+//! Invariants:
+//! - a ticket is durable only after its batch, all earlier batches and, if term or vote changed, the vote file are
+//!   synced;
+//! - a failed write or sync is never retried (F1);
+//! - a segment is in the manifest before its first batch is written.
 
 pub(crate) mod anchor;
 mod damage;
@@ -46,14 +47,14 @@ use crate::{
 
 /// The lock file's name.
 const LOCK: &str = "LOCK";
-/// How many nodes can be bound: a segment start holds them all.
+/// Maximum number of node-to-store bindings. A segment start record must hold them all.
 pub const BINDINGS_MAX: usize = 256;
-/// Room kept free at the end of every segment, for the batch that says "stopped in order".
+/// Space reserved in every segment for the clean-shutdown batch.
 const CLEAN_BYTES: u64 = SECTOR_BYTES as u64;
-/// After there was no room on the disk for a spare, this much is written before the next attempt.
+/// Bytes to write before retrying a spare segment after the disk was full.
 const SPARE_RETRY_BYTES: u64 = 1024 * 1024;
 
-/// The engine.
+/// The single-threaded log engine.
 #[derive(Debug)]
 pub struct Log {
     io: Arc<dyn Io>,
@@ -62,7 +63,7 @@ pub struct Log {
     manifest_file: ManifestFile,
     manifest: Manifest,
     vote_file: VoteFile,
-    /// What the vote file says.
+    /// The contents of the vote file.
     voted: VoteState,
     active: Option<Active>,
     ready: VecDeque<Arc<Segment>>,
@@ -72,9 +73,9 @@ pub struct Log {
     dropped: VecDeque<u64>,
     /// A job is being done on another thread.
     job_is_out: bool,
-    /// Set to have the spare that is being made given up.
+    /// Set to cancel the creation of a spare.
     cancel: Arc<AtomicBool>,
-    /// Bytes to write before the next spare is asked for.
+    /// Bytes to write before the next spare is requested.
     spare_wait_bytes: u64,
     /// The state as of the newest batch written.
     written: Written,
@@ -83,8 +84,7 @@ pub struct Log {
     unlisted: Option<Unlisted>,
     durable_ticket: u64,
     encoder: Encoder,
-    /// Kept between writes for its memory: what goes into the batch being written, and where each frame of it
-    /// lies.
+    /// Reused buffers: the records of the current batch, and their frame offsets.
     taken: VecDeque<Pending>,
     offsets: Vec<u64>,
     /// Held as long as the log is open or a job is being done for it.
@@ -94,7 +94,7 @@ pub struct Log {
 #[derive(Debug)]
 struct Active {
     segment: Arc<Segment>,
-    /// Where the next batch goes.
+    /// Offset of the next batch.
     end: u64,
     /// Something was written since the last sync.
     is_dirty: bool,
@@ -109,17 +109,17 @@ impl Active {
 }
 
 impl Log {
-    /// Make a log in a directory that has none. What a crash left half-made is made anew; until this
-    /// returns, `identity` must not be used for anything.
+    /// Creates a log in a directory that has none, replacing the remains of an interrupted creation. `identity`
+    /// must not be used until this returns.
     ///
     /// # Errors
-    /// When a log is there already, the options are out of bounds, or something fails.
+    /// If a log exists or the options are invalid, or on an I/O error.
     pub fn create(io: &Arc<dyn Io>, identity: Identity, options: &Options) -> Result<(), Error> {
         Self::create_after(io, identity, options, (0, 0))
     }
 
-    /// Make a log whose first entry follows this one, of which index and term are given: everything up to there is
-    /// kept elsewhere. The log begins in that term, without a vote.
+    /// Creates a log whose first entry follows `base` (index, term); earlier entries are stored elsewhere. The log
+    /// starts in that term, without a vote.
     ///
     /// # Errors
     /// As [`Log::create`].
@@ -152,7 +152,7 @@ impl Log {
         VoteFile::create(io, &state)?;
         let first = Listed { id: 1, capacity: options.small(), epoch: 0, first_seq: 0 };
         segment::make(io, &identity, &first, &AtomicBool::new(false))?;
-        // The manifest comes last: without it there is no log, so all that it lists is durable before.
+        // Write the manifest last: it makes the log exist, so everything it lists must be durable first.
         let segments = vec![first];
         let manifest = Manifest {
             identity,
@@ -167,19 +167,18 @@ impl Log {
         io.sync_dir().map_err(Error::io("sync", &io.path("")))
     }
 
-    /// Is there a log, whole or damaged? What a crash left half-made is none.
+    /// Whether a log exists, even a damaged one. An interrupted creation does not count.
     ///
     /// # Errors
-    /// When the directory cannot be read.
+    /// If the directory cannot be read.
     pub fn exists(io: &Arc<dyn Io>) -> Result<bool, Error> {
         holds_log(&**io)
     }
 
-    /// Take the lock, read everything, cut a torn end.
+    /// Locks the directory, recovers the log and truncates a torn tail.
     ///
     /// # Errors
-    /// When there is no log, it is held by another or damaged, the options are out of bounds, or
-    /// something fails.
+    /// If the log is missing, locked or unrecoverable or the options are invalid, or on an I/O error.
     pub fn open(io: Arc<dyn Io>, options: Options) -> Result<(Self, Recovery), Error> {
         Self::open_with(io, options, Footers::Used)
     }
@@ -198,10 +197,10 @@ impl Log {
         let orphans = recovery::orphans(&*io, &ledger.manifest)?;
         let recovered = recovery::recover(&*io, &ledger, footers)?;
         let Ledger { mut manifest, vote, .. } = ledger;
-        // The mark stays until the log itself says that its end is in doubt.
+        // Keep the flag until the log itself records that its end is uncertain.
         manifest.is_rebuilt &= recovered.tail == TailVerdict::Unknown;
         manifest.epoch += 1;
-        // Where something is lost, the files go on saying what they knew until the log itself tells of the loss.
+        // After a loss, keep the old watermarks until the log itself records the loss.
         let ledger_seq = manifest.durable_seq.max(vote.durable_seq);
         if !recovered.must_rotate {
             manifest.durable_seq = recovered.replay.seq;
@@ -249,8 +248,8 @@ impl Log {
         Ok((log, recovery))
     }
 
-    /// Everything recovered now counts as durable, even if never acknowledged: all slots say so before anything is
-    /// built on it.
+    /// Treats everything recovered as durable, even if never acknowledged, and records that in all slots before any
+    /// new write.
     fn begin_run(&mut self, orphans: Vec<u64>) -> Result<(), Error> {
         self.manifest_file.store(&*self.io, &self.manifest)?;
         self.store_vote()?;
@@ -261,22 +260,21 @@ impl Log {
         Ok(())
     }
 
-    /// Put `op` in line. Tickets are dense and ascending; the first of a run may be any from 1 on. Readers
-    /// see entries from now on.
+    /// Queues `op`. Readers see its entries immediately. Tickets are consecutive; the first after opening may be
+    /// any number from 1.
     ///
     /// # Panics
-    /// When the operation cannot follow: a ticket out of order, an index that leaves a gap, a term that
-    /// goes back, a second vote in a term, an entry that is too large or fails its checksum, a repair that
-    /// [`Log::can_repair`] refuses.
+    /// If the operation is invalid: a ticket out of order, an index gap, a decreasing term, a second vote in a
+    /// term, an entry that is too large or fails its checksum, or a repair that [`Log::can_repair`] rejects.
     pub fn stage(&mut self, ticket: u64, op: Op) {
         self.shared.lock().stage(ticket, op);
     }
 
-    /// Write everything in line: one batch and one `pwrite`, unless a bound, a checkpoint or the end of a
-    /// segment divides it. A truncation and what is appended after it in one batch take effect together.
+    /// Writes all queued operations as one batch with one `pwrite`, unless a size limit, a checkpoint or the end of
+    /// a segment splits it. A truncation and later appends in the same batch are atomic.
     ///
     /// # Errors
-    /// What failed the first time; [`Error::Poisoned`] ever after.
+    /// The first I/O error, and [`Error::Poisoned`] from then on.
     pub fn write(&mut self) -> Result<(), Error> {
         self.guarded(Self::write_all)
     }
@@ -289,16 +287,16 @@ impl Log {
         self.guarded(Self::sync_all)
     }
 
-    /// May [`Op::Repair`] put this entry in the place of a lost one?
+    /// Checks that [`Op::Repair`] may replace a lost entry with this one.
     ///
     /// # Errors
-    /// When nothing is lost there, something else was, or the entry is no better.
+    /// If the index is not faulty, the term does not match, or the entry is invalid.
     pub fn can_repair(&self, entry: &Entry) -> Result<(), RepairError> {
         self.shared.lock().can_repair(entry)
     }
 
-    /// Do batches go past the page cache? If not, the file system cannot, or [`RealIo::buffered`] was asked
-    /// for: everything holds as well.
+    /// Whether batches use direct I/O. False if the file system lacks it or [`RealIo::buffered`] was used; the
+    /// guarantees are the same.
     ///
     /// [`RealIo::buffered`]: crate::RealIo::buffered
     #[must_use]
@@ -309,16 +307,16 @@ impl Log {
             .is_some_and(|segment| segment.file.write_directly(true))
     }
 
-    /// A reader.
+    /// Returns a reader for this log.
     #[must_use]
     pub fn reader(&self) -> Reader {
         Reader::new(Arc::clone(&self.shared))
     }
 
-    /// Write and sync what is in line, and say in the log that nothing is missing.
+    /// Flushes the queue and records a clean shutdown.
     ///
     /// # Errors
-    /// What failed the first time; [`Error::Poisoned`] ever after.
+    /// The first I/O error, and [`Error::Poisoned`] from then on.
     pub fn close(mut self) -> Result<(), Error> {
         self.write()?;
         self.sync()?;
@@ -338,12 +336,12 @@ impl Log {
         &self.shared
     }
 
-    /// Set it to have a spare that is being made given up.
+    /// The flag that cancels the creation of a spare.
     pub(crate) const fn cancel(&self) -> &Arc<AtomicBool> {
         &self.cancel
     }
 
-    /// Where the log is, for messages.
+    /// The log's directory, for error messages.
     pub(crate) fn path(&self) -> PathBuf {
         self.io.path("")
     }
@@ -352,7 +350,7 @@ impl Log {
         &self.options
     }
 
-    /// Run `step` unless something failed before; if it fails, nothing will run after it.
+    /// Runs `step` unless the log is poisoned, and poisons it on failure.
     fn guarded<T>(&mut self, step: impl FnOnce(&mut Self) -> Result<T, Error>) -> Result<T, Error> {
         if self.shared.lock().poisoned {
             return Err(Error::Poisoned);
@@ -364,7 +362,7 @@ impl Log {
         result
     }
 
-    /// Only what is in line now: what comes in meanwhile must not put off the sync.
+    /// Writes only the operations queued so far, so that new ones cannot delay the sync.
     fn write_all(&mut self) -> Result<(), Error> {
         let mut left = {
             let mut view = self.shared.lock();
@@ -390,7 +388,7 @@ impl Log {
         Ok(())
     }
 
-    /// Room for frames in one more batch of the active segment: none after a checkpoint.
+    /// Bytes available for frames in the active segment's next batch; 0 after a checkpoint.
     fn room(&self) -> usize {
         let is_open = |active: &&Active| self.unlisted.is_none() && !active.gathered.is_over;
         let Some(active) = self.active.as_ref().filter(is_open) else { return 0 };
@@ -450,7 +448,7 @@ impl Log {
         Ok(())
     }
 
-    /// Have a spare with room for a frame of this size.
+    /// Ensures that the next spare can hold a frame of this size.
     fn prepare_spare(&mut self, frame_bytes: usize) -> Result<(), Error> {
         let needed =
             DATA_OFFSET + len_u64(START_BYTES_MAX + batch_bytes(frame_bytes)) + CLEAN_BYTES;
@@ -459,7 +457,7 @@ impl Log {
                 let path = self.io.path(MANIFEST.name);
                 return Err(Error::TooManySegments { path, limit: SEGMENTS_MAX });
             }
-            // The log cannot go on without this segment, so stopping does not cancel it.
+            // The log cannot continue without this segment, so shutdown does not cancel it.
             let cancel = Arc::default();
             let Spare { listed, made } =
                 SpareJob { cancel, ..self.spare_job(self.options.small()) }.run();
@@ -471,10 +469,9 @@ impl Log {
         Ok(())
     }
 
-    /// Go on in a fresh segment that has room for a frame of this size.
+    /// Switches to a new segment that can hold a frame of this size.
     fn rotate(&mut self, frame_bytes: usize) -> Result<(), Error> {
-        // The old segment is durable before anything is in the new one, so that a segment in use proves all before
-        // it.
+        // Sync the old segment first, so that a segment in use proves that all earlier ones are durable.
         self.sync_active()?;
         self.prepare_spare(frame_bytes)?;
         let segment = self.ready.pop_front().expect("a spare is ready");
@@ -487,8 +484,7 @@ impl Log {
         self.active = Some(Active::new(segment, DATA_OFFSET, gathered));
         let records = self.written.start_records();
         self.write_batch(BatchKind::SegmentStart, &records)?;
-        // Nothing follows the first batch before that is durable: recovery looks no further into an unused
-        // segment.
+        // Sync the first batch before writing more: recovery does not scan further into an unused segment.
         self.sync_active()?;
         self.unsealed.extend(full.map(Arc::new));
         let begun = self.active.as_ref().map(|active| Arc::clone(&active.segment));
@@ -520,20 +516,20 @@ impl Log {
     }
 
     fn write_clean(&mut self) -> Result<(), Error> {
-        // Without room for the closing batch, the next opening only has more to read.
+        // Without space for the closing batch, the next recovery just has more to read.
         let has_room = self
             .active
             .as_ref()
             .is_some_and(|active| active.end + CLEAN_BYTES <= active.segment.data_end)
             && self.unlisted.is_none();
         while let Some(job) = self.unsealed.front() {
-            // The other thread may be writing the same footer: the same bytes, to the same places.
+            // The other thread may be writing the same footer, with the same bytes at the same offsets.
             let (id, sealed) = (job.segment.id, job.run()?);
             self.seal(id, sealed);
         }
         if has_room {
             self.write_batch(BatchKind::Clean, &[])?;
-            // The last footer is believed only together with the closing batch, so one sync does for both.
+            // The last footer is trusted only together with the closing batch, so one sync covers both.
             let job = self.active.as_ref().map(|active| self.footer_job(active));
             job.map_or(Ok(()), |job| job.write().map(drop))?;
             self.sync_active()?;

@@ -1,5 +1,5 @@
-//! Every bound of the log, with its unit, default and limits. None of them shapes the bytes on disk:
-//! a log may be opened with other options than it was made with.
+//! The log's limits, with units, defaults and ranges. They do not affect the on-disk format, so they may change
+//! between opens.
 
 use crate::{
     Error,
@@ -13,19 +13,18 @@ use crate::{
 const KIB: usize = 1024;
 const MIB: usize = 1024 * KIB;
 
-/// The smallest segment: header, the largest segment start, and some room for entries.
+/// Minimum segment size: the header, the largest segment start and some entries.
 pub const SEGMENT_BYTES_MIN: u64 = 64 * 1024;
-/// The largest: offsets inside a segment are 32 bits wide.
+/// Maximum segment size, so that offsets fit in 32 bits.
 pub const SEGMENT_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 
-/// How a log is kept.
+/// The log's configuration.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Options {
     /// Size of a segment file in bytes; a multiple of 4 KiB from 64 KiB to 1 GiB. Default 64 MiB.
     pub segment_bytes: u64,
-    /// Size in bytes of a segment that is made while someone waits for it: the first of a fresh log, and
-    /// one that is needed before a spare is ready. A multiple of 4 KiB, at least 64 KiB, and taken as
-    /// `segment_bytes` when that is less. Default 1 MiB.
+    /// Size in bytes of a segment created on the commit path: the first of a new log, or one needed when no spare
+    /// is ready. A multiple of 4 KiB, at least 64 KiB, and capped at `segment_bytes`. Default 1 MiB.
     pub small_segment_bytes: u64,
     /// Zeroed segments kept ready; 0 to 8. With 0 each rotation makes its own. Default 2.
     pub spare_segments: usize,
@@ -35,11 +34,10 @@ pub struct Options {
     /// Entries and records put into one batch, in bytes, at most; one entry may exceed it. From 4 KiB to
     /// 64 MiB. Default 4 MiB.
     pub batch_bytes_max: usize,
-    /// Bytes that wait for the writer thread before it answers `Busy`; one operation is always taken by
-    /// an empty queue. At least 4 KiB. Default 32 MiB.
+    /// Queued bytes above which the writer returns `Busy`. An empty queue always accepts one operation. At least 4
+    /// KiB. Default 32 MiB.
     pub queue_bytes_max: usize,
-    /// Bytes of the newest entries kept in memory for readers, at most, not counting what is not yet
-    /// written. Default 32 MiB.
+    /// Maximum bytes of recent entries cached for readers, excluding unwritten ones. Default 32 MiB.
     pub tail_cache_bytes: usize,
 }
 
@@ -63,7 +61,7 @@ impl Options {
         self.small_segment_bytes.min(self.segment_bytes)
     }
 
-    /// Are all within their bounds?
+    /// Validates all options.
     pub(crate) fn check(&self) -> Result<(), Error> {
         let whole = |bytes: u64| bytes.is_multiple_of(4096);
         let segments = SEGMENT_BYTES_MIN..=SEGMENT_BYTES_MAX;

@@ -1,7 +1,8 @@
-//! Reading entries, from any thread: the newest from memory, older ones from the segment files.
+//! Reads entries on any thread: recent ones from memory, older ones from segment files.
 //!
-//! What always holds: what comes from disk has passed its checksum (F19); the entries of one
-//! answer are of one history, the one in force when the read began.
+//! Invariants:
+//! - data from disk has passed its checksum (F19);
+//! - a read returns entries from the log as it was when the read began.
 
 pub(crate) mod fetch;
 pub(crate) mod held;
@@ -22,12 +23,12 @@ pub struct Reader {
     shared: Arc<Shared>,
 }
 
-/// How much there is of a log.
+/// Log statistics.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Stats {
     /// Segments in use.
     pub segments: usize,
-    /// Segments made ahead.
+    /// Preallocated segments.
     pub spare_segments: usize,
     /// Entries that the log holds and cannot read.
     pub faulty_entries: u64,
@@ -42,12 +43,12 @@ impl Reader {
         &self.shared
     }
 
-    /// The entries from `first` up to `last`, dense; at most `bytes_max` bytes (32 for each entry, and
-    /// its payload), but at least one if `first` exists. None when it does not, or not any more.
+    /// Reads consecutive entries in `first..=last`: at most `bytes_max` bytes (32 per entry plus its payload), but
+    /// at least one entry. Empty if `first` does not exist.
     ///
     /// # Errors
-    /// [`Error::Purged`] when the first one was dropped, and [`Error::Faulty`] when it is damaged: it was
-    /// found so before, or is now. Otherwise when an entry cannot be read, or the log is poisoned.
+    /// [`Error::Purged`] if `first` was purged, and [`Error::Faulty`] if it is corrupt. Also fails on an I/O error
+    /// or if the log is poisoned.
     pub fn read(&self, first: u64, last: u64, bytes_max: usize) -> Result<Vec<Entry>, Error> {
         let Plan { on_disk, in_memory } = {
             let view = self.shared.lock();
@@ -73,7 +74,7 @@ impl Reader {
                     if entries.is_empty() {
                         return Err(faulty.unwrap_or(Error::Damaged { path, offset, damage }));
                     }
-                    // The entries before the damaged one can be had; reading on from there tells of the damage.
+                    // Return the entries before the damaged one; the next read reports the error.
                     return Ok(entries);
                 }
                 Err(error) => return Err(error),
@@ -90,24 +91,23 @@ impl Reader {
         Ok(entries)
     }
 
-    /// Remember that the entry after the first `done` of a piece is damaged.
+    /// Marks the entry after the first `done` of `piece` as faulty.
     fn mark(&self, piece: &Piece, done: usize) -> Option<Error> {
         let index = piece.first() + len_u64(done);
         let range = self.shared.lock().found_faulty(index, piece)?;
         Some(Error::Faulty { index, range })
     }
 
-    /// What the log holds and cannot read, ascending; [`FaultyKind::EndUnknown`](crate::FaultyKind) comes
-    /// last.
+    /// The faulty ranges, ascending; [`FaultyKind::EndUnknown`](crate::FaultyKind) comes last.
     #[must_use]
     pub fn faulty(&self) -> Vec<FaultyRange> {
         self.shared.lock().terms.faulty.list()
     }
 
-    /// May [`Op::Repair`](crate::Op::Repair) put this entry in the place of a lost one?
+    /// Checks that [`Op::Repair`](crate::Op::Repair) may replace a lost entry with this one.
     ///
     /// # Errors
-    /// When nothing is lost there, something else was, or the entry is no better.
+    /// If the index is not faulty, the term does not match, or the entry is invalid.
     pub fn can_repair(&self, entry: &Entry) -> Result<(), RepairError> {
         self.shared.lock().can_repair(entry)
     }
@@ -120,14 +120,14 @@ impl Reader {
         Ok(self.read(index, index, 0)?.pop())
     }
 
-    /// The term of the entry at `index`, also of the last one that was dropped; 0 at index 0, none before
-    /// that, beyond the end and when the entry is faulty and its term not known.
+    /// The term of the entry at `index`, including the last purged one; 0 at index 0. `None` for earlier purged
+    /// entries, past the end, or for a faulty entry of unknown term.
     #[must_use]
     pub fn term_of(&self, index: u64) -> Option<u64> {
         self.shared.lock().terms.term_of(index)
     }
 
-    /// How much there is of the log.
+    /// Returns the log's statistics.
     #[must_use]
     pub fn stats(&self) -> Stats {
         let view = self.shared.lock();

@@ -1,11 +1,15 @@
-//! Opening a log: read every batch, judge every place, cut what was never acknowledged.
+//! Crash recovery: reads every batch, classifies any damage and truncates a torn tail.
 //!
-//! What always holds: nothing is changed before everything was read and judged; what is cut was never
-//! acknowledged (F16), and where anything is damaged nothing is cut; what is lost is faulty,
-//! and all around it reads; a loss without a bound stops with an error and leaves every byte as it is;
-//! a crash at any step leaves a log that opens to the same contents. It needs no free space (F20), unless
-//! a file of 8 or 128 KiB is gone. A vote is never made up (F17).
-//! How each place is judged: `verdict`.
+//! Invariants:
+//! - nothing is changed until everything has been read and classified;
+//! - only unacknowledged data is truncated (F16), and nothing is if there is corruption;
+//! - lost entries are marked faulty, and the others stay readable;
+//! - a loss of unknown extent fails recovery and changes nothing;
+//! - a crash at any step leaves a log that recovers to the same contents;
+//! - no free space is needed (F20), unless `VOTE` (8 KiB) or `MANIFEST` (128 KiB) is missing;
+//! - a vote is never invented (F17).
+//!
+//! The classification rules are in `verdict`.
 
 mod fast;
 mod ledger;
@@ -45,41 +49,41 @@ use crate::{
     view::may_follow,
 };
 
-/// What was found at the end of the log.
+/// The state of the log's tail at recovery.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum TailVerdict {
-    /// Stopped in order: nothing can be missing.
+    /// Clean shutdown: nothing can be missing.
     Stopped,
     /// A crash, with nothing written beyond the last batch.
     CleanEnd,
-    /// A crash in the middle of a write that was never acknowledged: cut off.
+    /// A crash during an unacknowledged write, which was truncated.
     Torn {
-        /// Bytes that were zeroed, in whole sectors; none when something else is damaged.
+        /// Bytes zeroed, in whole sectors; 0 if there is corruption elsewhere.
         cut_bytes: u64,
     },
-    /// There may have been more.
+    /// Entries may have been lost from the end.
     Unknown,
 }
 
-/// A damaged place, found on the way.
+/// A corrupt location.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Found {
-    /// Which file.
+    /// The file.
     pub path: PathBuf,
-    /// Where in it.
+    /// The byte offset.
     pub offset: u64,
-    /// What was found.
+    /// The kind of corruption.
     pub damage: Damage,
 }
 
-/// What the log holds, found when it was opened.
+/// The log's contents at recovery.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Recovery {
     /// The log's identity. The caller compares it with its configuration.
     pub identity: Identity,
     /// Term and vote.
     pub hard_state: HardState,
-    /// Node number to disk.
+    /// Node id to store id.
     pub bindings: BTreeMap<u64, u128>,
     /// The first index that the log can hold: the one after the base.
     pub first_index: u64,
@@ -87,37 +91,35 @@ pub struct Recovery {
     pub base: (u64, u64),
     /// Index and term of the last entry; those of the base when there is none.
     pub last: (u64, u64),
-    /// Where each term begins: (first index, term), ascending; the first is the base, if there is one.
+    /// The (first index, term) of each term, ascending, starting with the base if any.
     pub term_runs: Vec<(u64, u64)>,
     /// Every configuration entry in the log, and so above the base, ascending.
     pub configs: Vec<Entry>,
-    /// What the log holds and cannot read, ascending; [`FaultyKind::EndUnknown`](crate::FaultyKind) comes
-    /// last.
+    /// The faulty ranges, ascending; [`FaultyKind::EndUnknown`](crate::FaultyKind) comes last.
     pub faulty: Vec<FaultyRange>,
-    /// Where the damage is, the first places of it; damage that took nothing away is listed too.
+    /// The first corrupt locations, including those where no data was lost.
     pub found: Vec<Found>,
-    /// `MANIFEST` or `VOTE`, with what was wrong with it: the file said nothing, so it was written again from what
-    /// all the rest says.
+    /// `MANIFEST` or `VOTE`, if it was unusable and was rebuilt from the other files.
     pub rebuilt: Vec<Found>,
-    /// How the log ended.
+    /// The state of the tail.
     pub tail: TailVerdict,
-    /// How often this log has been opened, this time included.
+    /// The number of times that this log has been opened, including this one.
     pub epoch: u32,
-    /// Bytes read by this opening.
+    /// Bytes read by recovery.
     pub scanned_bytes: u64,
 }
 
 impl Recovery {
-    /// Can everything be read that the log is to hold?
+    /// Whether the log has no faulty ranges.
     #[must_use]
     pub const fn is_whole(&self) -> bool {
         self.faulty.is_empty()
     }
 
-    /// [`Error::Damaged`] unless the log is whole, for callers that can do nothing about damage.
+    /// Fails unless the log is intact, for callers that cannot repair it.
     ///
     /// # Errors
-    /// When it is not whole.
+    /// [`Error::Damaged`] or [`Error::Faulty`] if it has a faulty range.
     pub fn check_whole(&self) -> Result<(), Error> {
         match self.found.first() {
             _ if self.is_whole() => Ok(()),
@@ -132,7 +134,7 @@ impl Recovery {
     }
 }
 
-/// What recovery hands to the log.
+/// The internal state that recovery passes to the log.
 #[derive(Debug)]
 pub(crate) struct Recovered {
     pub(crate) replay: Replay,
@@ -152,27 +154,27 @@ pub(crate) struct Recovered {
     pub(crate) rebuilt: Vec<Found>,
     /// The next batch goes to a fresh segment (F20).
     pub(crate) must_rotate: bool,
-    /// Unused segments that hold something: they are not to be used, nor looked at once the doubt is listed.
+    /// Unused segments that contain data. They are never used, and are ignored once the uncertain end is recorded.
     pub(crate) set_aside: Vec<u64>,
 }
 
-/// How an opening uses seal footers.
+/// Selects whether recovery uses seal footers.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Footers {
-    /// A footer stands for its segment where it can be believed.
+    /// A valid footer replaces the scan of its segment.
     Used,
     /// Every batch is read.
     Ignored,
 }
 
-/// Read, judge, cut.
+/// Scans the log, classifies any damage and truncates a torn tail.
 pub(crate) fn recover(io: &dyn Io, ledger: &Ledger, footers: Footers) -> Result<Recovered, Error> {
     let Ledger { manifest, vote, .. } = ledger;
     let ledger_seq = vote.durable_seq.max(manifest.durable_seq);
     let mut scan = Scan::open(io, manifest, ledger_seq)?;
     scan.walk(footers)?;
     if scan.replay.seq >= SEQ_END / 2 || manifest.epoch == u32::MAX {
-        // No log lives long enough to reach this number, so it is damage; and there must be room to go on.
+        // No log lives long enough to reach this number, so it is corruption; the counters also need headroom.
         let (path, damage) = (io.path(MANIFEST.name), Damage::OutOfSequence);
         return Err(Error::Damaged { path, offset: 0, damage });
     }
@@ -192,13 +194,13 @@ pub(crate) fn recover(io: &dyn Io, ledger: &Ledger, footers: Footers) -> Result<
     if may_lack_vote && may_follow(scan.replay.hard_state, vote.hard_state) {
         scan.replay.hard_state = vote.hard_state;
     }
-    // The vote file is written after the log, so it knows nothing newer; and no entry is of a term that the log
-    // never saw.
+    // The vote file is written after the log, so it cannot be newer; and no entry has a term above the hard
+    // state's.
     let is_behind = may_lack_vote && scan.replay.hard_state.term < scan.replay.terms.last.1;
     if is_behind || !may_follow(vote.hard_state, scan.replay.hard_state) {
         return damaged(Damage::LostTail);
     }
-    // Where anything is damaged, nothing is cut.
+    // Truncate nothing if there is any corruption.
     let is_cut = !scan.cuts.is_empty();
     let cuts = if scan.found.is_empty() { std::mem::take(&mut scan.cuts) } else { Vec::new() };
     for cut in &cuts {
@@ -212,7 +214,7 @@ pub(crate) fn recover(io: &dyn Io, ledger: &Ledger, footers: Footers) -> Result<
     };
     let (ready, set_aside) = scan.unused();
     let lists_more = !scan.found.is_empty() && !scan.replay.terms.faulty.is_empty();
-    // Bytes that are not cut must not be written over either.
+    // Bytes that were not truncated must not be overwritten either.
     let must_rotate =
         lists_more || (!scan.found.is_empty() && (is_cut || scan.is_active_damaged()));
     let used = scan.used_segments();
@@ -238,8 +240,8 @@ pub(crate) fn recover(io: &dyn Io, ledger: &Ledger, footers: Footers) -> Result<
     })
 }
 
-/// Files that look like segments and that the manifest does not list: left by a crash while one was
-/// being made. One with a batch in it is none of these, and the manifest is wrong.
+/// Finds unlisted segment files, left by a crash during their creation. One that contains a batch is an error,
+/// because the manifest must be wrong.
 pub(crate) fn orphans(io: &dyn Io, manifest: &Manifest) -> Result<Vec<u64>, Error> {
     let listed: BTreeSet<u64> = manifest.segments.iter().map(|segment| segment.id).collect();
     let names = io.list().map_err(Error::io("list", &io.path("")))?;
@@ -256,8 +258,8 @@ pub(crate) fn orphans(io: &dyn Io, manifest: &Manifest) -> Result<Vec<u64>, Erro
     Ok(orphans)
 }
 
-/// A batch in a segment that no manifest lists, as the error that it is. What begins like one counts: the
-/// file's own header may have rotted too, and what a crash leaves of a file being made is none.
+/// Returns an error value if this unlisted segment contains a batch. The batch magic is enough: the segment header
+/// may be corrupt too, and an interrupted creation never leaves that magic.
 pub(crate) fn unlisted_batch(io: &dyn Io, id: u64) -> Result<Option<Error>, Error> {
     let segment = Segment::open_any(io, id)?;
     let mut found = None;
@@ -273,7 +275,7 @@ pub(crate) fn unlisted_batch(io: &dyn Io, id: u64) -> Result<Option<Error>, Erro
 impl Cut {
     fn apply(&self) -> Result<(), Error> {
         let Self { segment, from, to } = self;
-        let failed = Error::io("cut the torn end of", &segment.path);
+        let failed = Error::io("truncate the torn tail of", &segment.path);
         segment.file.write_at(&vec![0; to_usize(to - from)], *from).map_err(&failed)?;
         segment.file.sync_data().map_err(&failed)
     }

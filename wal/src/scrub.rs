@@ -1,15 +1,18 @@
-//! Reading again what was written long ago, so that damage is found while it can be mended.
+//! Log scrubbing: rereads sealed segments to find corruption while it can still be repaired.
 //!
 //! ```text
-//! pass: | sealed | sealed | ... | sealed | active |        the active one is left to its writer
+//! pass: | sealed | sealed | ... | sealed | active |        the active segment is skipped
 //!         step step step ...
 //! ```
 //!
-//! What always holds: a step reads about as much as it was allowed, and the next goes on there; it reads by
-//! `pread` and past the cache, which may still hold what has rotted on the disk, and a disk error is an answer and
-//! not the end of the process (F6); it holds no lock while it reads, and writes nothing; what damage took is
-//! faulty from then on, and what lies around it reads; the scrub has no clock, so its caller sets the pace; it
-//! keeps one batch and a bounded list in memory.
+//! Invariants:
+//! - a step reads about its byte budget, and the next one resumes there;
+//! - reads use `pread` and bypass the cache, which could hide corruption, so a disk error does not kill the process
+//!   (F6);
+//! - no lock is held while reading, and nothing is written;
+//! - lost entries are marked faulty, and the others stay readable;
+//! - there is no clock: the caller controls the rate;
+//! - memory use is one batch and a limited list.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -27,47 +30,46 @@ use crate::{
     view::Shared,
 };
 
-/// Findings that are remembered, so that each is told once; beyond this number none is told.
+/// Maximum number of findings. Each is reported once, and further ones are not reported.
 pub const FINDINGS_MAX: usize = 4096;
 /// Bytes read at a time; a longer batch is read whole.
 const READ_BYTES: u64 = 128 * 1024;
 const SECTOR: u64 = SECTOR_BYTES as u64;
 
-/// A walk through all sealed segments of a log, over and over.
+/// Scrubber that loops over all sealed segments of a log.
 #[derive(Debug)]
 pub struct Scrub {
     shared: Arc<Shared>,
-    /// Which of the segments in use is next, counted with those dropped since the log was opened.
+    /// Position of the next segment, counting those purged since the log was opened.
     number: usize,
     /// A segment was begun in this pass.
     is_begun: bool,
     place: Option<Place>,
-    /// Segment and offset of every finding that was told.
+    /// Segment and offset of every reported finding.
     told: BTreeSet<(u64, u64)>,
 }
 
-/// What one step did.
+/// The result of one scrub step.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ScrubStep {
     /// Bytes read; 0 when no segment is sealed.
     pub read_bytes: u64,
-    /// What was found and not told before.
+    /// New findings.
     pub findings: Vec<Finding>,
-    /// Some of the bytes may have come from the cache and not from the disk: the file system lets nobody past its
-    /// cache.
+    /// Some bytes may have come from the page cache, because the file system lacks direct I/O.
     pub is_cached: bool,
     /// The last sealed segment was read to its end; the next step begins at the first.
     pub is_pass_over: bool,
 }
 
-/// A faulty place.
+/// A corrupt location.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Finding {
-    /// Which file.
+    /// The file.
     pub path: PathBuf,
-    /// Where in it.
+    /// The byte offset.
     pub offset: u64,
-    /// What is wrong there.
+    /// The kind of corruption.
     pub damage: Damage,
     /// The first and the last entry that the log lost there, if it lost any: they are
     /// [faulty](Reader::faulty) from now on.
@@ -86,7 +88,7 @@ impl fmt::Display for Finding {
 }
 
 impl Scrub {
-    /// A scrub of the log that this reader reads, from its first segment on.
+    /// Creates a scrubber for this reader's log, starting at the first segment.
     #[must_use]
     pub fn new(reader: &Reader) -> Self {
         let shared = Arc::clone(reader.shared());
@@ -114,7 +116,7 @@ impl Scrub {
         ScrubStep { read_bytes, findings, is_cached, is_pass_over }
     }
 
-    /// Mark as lost what the damage took, and give the finding if it is new.
+    /// Marks the affected entries as lost, and returns the finding if it is new.
     fn take_in(&mut self, found: Found) -> Option<Finding> {
         let Found { segment, offset, damage, entries } = found;
         if self.told.len() >= FINDINGS_MAX || !self.told.insert((segment.id, offset)) {
@@ -144,8 +146,8 @@ impl Scrub {
     }
 }
 
-/// Everything that is wrong with a segment in use, and where; `next_seq` is the first batch of the next one.
-/// Without a next one nobody knows where this one should end, and only what the disk cannot read is found.
+/// Finds all corruption in a segment. `next_seq` is the next segment's first batch; without it the end is unknown,
+/// and only media errors are found.
 pub(crate) fn walk(segment: &Arc<Segment>, next_seq: Option<u64>) -> Vec<(u64, Damage)> {
     let mut seen = Seen::default();
     let mut place = Some(Place::first_of(Arc::clone(segment), next_seq));
@@ -156,7 +158,7 @@ pub(crate) fn walk(segment: &Arc<Segment>, next_seq: Option<u64>) -> Vec<(u64, D
     found.filter(|(_, damage)| next_seq.is_some() || *damage == Damage::Unreadable).collect()
 }
 
-/// What one step saw.
+/// Observations during one step.
 #[derive(Debug, Default)]
 struct Seen {
     read_bytes: u64,
@@ -165,7 +167,7 @@ struct Seen {
 }
 
 impl Seen {
-    /// Attempts count as read, so that a disk that answers errors does not make a step endless.
+    /// Failed reads count against the budget, so that a failing disk cannot make a step endless.
     fn read(&mut self, segment: &Segment, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.read_bytes = self.read_bytes.saturating_add(len_u64(buffer.len()));
         self.is_cached |= !segment.file.read_from_disk(buffer, offset)?;
@@ -178,20 +180,20 @@ struct Found {
     segment: Arc<Segment>,
     offset: u64,
     damage: Damage,
-    /// Entries that may have been there, ascending; some may not be in force, or lie in another segment.
+    /// Possibly affected entries, ascending. Some may be truncated or stored in another segment.
     entries: Vec<(u64, u64)>,
 }
 
-/// Where in a segment the walk stands.
+/// The scrub's position in a segment.
 #[derive(Debug)]
 struct Place {
     segment: Arc<Segment>,
-    /// The first batch of the next segment, which tells where this one ends.
+    /// The first batch of the next segment, which determines where this one ends.
     next_seq: Option<u64>,
     offset: u64,
     /// The last batch with a good header.
     before: Option<Before>,
-    /// Where the next batch was expected and not found.
+    /// The offset of an expected batch that was not found.
     gap: Option<(u64, Damage)>,
     window: Window,
 }
@@ -209,7 +211,7 @@ impl Place {
         Self { segment, next_seq, offset, before: None, gap: None, window }
     }
 
-    /// One batch further, or one sector where there is none; nothing is left at the segment's end.
+    /// Advances by one batch, or one sector if there is none. Returns `None` at the segment's end.
     fn advance(mut self, seen: &mut Seen) -> Option<Self> {
         if self.is_over() {
             self.end(seen);
@@ -229,7 +231,7 @@ impl Place {
         Some(self)
     }
 
-    /// Everything that belongs here was read, or there is nowhere left to look.
+    /// Whether all expected batches were read or the data area is exhausted.
     fn is_over(&self) -> bool {
         let last_seq = self.before.map(|before| before.seq);
         let is_last = self
@@ -275,8 +277,7 @@ impl Place {
         self.offset = self.offset.saturating_add(header.batch_bytes());
     }
 
-    /// What is wrong with the body of the batch that begins here, and the entries lost with it: an entry whose own
-    /// checksum holds can still be read.
+    /// Returns the damage in this batch's body and the lost entries. Entries with a valid checksum are not lost.
     fn body_fault(
         &mut self,
         header: &Header,
@@ -298,14 +299,14 @@ impl Place {
         Some((damage, lost(header, &salvage(frames, seed, offset))))
     }
 
-    /// The segment ends here: is that all it should hold?
+    /// Checks for missing batches at the end of the segment.
     fn end(&mut self, seen: &mut Seen) {
         let last_seq = self.before.map(|before| before.seq);
         let is_all = match (self.next_seq, last_seq) {
             (Some(next), Some(last)) => last.saturating_add(1) == next,
             (Some(_), None) => false,
-            // Without a next segment nobody knows how much should be here; if the next one is unreadable, its own
-            // check tells.
+            // Without a next segment, the expected length is unknown. An unreadable next segment is reported by its
+            // own check.
             (None, _) => self.gap.is_none_or(|gap| gap.1 != Damage::Unreadable),
         };
         if let Some((offset, damage)) = self.gap.take().filter(|_| !is_all) {
@@ -316,7 +317,7 @@ impl Place {
         }
     }
 
-    /// Does the footer say what was read?
+    /// Whether the footer matches the batches.
     fn footer_holds(&self, seen: &mut Seen) -> bool {
         let (_, summary) = footer::look(&self.segment, |offset, len| {
             let mut bytes = vec![0; len];
@@ -329,7 +330,7 @@ impl Place {
         })
     }
 
-    /// Batches are missing up to the one that decides the entry after `last`.
+    /// Reports missing batches, which held entries up to `last`.
     fn report(&mut self, offset: u64, damage: Damage, last: u64, seen: &mut Seen) {
         let first = self.before.map_or(1, |before| before.last_index.saturating_add(1));
         let entries = (first <= last).then_some((first, last));
@@ -419,7 +420,7 @@ mod tests {
     use crate::{Entry, EntryKind, Identity, Io, Log, Op, Options, RealIo};
 
     #[test]
-    fn beyond_the_bound_nothing_more_is_told_or_kept() {
+    fn findings_beyond_the_limit_are_dropped() {
         let dir = tempdir().unwrap();
         let io: Arc<dyn Io> = Arc::new(RealIo::new(dir.path()).unwrap());
         let options = Options { spare_segments: 0, ..Options::default() };

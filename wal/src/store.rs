@@ -1,8 +1,8 @@
-//! Every entry that somebody can still read, wherever it lies.
+//! Reads live entries from either the log or the archive.
 
 use crate::{Archive, Entry, Error, Reader};
 
-/// The log together with the archive of what was moved behind it.
+/// The log together with its archive.
 #[derive(Clone, Debug)]
 pub struct Store {
     /// Checkpoints and history.
@@ -12,10 +12,10 @@ pub struct Store {
 }
 
 impl Store {
-    /// The entries at these indexes, which ascend. What is erased, or above the end, is left out.
+    /// Reads the entries at the given ascending indexes, skipping those that are erased or past the end.
     ///
     /// # Errors
-    /// One of them is damaged, or the system refuses.
+    /// If one is corrupt, or on an I/O error.
     pub fn pick(&self, indexes: &[u64]) -> Result<Vec<Entry>, Error> {
         let behind = indexes.partition_point(|index| *index <= self.archive.upto());
         let (behind, in_log) = indexes.split_at(behind);

@@ -1,9 +1,11 @@
-//! The log as its owner and its readers see it together, in memory: what is in line, the newest
-//! entries, and where each older one lies.
+//! The in-memory state shared by the writer and readers: the queue, the tail cache and the positions of older
+//! entries.
 //!
-//! What always holds: an entry that is not yet written is in the tail; a position is used
-//! only below the tail, where it is that of the entry now in force; what is read under one lock is one
-//! history. The lock is held for memory work only, never for I/O.
+//! Invariants:
+//! - every unwritten entry is in the tail;
+//! - positions are used only below the tail, where they refer to current entries;
+//! - everything read under one lock is consistent;
+//! - the lock is never held during I/O.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -41,28 +43,28 @@ impl Shared {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, View> {
-        // A panic under the lock is a broken assertion in a caller's thread, before anything changed.
+        // A panic under the lock is a caller's failed assertion, raised before any change.
         self.view.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Let go of the lock until `changed` is signalled (or for no reason).
+    /// Releases the lock until `changed` is signalled. May wake spuriously.
     pub(crate) fn wait<'a>(&self, view: MutexGuard<'a, View>) -> MutexGuard<'a, View> {
         self.changed.wait(view).unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// May `new` follow `old`? A term never goes back, and a vote is given once in a term.
+/// Whether `new` may follow `old`: terms never decrease, and there is one vote per term.
 pub(crate) fn may_follow(old: HardState, new: HardState) -> bool {
     new.term > old.term
         || (new.term == old.term && (old.voted_for.is_none() || new.voted_for == old.voted_for))
 }
 
-/// An operation in line to be written.
+/// A queued operation.
 #[derive(Debug)]
 pub(crate) struct Pending {
     /// The newest ticket that is complete once this is written.
     pub(crate) ticket: u64,
-    /// What to write; none for an operation that writes nothing.
+    /// The record to write, if any.
     pub(crate) record: Option<Record>,
 }
 
@@ -79,11 +81,11 @@ impl Pending {
 #[derive(Debug)]
 struct Cached {
     entry: Entry,
-    /// The entry's place in the line.
+    /// The entry's sequence number in the queue.
     number: u64,
 }
 
-/// The bounds that the view keeps.
+/// The view's size limits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ViewBounds {
     tail_cache_bytes: usize,
@@ -97,14 +99,14 @@ impl ViewBounds {
     }
 }
 
-/// What owner and readers share.
+/// The state shared by the writer and readers.
 #[derive(Debug)]
 pub(crate) struct View {
     /// A write or sync failed: nothing can be trusted any more.
     pub(crate) poisoned: bool,
-    /// The first failure, for those who wait.
+    /// The first failure, which is returned to waiters.
     failure: Option<Error>,
-    /// What the writer thread is told beside the line of operations.
+    /// Control state for the writer thread.
     pub(crate) signals: Signals,
     pub(crate) terms: Terms,
     bounds: ViewBounds,
@@ -112,29 +114,29 @@ pub(crate) struct View {
     pub(crate) positions: Positions,
     /// The segments in use, in the order of their batches. All but the last are full.
     pub(crate) used: Vec<Arc<Segment>>,
-    /// How many segments were in use before these, and are dropped.
+    /// Number of segments purged since the log was opened.
     pub(crate) dropped: usize,
-    /// How many segments are made ahead.
+    /// Number of spare segments.
     pub(crate) spares: usize,
     tail: VecDeque<Cached>,
     tail_bytes: usize,
-    /// Entries that readers found faulty, of which the writer has not been told.
+    /// Faulty entries found by readers and not yet passed to the writer.
     found: Faulty,
     /// Repaired entries that are not yet written.
     repairs: BTreeMap<u64, Cached>,
     pending: VecDeque<Pending>,
     pending_bytes: usize,
-    /// How many checkpoints are in line.
+    /// Number of queued checkpoints.
     pending_checkpoints: usize,
     last_ticket: u64,
-    /// How many rounds of writing have begun, wrapping.
+    /// Number of write rounds started, wrapping.
     round: u32,
-    /// How many records were ever put in line, and how many were written.
+    /// Total records queued and written.
     staged: u64,
     written: u64,
 }
 
-/// Where to find a range of entries: first on disk, then in memory.
+/// The locations of a range of entries: first on disk, then in memory.
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
     pub(crate) on_disk: Vec<Piece>,
@@ -173,7 +175,7 @@ impl View {
         }
     }
 
-    /// Put `op` in line; readers see it from now on.
+    /// Queues `op`. Readers see it immediately.
     pub(crate) fn stage(&mut self, ticket: u64, op: Op) {
         if !matches!(op, Op::Append(_)) {
             self.take_ticket(ticket);
@@ -181,7 +183,7 @@ impl View {
         match op {
             Op::Append(entries) => self.stage_entries(ticket, entries.into_iter()),
             Op::TruncateAfter(index) => {
-                assert!(index >= self.terms.base.0, "what was dropped is not truncated");
+                assert!(index >= self.terms.base.0, "purged entries cannot be truncated");
                 self.terms.truncate_after(index);
                 self.found.truncate_after(index);
                 self.repairs.split_off(&index.saturating_add(1));
@@ -242,7 +244,7 @@ impl View {
         }
     }
 
-    /// Count on to this ticket; returns the one before.
+    /// Advances to this ticket and returns the previous one.
     fn take_ticket(&mut self, ticket: u64) -> u64 {
         let before = self.last_ticket;
         assert!(ticket > 0, "tickets count from 1");
@@ -251,7 +253,7 @@ impl View {
         before
     }
 
-    /// Is this entry still lost? Not when it was dropped since, or when the log can read one of this term.
+    /// Whether this entry is still lost, and not purged or readable with this term.
     fn needs_repair(&self, entry: &Entry) -> bool {
         let is_readable = self.terms.faulty.get(entry.index).is_none()
             && self.terms.term_of(entry.index) == Some(entry.term);
@@ -271,13 +273,13 @@ impl View {
         self.dropped += count;
     }
 
-    /// Forget the oldest entry in memory, which is on the disk.
+    /// Evicts the oldest cached entry, which is on disk.
     fn forget_first(&mut self) {
         let cached = self.tail.pop_front().expect("there is a first one");
         self.tail_bytes -= entry_bytes(&cached.entry);
     }
 
-    /// May this entry take the place of a lost one?
+    /// Checks that this entry may replace a lost one.
     pub(crate) fn can_repair(&self, entry: &Entry) -> Result<(), RepairError> {
         let index = entry.index;
         self.terms.faulty.admits(index, entry.term)?;
@@ -287,8 +289,8 @@ impl View {
         if entry.is_intact() { Ok(()) } else { Err(RepairError::Damaged { index }) }
     }
 
-    /// The entry at `index` was read as a part of `piece` and is damaged. None when the entry is no longer in
-    /// force, or no more ranges can be listed.
+    /// Marks the entry at `index`, read from `piece`, as faulty. Returns `None` if it was replaced meanwhile or the
+    /// range limit is reached.
     pub(crate) fn found_faulty(&mut self, index: u64, piece: &Piece) -> Option<FaultyRange> {
         let is_older = self.tail.front().is_none_or(|cached| index < cached.entry.index);
         let in_force =
@@ -304,8 +306,8 @@ impl View {
         Some(range)
     }
 
-    /// Damage in `segment` took what it holds of `first..=last`. Returns the first and last entry lost, if
-    /// any was in force. However many they are, the lock is held for a few steps for each run of one term.
+    /// Marks the entries of `first..=last` in `segment` as lost, and returns the first and last affected, if any.
+    /// The work is per term, not per entry.
     pub(crate) fn lose(
         &mut self,
         segment: &Arc<Segment>,
@@ -329,8 +331,8 @@ impl View {
         lost
     }
 
-    /// Mark entries as lost, from `first` on up to the next that is not like it, `last` at most; returns where to
-    /// go on. None when no more ranges can be listed.
+    /// Marks one uniform run from `first`, up to `last`, as lost and returns the next index. Returns `None` at the
+    /// range limit.
     fn lose_from(&mut self, first: u64, last: u64) -> Option<u64> {
         let (term, run_last) = self.terms.run_of(first);
         let mut last = last.min(run_last);
@@ -354,8 +356,8 @@ impl View {
         Some(last)
     }
 
-    /// Ranges found faulty since the last call, if they can be listed beside `listed` others, each of which a
-    /// repair in line may divide; else they wait.
+    /// Takes the newly found faulty ranges if they fit in addition to `listed` others, which queued repairs may
+    /// split. Otherwise they stay pending.
     pub(crate) fn take_found(&mut self, listed: usize) -> Vec<FaultyRange> {
         let found = self.found.list();
         if found.is_empty() {
@@ -378,7 +380,7 @@ impl View {
             entry.term,
             self.terms.last
         );
-        assert!(entry.payload.len() <= self.bounds.entry_bytes_max, "an entry exceeds its bound");
+        assert!(entry.payload.len() <= self.bounds.entry_bytes_max, "an entry exceeds the size limit");
         // The checksum was made with the entry, or checked when the entry came in from elsewhere: see `Op`.
         debug_assert!(entry.is_intact(), "entry {} fails its checksum", entry.index);
         self.terms.push(entry.index, entry.term);
@@ -397,12 +399,12 @@ impl View {
     /// A write or sync failed, so nothing is written any more.
     pub(crate) fn fail(&mut self, error: &Error) {
         self.poisoned = true;
-        // Dropping these tells everyone who waits for a purge.
+        // Dropping the senders wakes the callers that wait for a purge.
         self.signals.tasks.purges.clear();
         self.failure.get_or_insert_with(|| error.again());
     }
 
-    /// Why nothing is written any more.
+    /// The error that stopped the log.
     pub(crate) fn failure(&self) -> Error {
         self.failure.as_ref().map_or(Error::Poisoned, Error::again)
     }
@@ -415,13 +417,13 @@ impl View {
         self.round
     }
 
-    /// Begin a new round with everything in line; returns how many operations that is.
+    /// Starts a round with everything queued, and returns the number of operations.
     pub(crate) fn begin_round(&mut self) -> usize {
         self.round = self.round.wrapping_add(1);
         self.pending.len()
     }
 
-    /// Is there anything for the writer thread?
+    /// Whether the writer thread has work.
     pub(crate) fn is_work(&self) -> bool {
         !self.pending.is_empty() || self.signals.end.is_some() || !self.signals.tasks.is_empty()
     }
@@ -439,8 +441,9 @@ impl View {
         self.pending.front().map_or(0, Pending::frame_bytes)
     }
 
-    /// Move what is first in line to `taken`, which is empty: up to `bytes_max`, `count_max` and the next
-    /// checkpoint, and one in any case that fits `room`. If none does, the size of its frame comes back.
+    /// Moves operations from the queue to the empty `taken`, up to the byte and count limits and the next
+    /// checkpoint, but at least one that fits `room`. If the first does not fit, returns its frame size as the
+    /// error.
     pub(crate) fn take(
         &mut self,
         room: usize,
@@ -471,7 +474,7 @@ impl View {
         Ok(())
     }
 
-    /// How much is in line up to the next checkpoint, which ends its batch.
+    /// Number of queued operations up to the next checkpoint, which ends its batch.
     fn count_to_checkpoint(&self) -> usize {
         if self.pending_checkpoints == 0 {
             return usize::MAX;
@@ -480,7 +483,7 @@ impl View {
         before.map_or(usize::MAX, |before| before + 1)
     }
 
-    /// The records of a batch are in `segment`, at these offsets.
+    /// Records that a batch was written to `segment` at these offsets.
     pub(crate) fn written(&mut self, records: &[Pending], offsets: &[u64], segment: &Arc<Segment>) {
         let records = records.iter().filter_map(|pending| pending.record.as_ref());
         for (record, &offset) in records.zip(offsets) {
@@ -488,7 +491,7 @@ impl View {
             match record {
                 Record::Entry(entry) => self.positions.push(segment, entry.index, offset),
                 Record::TruncateAfter(index) => self.positions.truncate_after(*index),
-                // The entry may have been dropped since its repair came into line.
+                // The entry may have been purged while its repair was queued.
                 Record::Repaired(entry) if entry.index <= self.terms.base.0 => {}
                 Record::Repaired(entry) => {
                     self.positions.repair(segment, entry.index, offset);
@@ -510,8 +513,8 @@ impl View {
         }
     }
 
-    /// Where `first..=last` are, as far as `bytes_max` can reach and up to the first that is faulty; that
-    /// range, when it begins with one.
+    /// Locates `first..=last`, limited by `bytes_max` and the first faulty entry. If `first` is faulty, returns its
+    /// range as the error.
     pub(crate) fn plan(
         &self,
         first: u64,

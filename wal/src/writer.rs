@@ -1,8 +1,11 @@
-//! The log's door for many threads: those who submit and are told later, and those who wait.
+//! Thread-safe front end of the log, with asynchronous submits and blocking appends.
 //!
-//! What always holds: no timer decides when to write; the line is bounded in bytes and nobody waits for room in
-//! it; spare segments and footers are made on a thread of their own, and only the thread that has the turn takes
-//! them up. How the writing goes: [`crate::writer::commit`].
+//! Invariants:
+//! - no timer decides when to write;
+//! - the queue is limited in bytes, and callers never block on it;
+//! - spares and footers are made on a separate thread, and adopted only by the thread that has the turn.
+//!
+//! See [`crate::writer::commit`] for group commit.
 
 pub(crate) mod commit;
 
@@ -30,23 +33,23 @@ use crate::{
 /// writer.
 pub type OnDurable = Box<dyn FnMut(Result<u64, Error>) + Send>;
 
-/// The line is full, or the log has stopped after an error, which `on_durable` was told: the operation
-/// comes back. After the next call of `on_durable` there is room.
+/// The queue is full, or the log has stopped after an error that was passed to `on_durable`. Holds the rejected
+/// operation. A full queue has space again after the next `on_durable` call.
 #[derive(Debug, Eq, PartialEq)]
 pub struct Busy(pub Op);
 
-/// Why an append was not done, or not known to be.
+/// The reason why an append failed or has an unknown outcome.
 #[derive(Debug, thiserror::Error)]
 pub enum NotAppended {
-    /// The line is full; nothing of it was taken.
-    #[error("the line to the log is full")]
+    /// The queue is full; nothing was accepted.
+    #[error("the log's write queue is full")]
     Busy,
-    /// The log has stopped. What was taken before may be found at the next opening, or not.
+    /// The log has stopped. Operations accepted earlier may or may not be recovered.
     #[error(transparent)]
     Failed(#[from] Error),
 }
 
-/// A log and its thread. Dropping it without [`Writer::stop`] leaves what is in line unwritten.
+/// A log and its writer thread. Dropping it without [`Writer::stop`] discards queued operations.
 #[derive(Debug)]
 pub struct Writer {
     commit: Arc<Commit>,
@@ -65,7 +68,7 @@ impl Writer {
         let queue_bytes_max = log.options().queue_bytes_max;
         let path = log.path();
         let failed = Error::io("start a thread for", &path);
-        // One job is done at a time, so the thread that has the turn never waits here.
+        // Only one job runs at a time, so sending never blocks.
         let (jobs, queue) = sync_channel(1);
         let commit = Arc::new(Commit::new(log, on_durable, jobs));
         let preparer = {
@@ -78,7 +81,7 @@ impl Writer {
             let run = move || {
                 let result = commit.run();
                 commit.end();
-                // The thread ends because its channel is closed; an unfinished spare has been given up.
+                // The thread ends because its channel is closed; an unfinished spare has been cancelled.
                 drop(preparer.join());
                 result
             };
@@ -87,11 +90,11 @@ impl Writer {
         Ok(Self { commit, queue_bytes_max, cancel, thread: Some(thread) })
     }
 
-    /// Put `op` in line, without waiting. Readers see its entries from now on. Tickets are dense and
-    /// ascending; a ticket that came back with [`Busy`] is the next.
+    /// Queues `op` without blocking. Readers see its entries immediately. Tickets are consecutive; one rejected
+    /// with [`Busy`] must be reused.
     ///
     /// # Errors
-    /// [`Busy`] gives the operation back.
+    /// [`Busy`], which holds the operation.
     ///
     /// # Panics
     /// As [`Log::stage`].
@@ -109,15 +112,15 @@ impl Writer {
         Ok(())
     }
 
-    /// Append an entry for each payload and wait until all are durable; returns the last index. The log
-    /// gives out indexes and tickets, so whoever submits meanwhile has to ask for the next. When nobody
-    /// else is at work this thread writes and syncs, and no other is woken.
+    /// Appends an entry per payload, waits until all are durable and returns the last index. The log assigns the
+    /// indexes and tickets, so concurrent submitters must look up the next ones. If the log is idle, this thread
+    /// writes and syncs without waking another.
     ///
     /// # Errors
-    /// [`NotAppended::Busy`] when there is no room in line, and why the log stopped when it has.
+    /// [`NotAppended::Busy`] if the queue is full, or the error that stopped the log.
     ///
     /// # Panics
-    /// When `term` goes back, or a payload is too large.
+    /// If `term` decreases or a payload is too large.
     pub fn append(
         &self,
         term: u64,
@@ -145,7 +148,7 @@ impl Writer {
         Ok(last)
     }
 
-    /// The way for another thread to have the log purged.
+    /// Returns a handle for purging the log from another thread.
     #[must_use]
     pub fn purger(&self) -> Purger {
         Purger { shared: Arc::clone(&self.commit.shared) }
@@ -156,29 +159,29 @@ impl Writer {
         in_line == 0 || in_line.saturating_add(size) <= self.queue_bytes_max
     }
 
-    /// Bytes in line.
+    /// Queued bytes.
     #[must_use]
     pub fn queued_bytes(&self) -> usize {
         self.queued().0
     }
 
-    /// Bytes and records in line.
+    /// Queued bytes and records.
     #[must_use]
     pub fn queued(&self) -> (usize, usize) {
         let view = self.commit.shared.lock();
         (view.pending_bytes(), view.pending_count())
     }
 
-    /// A reader.
+    /// Returns a reader for this log.
     #[must_use]
     pub fn reader(&self) -> Reader {
         Reader::new(Arc::clone(&self.commit.shared))
     }
 
-    /// Write and sync everything in line, close the log, end the thread.
+    /// Flushes the queue, closes the log and joins the thread.
     ///
     /// # Errors
-    /// What writing or syncing failed with, now or before.
+    /// Any write or sync error, including an earlier one.
     pub fn stop(mut self) -> Result<(), Error> {
         self.end(End::Stop)
     }
@@ -196,24 +199,24 @@ impl Writer {
 
 impl Drop for Writer {
     fn drop(&mut self) {
-        // Nobody is left to hear of an error that `on_durable` was not told.
+        // There is no caller left to report the error to.
         drop(self.end(End::Abandon));
     }
 }
 
-/// Has the log of a [`Writer`] purged. Cheap to clone; any thread may use it.
+/// A handle for purging a [`Writer`]'s log. Cheap to clone and usable from any thread.
 #[derive(Clone, Debug)]
 pub struct Purger {
     shared: Arc<Shared>,
 }
 
 impl Purger {
-    /// [`Log::purge`], on the writer's thread; returns the first index kept. This waits for what is being written
-    /// and then for four syncs of small files; operations that come into line meanwhile wait for them too. The
-    /// files are removed after that, one by one on a thread of its own, and nobody waits for it.
+    /// Runs [`Log::purge`] on the writer thread and returns the first retained index. Blocks for the current write
+    /// and four syncs of small files, which also delay newly queued operations. The files are then removed in the
+    /// background.
     ///
     /// # Errors
-    /// Why the log has stopped; [`Error::Poisoned`] when it was closed.
+    /// The error that stopped the log, or [`Error::Poisoned`] if it was closed.
     pub fn purge(&self, upto: u64) -> Result<u64, Error> {
         let (kept, first) = sync_channel(1);
         let mut view = self.shared.lock();
@@ -232,12 +235,12 @@ impl Purger {
     /// # Errors
     /// As [`Purger::purge`].
     pub fn settle(&self) -> Result<(), Error> {
-        // A purge waits until everything in line is durable; this one drops nothing.
+        // A purge waits until the queue is durable; this one drops nothing.
         self.purge(0).map(drop)
     }
 }
 
-/// Bytes that an operation takes in line.
+/// The queue bytes that an operation occupies.
 fn op_bytes(op: &Op) -> usize {
     match op {
         Op::Append(entries) => entries.iter().map(|entry| frame_bytes(entry.payload.len())).sum(),
@@ -248,7 +251,7 @@ fn op_bytes(op: &Op) -> usize {
     }
 }
 
-/// The other thread: does the jobs that it is given.
+/// The maintenance thread's loop.
 fn prepare(queue: &Receiver<Job>, shared: &Shared) {
     for job in queue {
         let done = job.run();

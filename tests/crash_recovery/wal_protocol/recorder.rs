@@ -1,7 +1,8 @@
-//! A directory that passes every call on and lets [`Protocol`] judge it first.
+//! A directory wrapper that has [`Protocol`] check every call.
 //!
-//! What always holds: it changes no call and no answer; a call that breaks a rule panics where it is
-//! made, so that the backtrace shows who made it.
+//! Invariants:
+//! - calls and results pass through unchanged;
+//! - a violation panics at the call site, so the backtrace shows the caller.
 
 use std::{
     io,
@@ -30,7 +31,7 @@ impl Recorder {
         Arc::new(self.clone())
     }
 
-    /// What was recorded and what is known, locked.
+    /// Locks the recorded state.
     pub(super) fn protocol(&self) -> MutexGuard<'_, Protocol> {
         self.protocol.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -1,8 +1,7 @@
-//! The order of calls that the log owes its disk, call by call: rules F1 to F13, F22 and F23,
-//! and those of `FORMAT.md`.
+//! The required order of the log's I/O calls: rules F1 to F13, F22 and F23, and those of `FORMAT.md`.
 //!
-//! What always holds: nothing here is taken from the log's own code. What a manifest lists and where a
-//! batch lies is read from the bytes written, as `FORMAT.md` describes them.
+//! Invariant: this uses none of the log's code. Manifests and batches are parsed from the written bytes according
+//! to `FORMAT.md`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,43 +10,43 @@ use std::{
 };
 
 const SECTOR: u64 = 512;
-/// Where the batches of a segment begin.
+/// Offset of a segment's first batch.
 const DATA_AT: u64 = 4096;
 /// The files of two slots, and how large a slot is.
 const SLOT_FILES: [(&str, u64); 2] = [("MANIFEST", 64 * 1024), ("VOTE", 4096)];
-/// Where the number of its state begins in a slot, and then the state.
+/// Offset of the sequence number in a slot; the state follows it.
 const STATE_AT: usize = 24;
-/// Where the list of a manifest begins in its slot, and the size of one line.
+/// Offset of the segment list in a manifest slot, and the size of one item.
 const LIST_AT: usize = 32 + 72;
 const LISTED_BYTES: usize = 32;
-/// What a line has instead of a first batch when the file is to be removed.
+/// Sentinel first batch of a segment that is to be removed.
 const DROPPED: u64 = u64::MAX - 1;
 
-/// What one process has done to its directory, and what the one before left behind.
+/// One process's I/O history, and the state left by its predecessor.
 #[derive(Debug, Default)]
 pub(super) struct Protocol {
     files: BTreeMap<String, Known>,
     /// Names made or removed since the directory was synced.
     unsynced_names: BTreeSet<String>,
-    /// What the newest manifest lists, once both slots hold it durably; until then in `writing`.
+    /// The segments in the newest manifest, once both slots are durable; until then in `writing`.
     listed: BTreeSet<String>,
     writing: Option<BTreeSet<String>>,
-    /// What it lists as dropped, which nobody reads any more and which may be removed.
+    /// The segments listed as dropped, which may be removed.
     dropped: BTreeSet<String>,
-    /// What this process wrote to the slots of a file.
+    /// The slot contents written by this process.
     slots: BTreeMap<String, [Vec<u8>; 2]>,
     is_locked: bool,
     is_open: bool,
     /// The manifest was stored since the lock was taken.
     is_raised: bool,
-    /// A write or sync failed, and not for want of room.
+    /// A write or sync failed for a reason other than a full disk.
     has_failed: bool,
     /// The segment that took the last batch.
     active: Option<String>,
     /// Batches written and files synced since [`Protocol::begin_counting`].
     pub(super) batches: u64,
     pub(super) syncs: u64,
-    /// Calls of each kind that were judged, so that a test can see that it saw something.
+    /// Counts of checked calls, so that a test can assert coverage.
     pub(super) maps: u64,
     pub(super) rotations: u64,
     pub(super) cuts: u64,
@@ -75,7 +74,7 @@ struct Known {
 }
 
 impl Known {
-    /// May the cache show something in this range that is not on the disk?
+    /// Whether the cache may differ from the disk in this range.
     fn is_in_doubt(&self, range: Range<u64>) -> bool {
         let is_dropped = || sectors(range, self.len).all(|sector| self.dropped.contains(&sector));
         self.is_doubtful && !(self.is_synced_here && is_dropped())
@@ -83,7 +82,7 @@ impl Known {
 }
 
 impl Protocol {
-    /// The protocol of the process after one that died: what it left unsynced is in doubt.
+    /// The state for a dead process's successor, in which unsynced data is suspect.
     pub(super) fn after(dead: &Self) -> Self {
         // The cache shows the manifest that was being written.
         let listed = dead.writing.as_ref().unwrap_or(&dead.listed).clone();
@@ -110,7 +109,7 @@ impl Protocol {
         self.is_open = true;
     }
 
-    /// Something was called durable: then all of it is.
+    /// Checks that everything is synced when an operation is acknowledged.
     pub(super) fn acknowledged(&self) {
         for (name, known) in &self.files {
             assert!(known.is_new || !known.is_dirty, "{name} is not synced");
@@ -169,7 +168,7 @@ impl Protocol {
         let is_segment = is_segment(name);
         let known = self.known(name);
         assert!(offset + len as u64 <= known.len, "{name}: a read beyond the end");
-        // Before it has the lock a process only asks whether there is a log.
+        // Before locking, a process only checks whether a log exists.
         if !self.is_locked || (is_segment && offset < DATA_AT) {
             return;
         }
@@ -179,7 +178,7 @@ impl Protocol {
             "F2, F3: {name} is read at {offset} before it was synced and dropped from the cache"
         );
         if is_segment && known.is_doubtful {
-            // One that was removed is missed by nobody.
+            // Removed files do not matter.
             let mut made = self.unsynced_names.iter().filter(|name| self.files.contains_key(*name));
             assert_eq!(made.next(), None, "F3: read before the directory was synced");
         }
@@ -204,7 +203,7 @@ impl Protocol {
         self.known(name).is_dirty = true;
     }
 
-    /// Never are both slots in doubt.
+    /// Checks that both slots are never unsynced at once.
     fn write_slot(&mut self, name: &str, offset: u64, bytes: &[u8]) {
         if self.known(name).is_new {
             assert!(is_zero(bytes), "F10: a new {name} gets zeros");
@@ -221,7 +220,7 @@ impl Protocol {
         }
     }
 
-    /// Whatever it lists can be found after a crash: the file, its name, its length, its zeros.
+    /// Checks that every listed segment is durable: file, directory entry, length and zeros.
     fn write_manifest(&mut self, bytes: &[u8]) {
         let listed = listed_in(bytes, false);
         for name in listed.difference(&self.listed) {
@@ -240,7 +239,7 @@ impl Protocol {
         self.writing = Some(listed);
     }
 
-    /// The vote file never knows what the log does not.
+    /// Checks that the vote file is never ahead of the log.
     fn write_vote(&self) {
         let mut old = self.files.iter().filter(|(name, known)| is_segment(name) && !known.is_new);
         assert!(old.all(|(_, known)| !known.is_dirty), "the vote file is written before the log");
@@ -254,7 +253,7 @@ impl Protocol {
     fn write_segment(&mut self, name: &str, offset: u64, bytes: &[u8]) {
         let end = offset + bytes.len() as u64;
         if is_zero(bytes) {
-            assert!(!self.is_open, "F16: only recovery cuts: {name} at {offset}");
+            assert!(!self.is_open, "F16: only recovery truncates: {name} at {offset}");
             self.cuts += 1;
             return;
         }
@@ -294,8 +293,7 @@ impl Protocol {
         self.batches += 1;
     }
 
-    /// A footer speaks only of what cannot change any more: of a segment whose successor has durably begun,
-    /// or of the last one as its last words.
+    /// Checks that a footer is written only after the next segment has durably started, or at shutdown.
     fn write_footer(&mut self, name: &str, end: u64) {
         assert!(end <= self.known(name).len, "{name}: a footer beyond the end");
         if self.active.as_deref() != Some(name) {
@@ -365,7 +363,7 @@ fn is_segment(name: &str) -> bool {
     name.starts_with("seg-")
 }
 
-/// Where the footer area of a segment of this size begins.
+/// Offset of the footer area in a segment of this size.
 const fn data_end(len: u64) -> u64 {
     len - ((len / 128).next_multiple_of(4096) + 4096)
 }

@@ -1,9 +1,10 @@
-//! The files of the archive: `ARCHIVE`, and what it lists, open.
+//! The archive's open files, and the `ARCHIVE` manifest that lists them.
 //!
-//! What always holds: readers have the files that there were when they asked, as long as they want them; a
-//! change is durable before anyone sees it, and what it made superfluous is removed after that; when
-//! `ARCHIVE` could not be written, nobody knows what it says, and nothing is changed or removed any more
-//! until it is opened again.
+//! Invariants:
+//! - readers keep their set of files for as long as they need it;
+//! - a change is durable before it is visible, and obsolete files are removed after that;
+//! - after a failed write of `ARCHIVE` its contents are unknown, so nothing is changed or removed until it is
+//!   reopened.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -30,7 +31,7 @@ use crate::{
     reader::fetch::entry_bytes,
 };
 
-/// The open files, and the one way to change which there are.
+/// The set of open files. All changes to it go through this type.
 #[derive(Debug)]
 pub(super) struct Book {
     io: Arc<dyn Io>,
@@ -42,12 +43,12 @@ pub(super) struct Book {
     files: Mutex<Arc<Files>>,
 }
 
-/// What `ARCHIVE` says.
+/// The `ARCHIVE` file and its contents.
 #[derive(Debug)]
 struct Page {
     slots: Slots,
     listing: Listing,
-    /// Writing `ARCHIVE` failed, so nobody knows what it says.
+    /// Writing `ARCHIVE` failed, so its contents are unknown.
     is_poisoned: bool,
 }
 
@@ -63,7 +64,7 @@ pub(super) struct Files {
 }
 
 impl Book {
-    /// Open the archive of this directory, or begin one.
+    /// Opens or creates the archive in this directory.
     pub(super) fn open(io: Arc<dyn Io>, identity: Identity) -> Result<Self, Error> {
         let path = io.path(ARCHIVE.name);
         let damaged = |damage| Error::Damaged { path: path.clone(), offset: 0, damage };
@@ -99,7 +100,7 @@ impl Book {
     pub(super) fn remove(io: &dyn Io) -> Result<(), Error> {
         let names = directory::list(io)?;
         let is_ours = |name: &&String| number_in(name).is_some();
-        // `ARCHIVE` is the last to go: what lacks it is damaged, and not a beginning.
+        // Remove `ARCHIVE` last: files without it would look like corruption.
         let last = names.iter().filter(|name| *name == ARCHIVE.name);
         for name in names.iter().filter(is_ours).chain(last) {
             io.remove(name).map_err(Error::io("remove", &io.path(name)))?;
@@ -108,8 +109,7 @@ impl Book {
         Ok(())
     }
 
-    /// Have `ARCHIVE` say something else, durably, and keep the file that was made for it. When `edit` says no,
-    /// nothing happens.
+    /// Durably applies `edit` to `ARCHIVE` and keeps the new file `made`. Does nothing if `edit` returns false.
     pub(super) fn change(
         &self,
         made: Option<&mut Output>,
@@ -132,7 +132,7 @@ impl Book {
         if let Some(made) = made {
             made.keep();
         }
-        // Until the write has succeeded nobody knows which of the two states is on the disk.
+        // Until the write succeeds, either state may be on disk.
         page.is_poisoned = true;
         page.slots.store(io, &listing.encode())?;
         page.is_poisoned = false;
@@ -180,7 +180,7 @@ impl Book {
 }
 
 impl Files {
-    /// Open what is listed and not yet open.
+    /// Opens the listed files, reusing those already open.
     fn open(io: &dyn Io, listing: &Listing, opened: &Self) -> Result<Self, Error> {
         let known = opened.checkpoints.iter().map(|file| (file.kept.number, file));
         let known: BTreeMap<_, _> = known.collect();
@@ -232,7 +232,7 @@ impl Files {
         Ok(entries)
     }
 
-    /// The file that stands for this index.
+    /// The file that covers this index.
     pub(super) fn history_of(&self, index: u64) -> Option<&Arc<HistoryFile>> {
         self.history.get(self.history.partition_point(|file| file.sifted.last < index))
     }

@@ -1,12 +1,13 @@
-//! Checkpoint files: the caller's bytes in chunks, each of which can be checked and replaced on its own.
+//! Checkpoint files, stored in chunks that are verified and repaired independently.
 //!
 //! ```text
 //! | header 4096 | CRC 4, bytes 262,140 | CRC, bytes | ... | CRC, the rest |
 //! ```
 //!
-//! What always holds: the same bytes make the same file on every node; what is handed out has passed the
-//! checksum of its chunk, which is bound to checkpoint and place. These files are never mapped, so a chunk
-//! may be written over.
+//! Invariants:
+//! - the same bytes produce the same file on every node;
+//! - returned bytes have passed their chunk's checksum, which also covers the checkpoint and chunk number;
+//! - these files are never memory-mapped, so a chunk may be overwritten.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -27,12 +28,12 @@ use crate::{
     format::codec::{len_u64, to_usize},
 };
 
-/// So many of the newest checkpoints are kept.
+/// Number of checkpoints retained.
 const CHECKPOINTS_MAX: usize = 2;
-/// A chunk in the file.
+/// On-disk size of a chunk.
 const STORED_BYTES: usize = 256 * 1024;
 const CRC_BYTES: usize = 4;
-/// So many bytes of a checkpoint are checked and repaired together. The last chunk has what is left.
+/// Size of a checkpoint chunk, the unit of verification and repair. The last chunk may be shorter.
 pub const CHUNK_BYTES: usize = STORED_BYTES - CRC_BYTES;
 
 const CHUNK: u64 = CHUNK_BYTES as u64;
@@ -58,19 +59,19 @@ impl CheckpointWriter {
         Ok(Self { archive: archive.clone(), chunks })
     }
 
-    /// Add `bytes`. Now and then this waits for the disk, never for more than 4 MiB.
+    /// Appends `bytes`. May block on a sync of at most 4 MiB.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If a write fails.
     pub fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
         self.chunks.write(bytes)
     }
 
-    /// Keep the checkpoint, durably, in the place of one of the same index if there is one. Of more than two the
-    /// oldest goes, and so does what is staged and no newer.
+    /// Durably installs the checkpoint, replacing any with the same index. Keeps the newest two, and discards a
+    /// staged checkpoint that is not newer.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If a write fails.
     pub fn finish(mut self) -> Result<CheckpointId, Error> {
         let id = self.chunks.finish()?;
         let kept = Kept { number: self.chunks.number, id };
@@ -90,7 +91,7 @@ impl CheckpointWriter {
     }
 }
 
-/// Where a chunk begins in the file.
+/// File offset of a chunk.
 fn offset_of(number: u64) -> u64 {
     number.saturating_mul(len_u64(STORED_BYTES)).saturating_add(len_u64(PAGE_BYTES))
 }
@@ -110,7 +111,6 @@ impl Checkpoint {
         Ok(Self { kept, input })
     }
 
-    /// How many chunks the checkpoint has.
     pub(super) const fn chunks(&self) -> u64 {
         self.kept.id.bytes.div_ceil(CHUNK)
     }
@@ -137,8 +137,7 @@ impl Checkpoint {
         if holds { Ok(bytes) } else { Err(self.input.rotten(offset, Damage::Chunk)) }
     }
 
-    /// Write the chunk that begins at `offset` again, as another node has it. False when `bytes` are not that
-    /// chunk.
+    /// Overwrites the chunk at `offset` with another node's copy. Returns false if `bytes` is not a whole chunk.
     pub(super) fn put_back(&self, io: &dyn Io, offset: u64, bytes: &[u8]) -> Result<bool, Error> {
         let number = offset / CHUNK;
         let is_whole = offset.is_multiple_of(CHUNK)
@@ -148,7 +147,7 @@ impl Checkpoint {
             return Ok(false);
         }
         let crc = chunk_crc(&self.kept.id, number, crc32fast::hash(bytes));
-        // Whole pages, so that what is there need not be read for it.
+        // Write whole pages, so that the kernel need not read the old contents.
         let mut stored = [&crc.to_le_bytes(), bytes].concat();
         stored.resize(stored.len().next_multiple_of(PAGE_BYTES), 0);
         self.input.write(io, &stored, offset_of(number))?;
@@ -166,9 +165,9 @@ impl Checkpoint {
 pub(super) struct ChunkWriter {
     output: Output,
     number: u64,
-    /// What the checkpoint will be called; length and checksum count only once it is finished.
+    /// Length and checksum are valid only once the checkpoint is finished.
     id: CheckpointId,
-    /// Of the chunks that are written: how many, how long, and the checksum.
+    /// Count, total length and checksum of the written chunks.
     chunks: u64,
     bytes: u64,
     total: Hasher,
@@ -183,14 +182,14 @@ impl ChunkWriter {
         Ok(Self::new(output, Kept { number, id }))
     }
 
-    /// Write a checkpoint anew that is listed, and may be there in part.
+    /// Rewrites a listed checkpoint from the start.
     pub(super) fn restart(io: &Arc<dyn Io>, kept: Kept) -> Result<Self, Error> {
         let mut output = Output::resume(io, checkpoint_name(kept.number), 0)?;
         output.push(&header::encode(header::CHECKPOINT, [kept.id.index, kept.id.term]))?;
         Ok(Self::new(output, kept))
     }
 
-    /// Go on with a listed checkpoint, from the first chunk that is not there or not good.
+    /// Resumes a listed checkpoint at its first missing or corrupt chunk.
     pub(super) fn resume(io: &Arc<dyn Io>, kept: Kept) -> Result<Self, Error> {
         let there = Checkpoint::open(&**io, kept)?;
         let (mut chunks, mut bytes, mut total) = (0_u64, 0_u64, Hasher::new());
@@ -215,7 +214,7 @@ impl ChunkWriter {
         Self { output, number, id, chunks: 0, bytes: 0, total, chunk }
     }
 
-    /// How many bytes the checkpoint has so far.
+    /// Bytes received so far.
     pub(super) fn len(&self) -> u64 {
         self.bytes.saturating_add(len_u64(self.chunk.len()))
     }
@@ -251,7 +250,7 @@ impl ChunkWriter {
         self.output.settle()
     }
 
-    /// All is written: make it durable.
+    /// Writes the last chunk and makes the file durable.
     pub(super) fn finish(&mut self) -> Result<CheckpointId, Error> {
         if !self.chunk.is_empty() {
             self.end_chunk()?;

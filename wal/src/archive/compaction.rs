@@ -1,13 +1,15 @@
-//! Compaction: what is live moves from the log to the history, and what is dead leaves both.
+//! Compaction: moves live entries from the log to the history, and drops dead entries from both.
 //!
 //! ```text
 //! | file | file with dead entries | small | small |  log ........ upto | log ...
 //! | file | ------- file --------- | --------- file ----------- (full)  |   then the rest
 //! ```
 //!
-//! What always holds: nothing live is dropped, whatever cannot be read: then that old file stays, and what
-//! is lost is told; one new file takes the place of what it was made of at once; space for one file beside
-//! what there is suffices; a step reads and writes about as much as it was allowed.
+//! Invariants:
+//! - no live entry is dropped: if one is unreadable, its file is kept and the loss is reported;
+//! - a new file atomically replaces its sources;
+//! - free space for one extra file is enough;
+//! - a step reads and writes about its byte budget.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -25,21 +27,20 @@ use crate::{Entry, Reader, error::Error, reader::fetch::entry_bytes};
 /// A file is written again when more than one in this many of its bytes is dead.
 const DEAD_SHARE: u64 = 10;
 
-/// What is to be kept.
+/// Selects the entries that a compaction retains.
 #[derive(Clone, Debug)]
 pub struct Sieve {
-    /// The entries that somebody can still read, by the state at the checkpoint `live_at`; every one up to
-    /// `upto` that is not here is dropped.
+    /// The entries that are live at the checkpoint `live_at`. All others up to `upto` are dropped.
     pub live: Arc<IndexSet>,
-    /// The index of that checkpoint. By an older one than [`Archive::live_at`] nothing is done.
+    /// The index of that checkpoint. A filter older than [`Archive::live_at`] has no effect.
     pub live_at: u64,
     /// The last entry that becomes history.
     pub upto: u64,
-    /// Leave no byte of a dead entry in any history file; else only where it pays.
+    /// Whether to rewrite every file that has a dead entry, and not only those where it saves enough space.
     pub erases: bool,
 }
 
-/// A compaction, step by step. Dropped before its end, it has done a part of the work.
+/// An incremental compaction. If it is dropped early, finished files are kept.
 #[derive(Debug)]
 pub struct Compaction {
     archive: Archive,
@@ -51,19 +52,19 @@ pub struct Compaction {
     lost: IndexSet,
 }
 
-/// A new file in the making.
+/// A history file being written.
 #[derive(Debug)]
 struct Rewrite {
-    /// The files whose place the new one takes, beside a part of the log.
+    /// The files being replaced. The new file may also cover part of the log.
     files: Vec<Arc<HistoryFile>>,
     writer: HistoryWriter,
-    /// Everything that belongs into the new file is in it up to this entry.
+    /// The last index processed.
     after: u64,
     /// The new file ends with this entry at the latest.
     upto: u64,
     /// The new file ends earlier when it has become this long.
     bytes_max: u64,
-    /// Something that belongs into the new file could not be read.
+    /// A live entry could not be read.
     is_lossy: bool,
 }
 
@@ -73,10 +74,10 @@ impl Compaction {
         Self { archive, reader, sieve, done: 0, rewrite: None, lost }
     }
 
-    /// Read about `bytes_max` bytes more, and write what is live of them. False when all is done.
+    /// Reads about `bytes_max` more bytes and writes the live entries. Returns false when done.
     ///
     /// # Errors
-    /// When the disk cannot be written or the system refuses. What was begun last is given up.
+    /// On an I/O error. The file in progress is abandoned.
     pub fn step(&mut self, bytes_max: usize) -> Result<bool, Error> {
         let next = match self.rewrite.take() {
             None => self.next_rewrite()?,
@@ -98,20 +99,19 @@ impl Compaction {
         Ok(true)
     }
 
-    /// Live entries that could not be read so far. As long as there are any, what they lie in stays as it is:
-    /// [put them back](Archive::put_back) or, when they are of no use any more, leave them out of what is live;
-    /// then compact again.
+    /// The live entries found unreadable so far. Their files are not rewritten. [Repair them](Archive::put_back),
+    /// or remove them from the live set if they are no longer needed, then compact again.
     #[must_use]
     pub const fn lost(&self) -> &IndexSet {
         &self.lost
     }
 
-    /// The next files that should be written again, as many as make one; the last with what the log has.
+    /// Selects the next files to merge into one. The last merge also takes entries from the log.
     fn next_rewrite(&mut self) -> Result<Option<Rewrite>, Error> {
         let files = self.archive.files();
         let bytes_max = self.archive.file_bytes();
         if self.sieve.live_at < files.live_at {
-            // By an older state, what was dropped since would seem to be lost.
+            // With an older live set, entries dropped since then would look lost.
             return Ok(None);
         }
         loop {
@@ -160,19 +160,19 @@ impl Compaction {
         }
     }
 
-    /// Is something live after `after` up to `last` known to be unreadable?
+    /// Whether a live entry in `after + 1..=last` is known to be unreadable.
     fn has_lost(&self, after: u64, last: u64) -> bool {
         self.lost.next(after.saturating_add(1)).is_some_and(|index| index <= last)
     }
 
     fn takes_log(&self, files: &Files) -> bool {
         let upto = self.sieve.upto;
-        // What lies behind the last file is read from the log, though history may have gone further.
+        // Entries after the last file are read from the log, even if the history covers them.
         let before = files.history.last().map_or(0, |file| file.sifted.last);
         files.upto < upto && self.done < upto && !self.has_lost(before, upto)
     }
 
-    /// About how many bytes of this file are live, and whether it should be written again.
+    /// Estimates the file's live bytes and whether it should be rewritten.
     fn look_at(&self, file: &HistoryFile) -> (u64, bool) {
         let (live_bytes, has_dead) = file.live_bytes(&self.sieve.live);
         let dead_bytes = file.sifted.bytes.saturating_sub(live_bytes);
@@ -183,7 +183,7 @@ impl Compaction {
         (live_bytes, is_dirty || is_mended || file.is_worn())
     }
 
-    /// What comes next: a part of a file that is replaced, or of the log.
+    /// Reads the next range, from a source file or the log.
     fn read(&self, rewrite: &Rewrite, bytes_max: usize) -> Result<Stretch, Error> {
         let next = rewrite.after.saturating_add(1);
         if let Some(file) = rewrite.files.iter().find(|file| file.sifted.last >= next) {
@@ -197,7 +197,7 @@ impl Compaction {
         Ok(Stretch { entries, ..nothing(last) })
     }
 
-    /// Write what is live up to `last`, of which these are all that could be read.
+    /// Writes the live entries up to `last`; those missing from `found` are recorded as lost.
     fn take(&mut self, rewrite: &mut Rewrite, found: Vec<Entry>, last: u64) -> Result<(), Error> {
         let last = last.min(rewrite.upto);
         let mut found = found.into_iter().peekable();
@@ -215,7 +215,7 @@ impl Compaction {
         Ok(())
     }
 
-    /// The new file takes the place of what it was made of, unless something live would be lost by it.
+    /// Replaces the source files with the new one, unless that would lose a live entry.
     fn end(&mut self, rewrite: Rewrite) -> Result<(), Error> {
         let Rewrite { files, mut writer, after, is_lossy, .. } = rewrite;
         if is_lossy {

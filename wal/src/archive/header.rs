@@ -1,7 +1,8 @@
-//! The first page of a checkpoint file and of a history file: what it is, and of which version.
+//! The first page of a checkpoint or history file: its type and format version.
 //!
-//! What always holds: it is not needed to read the rest, for `ARCHIVE` says the same; a later version is
-//! refused as long as the page's checksum holds, else it is damage that costs nothing.
+//! Invariants:
+//! - the rest of the file is readable without it, because `ARCHIVE` has the same information;
+//! - a newer version is rejected if the checksum is valid; otherwise the page is harmless corruption.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -22,7 +23,7 @@ const FORMAT_MINOR: u16 = 0;
 pub(super) const CHECKPOINT: [u8; 8] = *b"HFWALCHK";
 pub(super) const HISTORY: [u8; 8] = *b"HFWALHIS";
 
-/// The page, with two numbers for whoever looks at the file alone.
+/// Encodes the page. The two numbers identify the file without `ARCHIVE`.
 pub(super) fn encode(magic: [u8; 8], numbers: [u64; 2]) -> Vec<u8> {
     let mut page = vec![0; PAGE_BYTES];
     put(&mut page, 0, &magic);
@@ -36,7 +37,7 @@ pub(super) fn encode(magic: [u8; 8], numbers: [u64; 2]) -> Vec<u8> {
     page
 }
 
-/// An error when a later version wrote it.
+/// Fails if a newer version wrote the page.
 pub(super) fn check(page: &[u8], magic: [u8; 8], path: &Path) -> Result<(), Error> {
     match decode(page, magic) {
         Some(found) if found > FORMAT_MAJOR => {
@@ -63,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_later_version_is_refused_and_damage_is_not_taken_for_one() {
+    fn newer_version_is_rejected_but_corrupt_header_is_ignored() {
         let path = Path::new("history");
         let mut page = encode(HISTORY, [7, 0]);
         check(&page, HISTORY, path).unwrap();

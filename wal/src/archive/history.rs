@@ -1,14 +1,16 @@
-//! History files: the live entries of a stretch of the log, found by their indexes.
+//! History files: the live entries of a log range, with a block index.
 //!
 //! ```text
 //! | header 4096 | frame | frame | frame | ... | index of the blocks |
 //!               |<---- a block ---->|<- ...        in memory while the file is open
 //! ```
 //!
-//! What always holds: a file is written once, from front to back; an entry handed out has passed its
-//! checksum and has the index asked for; one that is not found is damage unless every frame around the
-//! place where it would be is good; what one frame lost, its neighbours do not lose. All is read by `pread`,
-//! so that a disk error is an answer.
+//! Invariants:
+//! - a file is written once, sequentially;
+//! - a returned entry has passed its checksum and has the requested index;
+//! - a missing entry counts as corruption unless all frames around its position are valid;
+//! - a corrupt frame does not affect its neighbours;
+//! - all reads use `pread`, so a disk error is returned and not raised as a signal.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -53,14 +55,14 @@ pub(super) struct HistoryFile {
     is_worn: AtomicBool,
 }
 
-/// The entries that a file has of a few consecutive indexes.
+/// A file's entries in a range of indexes.
 #[derive(Debug)]
 pub(super) struct Stretch {
     pub(super) entries: Vec<Entry>,
     /// The first and the last of the indexes.
     pub(super) first: u64,
     pub(super) last: u64,
-    /// Something here cannot be read: there may have been more.
+    /// Set if part of the range is unreadable, so entries may be missing.
     pub(super) damage: Option<Error>,
 }
 
@@ -68,9 +70,9 @@ pub(super) struct Stretch {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct Block {
     first: u64,
-    /// Where it begins, by 8.
+    /// File offset divided by 8.
     place: u32,
-    /// How many entries the block has; 0 when its first frame could not be read.
+    /// Number of entries; 0 if the first frame is unreadable.
     entries: u32,
 }
 
@@ -80,7 +82,7 @@ impl Block {
     }
 }
 
-/// What goes into every checksum of the file of this number.
+/// The checksum seed of the file with this number.
 fn seed_of(identity: &Identity, number: u64) -> Seed {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(&identity.cluster.to_le_bytes());
@@ -130,7 +132,7 @@ impl HistoryFile {
         }))
     }
 
-    /// The index made again from the frames.
+    /// Rebuilds the index from the frames.
     fn found_blocks(&self) -> Result<Vec<Block>, Error> {
         self.wear();
         let (start, end) = (len_u64(PAGE_BYTES), self.sifted.frames_end.min(self.input.len()?));
@@ -158,16 +160,16 @@ impl HistoryFile {
         Ok(blocks)
     }
 
-    /// What there is of the indexes around this one.
+    /// Reads the block that covers `index`.
     ///
     /// # Errors
-    /// When the system refuses. What the disk does not give back is in the answer.
+    /// On an I/O error. Media errors are reported in the result instead.
     pub(super) fn around(&self, index: u64) -> Result<Stretch, Error> {
         let number = self.blocks.partition_point(|block| block.first <= index).saturating_sub(1);
         self.stretch(number, number.saturating_add(1), Source::Cache)
     }
 
-    /// What there is of the blocks from one up to another.
+    /// Reads the blocks `from..to`.
     pub(super) fn stretch(&self, from: usize, to: usize, source: Source) -> Result<Stretch, Error> {
         let (first, mut last) = (self.blocks.get(from).map_or(0, |b| b.first), self.sifted.last);
         let (offset, mut end) = (self.offset_of(from), self.sifted.frames_end);
@@ -200,7 +202,7 @@ impl HistoryFile {
         Ok(stretch)
     }
 
-    /// Where a block begins; beyond the last, where the frames end.
+    /// Offset of a block, or the end of the frames if there is no such block.
     fn offset_of(&self, number: usize) -> u64 {
         self.blocks.get(number).map_or(self.sifted.frames_end, |block| block.offset())
     }
@@ -215,7 +217,7 @@ impl HistoryFile {
         self.blocks.len()
     }
 
-    /// Is the index on the disk still good? If not, the file should be written again.
+    /// Verifies the on-disk index, and marks the file for rewriting if it is corrupt.
     pub(super) fn check_index(&self) -> Result<(), Error> {
         if self.listed_blocks(Source::Disk)?.is_none() {
             self.wear();
@@ -223,7 +225,7 @@ impl HistoryFile {
         Ok(())
     }
 
-    /// About how many bytes its live entries take, and whether it has others.
+    /// Estimates the bytes of live entries, and whether there are dead ones.
     pub(super) fn live_bytes(&self, live: &IndexSet) -> (u64, bool) {
         let (mut bytes, mut has_dead) = (0_u64, false);
         for (number, block) in (1..).zip(&self.blocks) {
@@ -248,7 +250,7 @@ impl HistoryFile {
     }
 }
 
-/// The entries in a part of a file. Where something is no frame, its place comes instead.
+/// Iterator over the frames in a buffer. Yields the offset of each corrupt run as an error.
 struct Frames {
     rest: Bytes,
     offset: u64,
@@ -304,7 +306,7 @@ impl HistoryWriter {
         Ok(Self { output, number, seed, blocks: Vec::new(), entries: 0, last: 0 })
     }
 
-    /// How long the file is without its index.
+    /// File length without the index.
     pub(super) fn len(&self) -> u64 {
         self.output.len()
     }
@@ -323,7 +325,7 @@ impl HistoryWriter {
         self.output.with(|buffer| record.encode(buffer, seed, offset))
     }
 
-    /// Make the file durable; it stands for everything up to `last`.
+    /// Makes the file durable. It covers all indexes up to `last`.
     pub(super) fn finish(&mut self, last: u64) -> Result<Sifted, Error> {
         assert!(self.last <= last, "entry {} lies beyond {last}", self.last);
         let (number, frames_end) = (self.number, self.output.len());
@@ -342,7 +344,7 @@ impl HistoryWriter {
     }
 }
 
-/// The entry's frame begins at `offset`, after all in these blocks.
+/// Adds an entry at `offset` to the block index.
 fn add(blocks: &mut Vec<Block>, entry: &Entry, offset: u64) {
     let end = offset.saturating_add(len_u64(frame_bytes(entry.payload.len())));
     let fits =
@@ -353,7 +355,7 @@ fn add(blocks: &mut Vec<Block>, entry: &Entry, offset: u64) {
     }
 }
 
-/// From here on nothing can be read; what follows something lost is lost with it.
+/// Records an unreadable run at `offset`, merging consecutive runs.
 fn lose(blocks: &mut Vec<Block>, first: u64, offset: u64) {
     if blocks.last().is_none_or(|last| last.entries > 0) {
         blocks.push(Block { first, place: place_of(offset), entries: 0 });

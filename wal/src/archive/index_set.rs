@@ -1,7 +1,8 @@
-//! Which entries are live: a bitmap with holes.
+//! A sparse bitmap of log indexes, used for the set of live entries.
 //!
-//! What always holds: ten million neighbours take less than 2 MiB; a stretch in which nothing is takes
-//! nothing; what is in it does not depend on the order in which it came.
+//! Invariants:
+//! - ten million consecutive indexes take less than 2 MiB, and empty ranges take no memory;
+//! - the representation does not depend on insertion order.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -9,10 +10,10 @@ use std::{collections::BTreeMap, fmt};
 
 use crate::format::codec::to_usize;
 
-/// So many indexes lie in one block: 512 bytes of bits.
+/// Indexes per block (512 bytes of bits).
 const BLOCK_BITS: u64 = 4096;
 const WORDS: usize = (BLOCK_BITS / 64) as usize;
-/// While many indexes are added, so many blocks stand in a list by number: 4 MiB for a billion entries.
+/// Limit of the block table used by bulk inserts: 4 MiB for a billion entries.
 const LISTED_BLOCKS_MAX: u64 = 1 << 18;
 
 /// A set of indexes.
@@ -23,7 +24,7 @@ pub struct IndexSet {
 }
 
 impl IndexSet {
-    /// Put an index in.
+    /// Inserts an index.
     pub fn insert(&mut self, index: u64) {
         let (block, word, bit) = place(index);
         let words = self.blocks.entry(block).or_insert_with(|| vec![0; WORDS].into());
@@ -32,7 +33,7 @@ impl IndexSet {
         }
     }
 
-    /// Is this index in the set?
+    /// Whether the set contains `index`.
     #[must_use]
     pub fn contains(&self, index: u64) -> bool {
         let (block, word, bit) = place(index);
@@ -68,7 +69,7 @@ impl IndexSet {
         std::iter::successors(from(first), move |index| from(index.checked_add(1)?))
     }
 
-    /// How many indexes the set has from `first` up to `last`.
+    /// Counts the indexes in `first..=last`.
     #[must_use]
     pub fn count(&self, first: u64, last: u64) -> u64 {
         if first > last {
@@ -130,7 +131,7 @@ impl Extend<u64> for IndexSet {
     }
 }
 
-/// Block, word in it and bit in that.
+/// Splits an index into block, word and bit mask.
 fn place(index: u64) -> (u64, usize, u64) {
     (index / BLOCK_BITS, to_usize(index % BLOCK_BITS / 64), 1 << (index % 64))
 }
@@ -149,9 +150,9 @@ mod tests {
     use super::*;
 
     proptest! {
-        /// Whatever is put in, in whatever order, at the edges of words and blocks too, is in it once.
+        /// Covers any insertion order, and word and block boundaries.
         #[test]
-        fn it_holds_what_was_put_in(
+        fn matches_btree_set(
             indexes in vec(prop_oneof![0..200_u64, 4_000..4_200_u64, any::<u64>()], 0..60),
             (first, last) in (prop_oneof![0..200_u64, any::<u64>()], any::<u64>()),
         ) {

@@ -1,6 +1,6 @@
-//! A file of the archive as it is read.
+//! Read access to an archive file.
 //!
-//! What always holds: one that is not there is as good as one of which nothing can be read.
+//! Invariant: a missing file behaves like an entirely unreadable one.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -15,7 +15,7 @@ use crate::{
     format::codec::{len_u64, to_usize},
 };
 
-/// The file.
+/// An archive file opened for reading.
 #[derive(Debug)]
 pub(super) struct Input {
     name: String,
@@ -24,7 +24,7 @@ pub(super) struct Input {
     file: OnceLock<Box<dyn File>>,
 }
 
-/// Where bytes come from.
+/// Selects whether a read may use the page cache.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Source {
     Cache,
@@ -41,17 +41,17 @@ impl Input {
         };
         let input = Self { name, path, file };
         match input.read(0, len_u64(PAGE_BYTES), Source::Cache) {
-            // A damaged first page costs nothing: `ARCHIVE` says the same.
+            // A corrupt first page is harmless: `ARCHIVE` has the same information.
             Err(Error::Rotten { .. }) => {}
             page => header::check(&page?, magic, &input.path)?,
         }
         Ok(input)
     }
 
-    /// The bytes from `offset` up to `end`.
+    /// Reads `offset..end`.
     ///
     /// # Errors
-    /// [`Error::Rotten`] when they cannot be had. Otherwise when the system refuses.
+    /// [`Error::Rotten`] if the bytes are unreadable, or an I/O error.
     pub(super) fn read(&self, offset: u64, end: u64, source: Source) -> Result<Bytes, Error> {
         let Some(file) = self.file.get() else {
             return Err(self.rotten(offset, Damage::FileMissing));
@@ -68,13 +68,12 @@ impl Input {
         }
     }
 
-    /// How long the file is.
     pub(super) fn len(&self) -> Result<u64, Error> {
         let len = self.file.get().map_or(Ok(0), |file| file.len());
         len.map_err(Error::io("read", &self.path))
     }
 
-    /// Write over a part of the file, durably; when it was lost, it is there from now on.
+    /// Durably overwrites part of the file, creating it if it is missing.
     pub(super) fn write(&self, io: &dyn Io, bytes: &[u8], offset: u64) -> Result<(), Error> {
         let file = match self.file.get() {
             Some(file) => file,

@@ -1,8 +1,9 @@
-//! What the `ARCHIVE` file says: which files are the archive, and what they hold.
+//! The `ARCHIVE` manifest: the list of archive files and their ranges.
 //!
-//! What always holds: a file is whole and durable before it is listed, and removed only after it is no
-//! longer; one that is named like these and not listed means nothing. What is staged is listed from its
-//! first byte on, so that a crash leaves it, and none of it counts before it is adopted.
+//! Invariants:
+//! - a file is complete and durable before it is listed, and is removed only after it is unlisted;
+//! - unlisted files are ignored;
+//! - a staged checkpoint is listed from its first byte, so it survives a crash, but is unused until adopted.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -27,11 +28,11 @@ const HISTORY_PREFIX: &str = "history-";
 const FIXED_BYTES: usize = 80;
 /// Every list has items of five numbers.
 const ITEM_BYTES: usize = 40;
-/// How many files an archive can have.
+/// Maximum number of files in an archive.
 pub(super) const FILES_MAX: usize =
     body_bytes_max(ARCHIVE).saturating_sub(FIXED_BYTES) / ITEM_BYTES;
 
-const _: () = assert!(FILES_MAX == 1635, "as FORMAT.md says");
+const _: () = assert!(FILES_MAX == 1635, "must match FORMAT.md");
 
 pub(super) fn checkpoint_name(number: u64) -> String {
     format!("{CHECKPOINT_PREFIX}{number:020}.wal")
@@ -56,13 +57,13 @@ pub struct CheckpointId {
     pub index: u64,
     /// That entry's term.
     pub term: u64,
-    /// How many bytes it has.
+    /// Length in bytes.
     pub bytes: u64,
     /// The CRC-32 of all its bytes.
     pub checksum: u32,
 }
 
-/// What the file says.
+/// The contents of `ARCHIVE`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Listing {
     pub(super) identity: Identity,
@@ -70,13 +71,13 @@ pub(crate) struct Listing {
     pub(super) next_number: u64,
     /// The last entry that is history.
     pub(super) upto: u64,
-    /// The checkpoint by which the history was sifted last: an entry that is live there and in no file is lost.
+    /// The checkpoint that the history was last filtered by. An entry that is live there but in no file is lost.
     pub(super) live_at: u64,
     /// Newest first.
     pub(super) checkpoints: Vec<Kept>,
     /// Ascending.
     pub(super) history: Vec<Sifted>,
-    /// A checkpoint on its way here from other nodes; at most one.
+    /// The checkpoint being received from other nodes, if any.
     pub(super) staged: Vec<Kept>,
     /// The history that belongs to the staged checkpoint, from the entry after `upto` on.
     pub(super) staged_history: Vec<Sifted>,
@@ -89,15 +90,15 @@ pub(super) struct Kept {
     pub(super) id: CheckpointId,
 }
 
-/// A history file: everything live after the last entry of the one before it, up to its own last.
+/// Metadata of a history file. It holds the live entries after the previous file's range, up to `last`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Sifted {
     pub(super) number: u64,
-    /// The last entry that it stands for, there or not.
+    /// The last index covered, whether or not that entry is stored.
     pub(super) last: u64,
-    /// How many entries it has.
+    /// Number of entries.
     pub(super) entries: u64,
-    /// Where the frames end and the index begins.
+    /// End of the frames and start of the index.
     pub(super) frames_end: u64,
     /// Its length.
     pub(super) bytes: u64,
@@ -125,7 +126,7 @@ impl Listing {
         checkpoints.map(|kept| checkpoint_name(kept.number)).chain(history).collect()
     }
 
-    /// Does history ascend, and does staged history go on where it ends?
+    /// Whether the history is in order and the staged history follows it.
     fn is_sound(&self) -> bool {
         let files = || self.history.iter().chain(&self.staged_history);
         let is_history = self.history.last().is_none_or(|file| file.last <= self.upto);
@@ -220,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_it_says_is_what_was_said_up_to_the_last_file_that_fits() {
+    fn round_trips_with_maximum_file_count() {
         let id = |index| CheckpointId { index, term: 3, bytes: 1 << 40, checksum: u32::MAX };
         let kept = |number| Kept { number, id: id(number * 100) };
         let file = |number| Sifted {

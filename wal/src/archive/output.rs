@@ -1,7 +1,9 @@
-//! A file of the archive in the making: written from front to back, a piece at a time.
+//! Buffered sequential writer for an archive file.
 //!
-//! What always holds: at most 4 MiB wait for a sync, so that none takes long; the file is whole, and durable with
-//! its name, before anyone else hears of it; dropped earlier, it is removed.
+//! Invariants:
+//! - at most 4 MiB are unsynced, so syncs stay short;
+//! - the file and its directory entry are durable before it is published;
+//! - the file is removed if this is dropped earlier.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -16,21 +18,21 @@ use crate::{
     format::codec::len_u64,
 };
 
-/// What is read or written again on its own begins on a multiple of this.
+/// Alignment of the parts that are read or rewritten independently.
 pub(super) const PAGE_BYTES: usize = 4096;
 /// Bytes written at once.
 const PIECE_BYTES: usize = 1024 * 1024;
 /// Bytes written between two syncs.
 const SYNC_BYTES: u64 = 4 * 1024 * 1024;
 
-/// The file.
+/// An archive file being written.
 #[derive(Debug)]
 pub(super) struct Output {
     io: Arc<dyn Io>,
     name: String,
     path: PathBuf,
     file: Box<dyn File>,
-    /// What is not yet written, and where it goes.
+    /// Unwritten bytes, which belong at `offset`.
     buffer: Aligned,
     offset: u64,
     unsynced_bytes: u64,
@@ -46,7 +48,7 @@ impl Output {
         Ok(Self::new(io, (name, path), file, 0))
     }
 
-    /// Go on with a listed file from `offset`. What lies beyond goes; after a crash the file may be missing.
+    /// Resumes a listed file, truncating it to `offset`. Creates it if a crash lost it.
     pub(super) fn resume(io: &Arc<dyn Io>, name: String, offset: u64) -> Result<Self, Error> {
         let path = io.path(&name);
         let file = match io.open(&name) {
@@ -70,7 +72,7 @@ impl Output {
         Self { io, name, path, file, buffer, offset, unsynced_bytes: 0, is_kept: false }
     }
 
-    /// Where the next byte goes.
+    /// Length including buffered bytes.
     pub(super) fn len(&self) -> u64 {
         self.offset.saturating_add(len_u64(self.buffer.len()))
     }
@@ -80,7 +82,7 @@ impl Output {
         self.with(|buffer| buffer.extend(bytes))
     }
 
-    /// Have something added to the buffer.
+    /// Lets `add` append to the buffer.
     pub(super) fn with(&mut self, add: impl FnOnce(&mut Aligned)) -> Result<(), Error> {
         add(&mut self.buffer);
         if self.buffer.len() >= PIECE_BYTES { self.write() } else { Ok(()) }
@@ -109,7 +111,7 @@ impl Output {
         self.io.sync_dir().map_err(Error::io("sync the directory of", &self.path))
     }
 
-    /// From now on the file belongs to whoever lists it.
+    /// Prevents removal on drop.
     pub(super) const fn keep(&mut self) {
         self.is_kept = true;
     }

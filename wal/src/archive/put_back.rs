@@ -1,4 +1,4 @@
-//! Entries that the history had lost and other nodes gave back, until compaction has written them.
+//! In-memory buffer of history entries repaired from other nodes, held until compaction writes them.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -22,7 +22,7 @@ struct Waiting {
 }
 
 impl PutBack {
-    /// Keep this entry. False when it is damaged or there is no room.
+    /// Buffers an entry. Returns false if it is corrupt or the buffer is full.
     pub(super) fn insert(&self, entry: Entry, bytes_max: u64) -> bool {
         let mut waiting = self.lock();
         let bytes = waiting.bytes.saturating_add(len_u64(entry_bytes(&entry)));

@@ -1,8 +1,8 @@
-//! Reading the archive again, so that damage is found while another node can mend it.
+//! Archive scrubbing: finds corruption while another node can still repair it.
 //!
-//! What always holds: one step reads about as much as it was allowed, from the disk and not from the cache
-//! where the file system lets it, and writes nothing; a file that came or went since the last step does not
-//! matter.
+//! Invariants:
+//! - a step reads a limited amount, bypasses the page cache where possible, and writes nothing;
+//! - files may be added or removed between steps.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -18,7 +18,7 @@ use crate::{
 /// Bytes of a history file that are read at a time.
 const READ_BYTES: u64 = 128 * 1024;
 
-/// A walk through all files of an archive, over and over.
+/// Scrubber that loops over all files of an archive.
 #[derive(Debug)]
 pub struct ArchiveScrub {
     archive: Archive,
@@ -27,30 +27,30 @@ pub struct ArchiveScrub {
     part: u64,
 }
 
-/// Damage that was found.
+/// Corruption found by a scrub.
 #[derive(Debug)]
 pub struct Rot {
-    /// Where, and what: an [`Error::Rotten`].
+    /// The location and cause, as an [`Error::Rotten`].
     pub error: Error,
-    /// What may be lost with it.
+    /// The affected data.
     pub part: RottenPart,
 }
 
-/// What lies in a damaged place.
+/// The data affected by corruption.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum RottenPart {
     /// The chunk of a checkpoint that begins at this offset: see [`Archive::put_back_chunk`].
     Chunk {
         /// The checkpoint.
         id: CheckpointId,
-        /// Where the chunk begins.
+        /// Offset of the chunk.
         offset: u64,
     },
-    /// Some of the history. The next compaction writes it again, and says which live entries it misses.
+    /// A range of the history. The next compaction rewrites it and reports the lost live entries.
     Entries {
-        /// The first index of which something may be lost.
+        /// The first affected index.
         first: u64,
-        /// The last.
+        /// The last affected index.
         last: u64,
     },
 }
@@ -60,11 +60,11 @@ impl ArchiveScrub {
         Self { archive: archive.clone(), number: 0, part: 0 }
     }
 
-    /// Read a part more, a few hundred KiB at most, and add what is wrong with it to `found`. Gives how many bytes
-    /// that was: 0 when everything has been read; then the next step begins anew.
+    /// Checks up to a few hundred KiB and appends any corruption to `found`. Returns the bytes read, or 0 at the
+    /// end of a pass; the next step then starts over.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// On an I/O error.
     pub fn step(&mut self, found: &mut Vec<Rot>) -> Result<u64, Error> {
         let files = self.archive.files();
         let checkpoints = files.checkpoints.iter().map(|file| (file.kept.number, Ok(file)));
@@ -89,7 +89,7 @@ impl ArchiveScrub {
     }
 }
 
-/// Gives the next part of the file, if there is one, and how many bytes were read.
+/// Returns the next part of the file, if any, and the bytes read.
 fn look_at_chunk(
     checkpoint: &Checkpoint,
     number: u64,

@@ -1,8 +1,7 @@
-//! History and log as they are at one moment, for a copy that takes its time.
+//! A point-in-time view of the history and the log, for long-running copies.
 //!
-//! What always holds: whatever was live by the state at [`Snapshot::live_at`] is in it, and stays in it,
-//! however far the log is purged and the history rewritten meanwhile; the disk has room for that again once
-//! this is dropped.
+//! Invariant: every entry live at [`Snapshot::live_at`] stays readable despite purges and compactions. The disk
+//! space is released when the snapshot is dropped.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -11,13 +10,13 @@ use std::sync::Arc;
 use super::{Archive, book::Files};
 use crate::{Entry, Reader, error::Error, reader::held::Held};
 
-/// The entries in it, ascending. It is read once, from front to back.
+/// A point-in-time sequence of entries, read once in ascending order.
 #[derive(Debug)]
 pub struct Snapshot {
     files: Arc<Files>,
     /// The last entry that was read from the history.
     after: u64,
-    /// Where the part of the log begins: everything up to here comes from the history.
+    /// Entries up to this index come from the history, later ones from the log.
     log_after: u64,
     log: Held,
 }
@@ -41,20 +40,20 @@ impl Archive {
         after: u64,
         last: u64,
     ) -> Result<Snapshot, Error> {
-        // The log is held first: what leaves it later is still held, and what left it earlier is history by now.
+        // Pin the log first: entries purged later stay pinned, and those purged earlier are already in the history.
         let log = reader.hold(after, last)?;
         Ok(Snapshot { files: self.files(), after, log_after: log.after(), log })
     }
 }
 
 impl Snapshot {
-    /// The checkpoint by which the history was sifted last: what was dead there may be missing.
+    /// The checkpoint that the history was last filtered by. Entries dead at that index may be absent.
     #[must_use]
     pub fn live_at(&self) -> u64 {
         self.files.live_at
     }
 
-    /// Entries up to `upto` are not wanted: those in the history are not read.
+    /// Skips history entries up to `upto`.
     pub fn skip(&mut self, upto: u64) {
         self.after = self.after.max(upto.min(self.log_after));
     }

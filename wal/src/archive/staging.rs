@@ -1,12 +1,13 @@
-//! A checkpoint and the history that belongs to it, on their way here from other nodes.
+//! Staging area for a checkpoint and its history during state transfer.
 //!
 //! ```text
 //! 1 ........... upto .......... history_upto ......... index of the checkpoint
 //! | archive as it is | staged        | still to come  |
 //! ```
 //!
-//! What always holds: nothing of it counts before it is whole and adopted, and then all of it does at once;
-//! after a crash it goes on where it was, but for what was not yet settled.
+//! Invariants:
+//! - staged data is unused until it is complete and adopted, which is atomic;
+//! - after a crash, the transfer resumes from the last durable point.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -22,10 +23,10 @@ use super::{
 };
 use crate::{CheckpointId, Entry, Reader, error::Error, format::codec::len_u64};
 
-/// After this many files of one length the next ones are longer.
+/// The file size grows after every this many files.
 const FILES_STAGED_ALIKE: u64 = 64;
 
-/// A checkpoint and its history while they arrive. Dropped, the work can be gone on with.
+/// An incoming checkpoint and its history. The transfer can be resumed after this is dropped.
 #[derive(Debug)]
 pub struct Staging {
     archive: Archive,
@@ -55,7 +56,7 @@ impl Staging {
                 return false;
             }
             if before > id.index {
-                // Of the history that belongs to a later checkpoint, too much may have been dead.
+                // History staged for a later checkpoint may lack entries that are live at this one.
                 listing.staged_history.clear();
             }
             listing.staged = vec![Kept { number, id }];
@@ -71,13 +72,13 @@ impl Staging {
         Ok(staging)
     }
 
-    /// Is it still wanted? Once the archive has written a checkpoint as new, the staged files are gone.
+    /// Whether this is still staged. Writing a checkpoint that is at least as new removes the staged files.
     #[must_use]
     pub fn is_wanted(&self) -> bool {
         self.archive.book().is_staged(&self.kept)
     }
 
-    /// How many bytes of the checkpoint are there: those from here on are wanted, up to its length.
+    /// Bytes of the checkpoint received so far: the offset to request next.
     #[must_use]
     pub fn checkpoint_bytes(&self) -> u64 {
         match &self.arriving {
@@ -86,11 +87,11 @@ impl Staging {
         }
     }
 
-    /// Add the bytes that follow. When they are the last and all together are not this checkpoint, none is
-    /// there any more.
+    /// Appends checkpoint bytes. If the completed checkpoint does not match its id, it is discarded and restarts at
+    /// 0.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If a write fails.
     pub fn write_checkpoint(&mut self, bytes: &[u8]) -> Result<(), Error> {
         let id = self.kept.id;
         let Arriving::Part(writer) = &mut self.arriving else { return Ok(()) };
@@ -119,18 +120,18 @@ impl Staging {
         }
     }
 
-    /// Everything live up to this entry is there: what follows is wanted, up to the checkpoint's index.
+    /// The index up to which all live entries have been received.
     #[must_use]
     pub const fn history_upto(&self) -> u64 {
         self.after
     }
 
-    /// Take what is live of `found`, which is all that somebody has of the entries after
-    /// [`Staging::history_upto`] up to `upto`; `live` is what the checkpoint says. It ends before the first
-    /// live one that is not there or damaged.
+    /// Stages the entries of `found` that are in `live`, the checkpoint's live set. `found` is everything a peer
+    /// has after [`Staging::history_upto`] up to `upto`. Stops before the first live entry that is missing or
+    /// corrupt.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If a write fails.
     pub fn add(&mut self, live: &IndexSet, found: Vec<Entry>, upto: u64) -> Result<(), Error> {
         let upto = upto.min(self.kept.id.index);
         let mut found = found.into_iter().peekable();
@@ -145,11 +146,11 @@ impl Staging {
         Ok(())
     }
 
-    /// Add entries from the node's own log, whose entries up to `upto` are committed: about `bytes_max` bytes.
-    /// False when the log has nothing that is wanted next.
+    /// Stages about `bytes_max` bytes from the local log, which is committed up to `upto`. Returns false if the log
+    /// lacks the next needed entry.
     ///
     /// # Errors
-    /// When the disk cannot be written or the system refuses.
+    /// On an I/O error.
     pub fn copy(
         &mut self,
         live: &IndexSet,
@@ -207,17 +208,17 @@ impl Staging {
         };
         history.push(entry)?;
         self.after = entry.index;
-        // Files become longer and longer, so that any history fits into the number of files that there may be.
+        // Files grow so that any history fits within the file count limit.
         let lengths = len_u64(self.listed.len()) / FILES_STAGED_ALIKE;
         let bytes_max = self.archive.file_bytes().saturating_mul(lengths.saturating_add(1));
         if history.len() >= bytes_max { self.settle() } else { Ok(()) }
     }
 
-    /// Make durable what is there, so that a crash does not lose it. Of the history this ends a file: at an
-    /// orderly stop and now and then is enough.
+    /// Makes the staged data durable. This ends the current history file, so call it only occasionally and on
+    /// shutdown.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If a write fails.
     pub fn settle(&mut self) -> Result<(), Error> {
         if let Arriving::Part(writer) = &mut self.arriving {
             writer.settle()?;
@@ -233,18 +234,18 @@ impl Staging {
         Ok(())
     }
 
-    /// Is this still what the archive lists as staged? If not, somebody else has changed it.
+    /// Whether the archive's staged state is still the one that this wrote.
     fn is_listed_in(&self, listing: &Listing) -> bool {
         listing.upto == self.base
             && listing.staged == [self.kept]
             && listing.staged_history == self.listed
     }
 
-    /// From now on this is the archive's only checkpoint, and the history up to it is there. False, and nothing
-    /// is changed, when not all has come, or the archive went on by itself: then begin again.
+    /// Installs the staged history, and the checkpoint as the archive's only one. Returns false and changes nothing
+    /// if the transfer is incomplete or the archive changed meanwhile; the caller then starts again.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If a write fails.
     pub fn adopt(mut self) -> Result<bool, Error> {
         self.settle()?;
         let index = self.kept.id.index;

@@ -1,13 +1,12 @@
-//! Bytes in memory at an address from which a device can read by itself.
+//! An aligned buffer for direct I/O.
 //!
-//! What always holds: after [`Aligned::begin`] the bytes start at a multiple of [`ALIGN`], and they stay
-//! there until they outgrow the memory; then they lie anywhere, which costs speed and nothing else, until
-//! the next `begin`.
+//! Invariant: after [`Aligned::begin`], the bytes start at a multiple of [`ALIGN`]. A reallocation may lose the
+//! alignment until the next `begin`, which only costs speed.
 
-/// The largest alignment that a device asks for.
+/// The largest alignment that a device requires.
 pub(crate) const ALIGN: usize = 4096;
 
-/// A growing buffer that is used again and again.
+/// A reusable, growable buffer.
 #[derive(Debug, Default)]
 pub(crate) struct Aligned {
     bytes: Vec<u8>,
@@ -23,11 +22,11 @@ impl Aligned {
         zeros
     }
 
-    /// Forget the bytes.
+    /// Clears and realigns the buffer.
     pub(crate) fn begin(&mut self) {
         self.bytes.clear();
         self.bytes.reserve(ALIGN);
-        // Where no alignment can be had, any place will do.
+        // Fall back to an unaligned buffer.
         self.start =
             Some(self.bytes.as_ptr().align_offset(ALIGN)).filter(|&n| n < ALIGN).unwrap_or(0);
         self.bytes.resize(self.start, 0);
@@ -59,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_bytes_are_those_put_in_and_aligned_from_the_second_time_on() {
+    fn keeps_contents_and_is_aligned_on_reuse() {
         let mut aligned = Aligned::default();
         for round in 0..3 {
             aligned.begin();

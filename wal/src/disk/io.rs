@@ -1,8 +1,9 @@
-//! The crate's only door to the operating system: one directory of files.
+//! The crate's only interface to the operating system: one directory of files.
 //!
-//! What always holds: nothing else in the crate names `std::fs`; every write is a `pwrite` (maps are
-//! read-only and only of sealed files, F4); a simulated disk stands in for [`RealIo`] and
-//! sees every call that matters for what survives a crash.
+//! Invariants:
+//! - nothing else in the crate uses `std::fs`;
+//! - every write is a `pwrite`; maps are read-only and only of sealed files (F4);
+//! - a simulated disk can replace [`RealIo`] and sees every call that affects crash safety.
 
 use std::{
     fmt,
@@ -30,17 +31,17 @@ use crate::{
     },
 };
 
-/// The page cache may hold pieces of up to this size, aligned to it, and forgets each as a whole.
+/// The page cache holds and evicts aligned folios of up to this size.
 pub(crate) const CACHED_BYTES: u64 = 2 * 1024 * 1024;
 
-/// Before bytes of a map are touched, the kernel is asked for this many at a time.
+/// Mapped bytes are prefaulted in chunks of this size.
 const PIECE_BYTES: usize = 64 * 1024;
-/// For whoever reads on from piece to piece, the disk reads this much ahead.
+/// Read-ahead for sequential reads of a map.
 const AHEAD_BYTES: usize = 1024 * 1024;
 
 /// One directory.
 pub trait Io: fmt::Debug + Send + Sync {
-    /// Where `name` is, for messages.
+    /// The path of `name`, for error messages.
     fn path(&self, name: &str) -> PathBuf;
     /// Make `name`, which must not exist. Its directory entry is durable after [`Io::sync_dir`].
     fn create(&self, name: &str) -> io::Result<Box<dyn File>>;
@@ -52,8 +53,8 @@ pub trait Io: fmt::Debug + Send + Sync {
     fn remove(&self, name: &str) -> io::Result<()>;
     /// Make every creation and removal before it durable.
     fn sync_dir(&self) -> io::Result<()>;
-    /// Take the lock file `name`, made if missing: `WouldBlock` when another holds it. It is held until
-    /// the guard is dropped or the process dies.
+    /// Locks the file `name`, creating it if needed, until the guard is dropped or the process dies. Fails with
+    /// `WouldBlock` if it is already locked.
     fn lock(&self, name: &str) -> io::Result<Box<dyn Lock>>;
 }
 
@@ -61,9 +62,8 @@ pub trait Io: fmt::Debug + Send + Sync {
 pub trait File: fmt::Debug + Send + Sync {
     /// Fill `buffer` from `offset`; `UnexpectedEof` when the file ends before.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
-    /// Fill `buffer` with what the disk holds, whatever is cached or mapped of the file. Says whether that worked:
-    /// where the file system lets nobody past its cache, the cache is asked to forget the bytes first, and keeps
-    /// what is mapped or not yet written.
+    /// Fills `buffer` from the disk, bypassing the page cache, and returns true. If the file system cannot do that,
+    /// drops the cached range first (mapped and dirty pages remain) and returns false.
     fn read_from_disk(&self, buffer: &mut [u8], offset: u64) -> io::Result<bool> {
         self.drop_cache(offset..offset.saturating_add(len_u64(buffer.len())))?;
         self.read_at(buffer, offset)?;
@@ -72,9 +72,9 @@ pub trait File: fmt::Debug + Send + Sync {
     /// Write all of `bytes` at `offset`. Durable after [`File::sync_data`]; until then a crash may keep
     /// any subset of its sectors.
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
-    /// From now on, if `wanted`, write whole sectors that lie aligned in memory past the page cache, where
-    /// the file system can and the owner of the directory lets it: they then take no memory there, and an
-    /// error of the device is that of the write. What they mean is the same. Says whether it will be so.
+    /// Enables or disables direct I/O for aligned whole-sector writes, if the file system and the directory's
+    /// settings allow it. Such writes use no page cache and report device errors immediately; their semantics are
+    /// unchanged. Returns whether it is enabled.
     fn write_directly(&self, wanted: bool) -> bool {
         let _ = wanted;
         false
@@ -85,21 +85,21 @@ pub trait File: fmt::Debug + Send + Sync {
     fn sync_all(&self) -> io::Result<()>;
     /// The length in bytes.
     fn len(&self) -> io::Result<u64>;
-    /// Is it empty?
+    /// Whether the file is empty.
     fn is_empty(&self) -> io::Result<bool> {
         Ok(self.len()? == 0)
     }
-    /// Set the length in bytes; what is added reads as zero.
+    /// Sets the length in bytes. Added bytes read as zero.
     fn set_len(&self, len: u64) -> io::Result<()>;
-    /// Forget what is cached of this range, and clean, so that the next read asks the disk (F2).
-    /// More than the range may be forgotten. A hint.
+    /// Hints that clean cached pages of this range be dropped, so that the next read goes to the disk (F2). May
+    /// drop more than the range.
     fn drop_cache(&self, range: Range<u64>) -> io::Result<()>;
-    /// The bytes of this range, read-only and not copied where that can be. Only for files that nobody will write
-    /// to again. Errors are those of [`File::read_at`], also where only a part cannot be read.
+    /// Returns the range read-only, without copying if possible. Only for files that will never be written again.
+    /// Fails like [`File::read_at`], even if only part is unreadable.
     fn map(&self, range: Range<u64>) -> io::Result<Bytes>;
 }
 
-/// A held lock; dropping it lets go.
+/// A lock guard; dropping it releases the lock.
 pub trait Lock: fmt::Debug + Send + Sync {}
 
 /// A real directory.
@@ -108,7 +108,7 @@ pub struct RealIo {
     dir: PathBuf,
     /// Files are opened for reading alone, and nothing is made or removed.
     read_only: bool,
-    /// Nothing is written past the page cache.
+    /// Direct I/O is disabled for writes.
     buffered: bool,
 }
 
@@ -130,11 +130,10 @@ impl RealIo {
         Ok(Self { dir, read_only: false, buffered: false })
     }
 
-    /// The directory `dir` as it is: no call changes anything in it, and it may lie on a file system
-    /// that cannot be written.
+    /// Opens `dir` read-only. It may be on a read-only file system.
     ///
     /// # Errors
-    /// When it is not there or is no directory.
+    /// If it does not exist or is not a directory.
     pub fn read_only(dir: impl Into<PathBuf>) -> io::Result<Self> {
         let dir = dir.into();
         if !fs::metadata(&dir)?.is_dir() {
@@ -224,13 +223,13 @@ impl Lock for RealLock {}
 
 impl Drop for RealLock {
     fn drop(&mut self) {
-        // Closing is not enough: a process that another thread is just starting holds a copy for a moment, and a
-        // lock ends with its last copy or by this call. If unlocking fails, closing is what is left.
+        // Closing is not enough: a child process that is being spawned briefly holds a duplicate descriptor, which
+        // keeps the lock. If unlocking fails, closing is the fallback.
         drop(self.file.unlock());
     }
 }
 
-/// The lock of a directory opened for reading that nobody has ever locked: a look makes no lock file.
+/// No-op lock for a read-only directory that has no lock file.
 #[derive(Debug)]
 struct Unneeded;
 
@@ -251,11 +250,11 @@ struct RealFile {
 struct Mapped {
     map: Arc<Mmap>,
     bytes: Bytes,
-    /// Which pieces of the map could be read once, a bit each.
+    /// One bit per chunk that has been prefaulted successfully.
     readable: Box<[AtomicU64]>,
 }
 
-/// What keeps a map alive as long as anyone has bytes of it.
+/// Keeps a map alive while `Bytes` refer to it.
 struct Owner(Arc<Mmap>);
 
 impl AsRef<[u8]> for Owner {
@@ -264,17 +263,17 @@ impl AsRef<[u8]> for Owner {
     }
 }
 
-/// A file opened a second time, to get past the page cache. The kernel keeps the two in step.
+/// A second descriptor with `O_DIRECT`. The kernel keeps the two coherent.
 #[derive(Debug)]
 struct Direct {
     file: fs::File,
-    /// To how many bytes memory must be aligned, and offset and length.
+    /// Required alignment of memory, and of offset and length.
     memory: usize,
     sector: usize,
 }
 
 impl Direct {
-    /// Opened for writing. None where the file system cannot do this, or does not say how.
+    /// Opens for writing. `None` if direct I/O is unsupported or its alignment is unknown.
     fn to_write(path: &Path) -> Option<Self> {
         let file = open_direct(path, OpenOptions::new().write(true))?;
         let (memory, sector) = alignment(&file)?;
@@ -298,7 +297,7 @@ impl Direct {
         let mut sectors = Aligned::zeros(wanted.next_multiple_of(self.sector));
         let mut done = 0;
         while done < wanted {
-            // The last sector of a file may be cut short.
+            // The last sector of a file may be partial.
             match self
                 .file
                 .read_at(&mut sectors.as_mut_slice()[done..], offset - before + len_u64(done))
@@ -325,7 +324,7 @@ fn open_direct(path: &Path, options: &mut OpenOptions) -> Option<fs::File> {
     options.custom_flags(flags).open(path).ok()
 }
 
-/// What memory, and what offset and length must be aligned to; none when the file system does not say.
+/// The required memory and sector alignment, if the file system reports them.
 fn alignment(file: &fs::File) -> Option<(usize, usize)> {
     let found = statx(file, c"", AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN).ok()?;
     let memory = usize::try_from(found.stx_dio_mem_align).ok()?;
@@ -410,8 +409,8 @@ impl File for RealFile {
                     let ahead = (2 * AHEAD_BYTES).min(bytes.len() - start);
                     map.advise_range(memmap2::Advice::WillNeed, start, ahead)?;
                 }
-                // What cannot be read is an error here, and would be SIGBUS later. Linux before 5.14 refuses the
-                // call, and then nothing is read through a map.
+                // Prefaulting turns a later SIGBUS into an error here. Linux before 5.14 rejects the call, so maps
+                // are not used there.
                 map.advise_range(memmap2::Advice::PopulateRead, start, len)?;
                 readable[piece / 64].fetch_or(bit(piece), Ordering::Relaxed);
             }
@@ -430,12 +429,10 @@ impl RealFile {
             return Ok(mapped);
         }
         #[expect(unsafe_code, reason = "mapping a file is the one thing Rust cannot check")]
-        // SAFETY: a map is undefined behaviour when the file changes under it. Only sealed segments are
-        // mapped: their writer has moved on to another file for good, a sealed file is never written,
-        // truncated or reused but only unlinked, which leaves the mapped pages as they are, and the LOCK
-        // file keeps every other process of ours away. Each piece is asked for before it
-        // is touched; a disk error when it has left the cache since is SIGBUS, the end of the process, and
-        // not wrong bytes.
+        // SAFETY: a map is undefined behaviour if the file changes under it. Only sealed segments are mapped. A
+        // sealed file is never written, truncated or reused, only unlinked, which leaves mapped pages intact, and
+        // the LOCK file excludes our other processes. Each chunk is prefaulted before use; a disk error after its
+        // eviction raises SIGBUS and ends the process, but never yields wrong bytes.
         let map = Arc::new(unsafe { Mmap::map(&self.file)? });
         let bytes = Bytes::from_owner(Owner(Arc::clone(&map)));
         let words = bytes.len().div_ceil(PIECE_BYTES).div_ceil(64);

@@ -1,7 +1,7 @@
-//! Directories and files in front of others: to time, count, record or refuse some calls.
+//! Wrappers around directories and files, used to time, count, record or fail calls.
 //!
-//! What always holds: a call that a layer does not define goes unchanged to what it wraps, also a call for which
-//! [`File`] has an answer of its own.
+//! Invariant: a call that a layer does not override is forwarded unchanged, even if [`File`] has a default
+//! implementation for it.
 
 use std::{fmt, io, ops::Range, path::PathBuf};
 
@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use crate::{File, Io, Lock};
 
-/// A directory in front of another.
+/// A wrapper around a directory.
 pub trait IoLayer: fmt::Debug + Send + Sync {
     /// The wrapped directory.
     fn below(&self) -> &dyn Io;
@@ -70,7 +70,7 @@ impl<T: IoLayer> Io for T {
     }
 }
 
-/// A file in front of another.
+/// A wrapper around a file.
 pub trait FileLayer: fmt::Debug + Send + Sync {
     /// The wrapped file.
     fn below(&self) -> &dyn File;

@@ -1,11 +1,11 @@
-//! A directory seen through a sheet of glass: everything can be read, opened and written, and nothing
-//! below changes. What is written stays in memory and is read back from there.
+//! A copy-on-write overlay: writes stay in memory and the underlying directory never changes.
 //!
-//! So opening or mending a log can be tried without changing it, by the very code that does it in earnest: there
-//! is no second opinion about what a log holds.
+//! This allows a dry run of recovery or repair with the same code as the real run, so both agree on the log's
+//! contents.
 //!
-//! What always holds: no call that changes anything reaches the directory below, but its lock is held as
-//! long as this lives; what is kept in memory is bounded ([`OVERLAY_BYTES_MAX`]).
+//! Invariants:
+//! - no mutating call reaches the underlying directory, whose lock is held for the overlay's lifetime;
+//! - memory use is limited by [`OVERLAY_BYTES_MAX`].
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,13 +27,12 @@ use crate::{
     log::take_lock,
 };
 
-/// What may be written to an [`Overlay`] in all, in bytes, not counting pages of zeros; beyond, writes fail as on
-/// a full disk.
+/// Limit on the bytes written to an [`Overlay`], excluding zero pages. Further writes fail as on a full disk.
 pub const OVERLAY_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Size of the pieces in which changed bytes are kept.
 const PAGE_BYTES: usize = 4096;
 
-/// A directory below, and what was written above it.
+/// A directory with an in-memory copy-on-write layer.
 #[derive(Debug)]
 pub struct Overlay {
     base: Arc<dyn Io>,
@@ -41,7 +40,7 @@ pub struct Overlay {
     _lock: Box<dyn Lock>,
 }
 
-/// What differs from the directory below.
+/// Changes relative to the underlying directory.
 #[derive(Debug, Default)]
 struct Above {
     /// The files opened or made, by name.
@@ -50,14 +49,14 @@ struct Above {
     bytes: Arc<AtomicUsize>,
 }
 
-/// What was written to one file. A page of zeros takes no room.
+/// The modified pages of one file. Zero pages take no memory.
 struct Sheet {
     /// The file below; none when there is no such file.
     base: Option<Box<dyn File>>,
     base_len: u64,
     len: u64,
     pages: BTreeMap<u64, Option<Box<[u8; PAGE_BYTES]>>>,
-    /// Bytes of the pages of all sheets.
+    /// Total bytes of the pages of all files.
     bytes: Arc<AtomicUsize>,
 }
 
@@ -69,10 +68,10 @@ impl fmt::Debug for Sheet {
 }
 
 impl Overlay {
-    /// Over the directory `base`, whose lock it takes and holds.
+    /// Creates an overlay on `base` and holds its lock.
     ///
     /// # Errors
-    /// When another process has the log, or the lock cannot be taken.
+    /// If another process has the log open, or locking fails.
     pub fn over(base: Arc<dyn Io>) -> Result<Self, Error> {
         let lock = take_lock(&*base)?;
         Ok(Self { base, above: Arc::default(), _lock: lock })
@@ -174,7 +173,7 @@ impl File for OverlayFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         let mut sheet = lock(&self.sheet);
-        assert!(len >= sheet.len, "no file of a log is ever cut short");
+        assert!(len >= sheet.len, "log files are never truncated");
         sheet.len = len;
         Ok(())
     }

@@ -1,13 +1,16 @@
-//! Batches and frames to bytes and back: pure and total.
+//! Encoding and decoding of batches and frames.
 //!
 //! ```text
 //! | header 80 | frame | frame | ... | filler |      a whole number of sectors
 //! ```
 //!
-//! What always holds: a batch starts on a sector and shares none; its header lies in one sector, so
-//! that a crash leaves all of it or nothing; every checksum is seeded with the segment and the
-//! position, so that a stale or misdirected batch never passes; no input makes decoding panic or
-//! allocate. Field tables: `FORMAT.md`.
+//! Invariants:
+//! - a batch is sector-aligned and shares no sector;
+//! - its header fits in one sector, so it is written atomically;
+//! - checksums are seeded with the segment and offset, so a stale or misdirected batch fails;
+//! - decoding never panics or allocates.
+//!
+//! `FORMAT.md` has the field tables.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -25,7 +28,7 @@ use crate::{
     },
 };
 
-/// The unit that a disk writes whole or not at all (F12).
+/// The unit that a disk writes atomically (F12).
 pub(crate) const SECTOR_BYTES: usize = 512;
 /// Size of a batch header.
 pub(crate) const HEADER_BYTES: usize = 80;
@@ -36,11 +39,11 @@ const CONTENT_AT: usize = 16;
 
 const MAGIC: [u8; 4] = *b"WBAT";
 const HEADER_WORDS: u8 = 10;
-/// No batch has this number or a higher one, so that counting on never overflows.
+/// Exclusive limit on batch sequence numbers, so that they cannot overflow.
 pub(crate) const SEQ_END: u64 = 1 << 63;
 /// The one flag of a batch.
 const END_IN_DOUBT: u16 = 1;
-/// Fills the last sector. Not zero, so that a lost sector shows.
+/// Pads the last sector. Non-zero, so that a lost sector is detectable.
 const FILLER: u8 = 0xA5;
 /// Frames begin on a multiple of this.
 pub(crate) const FRAME_ALIGN: usize = 8;
@@ -58,7 +61,7 @@ const TYPE_REPAIRED: u8 = 8;
 const TYPE_FAULTY: u8 = 9;
 const TYPE_SETTLED: u8 = 10;
 
-/// What a batch is for.
+/// The kind of a batch.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
 pub(crate) enum BatchKind {
@@ -66,7 +69,7 @@ pub(crate) enum BatchKind {
     Data = 1,
     /// The first batch of a segment, which repeats hard state and bindings.
     SegmentStart = 2,
-    /// The last batch of a run that ended in order.
+    /// Records a clean shutdown.
     Clean = 5,
 }
 
@@ -74,11 +77,11 @@ pub(crate) enum BatchKind {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Header {
     pub(crate) kind: BatchKind,
-    /// Dense over the whole log, from 1.
+    /// Consecutive over the whole log, from 1.
     pub(crate) seq: u64,
     /// The newest batch known to be synced when this one was written.
     pub(crate) durable_seq: u64,
-    /// The first index that the batch decides: below it the log is as before, from it on every entry lies in this
+    /// The first index that the batch writes or truncates. Lower entries are unchanged; all others are in this
     /// batch.
     pub(crate) first_index: u64,
     /// The log's last entry once this batch is applied.
@@ -93,14 +96,14 @@ pub(crate) struct Header {
     pub(crate) previous_crc: u32,
     /// The checksum over frames and filler.
     pub(crate) body_crc: u32,
-    /// How many sectors after the first are all zero: one more on disk means that a write was lost.
+    /// Number of all-zero sectors after the first. Finding more means that a write was lost.
     pub(crate) zero_sectors: u32,
     pub(crate) counts: Counts,
     /// After this batch the end is in doubt: see [`FaultyKind`](crate::FaultyKind).
     pub(crate) end_in_doubt: bool,
 }
 
-/// Counters by which a reader knows whether lost batches did anything but append.
+/// Counters that show whether lost batches did anything other than append.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Counts {
     /// Truncations in the log so far, wrapping.
@@ -124,7 +127,7 @@ pub(crate) struct Place {
     pub(crate) end_in_doubt: bool,
 }
 
-/// What a frame holds.
+/// The contents of a frame.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Record {
     Entry(Entry),
@@ -152,7 +155,7 @@ pub(crate) enum Frame<'a> {
         node: u64,
         store: u128,
     },
-    /// An entry once more, in the place of one that was lost.
+    /// A replacement for a lost entry.
     Repaired {
         index: u64,
         term: u64,
@@ -166,18 +169,18 @@ pub(crate) enum Frame<'a> {
     Skipped,
 }
 
-/// Why bytes are no batch or no frame.
+/// A decoding error.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Fault {
     /// The checksum or the magic is wrong, or there are too few bytes.
     Checksum,
-    /// The checksum holds but the contents make no sense.
+    /// The checksum is valid but the contents are not.
     Contents,
     /// The checksum holds but a later version wrote it.
     Version,
 }
 
-/// What goes into every checksum of one segment.
+/// The per-segment checksum seed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Seed(pub(crate) u32);
 
@@ -191,7 +194,7 @@ impl Seed {
         hasher.finalize()
     }
 
-    /// The checksum of a frame: over its position, its length, its type and the checksum of what is in it.
+    /// The frame header's checksum, over offset, length, type and content checksum.
     fn frame_crc(self, offset: u64, head: &[u8; CONTENT_AT]) -> u32 {
         // One call over all the bytes: for so few, each call costs more than the checksum.
         let [l0, l1, l2, l3, _, _, _, _, rest @ ..] = head;
@@ -222,9 +225,9 @@ impl Record {
         frame_bytes(payload)
     }
 
-    /// Add the frame to `buffer`, whose end will lie at `offset` of the file: a multiple of 8 in both.
+    /// Appends the frame to `buffer`, whose end is at file offset `offset`. Both are 8-byte aligned.
     pub(crate) fn encode(&self, buffer: &mut Aligned, seed: Seed, offset: u64) {
-        // An entry brings its checksum with it: whoever made it or took it in has read its bytes already.
+        // Reuse the entry's checksum, which was computed or verified when it arrived.
         let (kind, subkind, checksum, index, term) = match self {
             Self::Entry(entry) => {
                 (TYPE_ENTRY, entry.kind as u8, Some(entry.checksum), entry.index, entry.term)
@@ -290,12 +293,12 @@ impl Header {
             .next_multiple_of(len_u64(SECTOR_BYTES))
     }
 
-    /// Does a header seem to begin here?
+    /// Whether `bytes` start with the batch magic.
     pub(crate) fn is_magic(bytes: &[u8]) -> bool {
         bytes.starts_with(&MAGIC)
     }
 
-    /// Decode the header at `offset` of a segment. Everything in it can be trusted: its checksum holds.
+    /// Verifies and decodes the header at `offset` of a segment.
     pub(crate) fn decode(bytes: &[u8], seed: Seed, offset: u64) -> Result<Self, Fault> {
         let header = bytes.first_chunk::<HEADER_BYTES>().ok_or(Fault::Checksum)?;
         let (covered, crc) = header.split_last_chunk::<4>().ok_or(Fault::Checksum)?;
@@ -312,7 +315,7 @@ impl Header {
         header.last_chunk().map(|crc| u32::from_le_bytes(*crc))
     }
 
-    /// Does the body checksum hold? `body` is everything after the header up to the end of the last sector.
+    /// Whether the body checksum is valid. `body` runs from the header's end to the end of the last sector.
     pub(crate) fn body_holds(&self, body: &[u8], seed: Seed, offset: u64) -> bool {
         self.body_crc == seed.crc(body_offset(offset), &[body])
     }
@@ -376,7 +379,7 @@ pub(crate) struct Encoder {
 }
 
 impl Encoder {
-    /// Forget the last batch.
+    /// Starts a new batch.
     pub(crate) fn begin(&mut self) {
         self.buffer.begin();
         self.buffer.resize(HEADER_BYTES, 0);
@@ -424,13 +427,12 @@ impl Encoder {
     }
 }
 
-/// How many sectors after a batch's first are all zero. `body` begins right after the header.
+/// Counts the all-zero sectors after a batch's first. `body` begins right after the header.
 pub(crate) fn zero_sectors(body: &[u8]) -> u32 {
     let beyond_first = body.get(SECTOR_BYTES.saturating_sub(HEADER_BYTES)..).unwrap_or_default();
     len_u32(beyond_first.chunks(SECTOR_BYTES).filter(|sector| is_zero(sector)).count())
 }
 
-/// Are all bytes zero?
 pub(crate) fn is_zero(bytes: &[u8]) -> bool {
     const ZEROS: [u8; SECTOR_BYTES] = [0; SECTOR_BYTES];
     bytes.chunks(SECTOR_BYTES).all(|chunk| ZEROS.starts_with(chunk))
@@ -473,7 +475,7 @@ impl<'a> Iterator for Frames<'a> {
     }
 }
 
-/// What stands at a place where a frame may begin, unchecked.
+/// The unverified result of peeking at a possible frame.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Peeked {
     /// The entry's index, when the bytes look like an entry.
@@ -482,8 +484,8 @@ pub(crate) struct Peeked {
     pub(crate) next_offset: u64,
 }
 
-/// Look at what begins at `offset`: a frame, the header of the next batch, or the filler of this one. Neither of
-/// the latter two has a length that a frame can have.
+/// Peeks at the frame, batch header or filler at `offset`. The magic and the filler are not valid frame lengths,
+/// which distinguishes them.
 pub(crate) fn peek(bytes: &[u8], offset: u64) -> Option<Peeked> {
     let mut cursor = Cursor::new(bytes.first_chunk::<FRAME_HEADER_BYTES>()?);
     let (len, _) = cursor.u32().zip(cursor.u32())?;

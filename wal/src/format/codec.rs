@@ -1,10 +1,10 @@
-//! Fixed-width little-endian numbers, read with every bound checked.
+//! Bounds-checked reading of fixed-width little-endian numbers.
 //!
-//! What always holds: no input, however long or short, makes a read panic or allocate.
+//! Invariant: no input makes a read panic or allocate.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-/// What is left to read.
+/// A cursor over unread bytes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cursor<'a> {
     rest: &'a [u8],
@@ -56,7 +56,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Copy `bytes` to `at`, which lies inside.
+/// Copies `bytes` into `target` at `at`.
 #[expect(
     clippy::indexing_slicing,
     clippy::arithmetic_side_effects,
@@ -66,10 +66,10 @@ pub(crate) fn put(target: &mut [u8], at: usize, bytes: &[u8]) {
     target[at..at + bytes.len()].copy_from_slice(bytes);
 }
 
-/// A length that came out of memory, as a number on disk.
+/// Converts a length to its on-disk type.
 ///
 /// # Panics
-/// When it exceeds 32 bits: every length written is bounded far below.
+/// If it exceeds 32 bits. All written lengths are far smaller.
 pub(crate) fn len_u32(len: usize) -> u32 {
     u32::try_from(len).expect("lengths on disk are bounded below 4 GiB")
 }

@@ -1,4 +1,4 @@
-//! What can be told of a log's directory without opening the log.
+//! Checks on a log's directory that do not open the log.
 
 use crate::{
     Error, Io,
@@ -11,8 +11,8 @@ pub(crate) fn list(io: &dyn Io) -> Result<Vec<String>, Error> {
     io.list().map_err(Error::io("list", &io.path("")))
 }
 
-/// A manifest makes a log; so does a vote file that says that one was opened, and a segment with a batch in
-/// it, though without a manifest it is damaged.
+/// Whether the directory has a log: a readable manifest, a vote file with a non-zero epoch, or a segment with a
+/// batch. Without a manifest, the log is damaged.
 pub(crate) fn holds_log(io: &dyn Io) -> Result<bool, Error> {
     let is_said = |said: Result<bool, Error>| match said {
         Err(Error::Version { .. }) => Ok(true),

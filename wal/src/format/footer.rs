@@ -1,7 +1,8 @@
-//! Reading a footer back to see what it is worth, without using it.
+//! Validates a footer for inspection and scrubbing.
 //!
-//! What always holds: the footer is read by `pread`, so that a disk error is an answer; it counts as good only
-//! when every checksum in it holds.
+//! Invariants:
+//! - it is read with `pread`, so a disk error is returned and not raised as a signal;
+//! - it is valid only if all its checksums are.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -12,20 +13,19 @@ use crate::format::{
     segment::Segment,
 };
 
-/// What the footer of a full segment is worth. Without a good one the segment is read whole when the log
-/// is opened; a crash leaves none or a bad one, and nothing is lost with it.
+/// The validity of a full segment's footer. Without a valid one, recovery scans the segment. A crash may leave it
+/// missing or invalid, which loses no data.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum FooterState {
     /// The segment has none.
     None,
-    /// The footer can be believed.
+    /// The footer is valid.
     Good,
     /// The footer fails its checksum, or contradicts the batches.
     Bad,
 }
 
-/// The footer of this segment, and what it says if its checksums hold. `read` reads so many bytes at an
-/// offset, if it can.
+/// Returns the footer's state, and its summary if valid. `read` takes an offset and a length.
 pub(crate) fn look(
     segment: &Segment,
     mut read: impl FnMut(u64, usize) -> Option<Vec<u8>>,

@@ -1,7 +1,9 @@
-//! The `MANIFEST` file: whose log it is, how often it was opened, and which segments belong to it.
+//! The `MANIFEST` file: the log's identity, epoch and list of segments.
 //!
-//! What always holds: a segment is listed, durably, before its first use, so that a lost file is never
-//! taken for the end of the log (F23); the epoch is raised before the first append of a run.
+//! Invariants:
+//! - a segment is durably listed before its first use, so a lost file is never mistaken for the end of the log
+//!   (F23);
+//! - the epoch is incremented on open, before the first append.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -23,15 +25,15 @@ pub(crate) const MANIFEST: Kind =
 /// Identity 40, epoch 4, flags 4, durable sequence 8, next segment 8, count 4, zero 4.
 const FIXED_BYTES: usize = 72;
 const LISTED_BYTES: usize = 32;
-/// How many segments a log can have.
+/// Maximum number of segments.
 pub(crate) const SEGMENTS_MAX: usize =
     body_bytes_max(MANIFEST).saturating_sub(FIXED_BYTES).saturating_sub(ANCHOR_BYTES_MAX)
         / LISTED_BYTES;
 
-/// Stands in the place of a first batch when what is in the segment was never part of the log, or has been listed
-/// as lost. The file is kept and not looked at.
+/// Sentinel `first_seq` for a segment whose contents were never part of the log or are recorded as lost. The file
+/// is kept but ignored.
 pub(crate) const SET_ASIDE: u64 = u64::MAX;
-/// Stands in the place of a first batch when the log does without the segment, whose file is being removed.
+/// Sentinel `first_seq` for a purged segment whose file is being removed.
 pub(crate) const DROPPED: u64 = u64::MAX - 1;
 
 /// A segment in the list.
@@ -46,28 +48,27 @@ pub(crate) struct Listed {
     pub(crate) first_seq: u64,
 }
 
-const _: () = assert!(SEGMENTS_MAX == 1850, "as FORMAT.md says");
+const _: () = assert!(SEGMENTS_MAX == 1850, "must match FORMAT.md");
 
-/// What the file says.
+/// The contents of `MANIFEST`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Manifest {
     pub(crate) identity: Identity,
     /// How often the log has been opened.
     pub(crate) epoch: u32,
-    /// The manifest was rebuilt from the segments, which do not tell whether another one is lost, and the log does
-    /// not yet tell of that doubt.
+    /// The manifest was rebuilt, so a segment may be missing, and the log does not yet record that uncertainty.
     pub(crate) is_rebuilt: bool,
     /// The newest batch known to be durable when this was written.
     pub(crate) durable_seq: u64,
     /// The number for the next segment.
     pub(crate) next_segment: u64,
-    /// Where the log begins.
+    /// The log's state before its first batch.
     pub(crate) anchor: Anchor,
     pub(crate) segments: Vec<Listed>,
 }
 
 impl Listed {
-    /// Does the segment take part when the log is opened?
+    /// Whether recovery reads this segment.
     pub(crate) const fn counts(&self) -> bool {
         self.first_seq < DROPPED
     }
@@ -84,7 +85,7 @@ impl ManifestFile {
         Slots::create(io, MANIFEST, &encode(manifest))
     }
 
-    /// Open the file; returns it with its content, or with what is wrong with that.
+    /// Opens the file, and returns it with its contents or the reason why they are unusable.
     pub(crate) fn open(io: &dyn Io) -> Result<(Self, Result<Manifest, Damage>), Error> {
         let (slots, body) = Slots::open(io, MANIFEST)?;
         let said = body.and_then(|body| decode(&body).ok_or(Damage::Contents));

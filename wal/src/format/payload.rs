@@ -1,6 +1,6 @@
-//! What frames hold that are no entries: a node and its store, a faulty range.
+//! Payloads of non-entry frames: a node and its store, or a faulty range.
 //!
-//! What always holds: no input makes decoding panic.
+//! Invariant: no input makes decoding panic.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -29,7 +29,7 @@ pub(crate) fn encode_faulty(range: &FaultyRange) -> [u8; FAULTY_BYTES] {
     bytes
 }
 
-/// The faulty range in this payload; none when it makes no sense.
+/// Decodes a faulty range; `None` if it is invalid.
 pub(crate) fn decode_faulty(first: u64, term_min: u64, payload: &[u8]) -> Option<FaultyRange> {
     let mut cursor = Cursor::new(payload);
     let (last, term_max) = cursor.u64().zip(cursor.u64())?;

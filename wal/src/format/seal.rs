@@ -1,13 +1,16 @@
-//! The seal footer: what opening and reading need of a full segment, so that nobody has to scan it.
+//! The seal footer: a summary and index of a full segment, which saves recovery and readers a scan.
 //!
 //! ```text
 //! data end                                            capacity
 //! | sparse index | zeros | summary | trailer 64 |
 //! ```
 //!
-//! What always holds: the footer says nothing that the batches do not say, so it can be thrown away and made
-//! again; all of it is under checksums seeded with segment and position; no input makes decoding panic or allocate
-//! more than the input. When a footer may be believed is decided in `recovery/fast.rs`.
+//! Invariants:
+//! - the footer is derived from the batches, so it can be discarded and rebuilt;
+//! - all of it is covered by checksums seeded with segment and offset;
+//! - decoding never panics or allocates more than the input's size.
+//!
+//! `recovery/from_footer.rs` decides when a footer is trusted.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -21,7 +24,7 @@ use crate::{
 
 /// Size of the trailer, which is the end of the file.
 pub(crate) const TRAILER_BYTES: usize = 64;
-/// A sparse entry is made when the last one is this far behind.
+/// Distance between entries of the sparse index.
 pub(crate) const STRIDE_BYTES: u32 = 4096;
 
 const MAGIC: [u8; 8] = *b"HFWALSEL";
@@ -35,14 +38,14 @@ const NOTE_BYTES: usize = 4;
 const HAS_VOTED: u32 = 1;
 const IS_OVER: u32 = 2;
 
-/// A segment in short, as of its last batch.
+/// A segment's summary as of its last batch.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Summary {
     pub(crate) first_seq: u64,
     pub(crate) last_seq: u64,
     /// Where the last batch ends.
     pub(crate) end: u64,
-    /// The first index that the segment decides: below it the log is as before.
+    /// The first index that the segment writes or truncates.
     pub(crate) first_index: u64,
     /// Index and term of the log's last entry.
     pub(crate) last: (u64, u64),
@@ -52,30 +55,29 @@ pub(crate) struct Summary {
     /// The last batch's epoch.
     pub(crate) epoch: u32,
     pub(crate) counts: Counts,
-    /// Where terms begin among the entries from `first_index` on: (first index, term), ascending.
+    /// The (first index, term) of each term from `first_index` on, ascending.
     pub(crate) term_runs: Vec<(u64, u64)>,
-    /// Where the frames lie that opening has to read, ascending: configurations still in the log, and whatever is
-    /// neither an entry nor in this summary.
+    /// Ascending offsets of the frames that recovery must read: current configuration entries, and non-entry
+    /// records not in this summary.
     pub(crate) notes: Vec<u32>,
     /// The segment holds a checkpoint, so what comes next goes to a fresh one.
     pub(crate) is_over: bool,
 }
 
-/// What a footer needs to know of a segment beside what its last batch says, gathered as the segment is written or
-/// read.
+/// Footer data that the last batch header lacks, collected while a segment is written or scanned.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Gathered {
     pub(crate) first_seq: u64,
     pub(crate) first_index: u64,
     /// Index and offset of each configuration; 0 and offset of other notes.
     notes: Vec<(u64, u32)>,
-    /// The segment tells of damage, so it is read whole at every opening.
+    /// The segment has records about corruption, so recovery always scans it.
     pub(crate) tells_of_damage: bool,
     /// The segment holds a checkpoint, so what comes next goes to a fresh one.
     pub(crate) is_over: bool,
 }
 
-/// An entry and where its frame lies. From there the frames that follow can be walked up to the next.
+/// A sparse index entry. The frames up to the next one are found by walking from here.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Sparse {
     pub(crate) index: u64,
@@ -83,7 +85,7 @@ pub(crate) struct Sparse {
     pub(crate) offset: u32,
 }
 
-/// The last bytes of the file: how long the summary and the index before them are, and their checksums.
+/// The last bytes of the file: lengths and checksums of the summary and the index.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Trailer {
     summary_len: u32,
@@ -93,7 +95,7 @@ pub(crate) struct Trailer {
     last_seq: u64,
 }
 
-/// Where in its file a footer goes.
+/// The location of a footer in its file.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Area {
     pub(crate) seed: Seed,
@@ -103,7 +105,7 @@ pub(crate) struct Area {
     pub(crate) capacity: u64,
 }
 
-/// An encoded footer: two pieces and their places.
+/// An encoded footer: two byte ranges and their offsets.
 #[derive(Debug)]
 pub(crate) struct Encoded {
     pub(crate) index: Vec<u8>,
@@ -183,7 +185,7 @@ impl Gathered {
         Self { first_seq, first_index: next_index, notes, tells_of_damage: false, is_over: false }
     }
 
-    /// An entry of this kind lies at `offset`.
+    /// Records an entry at `offset`.
     pub(crate) fn entry(&mut self, kind: EntryKind, index: u64, offset: u64) {
         match kind {
             EntryKind::Command | EntryKind::NoOp => {}
@@ -192,7 +194,7 @@ impl Gathered {
         }
     }
 
-    /// Something that is no entry and that opening has to read lies at `offset`.
+    /// Records the offset of a non-entry record that recovery must read.
     pub(crate) fn note(&mut self, offset: u64) {
         self.note_of(0, offset);
     }
@@ -220,7 +222,7 @@ impl Summary {
         runs_up_to.checked_sub(1).and_then(|run| self.term_runs.get(run)).map_or(0, |run| run.1)
     }
 
-    /// Decode the summary that this trailer, at the end of this area, stands for.
+    /// Verifies and decodes the summary that `trailer` describes.
     pub(crate) fn decode(bytes: &[u8], trailer: &Trailer, area: Area) -> Option<Self> {
         let holds = bytes.len() == trailer.summary_len()
             && area.seed.crc(trailer.summary_at(area), &[bytes]) == trailer.summary_crc;
@@ -266,7 +268,7 @@ impl Trailer {
         self.last_seq
     }
 
-    /// Decode the last bytes of a file; none when they are no trailer that this version knows.
+    /// Decodes a trailer; `None` if it is invalid or of an unknown version.
     pub(crate) fn decode(bytes: &[u8], area: Area) -> Option<Self> {
         let bytes = bytes.first_chunk::<TRAILER_BYTES>()?;
         let (covered, crc) = bytes.split_last_chunk::<4>()?;
@@ -318,7 +320,7 @@ impl Trailer {
         to_usize(u64::from(self.index_len))
     }
 
-    /// Are these the bytes of the sparse index?
+    /// Whether `bytes` match the sparse index's length and checksum.
     pub(crate) fn index_holds(&self, bytes: &[u8], area: Area) -> bool {
         bytes.len() == self.index_len() && area.seed.crc(area.data_end, &[bytes]) == self.index_crc
     }
@@ -328,7 +330,7 @@ fn trailer_at(area: Area) -> u64 {
     area.capacity.saturating_sub(len_u64(TRAILER_BYTES))
 }
 
-/// How many entries an encoded sparse index has.
+/// Number of entries in an encoded sparse index.
 pub(crate) const fn sparse_count(bytes: &[u8]) -> usize {
     bytes.len() / SPARSE_BYTES
 }

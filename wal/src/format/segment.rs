@@ -1,12 +1,13 @@
-//! One segment file: its header, how it is made ahead of use, how it is read.
+//! A segment file: its header, preallocation and reads.
 //!
 //! ```text
 //! | header 4096 | batch | batch | ... | zeros | footer area |
 //! ```
 //!
-//! What always holds: a segment has its full size, real zeros and its header, all synced, before the
-//! manifest lists it (F10, F23); it is written from front to back, once; its number is never
-//! given to another file of the same epoch; a sealed one is never written again.
+//! Invariants:
+//! - a segment is zero-filled to its full size and synced with its header before the manifest lists it (F10, F23);
+//! - it is written once, sequentially, and never after it is sealed;
+//! - its number is never reused within an epoch.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -41,11 +42,11 @@ use crate::{
 
 /// Size of the header block; batches begin here.
 pub(crate) const DATA_OFFSET: u64 = 4096;
-/// The first batch of a segment takes no more than this, nor does what is written after it before it is durable.
+/// Maximum size of a segment's first batch, and so of anything written before that batch is durable.
 pub(crate) const START_BYTES_MAX: usize = 32 * 1024;
 const HEADER_BYTES: usize = 128;
 const MAGIC: [u8; 8] = *b"HFWALSEG";
-/// The format of the files; a higher one is refused.
+/// The major version of the on-disk format. Newer versions are rejected.
 pub const FORMAT_MAJOR: u16 = 1;
 const FORMAT_MINOR: u16 = 0;
 /// IEEE CRC-32.
@@ -56,9 +57,9 @@ const ZERO_SYNC_BYTES: u64 = 4 * ZERO_STEP_BYTES;
 
 /// The footer area is a multiple of this many bytes.
 const FOOTER_ALIGN: u64 = 4096;
-/// Where in the header the size of the footer area stands.
+/// Header offset of the footer area's size.
 const FOOTER_AT: usize = 92;
-/// A segment has room for a segment start.
+/// A segment must fit a segment start.
 const DATA_END_MIN: u64 = DATA_OFFSET + START_BYTES_MAX as u64;
 
 const _: () = assert!(HEADER_BYTES <= SECTOR_BYTES);
@@ -79,9 +80,9 @@ pub(crate) struct Segment {
     pub(crate) seed: Seed,
     pub(crate) file: Box<dyn File>,
     pub(crate) path: PathBuf,
-    /// Pieces of the file, by number, of which the cache may show what is not on the disk.
+    /// Numbers of the chunks whose cached contents may differ from the disk.
     doubted: Mutex<BTreeSet<u64>>,
-    /// Set when nobody writes to the segment any more; holds the trailer of its footer, if it has one.
+    /// Set once the segment is sealed; holds its footer's trailer, if any.
     sealed: OnceLock<Option<Trailer>>,
     index: OnceLock<SparseIndex>,
     is_distrusted: AtomicBool,
@@ -98,7 +99,7 @@ pub(crate) fn id_of(name: &str) -> Option<u64> {
     (digits.len() == 20).then(|| digits.parse().ok())?
 }
 
-/// Make a segment: zeros, header, synced, with its directory entry. None when the work was cancelled.
+/// Creates a zero-filled segment and syncs it and its directory entry. Returns `None` if cancelled.
 pub(crate) fn make(
     io: &dyn Io,
     identity: &Identity,
@@ -118,7 +119,7 @@ pub(crate) fn make(
     Ok(Some(Segment::new(identity, listed, data_end, (file, path))))
 }
 
-/// Open a segment that no manifest lists, by what its own header says; none when that header is not good.
+/// Opens a segment using only its own header; `None` if that is invalid.
 pub(crate) fn open_unlisted(io: &dyn Io, id: u64) -> Result<Option<Segment>, Error> {
     let name = name_of(id);
     let path = io.path(&name);
@@ -157,13 +158,13 @@ pub(crate) fn told_by_header(io: &dyn Io, id: u64) -> Result<Option<(Identity, L
     }
 }
 
-/// Remove a segment that could not be made, so that it does not take up room. The manifest never listed it: if
-/// this fails too, the next opening removes it.
+/// Removes a partly created segment to free its space. It was never listed, so if this fails, the next recovery
+/// removes it.
 pub(crate) fn unmake(io: &dyn Io, id: u64) {
     drop(io.remove(&name_of(id)));
 }
 
-/// Remove a segment that the log does without, durably: only then may the manifest forget it.
+/// Durably removes a purged segment. Only then may the manifest omit it.
 pub(crate) fn remove(io: &dyn Io, id: u64) -> Result<(), Error> {
     let name = name_of(id);
     let path = io.path(&name);
@@ -222,7 +223,7 @@ impl Segment {
         }
     }
 
-    /// Open a listed segment and check that its header says what the manifest says.
+    /// Opens a listed segment and checks its header against the manifest.
     pub(crate) fn open(io: &dyn Io, identity: &Identity, listed: &Listed) -> Result<Self, Error> {
         let name = name_of(listed.id);
         let path = io.path(&name);
@@ -249,7 +250,7 @@ impl Segment {
         }
     }
 
-    /// Open a listed segment whose own header cannot be read: the manifest says the same.
+    /// Opens a listed segment with an unreadable header, using the manifest's values.
     pub(crate) fn open_unread(
         io: &dyn Io,
         identity: &Identity,
@@ -262,7 +263,7 @@ impl Segment {
         Ok(Self::new(identity, listed, data_end, (file, path)))
     }
 
-    /// Open whatever has a segment's name, and take all behind the header for data.
+    /// Opens any file named like a segment, treating everything after the header as data.
     pub(crate) fn open_any(io: &dyn Io, id: u64) -> Result<Self, Error> {
         let name = name_of(id);
         let path = io.path(&name);
@@ -273,23 +274,22 @@ impl Segment {
         Ok(Self::new(&identity, &listed, capacity, (file, path)))
     }
 
-    /// Nobody writes to the segment any more, and its footer is durable, or none is to be made: from now on it is
-    /// read through a map.
+    /// Seals the segment, once writing has ended and its footer, if any, is durable. Later reads use a memory map.
     pub(crate) fn seal(&self, trailer: Option<Trailer>) {
         // Only the first call counts: a sealed segment stays as it is.
         self.sealed.get_or_init(|| trailer);
         self.file.write_directly(false);
     }
 
-    /// A dead process may have written to this segment: from now on it is synced, and what is first read of it
-    /// comes from the disk and not from the cache (F2, F3).
+    /// Syncs a segment that a dead process may have written, and makes the first read of each part bypass the cache
+    /// (F2, F3).
     pub(crate) fn doubt(&mut self) -> Result<(), Error> {
         self.file.sync_data().map_err(Error::io("sync", &self.path))?;
         self.doubted = Mutex::new((0..self.capacity.div_ceil(CACHED_BYTES)).collect());
         Ok(())
     }
 
-    /// Have what is read of this range from now on come from the disk, where that is still due.
+    /// Drops the cached pages of this range that are still unverified.
     pub(crate) fn ask_disk(&self, range: Range<u64>) -> Result<(), Error> {
         let mut doubted = self.doubted.lock().unwrap_or_else(PoisonError::into_inner);
         let pieces = range.start / CACHED_BYTES..range.end.div_ceil(CACHED_BYTES);
@@ -313,7 +313,7 @@ impl Segment {
         Ok(bytes)
     }
 
-    /// Bytes of the segment, through a map once nobody writes to it any more.
+    /// Reads bytes, through a memory map if the segment is sealed.
     pub(crate) fn bytes(&self, offset: u64, len: usize) -> Result<Bytes, Error> {
         let range = offset..offset.saturating_add(len_u64(len));
         if self.sealed.get().is_some() && !self.is_distrusted.load(Ordering::Relaxed) {
@@ -326,13 +326,12 @@ impl Segment {
         self.read(offset, len).map(Bytes::from)
     }
 
-    /// Something in the segment could not be read, and its neighbours may be next: from now on nothing of it is
-    /// read through a map, where a disk error would end the process.
+    /// Disables mapped reads after a read error, since another disk error under a map would kill the process.
     pub(crate) fn distrust(&self) {
         self.is_distrusted.store(true, Ordering::Relaxed);
     }
 
-    /// The sparse index of the footer, checked when it is first asked for.
+    /// The footer's sparse index, verified on first use.
     pub(crate) fn index(&self) -> Result<&SparseIndex, Error> {
         if let Some(index) = self.index.get() {
             return Ok(index);
@@ -344,18 +343,18 @@ impl Segment {
         Ok(self.index.get_or_init(|| index))
     }
 
-    /// Was the segment sealed with a footer?
+    /// Whether the segment was sealed with a footer.
     pub(crate) fn has_footer(&self) -> bool {
         self.sealed.get().is_some_and(Option::is_some)
     }
 
-    /// Where the segment's footer is.
+    /// The location of the footer.
     pub(crate) const fn area(&self) -> Area {
         Area { seed: self.seed, data_end: self.data_end, capacity: self.capacity }
     }
 }
 
-/// What goes into every checksum of the segment: no two segments ever made have the same.
+/// The checksum seed, derived from values that are unique to this segment.
 fn seed_of(identity: &Identity, listed: &Listed) -> Seed {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(&identity.cluster.to_le_bytes());
@@ -410,7 +409,7 @@ enum HeaderFault {
     Version(u16),
 }
 
-/// Is this the header of that segment? Returns where its data ends.
+/// Checks that this is the header of the listed segment, and returns the end of its data area.
 fn check_header(
     bytes: &[u8; HEADER_BYTES],
     identity: &Identity,

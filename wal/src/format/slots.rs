@@ -1,9 +1,9 @@
-//! A small file of two slots that hold the same: whatever happens to a write or to one of them, the state
-//! stays readable.
+//! A small file with two identical slots, so that its state survives a torn write or one corrupt slot.
 //!
-//! What always holds: a state counts once both slots hold it, durably; the one with the older state is
-//! written and synced before the other; a slot's checksum is seeded with its number, so that one written
-//! to the wrong place fails.
+//! Invariants:
+//! - a state is committed once both slots hold it durably;
+//! - the older slot is written and synced first;
+//! - a slot's checksum is seeded with its number, so a misdirected write is detected.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -29,7 +29,7 @@ const CRC_AT: usize = 16;
 const FORMAT_MAJOR: u16 = 1;
 const FORMAT_MINOR: u16 = 0;
 
-/// What tells one slot file from another.
+/// The name, magic and slot size of a slot file.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Kind {
     pub(crate) name: &'static str,
@@ -44,7 +44,7 @@ pub(crate) struct Slots {
     /// The open file; none when it is missing.
     file: Option<Box<dyn File>>,
     path: PathBuf,
-    /// Which slot holds the newest state, and is written last.
+    /// The slot with the newest state, which is written last.
     newest: u32,
     /// Its sequence number.
     seq: u64,
@@ -56,13 +56,13 @@ impl Slots {
         Self::absent(io, kind).store(io, body)
     }
 
-    /// Open the file; returns it with the newest body, or what is wrong when neither slot holds one.
+    /// Opens the file, and returns it with the newest body or the reason why there is none.
     pub(crate) fn open(io: &dyn Io, kind: Kind) -> Result<(Self, Result<Vec<u8>, Damage>), Error> {
         let mut slots = Self::absent(io, kind);
         let Some(file) = open(io, kind)? else { return Ok((slots, Err(Damage::FileMissing))) };
         let path = &slots.path;
-        // What a dead process wrote may not be on disk, and after a failed sync the cache shows what
-        // never will be (F2, F3).
+        // A dead process's writes may not be on disk, and after a failed sync the cache holds data that never will
+        // be (F2, F3).
         file.sync_data().map_err(Error::io("sync", path))?;
         file.drop_cache(0..u64::MAX).map_err(Error::io("drop the cache of", path))?;
         let mut body = Err(Damage::BothSlots);
@@ -78,7 +78,7 @@ impl Slots {
                 }
             }
         }
-        // A file without a state is made anew: a process that died may have left it too short.
+        // Recreate a file that has no state: a dead process may have left it too short.
         slots.file = body.is_ok().then_some(file);
         Ok((slots, body))
     }
@@ -106,7 +106,7 @@ impl Slots {
     }
 }
 
-/// Make the file, with nothing in it, in place of one without a state.
+/// Creates a zero-filled file, replacing any that has no state.
 fn make(io: &dyn Io, kind: Kind, path: &Path) -> Result<Box<dyn File>, Error> {
     match io.remove(kind.name) {
         Err(error) if error.kind() == ErrorKind::NotFound => {}
@@ -121,20 +121,20 @@ fn make(io: &dyn Io, kind: Kind, path: &Path) -> Result<Box<dyn File>, Error> {
     Ok(file)
 }
 
-/// What a slot holds.
+/// The contents of a slot.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Slot {
     /// Nothing was ever written to it.
     Empty,
     /// A state, with its sequence number.
     State(u64, Vec<u8>),
-    /// Bytes that are no state, or that cannot be read.
+    /// Invalid or unreadable bytes.
     Bad,
     /// A state of a later version.
     Version(u16),
 }
 
-/// Both slots, for a look without using them. None when the file is missing.
+/// Reads both slots for inspection; `None` if the file is missing.
 pub(crate) fn look(io: &dyn Io, kind: Kind) -> Result<Option<[Slot; 2]>, Error> {
     let Some(file) = open(io, kind)? else { return Ok(None) };
     let path = io.path(kind.name);

@@ -1,9 +1,9 @@
-//! The sparse index of a segment, as readers use it: in the footer of a sealed one, a block at a time, or
-//! rebuilt in memory when that has rotted or can no longer be read.
+//! A segment's sparse index: read in blocks from the footer, or rebuilt in memory if that is corrupt or unreadable.
 //!
-//! What always holds: entries ascend in index and in offset; between one and the next only frames now in
-//! force, or none of the entries asked for, are passed; what is used of a footer has passed its checksum
-//! since it was read.
+//! Invariants:
+//! - entries ascend in index and offset;
+//! - a walk between two of them never finds a truncated frame for the requested index;
+//! - footer bytes are verified after every read.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -28,7 +28,7 @@ const READ_BYTES: usize = 256 * 1024;
 /// Entries of a footer's index that are read at a time.
 const BLOCK_ENTRIES: usize = 64;
 
-/// What memory keeps of a footer's index.
+/// The in-memory part of a footer's index.
 #[derive(Debug, Default)]
 pub(crate) struct SparseIndex {
     blocks: Vec<Block>,
@@ -47,7 +47,7 @@ struct Block {
     crc: u32,
 }
 
-/// A part of a segment in which entries lie.
+/// The byte range between two entries of the sparse index.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stride {
     /// The stride's number in the sparse index.
@@ -58,7 +58,7 @@ pub(crate) struct Stride {
     pub(crate) next_index: u64,
 }
 
-/// The index in the footer has gone bad since it was looked at.
+/// The footer's index became corrupt after it was loaded.
 struct Gone;
 
 /// Finds the strides of one segment.
@@ -73,7 +73,7 @@ pub(crate) struct Strides<'a> {
 }
 
 impl SparseIndex {
-    /// Look at the index in the footer.
+    /// Loads the footer's index, or rebuilds it if it is corrupt.
     pub(crate) fn load(trailer: &Trailer, segment: &Segment) -> Result<Self, Error> {
         let last_seq = trailer.last_seq();
         let found = segment.read(segment.data_end, trailer.index_len());
@@ -131,7 +131,7 @@ impl<'a> Strides<'a> {
         Ok(Some(Stride { number, from: u64::from(here.offset), to, next_index }))
     }
 
-    /// The number of the last index entry that is not beyond this one; else of the first.
+    /// The position of the last index entry at or before `index`, or 0.
     fn number_of(&mut self, index: u64) -> Result<usize, Gone> {
         if let Some(list) = self.sparse {
             return Ok(list.partition_point(|sparse| sparse.index <= index).saturating_sub(1));
@@ -198,7 +198,7 @@ fn rebuild(segment: &Segment, last_seq: u64) -> Result<Vec<Sparse>, Error> {
         let own = frames().filter(|(_, frame)| matches!(frame, Frame::TruncateAfter(_))).count();
         let lost = header.counts.truncations.wrapping_sub(known.1);
         if header.seq != known.0.wrapping_add(1) && usize::from(lost) != own {
-            // What the batches between truncated, nobody knows: better not found than outdated.
+            // Lost batches made unknown truncations. Prefer a miss to a stale entry.
             rebuilt = Rebuilt::default();
         }
         let known_seq = known.0;
@@ -213,7 +213,7 @@ fn rebuild(segment: &Segment, last_seq: u64) -> Result<Vec<Sparse>, Error> {
             continue;
         }
         if header.first_index < rebuilt.next || header.seq != known_seq.wrapping_add(1) {
-            // Whatever can be read of this batch, or was lost before, what it replaces is not in force.
+            // Entries replaced by this batch or by lost ones are obsolete, even if the replacement is unreadable.
             rebuilt.entry(header.first_index, header.last_term, body);
         }
         for (at, frame) in frames() {
@@ -238,7 +238,7 @@ fn rebuild(segment: &Segment, last_seq: u64) -> Result<Vec<Sparse>, Error> {
     Ok(if known.0 == last_seq { rebuilt.index } else { Vec::new() })
 }
 
-/// Bytes that cannot be read are not covered: they are as good as bytes that fail their checksum.
+/// Like `Window::cover`, but treats unreadable bytes like a checksum failure.
 fn cover(window: &mut Window<'_>, offset: u64, len: usize) -> Result<(), Error> {
     match window.cover(offset, len, READ_BYTES) {
         Ok(()) | Err(Error::Damaged { .. }) => Ok(()),
@@ -251,7 +251,7 @@ struct Rebuilt {
     index: Vec<Sparse>,
     /// The entry that should come next.
     next: u64,
-    /// From this offset on, the index is due another entry.
+    /// The offset at which the next index entry is due.
     due: u32,
 }
 

@@ -1,9 +1,10 @@
-//! The `VOTE` file: term and vote a second time, in a place of its own.
+//! The `VOTE` file: a second copy of the term and vote.
 //!
-//! What always holds: the file is written after the log holds the same state durably and before anyone is told, so
-//! the log is never behind it; if it is, the log has lost its end. A vote cannot be repaired from peers (F17), nor
-//! can a binding. The file also says how often the log was opened, before the first batch of that run, so that it
-//! can stand in for the manifest when the end of the log is judged.
+//! Invariant: it is written after the log durably holds the same state and before that is acknowledged, so a log
+//! that is older than this file has lost its tail.
+//!
+//! Votes and bindings cannot be repaired from peers (F17). The file also stores the epoch, written before that
+//! epoch's first batch, so it can replace the manifest when recovery classifies the tail.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -19,19 +20,18 @@ use crate::{
 
 pub(crate) const VOTE: Kind = Kind { name: "VOTE", magic: *b"HFWALVOT", slot_bytes: 4 * 1024 };
 
-/// What the file says.
+/// The contents of `VOTE`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct VoteState {
     pub(crate) identity: Identity,
     pub(crate) hard_state: HardState,
     /// The newest batch known to be durable when this was written.
     pub(crate) durable_seq: u64,
-    /// How many nodes were bound in the log then.
+    /// Number of bindings in the log at that time.
     pub(crate) bindings: u64,
-    /// How often the log had been opened: never more than the manifest says, never less than a batch does.
+    /// The epoch: at most the manifest's, and at least that of any batch.
     pub(crate) epoch: u32,
-    /// The last batch that was dropped: never a later one than the manifest says, and written before any
-    /// file is removed.
+    /// The last purged batch. Never later than the manifest's, and written before any file is removed.
     pub(crate) purged_seq: u64,
 }
 
@@ -46,7 +46,7 @@ impl VoteFile {
         Slots::create(io, VOTE, &encode(state))
     }
 
-    /// Open the file; returns it with its content, or with what is wrong with that.
+    /// Opens the file, and returns it with its contents or the reason why they are unusable.
     pub(crate) fn open(io: &dyn Io) -> Result<(Self, Result<VoteState, Damage>), Error> {
         let (slots, body) = Slots::open(io, VOTE)?;
         let said = body.and_then(|body| decode(&body).ok_or(Damage::Contents));

@@ -1,9 +1,9 @@
-//! A part of a segment in memory. It is read through a map once nobody writes to the segment any more, and by
-//! `pread` before; where neither works, sector by sector, past the cache.
+//! A read buffer over a segment. Uses a memory map if the segment is sealed and `pread` otherwise, and falls back
+//! to direct sector reads.
 //!
-//! What always holds: what the disk cannot read is [`Damage::Unreadable`] at its place and hides nothing
-//! beyond its own sectors; after that nothing of the segment is read through a map, under which a disk
-//! error ends the process (F6).
+//! Invariants:
+//! - a media error is reported as [`Damage::Unreadable`] and affects only its own sectors;
+//! - after one, the segment is no longer read through a map, where an error would kill the process (F6).
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -25,7 +25,7 @@ pub(crate) struct Window<'a> {
     segment: &'a Segment,
     start: u64,
     bytes: Bytes,
-    /// Something near could not be read, so from now on no more is read at a time than is wanted.
+    /// Read-ahead is disabled after a read error.
     is_careful: bool,
 }
 
@@ -50,10 +50,10 @@ impl<'a> Window<'a> {
         self.bytes.get(from..from.checked_add(len)?)
     }
 
-    /// Have the window cover `len` bytes from `offset`, and up to `ahead`, as far as the segment has them.
+    /// Buffers `len` bytes from `offset`, reading ahead up to `ahead` bytes within the segment.
     ///
     /// # Errors
-    /// [`Damage::Unreadable`] when the disk cannot read them.
+    /// [`Damage::Unreadable`] on a media error.
     pub(crate) fn cover(&mut self, offset: u64, len: usize, ahead: usize) -> Result<(), Error> {
         if self.at(offset, len).is_some() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! What lies behind the log: checkpoints and history, told as the archive finds them when it is opened.
+//! Inspection of the archive's checkpoints and history.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -12,15 +12,15 @@ use crate::{Archive, CheckpointId, Error, Found, Identity, Io, Options};
 pub struct ArchiveView {
     /// The checkpoints, newest first.
     pub checkpoints: Vec<CheckpointId>,
-    /// The last entry that is history.
+    /// The last index covered by the history.
     pub upto: u64,
-    /// All files together.
+    /// Total size of all files.
     pub bytes: u64,
-    /// Damaged places.
+    /// Corrupt locations.
     pub found: Vec<Found>,
 }
 
-/// Look at the archive in `io`, which opening it may change.
+/// Inspects the archive in `io`. Opening it may write to `io`.
 pub(super) fn view(
     io: &Arc<dyn Io>,
     identity: Identity,

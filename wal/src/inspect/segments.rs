@@ -1,4 +1,4 @@
-//! Each segment as it is, told from its footer where the log was opened by that, else from its headers.
+//! Inspection of segments, from the footer if recovery used it and otherwise from the batch headers.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -22,7 +22,7 @@ use crate::{
     scrub,
 };
 
-/// Headers are looked for in pieces of this size.
+/// Read size when scanning for headers.
 const WINDOW_BYTES: u64 = 64 * 1024;
 
 /// One segment.
@@ -32,13 +32,13 @@ pub struct SegmentView {
     pub id: u64,
     /// The segment's file name.
     pub name: String,
-    /// Does the manifest list it?
+    /// Whether the manifest lists it.
     pub is_listed: bool,
-    /// What it is for.
+    /// The segment's role.
     pub state: SegmentState,
     /// Size of the file in bytes.
     pub capacity: u64,
-    /// Where the segment's batches end at the latest, and the room for the footer begins.
+    /// End of the data area and start of the footer area.
     pub data_end: u64,
     /// Bytes in use, header included.
     pub used_bytes: u64,
@@ -48,52 +48,53 @@ pub struct SegmentView {
     pub epoch: u32,
     /// The segment's first and last batch.
     pub batches: Option<(u64, u64)>,
-    /// How many batches there are.
+    /// Number of batches.
     pub batch_count: u64,
-    /// The first index that the segment decides, the last entry of the log at its end, and the term of that entry.
+    /// The first index that the segment writes or truncates, and the index and term of the log's last entry at its
+    /// end.
     pub entries: Option<(u64, u64, u64)>,
 }
 
-/// What a segment is for.
+/// The role of a segment.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum SegmentState {
     /// Its file is not there.
     Missing,
-    /// Its header cannot be read or is another's.
+    /// Its header is unreadable or belongs to another segment.
     Unreadable,
-    /// The log does without it, and its file is to be removed.
+    /// Purged; its file awaits removal.
     Dropped,
-    /// Made ahead, not yet used.
+    /// Preallocated and not yet used.
     Spare,
-    /// Written last.
+    /// The segment being appended to.
     Active,
     /// In use, and never written again.
     Sealed,
 }
 
-/// What opening made of the footers.
+/// The footers that recovery rejected or contradicted.
 #[derive(Debug, Default)]
 pub(super) struct Judged {
-    /// The segments whose footers were of no use; none when the log could not be opened.
+    /// The segments whose footers were rejected; `None` if the log could not be opened.
     refused: Option<BTreeSet<u64>>,
-    /// What the footers should say, where every batch was read.
+    /// The expected footer contents, if every batch was read.
     expected: BTreeMap<u64, Summary>,
 }
 
 impl Judged {
-    /// Judge by an opening that used the footers.
+    /// Collects the results of a recovery that used the footers.
     pub(super) fn of(opened: Option<&Log>) -> Self {
         let refused = opened.map(|log| log.unsealed().map(|job| job.segment.id).collect());
         Self { refused, expected: BTreeMap::new() }
     }
 
-    /// Judge by an opening that read every batch as well.
+    /// Adds the results of a recovery that read every batch.
     pub(super) fn compare(&mut self, scanned: &Log) {
         let jobs = scanned.unsealed();
         self.expected = jobs.map(|job| (job.segment.id, job.summary.clone())).collect();
     }
 
-    /// Does opening or the batches contradict this footer?
+    /// Whether recovery or the batches contradict this footer.
     fn contradicts(&self, id: u64, summary: Option<&Summary>) -> bool {
         let is_refused = self.refused.as_ref().is_some_and(|refused| refused.contains(&id));
         let expected = self.expected.get(&id);
@@ -101,18 +102,18 @@ impl Judged {
     }
 }
 
-/// How many damaged places are told.
+/// Maximum number of corrupt locations reported.
 const PLACES_MAX: usize = 64;
 
-/// Every segment, and what was found beside.
+/// All segments, and the corruption found in them.
 #[derive(Debug, Default)]
 pub(super) struct Views {
     pub(super) views: Vec<SegmentView>,
     pub(super) places: Vec<Found>,
 }
 
-/// Every segment that is listed or there: those in use in the order of their batches, then the others.
-/// If it `looks_on`, it reads all of those in use to tell where they are damaged.
+/// Inspects all listed or existing segments: those in use in batch order, then the others. With `looks_on`, reads
+/// those in use completely to locate corruption.
 pub(super) fn view_all(
     io: &dyn Io,
     manifest: Option<&Manifest>,
@@ -211,7 +212,7 @@ fn sealed(view: SegmentView, segment: &Segment, judged: &Judged) -> SegmentView 
     }
 }
 
-/// A segment as its footer tells it.
+/// Describes a segment from its footer.
 fn summed_up(view: SegmentView, summary: &Summary) -> SegmentView {
     let (first, (last, term)) = (summary.first_index, summary.last);
     SegmentView {
@@ -223,7 +224,7 @@ fn summed_up(view: SegmentView, summary: &Summary) -> SegmentView {
     }
 }
 
-/// A segment as its headers tell it, up to the first that is none.
+/// Describes a segment from its batch headers, up to the first invalid one.
 fn walk(mut view: SegmentView, segment: &Segment) -> SegmentView {
     let mut headers = Headers::of(segment);
     let mut offset = DATA_OFFSET;

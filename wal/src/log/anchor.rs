@@ -1,12 +1,13 @@
-//! What the log amounts to before its first batch: all that is left of the segments that were dropped.
+//! The anchor: the log's state before its first batch, which is all that remains of purged segments.
 //!
 //! ```text
 //! | dropped | dropped | SEGMENT_START ... | ...
 //!                     ^ anchor: the batch before, the last entry before, hard state, bindings
 //! ```
 //!
-//! What always holds: it says what the first batch after it says again, so that either of the two can be
-//! lost; nothing in the log reaches behind it.
+//! Invariants:
+//! - the next batch repeats the anchor, so either can be lost;
+//! - no record in the log changes anything before it.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -28,13 +29,13 @@ const BINDING_BYTES: usize = 24;
 /// The most bytes that an anchor takes in the manifest.
 pub(crate) const ANCHOR_BYTES_MAX: usize =
     FIXED_BYTES.saturating_add(BINDING_BYTES.saturating_mul(BINDINGS_MAX));
-/// No entry that is dropped has this index or a higher one, so that counting on never overflows.
+/// Exclusive limit on the base index, so that later indexes cannot overflow.
 const INDEX_END: u64 = 1 << 63;
 /// The flags.
 const HAS_VOTED: u32 = 1;
 const END_IN_DOUBT: u32 = 2;
 
-/// The log's state as of the last batch that is gone; the default is that of a log that still has its first one.
+/// The log's state after the last purged batch. The default describes a log that was never purged.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Anchor {
     /// The number of that batch.
@@ -45,16 +46,15 @@ pub(crate) struct Anchor {
     /// Truncations up to there, wrapping.
     pub(crate) truncations: u16,
     pub(crate) end_in_doubt: bool,
-    /// Index and term of the last entry that is gone.
+    /// Index and term of the last purged entry.
     pub(crate) base: (u64, u64),
     pub(crate) hard_state: HardState,
     pub(crate) bindings: BTreeMap<u64, u128>,
 }
 
 impl Anchor {
-    /// The anchor that the first batch of this segment repeats; none when that batch is not whole.
+    /// Reads the anchor from the segment's first batch; `None` if that batch is not intact.
     pub(crate) fn before(segment: &Segment) -> Option<Self> {
-        // A batch that cannot be read is not whole.
         let sector = segment.read(DATA_OFFSET, SECTOR_BYTES).ok()?;
         let header = Header::decode(&sector, segment.seed, DATA_OFFSET).ok()?;
         let size = to_usize(header.batch_bytes());

@@ -1,8 +1,8 @@
-//! Damage that was found when the log was opened, and is not yet recorded in the log itself.
+//! Corruption that recovery found and that is not yet recorded in the log itself.
 //!
-//! What always holds (F20): until a segment start lists the damage durably, the manifest and the vote file keep
-//! all that they knew, nothing is written to a segment that is damaged or in doubt, and the next opening finds
-//! the same damage. Once it is listed, the log is the record of it, and the two files are brought up to date.
+//! Invariant (F20): until a segment start durably lists the corruption, the manifest and vote file keep their old
+//! contents, no damaged or suspect segment is written, and the next recovery finds the same corruption. After that
+//! the log is the record, and both files are updated.
 
 use super::Log;
 use crate::{
@@ -10,12 +10,12 @@ use crate::{
     format::{codec::len_u64, manifest::SET_ASIDE, vote::VoteState},
 };
 
-/// Damage that was found, and what is to be done once the log lists it.
+/// Unrecorded corruption, and the follow-up work once the log lists it.
 #[derive(Debug)]
 pub(super) struct Unlisted {
-    /// The newest batch that manifest or vote file knew to be durable.
+    /// The durable watermark from the manifest and vote file.
     pub(super) ledger_seq: u64,
-    /// Unused segments that hold something, or that cannot be opened.
+    /// Unused segments that contain data or cannot be opened.
     pub(super) set_aside: Vec<u64>,
 }
 
@@ -32,14 +32,13 @@ impl Log {
         self.vote_file.store(&*self.io, &self.voted)
     }
 
-    /// The newest batch that manifest and vote file are to call durable. Until the damage is listed they say what
-    /// they knew: of a suspect batch they must not know more.
+    /// The durable watermark for the manifest and vote file. It is frozen until corruption is listed, so that it
+    /// never covers a suspect batch.
     pub(super) fn ledger_seq(&self) -> u64 {
         self.unlisted.as_ref().map_or(self.durable_seq, |unlisted| unlisted.ledger_seq)
     }
 
-    /// A segment start now lists all that is faulty: the log itself tells of the damage, and the two files need no
-    /// longer.
+    /// Updates the manifest and vote file after a segment start has listed all faulty ranges.
     pub(super) fn list_damage(&mut self) -> Result<(), Error> {
         let Some(Unlisted { set_aside, .. }) = self.unlisted.take() else { return Ok(()) };
         for listed in &mut self.manifest.segments {

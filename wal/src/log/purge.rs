@@ -1,12 +1,13 @@
-//! Dropping the beginning of the log, segment by segment.
+//! Purging: drops whole segments from the start of the log.
 //!
 //! ```text
 //! manifest: anchor, dropped    -> vote file: dropped up to here -> memory -> files removed, one by one
 //! ```
 //!
-//! What always holds: one write of the manifest decides, so that after a crash the old beginning is there
-//! or the new one; a file is removed only after both files say that the log does without it; whoever reads
-//! a dropped segment reads on.
+//! Invariants:
+//! - one manifest write commits the purge, so a crash leaves the old start or the new one;
+//! - a segment file is removed only after both metadata files record the purge;
+//! - reads in progress on a dropped segment continue.
 
 use super::Log;
 use crate::{
@@ -16,24 +17,23 @@ use crate::{
     recovery::seams::Seam,
 };
 
-/// A beginning that the log can have.
+/// A candidate for the new start of the log.
 #[derive(Debug)]
 struct Beginning {
     anchor: Anchor,
-    /// How many of the segments in use come before the beginning: none where these are lost.
+    /// Number of segments in use before the new start; 0 if they are lost.
     count: usize,
     /// The number of the first segment that is kept.
     segment: u64,
 }
 
 impl Log {
-    /// Drop whole segments from the beginning, as many as hold no entry above `upto`, which must be one that
-    /// is never truncated. Returns the first index that the log still can hold: at most `upto + 1`, less when
-    /// a segment goes on beyond `upto` or nothing was written after it. The files are removed by
-    /// [`Log::upkeep`].
+    /// Drops leading segments that hold no entry above `upto`, which must never be truncated. Returns the new first
+    /// index: at most `upto + 1`, and less if a segment extends beyond `upto` or nothing was written after it.
+    /// [`Log::upkeep`] removes the files.
     ///
     /// # Errors
-    /// What failed the first time; [`Error::Poisoned`] ever after.
+    /// The first I/O error, and [`Error::Poisoned`] from then on.
     pub fn purge(&mut self, upto: u64) -> Result<u64, Error> {
         self.guarded(|log| {
             if log.unlisted.is_some() && upto > log.written.terms.base.0 && !log.ready.is_empty() {
@@ -62,7 +62,7 @@ impl Log {
     }
 
     fn begin_with(&mut self, beginning: Beginning) -> Result<(), Error> {
-        // The vote file must know nothing that the log may still lose.
+        // The vote file must never be ahead of the durable log.
         self.sync_active()?;
         let Beginning { anchor, count, segment } = beginning;
         let base = anchor.base;

@@ -1,7 +1,8 @@
-//! Going on after an entry that the log does not hold, when all up to there has come from elsewhere.
+//! Rebasing: restarts the log after an entry that it does not hold, following a state transfer.
 //!
-//! What always holds: one write of the manifest decides, so that after a crash the old log is there or the
-//! new one; neither a term nor a vote, nor a binding, nor a doubt about the end goes with the entries.
+//! Invariants:
+//! - one manifest write commits the rebase, so a crash leaves the old log or the new one;
+//! - term, vote, bindings and an uncertain end all survive it.
 
 use std::sync::Arc;
 
@@ -16,27 +17,27 @@ use crate::{
 };
 
 impl Log {
-    /// The log that goes on behind what a checkpoint holds up to the entry `at`, of which index and term are
-    /// given: this one, or one that [begins anew](Log::rebase) there when this does not hold that entry.
+    /// Makes the log continue from a checkpoint at `at` (index, term), [rebasing](Log::rebase) it if it does not
+    /// hold that entry.
     ///
     /// # Errors
     /// As [`Log::rebase`].
     pub fn follow(self, recovery: Recovery, at: (u64, u64)) -> Result<(Self, Recovery), Error> {
         let found = self.reader().term_of(at.0);
-        // A damaged entry may be the one asked for: other nodes mend it.
+        // A damaged entry may be the right one; other nodes will repair it.
         if at.0 == 0 || at.0 <= recovery.last.0 && found.is_none_or(|found| found == at.1) {
             return Ok((self, recovery));
         }
         self.rebase(recovery, at)
     }
 
-    /// Let every entry go, and go on after this one, of which index and term are given: it and all before
-    /// it are kept elsewhere, and what the log held beyond it is wanted by nobody. Term, vote, bindings and a
-    /// doubt about the end stay; only a term below the entry's is raised to it. `recovery` is what opening
-    /// told, and what comes back is what it would tell now. Readers of before go on reading what was there.
+    /// Discards all entries and continues after `base` (index, term). Entries up to it must be stored elsewhere,
+    /// and later ones must be obsolete. Term, vote, bindings and an uncertain end are kept, except that a lower
+    /// term is raised to the base's. Returns `recovery` updated for the new log. Existing readers keep seeing the
+    /// old entries.
     ///
     /// # Errors
-    /// When something fails. The next opening finds the old log or the new one.
+    /// On an I/O error. The next recovery finds either the old log or the new one.
     pub fn rebase(
         mut self,
         recovery: Recovery,
@@ -61,7 +62,7 @@ impl Log {
     }
 
     fn begin_after(&mut self, base: (u64, u64)) -> Result<(), Error> {
-        // If there is no room for a spare, everything stays as it was.
+        // Do this first, so that a full disk leaves the log unchanged.
         self.prepare_spare(0)?;
         let hard_state = match self.written.hard_state {
             state if state.term < base.1 => HardState { term: base.1, voted_for: None },
@@ -81,7 +82,7 @@ impl Log {
         self.written.seams = Seams::default();
         self.written.hard_state = hard_state;
         self.written.ticket = 0;
-        // The damaged entries go, and the damage with them.
+        // Discarding the entries also clears their corruption.
         self.unlisted = None;
         self.manifest.is_rebuilt = false;
         self.manifest.durable_seq = anchor.seq;

@@ -1,17 +1,19 @@
-//! Of which terms the entries of a log are, and which of them are faulty.
+//! The terms of the log's entries, and which entries are faulty.
 //!
-//! What always holds: terms never fall along the log; a faulty entry counts as held; nothing is known of
-//! what comes before the base but the base's own term.
+//! Invariants:
+//! - terms never decrease along the log;
+//! - a faulty entry counts as present;
+//! - nothing is known before the base.
 
 use crate::{FaultyKind, FaultyRange, faulty::Faulty};
 
-/// Where terms begin, the last entry, and which entries are faulty.
+/// Term boundaries, the last entry and the faulty ranges.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Terms {
     /// Index and term of the entry before the first; (0, 0) as long as none was dropped.
     pub(crate) base: (u64, u64),
-    /// Where terms begin: (first index, term), ascending, from the base on if there is one. A faulty entry of an
-    /// unknown term counts as of the term before it.
+    /// The (first index, term) of each term, ascending, starting with the base if any. A faulty entry of unknown
+    /// term is assigned the preceding term.
     pub(crate) runs: Vec<(u64, u64)>,
     pub(crate) faulty: Faulty,
     /// Index and term of the last entry, that of the base when there is none.
@@ -25,9 +27,9 @@ impl Terms {
         Self { base, runs, faulty: Faulty::default(), last: base }
     }
 
-    /// The entries up to this one are gone.
+    /// Drops the entries up to `base`.
     pub(crate) fn purge(&mut self, base: (u64, u64)) {
-        assert!(self.base.0 <= base.0 && base.0 <= self.last.0, "what was is dropped, and once");
+        assert!(self.base.0 <= base.0 && base.0 <= self.last.0, "the new base must lie between the old base and the last entry");
         self.faulty.purge(base.0);
         let later = self.runs.partition_point(|run| run.0 <= base.0);
         self.runs.splice(..later, Self::after(base).runs);
@@ -35,7 +37,7 @@ impl Terms {
         self.base = base;
     }
 
-    /// May an entry with this index and term follow?
+    /// Whether an entry with this index and term may be appended.
     pub(crate) const fn admits(&self, index: u64, term: u64) -> bool {
         index == self.last.0 + 1 && term >= self.last.1
     }
@@ -58,8 +60,7 @@ impl Terms {
         self.last = (index, self.runs.last().map_or(0, |run| run.1));
     }
 
-    /// Entries up to `last` follow and cannot be read; that one is of `last_term`, and none of those
-    /// before it is of a later one.
+    /// Appends unreadable entries up to `last` (index, term).
     pub(crate) fn push_lost(&mut self, last: (u64, u64), kind: FaultyKind) {
         let (first, term_min) = (self.last.0 + 1, self.last.1);
         let range = FaultyRange { first, last: last.0, term_min, term_max: last.1, kind };
@@ -73,7 +74,7 @@ impl Terms {
         self.push(last.0, last.1);
     }
 
-    /// Entries up to `last` follow and cannot be read; none is of a term after `term_max`.
+    /// Appends unreadable entries up to `last`, with terms of at most `term_max`.
     pub(crate) fn push_lost_within(&mut self, last: u64, term_max: u64, kind: FaultyKind) {
         let (first, term_min) = (self.last.0 + 1, self.last.1);
         self.faulty.mark(FaultyRange { first, last, term_min, term_max, kind });
@@ -81,7 +82,7 @@ impl Terms {
         self.last.0 = last;
     }
 
-    /// The last entry is of this term, which was known only within bounds. False when the bounds exclude it.
+    /// Narrows the last entry's term to `term`. Returns false if that is outside its known range.
     pub(crate) fn learn_last(&mut self, term: u64) -> bool {
         let index = self.last.0;
         let Some(range) = self.faulty.get(index).copied() else { return self.last.1 == term };
@@ -99,14 +100,14 @@ impl Terms {
         true
     }
 
-    /// The entry at `index`, which was faulty, is of this term and there again.
+    /// Records that the faulty entry at `index` was repaired with this term.
     pub(crate) fn repair(&mut self, index: u64, term: u64) {
         let lost_up_to = self.faulty.get(index).map_or(index, |range| range.last);
         self.faulty.repair(index, term);
         if self.term_of_any(index) == term {
             return;
         }
-        // Up to the next entry whose term is known, every entry was taken for one of the term before.
+        // Entries up to the next known term had been assigned the preceding term.
         let at = self.runs.partition_point(|run| run.0 <= index);
         match at.checked_sub(1).and_then(|before| self.runs.get_mut(before)) {
             Some(run) if run.0 == index => run.1 = term,
@@ -118,15 +119,14 @@ impl Terms {
         }
     }
 
-    /// Where terms begin among the entries from `first` on.
+    /// The term boundaries from `first` on.
     pub(crate) fn runs_from(&self, first: u64) -> Vec<(u64, u64)> {
         let begun = (first <= self.last.0).then(|| (first, self.term_of_any(first)));
         let later = self.runs.iter().copied().filter(|run| run.0 > first);
         begun.into_iter().chain(later).collect()
     }
 
-    /// The term of an entry or the base; 0 at index 0, none before the base, beyond the end or when it was
-    /// lost and is not known.
+    /// The term of an entry or the base; 0 at index 0. `None` before the base, past the end, or if unknown.
     pub(crate) fn term_of(&self, index: u64) -> Option<u64> {
         if (1..self.base.0).contains(&index) {
             return None;
@@ -137,7 +137,7 @@ impl Terms {
         }
     }
 
-    /// The term of an entry, faulty or not, and the last entry up to which none is of a later one.
+    /// The term of an entry, faulty or not, and the last index of that term's run.
     pub(crate) fn run_of(&self, index: u64) -> (u64, u64) {
         let next = self.runs.get(self.runs.partition_point(|run| run.0 <= index));
         (self.term_of_any(index), next.map_or(self.last.0, |next| next.0 - 1))

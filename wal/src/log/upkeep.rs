@@ -1,9 +1,10 @@
-//! Work that need not be done on the way to an acknowledgement: spare segments, seal footers, removing
-//! what was dropped.
+//! Background maintenance, off the commit path: spare segments, footers and removal of purged segments.
 //!
-//! What always holds: a spare is used only once it belongs to the log, durably; a footer is written only
-//! for a segment that nobody writes to any more and whose successor has durably begun, and the segment
-//! is mapped only after that; all of it can be given up without loss.
+//! Invariants:
+//! - a spare is used only after the manifest durably lists it;
+//! - a footer is written only after the next segment has durably started, and the segment is mapped only after
+//!   that;
+//! - any job can be abandoned without data loss.
 
 use std::sync::{Arc, atomic::AtomicBool};
 
@@ -20,12 +21,12 @@ use crate::{
     reader::positions::{Places, Run, sparse_index},
 };
 
-/// Something to be done, by whoever has the time.
+/// A maintenance job, which any thread may run.
 #[derive(Debug)]
 pub(crate) enum Job {
     Spare(SpareJob),
-    /// A footer to be written. The lock comes along because the job may outlive the log, and nobody else may write
-    /// to the file meanwhile.
+    /// Writes a footer. Holds the lock because the job may outlive the log, and no other process may write the file
+    /// meanwhile.
     Footer(Arc<FooterJob>, Arc<dyn Lock>),
     Removal(RemovalJob),
 }
@@ -40,8 +41,7 @@ pub(crate) enum Done {
     Removal(Result<u64, Error>),
 }
 
-/// The removal of one dropped segment's file. One file is removed at a time: to free a large one takes the file
-/// system a while.
+/// Removes one purged segment's file. One at a time, because freeing a large file is slow.
 #[derive(Debug)]
 pub(crate) struct RemovalJob {
     io: Arc<dyn Io>,
@@ -50,14 +50,14 @@ pub(crate) struct RemovalJob {
     lock: Arc<dyn Lock>,
 }
 
-/// A segment to be made.
+/// Creates a spare segment.
 #[derive(Debug)]
 pub(crate) struct SpareJob {
     pub(crate) io: Arc<dyn Io>,
     pub(crate) identity: Identity,
     pub(crate) listed: Listed,
     pub(crate) cancel: Arc<AtomicBool>,
-    /// The log's lock, because the job may outlive the log, and whoever opens that next gives out the same number.
+    /// The log's lock: the job may outlive the log, and the next process would reuse the segment number.
     pub(crate) lock: Arc<dyn Lock>,
 }
 
@@ -67,32 +67,31 @@ pub(crate) struct Spare {
     pub(crate) made: Result<Option<Segment>, Error>,
 }
 
-/// A footer to be written. Doing it twice does nothing more.
+/// Writes a footer. Idempotent.
 #[derive(Debug)]
 pub(crate) struct FooterJob {
     pub(crate) segment: Arc<Segment>,
     pub(crate) summary: Summary,
     pub(crate) runs: Vec<Run>,
-    /// Nothing in the segment or before it is damaged, and nothing in it speaks of damage.
+    /// The log has no faulty ranges, and the segment has no records about corruption.
     pub(crate) is_whole: bool,
 }
 
-/// How the entries of a full segment are found from now on.
+/// The index used to find entries in a full segment.
 #[derive(Debug)]
 pub(crate) enum Sealed {
     /// The footer is durable.
     Footer(Trailer),
-    /// The segment has no footer: there was no room, or it would hide damage.
+    /// The segment has no footer, because it did not fit or would hide corruption.
     Memory(Vec<Sparse>),
 }
 
 impl Log {
-    /// Remove what was dropped, make the spare segments that are missing and write the footers of full
-    /// segments, here and now. The writer has a thread for this. Without room on the disk there will be fewer
-    /// spares.
+    /// Synchronously removes purged segments, creates spares and writes footers. The writer does this on its own
+    /// thread. A full disk only results in fewer spares.
     ///
     /// # Errors
-    /// What failed the first time; [`Error::Poisoned`] ever after.
+    /// The first I/O error, and [`Error::Poisoned`] from then on.
     pub fn upkeep(&mut self) -> Result<(), Error> {
         self.guarded(|_| Ok(()))?;
         while let Some(job) = self.next_job() {
@@ -101,8 +100,8 @@ impl Log {
         Ok(())
     }
 
-    /// What is to be done next, if anything is and nothing is being done. Removing files comes first, since it
-    /// makes room. A footer can wait, but not for the last of the spares.
+    /// The next job, unless one is running. Removals come first because they free space. Footers precede spares
+    /// unless no spare is left.
     pub(crate) fn next_job(&mut self) -> Option<Job> {
         if self.job_is_out {
             return None;
@@ -121,7 +120,7 @@ impl Log {
         Some(job)
     }
 
-    /// Take up what was done: a spare belongs to the log from now on, a footer is used.
+    /// Applies a job's result: lists the spare or starts using the footer.
     pub(crate) fn adopt(&mut self, done: Done) -> Result<(), Error> {
         self.job_is_out = false;
         match done {
@@ -164,7 +163,7 @@ impl Log {
         self.shared.lock().positions.replace(&job.segment, &places);
     }
 
-    /// What the footer of the active segment will say.
+    /// Builds the footer job for the active segment.
     pub(super) fn footer_job(&self, active: &Active) -> FooterJob {
         let written = &self.written;
         let first_index = active.gathered.first_index;
@@ -201,7 +200,7 @@ impl Log {
     }
 
     pub(super) fn enlist(&mut self, listed: Listed, made: Option<Segment>) -> Result<(), Error> {
-        let segment = made.expect("only spares are given up");
+        let segment = made.expect("only background spares are cancelled");
         self.manifest.segments.push(listed);
         self.manifest.durable_seq = self.ledger_seq();
         self.manifest_file.store(&*self.io, &self.manifest)?;

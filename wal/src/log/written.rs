@@ -1,7 +1,6 @@
-//! What the log amounts to as of the newest batch written: what the next header and the next segment
-//! start say.
+//! The log's state after the last written batch, from which the next header and segment start are built.
 //!
-//! What always holds: the state follows the records in the order in which they are written, and no other.
+//! Invariant: records are applied in exactly the order in which they are written.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +23,7 @@ const _: () = assert!(
         (BINDINGS_MAX + 1) * frame_bytes(VOTE_BYTES)
             + FAULTY_RANGES_MAX * frame_bytes(FAULTY_BYTES)
     ) <= START_BYTES_MAX,
-    "a segment start holds hard state, all bindings and all that is faulty"
+    "a segment start must fit the hard state, all bindings and all faulty ranges"
 );
 
 /// The state after the newest batch.
@@ -44,7 +43,7 @@ pub(super) struct Written {
 }
 
 impl Written {
-    /// The state as an opening found it.
+    /// The state after recovery.
     pub(super) fn new(replay: &Replay) -> Self {
         Self {
             seq: replay.seq,
@@ -64,7 +63,7 @@ impl Written {
         Counts { truncations: self.truncations, bindings }
     }
 
-    /// A record is in the active segment, at `offset`.
+    /// Applies a record written at `offset` in the active segment.
     pub(super) fn apply(&mut self, record: &Record, offset: u64, gathered: &mut Gathered) {
         match record {
             Record::Entry(entry) => {
@@ -83,11 +82,11 @@ impl Written {
                     gathered.note(offset);
                 }
                 self.bindings.entry(*node).or_insert(*store);
-                assert!(self.bindings.len() <= BINDINGS_MAX, "more nodes than can be bound");
+                assert!(self.bindings.len() <= BINDINGS_MAX, "too many node bindings");
             }
             Record::Repaired(entry) => {
                 gathered.tells_of_damage = true;
-                // The entry may have been dropped since its repair came into line.
+                // The entry may have been purged while its repair was queued.
                 if entry.index > self.terms.base.0 {
                     self.terms.repair(entry.index, entry.term);
                 }

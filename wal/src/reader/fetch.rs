@@ -1,12 +1,13 @@
-//! Reading consecutive entries of one segment: through a map once it is sealed, by `pread` before.
+//! Reads consecutive entries of one segment: through a memory map once it is sealed, by `pread` before.
 //!
 //! ```text
-//! sparse entry -> frame -> frame -> [batch header] -> frame -> the wanted one
+//! sparse entry -> frame -> frame -> [batch header] -> frame -> the target frame
 //! ```
 //!
-//! What always holds: an entry handed out has passed its checksum and has the index asked for (F19), so a walk
-//! that damage leads astray finds nothing wrong but at worst nothing; then the entry is looked for place by place;
-//! what the disk cannot read is damage like another.
+//! Invariants:
+//! - a returned entry has passed its checksum and has the requested index (F19), so a corrupt length can only make
+//!   a lookup miss, which triggers an exhaustive search;
+//! - a media error is treated as corruption.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -24,7 +25,7 @@ use crate::{
     reader::positions::{Places, Run},
 };
 
-/// Of a segment that is still written to, reads go at least this far ahead, and no further than the maximum.
+/// Minimum and maximum read-ahead in an unsealed segment.
 const READ_AHEAD_BYTES: usize = 16 * 1024;
 const READ_BYTES_MAX: usize = 1024 * 1024;
 
@@ -57,13 +58,11 @@ impl Piece {
         Self::new(&self.run, self.first.saturating_add(count), self.last)
     }
 
-    /// How many entries the piece has.
     pub(crate) const fn count(&self) -> u64 {
         self.last.saturating_sub(self.first).saturating_add(1)
     }
 
-    /// Read the entries until `budget` bytes are used up; the first of all is read whatever its size. False when
-    /// the budget ended the reading.
+    /// Reads entries within `budget` bytes, but always at least one. Returns false if the budget ran out.
     pub(crate) fn read(&self, budget: &mut usize, entries: &mut Vec<Entry>) -> Result<bool, Error> {
         let mut reading = Reading {
             segment: &self.run.segment,
@@ -74,7 +73,7 @@ impl Piece {
         let mut stride: Option<Stride> = None;
         let mut next_offset = 0;
         for index in self.first..=self.last {
-            // Read ahead no further than what is still wanted: the rest would be thrown away.
+            // Do not read ahead beyond the budget.
             reading.read_ahead = (*budget).clamp(READ_AHEAD_BYTES, READ_BYTES_MAX);
             let found = if let Places::Dense(offsets) = &self.run.places {
                 let at = to_usize(index.saturating_sub(self.run.first));
@@ -115,12 +114,12 @@ fn beginning(stride: Option<Stride>) -> (Option<Stride>, u64) {
     (stride, stride.map_or(0, |stride| stride.from))
 }
 
-/// What an entry counts against a reader's budget.
+/// The bytes that an entry counts against a read budget.
 pub(crate) const fn entry_bytes(entry: &Entry) -> usize {
     entry.payload.len().saturating_add(FRAME_HEADER_BYTES)
 }
 
-/// Where a read of one piece stands.
+/// The state of a read in progress.
 struct Reading<'a> {
     segment: &'a Segment,
     window: Window<'a>,
@@ -128,8 +127,7 @@ struct Reading<'a> {
 }
 
 impl Reading<'_> {
-    /// The entry and where its frame ends, if a good frame of it begins here in what is in memory: the
-    /// short way, which most entries go.
+    /// Fast path: decodes the entry if its frame is valid and already buffered. Also returns the frame's end.
     fn next(&self, index: u64, offset: u64) -> Option<(Entry, u64)> {
         let bytes = self.window.from(offset)?;
         let (frame, size) = Frame::decode(bytes, self.segment.seed, offset).ok()?;
@@ -163,8 +161,8 @@ impl Reading<'_> {
         }
     }
 
-    /// Walk from `offset` to the entry, which lies in this stride. When the walk leads nowhere, a length on
-    /// the way is damaged, or the entry is: it is looked for everywhere in the stride.
+    /// Walks from `offset` to the entry within this stride. If corruption stops the walk, searches the whole
+    /// stride.
     fn find(&mut self, index: u64, offset: u64, stride: Stride) -> Result<(Entry, u64), Error> {
         let found = match self.walk(index, offset, stride.to) {
             Ok(Some(at)) => self.entry_at(index, at),
@@ -177,7 +175,7 @@ impl Reading<'_> {
         }
     }
 
-    /// Where a frame of this entry seems to be.
+    /// Follows frame lengths to the entry's apparent offset.
     fn walk(&mut self, index: u64, from: u64, to: u64) -> Result<Option<u64>, Error> {
         let mut offset = from;
         while offset < to {
@@ -192,7 +190,7 @@ impl Reading<'_> {
         Ok(None)
     }
 
-    /// The slow way, past damaged lengths.
+    /// Slow path: tries every aligned offset, to get past corrupt lengths.
     fn search(&mut self, index: u64, stride: Stride) -> Result<Option<(Entry, u64)>, Error> {
         let mut offset = stride.from;
         while offset < stride.to {

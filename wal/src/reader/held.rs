@@ -1,5 +1,4 @@
-//! The entries of the log as they were at one moment, to be read at leisure: what is purged meanwhile is
-//! still there, for its files are open.
+//! A pinned view of the log's entries. Entries purged later stay readable because their files remain open.
 
 use std::{collections::VecDeque, vec};
 
@@ -9,10 +8,10 @@ use crate::{
     view::Plan,
 };
 
-/// What of a log is still to be read.
+/// The unread part of a pinned range of the log.
 #[derive(Debug)]
 pub(crate) struct Held {
-    /// The last entry before those that are left, dropped or read.
+    /// The last index that was read or skipped.
     after: u64,
     parts: VecDeque<Part>,
 }
@@ -24,10 +23,10 @@ enum Part {
 }
 
 impl Reader {
-    /// All entries that the log has after `after` up to `last`.
+    /// Pins the entries in `after + 1..=last`.
     ///
     /// # Errors
-    /// [`Error::Faulty`] when one of them is damaged. When the log is poisoned.
+    /// [`Error::Faulty`] if one is corrupt. Also fails if the log is poisoned.
     pub(crate) fn hold(&self, after: u64, last: u64) -> Result<Held, Error> {
         let view = self.shared().lock();
         if view.poisoned {

@@ -1,8 +1,9 @@
-//! Where the entries of the log lie on disk.
+//! Maps log indexes to positions on disk.
 //!
-//! What always holds: runs ascend and do not overlap; the entries of a run are those now in force; an
-//! entry not in a run is not on disk, or not readable there. Every entry of the active segment has its
-//! offset in memory, of a sealed one only one in about 4 KiB has, in the footer and not in memory.
+//! Invariants:
+//! - runs are ascending and disjoint, and contain no truncated entries;
+//! - an entry outside all runs is unwritten or unreadable;
+//! - the active segment has every offset in memory; a sealed one has about one per 4 KiB, in its footer.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -24,14 +25,14 @@ pub(crate) struct Run {
     pub(crate) places: Places,
 }
 
-/// How the entries of a run are found.
+/// The index that locates a run's entries.
 #[derive(Clone, Debug)]
 pub(crate) enum Places {
-    /// Where the frame of `first + i` lies.
+    /// The frame offset of entry `first + i`.
     Dense(Arc<Vec<u32>>),
-    /// Where some of the frames lie, the first one among them.
+    /// Offsets of some frames, including the first.
     Sparse(Arc<Vec<Sparse>>),
-    /// Where some of the frames lie, as the segment's footer says.
+    /// The sparse index in the segment's footer.
     Footer,
 }
 
@@ -41,8 +42,7 @@ impl Run {
         Self { segment: Arc::clone(segment), first: index, last: index, places }
     }
 
-    /// The places of a part of the run, for a reader. Places that still grow are copied, so that the reader holds
-    /// up nobody.
+    /// A subrange for a reader. Dense offsets are copied, so that the reader does not block appends.
     pub(crate) fn part(&self, first: u64, last: u64) -> Self {
         let places = match &self.places {
             Places::Dense(offsets) => {
@@ -57,7 +57,7 @@ impl Run {
         Self { segment: Arc::clone(&self.segment), first, last, places }
     }
 
-    /// Do both find the entry at `index` in the same way?
+    /// Whether both runs locate `index` at the same position.
     fn is_same(&self, other: &Self, index: u64) -> bool {
         let at = |run: &Self, offsets: &[u32]| {
             let at = to_usize(index.checked_sub(run.first)?);
@@ -77,18 +77,18 @@ fn to_u32(offset: u64) -> u32 {
     u32::try_from(offset).expect("a segment is at most 1 GiB")
 }
 
-/// Where entries lie on disk.
+/// The on-disk positions of entries.
 #[derive(Debug, Default)]
 pub(crate) struct Positions {
     runs: Vec<Run>,
-    /// Entries that were lost and written again: the newest place of each, as a run of its own.
+    /// The latest position of each repaired entry, as a single-entry run.
     repaired: BTreeMap<u64, Run>,
-    /// The next entry does not lie right behind the last run.
+    /// The next entry must start a new run.
     is_cut: bool,
 }
 
 impl Positions {
-    /// The next entry, at `index`, lies in this segment at `offset`. A gap may lie before it.
+    /// Records the position of the next entry. Indexes may have gaps.
     pub(crate) fn push(&mut self, segment: &Arc<Segment>, index: u64, offset: u64) {
         if let Some(run) = self.runs.last_mut() {
             assert!(index > run.last, "positions ascend");
@@ -107,7 +107,7 @@ impl Positions {
         self.is_cut = false;
     }
 
-    /// The next entries lie in this run.
+    /// Appends a run.
     pub(crate) fn push_run(&mut self, run: Run) {
         assert!(self.runs.last().is_none_or(|last| run.first > last.last), "positions ascend");
         self.is_cut = true;
@@ -116,12 +116,12 @@ impl Positions {
         }
     }
 
-    /// The lost entry at `index` is there again.
+    /// Records the new position of a repaired entry.
     pub(crate) fn repair(&mut self, segment: &Arc<Segment>, index: u64, offset: u64) {
         self.repaired.insert(index, Run::of_one(segment, index, offset));
     }
 
-    /// Is the entry at `index` where this piece has it?
+    /// Whether the entry at `index` is still at the position that `piece` has.
     pub(crate) fn is_in(&self, index: u64, piece: &Piece) -> bool {
         let after = self.runs.partition_point(|run| run.last < index);
         let run = self.repaired.get(&index).or_else(|| self.runs.get(after));
@@ -131,8 +131,8 @@ impl Positions {
     /// Forget every entry above `index`.
     pub(crate) fn truncate_after(&mut self, index: u64) {
         self.repaired.split_off(&index.saturating_add(1));
-        // The cut counts even when no entry is known above it: damage may have hidden one whose frame is good, and
-        // a walk to the entry that replaces it would meet that frame first.
+        // Start a new run even if no known entry was truncated: corruption may hide a valid frame, which a walk to
+        // its replacement would find first.
         self.is_cut = true;
         while self.runs.last().is_some_and(|run| run.first > index) {
             self.runs.pop();
@@ -155,7 +155,7 @@ impl Positions {
         self.runs.get(start..).unwrap_or_default().to_vec()
     }
 
-    /// From now on the entries of this segment are found like this.
+    /// Replaces the index of this segment's runs.
     pub(crate) fn replace(&mut self, segment: &Arc<Segment>, places: &Places) {
         for run in &mut self.runs {
             if Arc::ptr_eq(&run.segment, segment) {
@@ -164,7 +164,7 @@ impl Positions {
         }
     }
 
-    /// Where `first..=last` are, none of which is lost.
+    /// The positions of `first..=last`, none of which may be lost.
     pub(crate) fn pieces(&self, first: u64, last: u64) -> Vec<Piece> {
         let (mut pieces, mut next) = (Vec::new(), first);
         for (&index, run) in self.repaired.range(first..=last) {
@@ -178,7 +178,7 @@ impl Positions {
         pieces
     }
 
-    /// What of `first..=last` lies in this segment, each part dense, ascending.
+    /// The subranges of `first..=last` stored in this segment, ascending.
     pub(crate) fn in_segment(
         &self,
         segment: &Arc<Segment>,
@@ -216,8 +216,8 @@ impl Positions {
     }
 }
 
-/// The sparse index of a segment with these runs: the first of each run, since frames of entries no
-/// longer in force may lie before it, and then one about every 4 KiB.
+/// Builds a segment's sparse index: the first entry of each run, since truncated frames may precede it, then one
+/// about every 4 KiB.
 pub(crate) fn sparse_index(runs: &[Run], term_of: impl Fn(u64) -> u64) -> Vec<Sparse> {
     let mut index = Vec::new();
     for run in runs {
@@ -237,10 +237,10 @@ pub(crate) fn sparse_index(runs: &[Run], term_of: impl Fn(u64) -> u64) -> Vec<Sp
                     sparse.iter().filter(|sparse| (run.first..=run.last).contains(&sparse.index));
                 index.extend(kept.copied());
             }
-            // The places of a sealed segment are in its footer.
+            // A sealed segment's index is in its footer.
             Places::Footer => {}
         }
     }
-    debug_assert!(index.is_sorted_by_key(|sparse| (sparse.index, sparse.offset)), "it ascends");
+    debug_assert!(index.is_sorted_by_key(|sparse| (sparse.index, sparse.offset)), "the sparse index must be sorted");
     index
 }

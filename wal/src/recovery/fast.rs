@@ -1,8 +1,10 @@
-//! Opening a full segment, or the last one after an orderly stop, by its footer instead of a scan.
+//! Fast recovery from the footer of a full segment, or of the last one after a clean shutdown.
 //!
-//! What always holds: a footer is believed only when the batch after the segment, or the `CLEAN` batch at
-//! its end, proves that it speaks of the very batches that are there; whatever does not fit makes the
-//! segment be scanned, which decides. What comes out is what the scan would have found.
+//! Invariants:
+//! - a footer is trusted only if the next segment's first batch, or the closing `CLEAN` batch, proves that it
+//!   describes these batches;
+//! - any mismatch falls back to a scan;
+//! - the result equals that of a scan.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -28,10 +30,10 @@ use crate::{
 
 /// Bytes read from the end of a segment: almost always the whole footer but for the sparse index.
 const TAIL_BYTES: usize = 4096;
-/// Bytes read where a frame is: almost always the whole frame.
+/// Bytes read for a frame; usually enough for all of it.
 const FRAME_BYTES: usize = 1024;
 
-/// What shows that a footer speaks of the batches that are there.
+/// Evidence that a footer describes the segment's batches.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Proof<'a> {
     /// The next segment begins with this batch, which is whole.
@@ -40,7 +42,7 @@ pub(super) enum Proof<'a> {
     Stopped(u32),
 }
 
-/// A footer that can be believed, and what opening needs beside it.
+/// A verified footer, with the records that it points to.
 #[derive(Debug)]
 pub(super) struct Footer {
     summary: Summary,
@@ -49,14 +51,14 @@ pub(super) struct Footer {
     trailer: Trailer,
 }
 
-/// What lies at an offset that a summary lists.
+/// A record whose offset a summary lists.
 #[derive(Debug)]
 enum Note {
     Config(Entry),
     Bind { node: u64, store: u128 },
 }
 
-/// Is the first batch of a segment whole, of which this is the header, and `sector` the first sector?
+/// Whether a segment's first batch is intact, given its header and first sector.
 pub(super) fn is_start_whole(
     segment: &Segment,
     header: &Header,
@@ -72,14 +74,14 @@ pub(super) fn is_start_whole(
 }
 
 impl Footer {
-    /// The footer of the segment that begins with `start`, if all of this holds.
+    /// Reads and verifies the footer of the segment that begins with `start`.
     pub(super) fn read(
         segment: &Segment,
         start: &Header,
         replay: &Replay,
         proof: Proof<'_>,
     ) -> Option<Self> {
-        // A footer that cannot be read counts as none; the scan will say what is wrong with the disk.
+        // Treat an unreadable footer as absent; the scan reports disk errors.
         let tail_at = segment.capacity.checked_sub(len_u64(TAIL_BYTES))?;
         let tail = segment.read(tail_at, TAIL_BYTES).ok()?;
         let trailer_from = TAIL_BYTES.checked_sub(TRAILER_BYTES)?;
@@ -118,8 +120,8 @@ impl Footer {
         Some(Self { summary, notes, places, trailer })
     }
 
-    /// Put the footer in place of the segment's batches. Returns where they end; none when the footer does not fit
-    /// after all, and then `replay` is as it was.
+    /// Applies the footer instead of the segment's batches, and returns their end offset. On a mismatch, returns
+    /// `None` and leaves `replay` unchanged.
     pub(super) fn apply(self, replay: &mut Replay, segment: &Arc<Segment>) -> Option<u64> {
         let Self { summary, notes, places, trailer } = self;
         let mut bindings = replay.bindings.clone();
@@ -170,12 +172,12 @@ impl Footer {
     }
 }
 
-/// Could a segment with this summary come next?
+/// Whether a segment with this summary could come next.
 fn follows(summary: &Summary, replay: &Replay) -> bool {
     let Some(below) = summary.first_index.checked_sub(1) else { return false };
     let Some(term_below) = replay.terms.term_of(below) else { return false };
     let (last_index, last_term) = summary.last;
-    // Terms rise from what is below up to the last one, each within the segment.
+    // Terms must increase up to the last one, and each must start within the segment.
     let mut terms = (below, term_below);
     for &(index, term) in &summary.term_runs {
         let is_first = terms.0 == below;
@@ -193,7 +195,7 @@ fn follows(summary: &Summary, replay: &Replay) -> bool {
         && (last_index == below) == summary.term_runs.is_empty()
 }
 
-/// Does the segment end with the `CLEAN` batch that the summary names?
+/// Whether the segment ends with the `CLEAN` batch that the summary names.
 fn ends_clean(segment: &Segment, summary: &Summary) -> bool {
     let size = len_u64(SECTOR_BYTES);
     let Some(offset) = summary.end.checked_sub(size) else { return false };
@@ -211,7 +213,7 @@ fn ends_clean(segment: &Segment, summary: &Summary) -> bool {
         && header.body_holds(sector.get(HEADER_BYTES..).unwrap_or_default(), segment.seed, offset)
 }
 
-/// Is there no sign of a batch after the `CLEAN` one? There is one when the manifest is older than it should be.
+/// Whether no batch follows the `CLEAN` one. One may if the manifest is stale.
 fn nothing_follows(segment: &Segment, summary: &Summary) -> bool {
     let left = segment.data_end.saturating_sub(summary.end);
     let len = to_usize(left.min(len_u64(SECTOR_BYTES)));
@@ -243,7 +245,7 @@ fn note(segment: &Segment, summary: &Summary, offset: u32) -> Option<Note> {
         Frame::Entry { index, term, kind: EntryKind::Config, checksum, payload } => {
             let is_live = (summary.first_index..=summary.last.0).contains(&index)
                 && summary.term_of(index) == term;
-            // The payload is copied, so that it does not keep in memory what was read around it.
+            // Copy the payload so that it does not keep the whole read buffer alive.
             let payload = Bytes::copy_from_slice(payload);
             let kind = EntryKind::Config;
             is_live.then_some(Note::Config(Entry { index, term, kind, checksum, payload }))

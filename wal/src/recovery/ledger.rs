@@ -1,13 +1,13 @@
-//! What `MANIFEST` and `VOTE` say, and what stands in for the one that says nothing.
+//! Loads `MANIFEST` and `VOTE`, and reconstructs one of them if it is unusable.
 //!
 //! ```text
-//! VOTE gone        the manifest says whose log it is, and the log what was voted: see `recover`
-//! MANIFEST gone    VOTE says whose log it is, how often it was opened and what was dropped, and the
-//!                  headers of the segments which there are; nobody knows whether another one is lost
-//! both gone        refused
+//! VOTE lost        identity from the manifest, vote from the log: see `recover`
+//! MANIFEST lost    identity, epoch and purge point from VOTE, segments from their headers;
+//!                  a further segment may be missing unnoticed
+//! both lost        error
 //! ```
 //!
-//! What always holds: nothing is written, and nothing guessed: what does not fit together is refused.
+//! Invariant: nothing is written or guessed; any inconsistency is an error.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -24,12 +24,12 @@ use crate::{
     log::anchor::Anchor,
 };
 
-/// What both files say together.
+/// The contents of both metadata files.
 #[derive(Debug)]
 pub(crate) struct Ledger {
     pub(crate) manifest: Manifest,
     pub(crate) vote: VoteState,
-    /// What is wrong with the file, when it says nothing.
+    /// The reason why the file is unusable, if it is.
     pub(super) manifest_damage: Option<Damage>,
     pub(super) vote_damage: Option<Damage>,
 }
@@ -42,7 +42,7 @@ impl Ledger {
         Ok((manifest_file, vote_file, Self::of(io, manifest, vote)?))
     }
 
-    /// From what each file says, or what is wrong with it.
+    /// Combines the results of reading both files.
     fn of(
         io: &dyn Io,
         manifest: Result<Manifest, Damage>,
@@ -68,7 +68,7 @@ impl Ledger {
             (Ok(manifest), Ok(vote)) if vote.identity != manifest.identity => {
                 Err(damaged(&io.path(VOTE.name), 0, Damage::Misplaced))
             }
-            // The manifest is written first, so it is never behind the vote file.
+            // The manifest is written first, so it is never older than the vote file.
             (Ok(manifest), Ok(vote))
                 if vote.epoch > manifest.epoch || vote.purged_seq > manifest.anchor.seq =>
             {
@@ -80,16 +80,16 @@ impl Ledger {
         }
     }
 
-    /// The manifest is lost.
+    /// Recovers from the vote file when the manifest is lost.
     fn of_vote(io: &dyn Io, vote: VoteState, damage: Damage) -> Result<Self, Error> {
         let manifest = rebuild(io, &vote)?;
         Ok(Self { manifest, vote, manifest_damage: Some(damage), vote_damage: None })
     }
 }
 
-/// The manifest as the segments have it. Which are in use is seen when they are read. One whose header
-/// cannot be read is not among them: if a batch may be in it, it is refused as unlisted. The log begins
-/// where the first one after those dropped says; without that, with all that may have been before it lost.
+/// Rebuilds the manifest from segment headers; the scan later finds which are in use. A segment with an unreadable
+/// header is omitted, and is rejected as unlisted if it may hold a batch. The anchor comes from the first segment
+/// after the purged ones; without it, all earlier entries count as lost.
 fn rebuild(io: &dyn Io, vote: &VoteState) -> Result<Manifest, Error> {
     let mut segments: Vec<Listed> = Vec::new();
     let mut next_segment: u64 = 1;
@@ -124,7 +124,7 @@ fn rebuild(io: &dyn Io, vote: &VoteState) -> Result<Manifest, Error> {
     })
 }
 
-/// What came before a segment, as its first batch tells it.
+/// Reads the anchor from a segment's first batch.
 fn before(io: &dyn Io, id: u64) -> Result<Option<Anchor>, Error> {
     let Some(mut segment) = segment::open_unlisted(io, id)? else { return Ok(None) };
     segment.doubt()?;

@@ -1,4 +1,4 @@
-//! Looking at the sectors of a segment: a large piece at a time, and only at those that are not zero.
+//! Scans the non-zero sectors of a segment, reading in large chunks.
 
 use std::path::Path;
 
@@ -13,22 +13,22 @@ use crate::{
     recovery::verdict::Beyond,
 };
 
-/// How much is read at a time.
+/// Read size.
 const CHUNK_BYTES: usize = 1024 * 1024;
 
-/// What lies beyond a place where a batch should be.
+/// The result of scanning past the offset where a batch was expected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Look {
     pub(super) beyond: Beyond,
-    /// Where the next good header is, and of which batch.
+    /// Offset and sequence number of the next valid header.
     pub(super) next_header: Option<(u64, u64)>,
-    /// The newest batch that a good header there knows to be durable.
+    /// The highest durable watermark in a valid header.
     pub(super) durable_seq: u64,
-    /// The newest epoch of a good header there.
+    /// The highest epoch in a valid header.
     pub(super) epoch: u32,
-    /// One of the good headers there is of a batch that cannot be there.
+    /// A valid header has a sequence number that is impossible at its offset.
     pub(super) strays: bool,
-    /// The end of the last sector that is not zero, counted from the place on.
+    /// End offset of the last non-zero sector.
     pub(super) end: Option<u64>,
 }
 
@@ -42,7 +42,7 @@ impl Look {
         end: None,
     };
 
-    /// Look from `place`, where batch `seq` should be, up to `to`.
+    /// Scans from `place`, where batch `seq` was expected, up to `to`.
     pub(super) fn at(
         chunks: &mut Chunks<'_>,
         place: u64,
@@ -113,7 +113,7 @@ pub(super) fn visit_sectors(
 #[derive(Debug)]
 pub(super) struct Chunks<'a> {
     pub(super) segment: &'a Segment,
-    /// Nothing beyond this offset is read.
+    /// Reads stop at this offset.
     end: u64,
     start: u64,
     bytes: Vec<u8>,
@@ -125,8 +125,7 @@ impl<'a> Chunks<'a> {
         Self { segment, end: segment.data_end, start: 0, bytes: Vec::new(), read_bytes: 0 }
     }
 
-    /// Reads only the start of a segment and what may follow that before it is durable: for a segment of which
-    /// nobody knows whether it is in use.
+    /// Reads only the start batch and the sector after it, for a segment that may be unused.
     pub(super) fn of_start(segment: &'a Segment) -> Self {
         let end = segment.data_end.min(DATA_OFFSET + len_u64(START_BYTES_MAX + SECTOR_BYTES));
         Self { end, ..Self::new(segment) }
@@ -138,7 +137,7 @@ impl<'a> Chunks<'a> {
         assert!(end <= self.end, "reads stay within the segment");
         if offset < self.start || end > self.start + len_u64(self.bytes.len()) {
             let wanted = len_u64(len.max(CHUNK_BYTES)).min(self.end - offset);
-            // The whole range is asked for at once: a second request would drop what the system has read ahead.
+            // Request the whole range at once: a second request would discard the kernel's read-ahead.
             self.segment.ask_disk(offset..self.end)?;
             self.bytes = self.segment.read(offset, to_usize(wanted))?;
             self.start = offset;
@@ -154,7 +153,7 @@ pub(super) fn damaged(path: &Path, offset: u64, damage: Damage) -> Error {
     Error::Damaged { path: path.to_path_buf(), offset, damage }
 }
 
-/// A segment holds what only a later version understands.
+/// The error for a segment written by a newer version.
 pub(super) fn newer_version(segment: &Segment) -> Error {
     let path = segment.path.clone();
     Error::Version { path, found: segment::FORMAT_MAJOR + 1, supported: segment::FORMAT_MAJOR }

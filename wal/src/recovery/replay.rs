@@ -1,7 +1,7 @@
-//! The contents of the log, rebuilt batch by batch at opening.
+//! Rebuilds the log's state batch by batch during recovery.
 //!
-//! What always holds: only what could have been staged is accepted, so whatever comes out could have
-//! been there before the crash.
+//! Invariant: only operations that could have been staged are accepted, so the result is a state that could have
+//! existed before the crash.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -28,11 +28,11 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Saved<'a> {
     pub(crate) frames: Vec<(u64, Frame<'a>)>,
-    /// Where the batch lies.
+    /// The segment that holds the batch.
     pub(crate) segment: &'a Arc<Segment>,
 }
 
-/// What the batches so far amount to.
+/// The state after the batches replayed so far.
 #[derive(Debug, Default)]
 pub(crate) struct Replay {
     pub(crate) terms: Terms,
@@ -41,7 +41,7 @@ pub(crate) struct Replay {
     pub(crate) configs: Vec<Entry>,
     pub(crate) positions: Positions,
     pub(crate) seams: Seams,
-    /// What was gathered of the segment being read.
+    /// Footer data collected for the current segment.
     pub(crate) gathered: Gathered,
     /// Truncations so far, wrapping.
     pub(crate) truncations: u16,
@@ -51,7 +51,7 @@ pub(crate) struct Replay {
     pub(crate) chain: u32,
     /// The epoch of the newest batch.
     pub(crate) epoch: u32,
-    /// Does the newest batch say that the run ended in order?
+    /// Whether the newest batch records a clean shutdown.
     pub(crate) is_clean: bool,
     /// Batches just before the next one are lost.
     in_gap: bool,
@@ -62,7 +62,7 @@ pub(crate) struct Replay {
 }
 
 impl Replay {
-    /// The state before the first batch, as the anchor tells it.
+    /// The state before the first batch.
     pub(crate) fn after(anchor: &Anchor) -> Self {
         Self {
             terms: anchor.terms(),
@@ -76,13 +76,13 @@ impl Replay {
         }
     }
 
-    /// The next batch is in another segment; returns what was gathered of the one before.
+    /// Starts a new segment and returns the footer data of the previous one.
     pub(crate) fn begin_segment(&mut self) -> Gathered {
         let (seq, last) = (self.seq.saturating_add(1), self.terms.last.0);
         std::mem::replace(&mut self.gathered, Gathered::begin(seq, last.saturating_add(1)))
     }
 
-    /// What the footer of the segment being read would say if it ended at `end`.
+    /// The footer summary of the current segment if it ended at `end`.
     pub(crate) fn summary(&self, end: u64) -> Option<Summary> {
         Some(Summary {
             first_seq: self.gathered.first_seq,
@@ -103,7 +103,7 @@ impl Replay {
         })
     }
 
-    /// Does this header follow the batch before it?
+    /// Whether this header follows the previous batch.
     pub(crate) fn admits(&self, header: &Header) -> bool {
         Some(header.seq) == self.seq.checked_add(1)
             && header.previous_crc == self.chain
@@ -111,8 +111,8 @@ impl Replay {
             && header.epoch >= self.epoch
     }
 
-    /// Apply a batch whose checksums hold and which follows. On an error the log is damaged and `self` of
-    /// no use.
+    /// Applies the next batch, whose checksums are valid. After an error, the log is corrupt and `self` is
+    /// unusable.
     pub(crate) fn apply(
         &mut self,
         header: &Header,
@@ -148,7 +148,7 @@ impl Replay {
         self.follow(header, header_crc).ok_or(Fault::Contents)
     }
 
-    /// This batch is the newest now. None when it does not know the bindings that are known.
+    /// Advances to this batch. Returns `None` if its binding count does not match.
     fn follow(&mut self, header: &Header, header_crc: u32) -> Option<()> {
         let bindings_match = usize::from(header.counts.bindings) == self.bindings.len();
         if !bindings_match && !self.bindings_unsure {
@@ -163,8 +163,8 @@ impl Replay {
         Some(())
     }
 
-    /// Go on with the batch of this header: those before it are lost. Everything they may have held is
-    /// faulty, of this kind. False when that has no bound.
+    /// Skips lost batches up to this header, marking their entries faulty with `kind`. Returns false if the extent
+    /// of the loss is unknown.
     pub(crate) fn skip_to(&mut self, header: &Header, kind: FaultyKind) -> bool {
         let (Some(before), Some(seq)) =
             (header.first_index.checked_sub(1), header.seq.checked_sub(1))
@@ -191,8 +191,8 @@ impl Replay {
         !self.terms.faulty.is_beyond_bound()
     }
 
-    /// Go on after a batch that follows and whose body fails its checksum. What it held and what cannot be
-    /// saved of it is faulty, of this kind. False when that has no bound.
+    /// Replays a batch with a valid header and a corrupt body, marking unsalvaged entries faulty with `kind`.
+    /// Returns false if the extent of the loss is unknown.
     pub(crate) fn bridge(
         &mut self,
         header: &Header,
@@ -207,7 +207,7 @@ impl Replay {
         self.bindings_unsure |= lacks_records && binds;
         self.learn_doubt(header);
         let next = self.terms.last.0.saturating_add(1);
-        // Of a batch after lost ones nobody knows which truncations are its own.
+        // After lost batches, it is unknown which truncations belong to this one.
         let has_bound = if truncates { !self.in_gap } else { header.first_index == next };
         if !has_bound || header.first_index <= self.terms.base.0 || header.first_index > next {
             return false;
@@ -225,8 +225,7 @@ impl Replay {
         self.follow(header, header_crc).is_some() && !self.terms.faulty.is_beyond_bound()
     }
 
-    /// What was lost before this batch's end may have begun or ended a doubt about the end: the batch's header
-    /// says how that stood.
+    /// Takes the uncertain-end flag from the header, since lost records may have changed it.
     fn learn_doubt(&mut self, header: &Header) {
         let (last, last_term) = self.terms.last;
         if header.end_in_doubt {
@@ -241,7 +240,7 @@ impl Replay {
         self.in_gap && header.counts.truncations != self.truncations
     }
 
-    /// Can it be told that this damaged batch lost nothing but entries?
+    /// Whether this damaged batch provably lost only entries.
     pub(crate) fn lacks_entries_only(&self, header: &Header, saved: &Saved<'_>) -> bool {
         let is_entry = |saved: &&(u64, Frame<'_>)| matches!(saved.1, Frame::Entry { .. });
         let entries = saved.frames.iter().filter(is_entry).count();
@@ -252,7 +251,7 @@ impl Replay {
             && lost == to_usize(held).checked_sub(entries)
     }
 
-    /// The damage to report when the next batch cannot be built on.
+    /// The damage to report when the next batch cannot be applied.
     pub(crate) fn unbounded(&self) -> Damage {
         if self.terms.faulty.is_beyond_bound() {
             Damage::TooMuch
@@ -269,7 +268,7 @@ impl Replay {
             if let Frame::Entry { index, term, .. } = frame {
                 let (last, last_term) = self.terms.last;
                 let fits = index > last && index <= header.last_index;
-                // Of two entries with one index nobody knows which was the later one.
+                // If two entries share an index, their order is unknown.
                 if truncates || !fits || !(last_term..=header.last_term).contains(&term) {
                     continue;
                 }
@@ -278,13 +277,13 @@ impl Replay {
                 }
             }
             if !matches!(frame, Frame::TruncateAfter(_)) {
-                // A record that may not follow is as good as lost.
+                // Treat an invalid record as lost.
                 _ = self.apply_frame(frame, saved.segment, offset);
             }
         }
     }
 
-    /// What a damaged batch held beyond what could be saved.
+    /// Marks the rest of a damaged batch's entries as faulty.
     fn lose_up_to(&mut self, header: &Header, kind: FaultyKind) -> bool {
         let end = (header.last_index, header.last_term);
         if header.last_index == self.terms.last.0 {
@@ -297,7 +296,7 @@ impl Replay {
         true
     }
 
-    /// Can this repair be right? The entry was faulty when it was repaired, and may not seem so now.
+    /// Whether this repair is plausible. The entry was faulty at the time, but may not appear so now.
     fn may_be_repaired(&self, index: u64, term: u64) -> bool {
         let is_inside = index <= self.terms.last.0;
         is_inside
@@ -360,7 +359,7 @@ impl Replay {
                 }
                 self.bindings.entry(node).or_insert(store);
             }
-            // The repair was in line when the entry was dropped.
+            // The repair was still queued when the entry was purged.
             Frame::Repaired { index, .. } if index <= self.terms.base.0 => {}
             Frame::Repaired { index, term, kind, checksum, payload } => {
                 if !self.may_be_repaired(index, term) {

@@ -1,7 +1,8 @@
-//! What can be saved of a batch whose body fails its checksum: the frames whose own checksums hold.
+//! Salvages the frames with valid checksums from a batch whose body is corrupt.
 //!
-//! What always holds: a frame that comes out was written to this very place; the work is bounded by a
-//! multiple of the body's size, whatever is in it.
+//! Invariants:
+//! - a returned frame was written at exactly this offset;
+//! - the work is linear in the body's size for any input.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -10,7 +11,7 @@ use crate::format::{
     codec::{Cursor, len_u64, to_usize},
 };
 
-/// How many bytes are checked for each byte of the body, at most: enough, since a false start is rare.
+/// Maximum bytes checksummed per body byte. This suffices because false frame starts are rare.
 const EFFORT: usize = 8;
 
 /// The good frames of a damaged body (`frames` without the filler), in order, each with its offset in the
@@ -35,7 +36,7 @@ pub(crate) fn salvage(frames: &[u8], seed: Seed, batch_offset: u64) -> Vec<(u64,
     saved
 }
 
-/// How many bytes a checksum would cover if a frame began here, if one may.
+/// The frame size, if a frame could start here.
 fn plausible_bytes(bytes: &[u8]) -> Option<usize> {
     let mut cursor = Cursor::new(bytes);
     let len = to_usize(u64::from(cursor.u32()?));

@@ -1,14 +1,15 @@
-//! The walk through all batches, and past what is damaged.
+//! Scans all batches, skipping over corruption.
 //!
 //! ```text
-//! good header, good body        the batch counts
-//! good header, bad body         what cannot be saved of it is faulty; the chain goes on
-//! bad header, good one beyond   what lies between is faulty, if nothing but appends can be missing
-//! bad header, nothing beyond    the end is unknown
+//! good header, good body        the batch is applied
+//! good header, bad body         unsalvaged entries are faulty; the chain continues
+//! bad header, good one later    entries in between are faulty, if only appends can be missing
+//! bad header, nothing later     the end is unknown
 //! ```
 //!
-//! What always holds: nothing is written; every place is judged by `verdict`; what is not read is
-//! faulty, or its loss has no bound and the walk stops with an error.
+//! Invariants:
+//! - nothing is written, and `verdict` classifies every position;
+//! - unread entries are marked faulty; if their extent is unknown, the scan fails.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -43,7 +44,7 @@ use crate::{
     },
 };
 
-/// How many damaged places are remembered for messages.
+/// Maximum number of corrupt locations reported.
 const FOUND_MAX: usize = 64;
 
 /// Sectors to be zeroed.
@@ -54,7 +55,7 @@ pub(super) struct Cut {
     pub(super) to: u64,
 }
 
-/// What is known of the next segment in use.
+/// The start of the next segment in use.
 #[derive(Clone, Copy, Debug)]
 struct Next {
     seq: u64,
@@ -66,7 +67,7 @@ struct Next {
 pub(super) struct Scan<'a> {
     io: &'a dyn Io,
     manifest: &'a Manifest,
-    /// The newest batch that manifest or vote file know to be durable.
+    /// The durable watermark from the manifest and vote file.
     ledger_seq: u64,
     pub(super) replay: Replay,
     pub(super) scanned_bytes: u64,
@@ -81,7 +82,7 @@ pub(super) struct Scan<'a> {
     pub(super) found: Vec<Found>,
     /// The numbers of segments with damage in them.
     damaged: BTreeSet<u64>,
-    /// The numbers of segments whose place a fresh one took at an earlier opening.
+    /// Segments that an earlier recovery replaced with a new one.
     superseded: BTreeSet<u64>,
     /// Batches before the next good header are lost.
     gap: Option<FaultyKind>,
@@ -120,8 +121,8 @@ impl<'a> Scan<'a> {
         let newest_known = listed.clone().map(|listed| listed.first_seq).max();
         for listed in listed {
             let Some(mut segment) = scan.open_segment(listed)? else { continue };
-            // Those before the newest that is known to be in use were synced and sealed; of the others a
-            // dead process may have left writes in the cache (F2, F3).
+            // Segments before the newest one known to be in use were synced and sealed. For the others, a dead
+            // process may have left writes in the page cache (F2, F3).
             if listed.first_seq == 0 || Some(listed.first_seq) == newest_known {
                 segment.doubt()?;
             }
@@ -130,8 +131,7 @@ impl<'a> Scan<'a> {
         Ok(scan)
     }
 
-    /// Segments that are listed and not in use: those that can be, and the numbers of those that something
-    /// is in.
+    /// Splits the unused segments into usable spares and the ids of those to set aside.
     pub(super) fn unused(&self) -> (Vec<Arc<Segment>>, Vec<u64>) {
         let is_void = |listed: &Listed| listed.first_seq == 0 || listed.first_seq > self.replay.seq;
         let lost = self
@@ -164,7 +164,7 @@ impl<'a> Scan<'a> {
         used
     }
 
-    /// Is the segment damaged that was written last?
+    /// Whether the last written segment is damaged.
     pub(super) fn is_active_damaged(&self) -> bool {
         self.active.as_ref().is_none_or(|(segment, _)| self.damaged.contains(&segment.id))
     }
@@ -173,7 +173,7 @@ impl<'a> Scan<'a> {
         let identity = &self.manifest.identity;
         match Segment::open(self.io, identity, listed) {
             Ok(segment) => Ok(Some(segment)),
-            // The header's fields stand in the manifest too.
+            // The manifest duplicates the header's fields.
             Err(Error::Damaged { path, offset, damage: damage @ Damage::Header }) => {
                 self.damaged.insert(listed.id);
                 self.note(path, offset, damage);
@@ -198,8 +198,7 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// Apply every batch, segment by segment in the order of their first batches, and judge every place
-    /// where the next one could be.
+    /// Applies all batches in order, and classifies every position where another one could be.
     pub(super) fn walk(&mut self, footers: Footers) -> Result<(), Error> {
         let Gathering { used, superseded } = used::gather(self.io, &self.segments, &self.lost)?;
         self.superseded = superseded;
@@ -229,7 +228,7 @@ impl<'a> Scan<'a> {
             let gathered = if footer.is_some() { None } else { Some(self.replay.begin_segment()) };
             let end = match footer {
                 Some(end) if next.is_none() => {
-                    // A footer at the end of the log is believed only where nothing follows.
+                    // A footer at the end of the log is trusted only if nothing follows.
                     let mut chunks = Chunks::new(segment);
                     self.judge_end(segment, HeaderSeen::Zero, &mut chunks, (end, false))?;
                     end
@@ -246,7 +245,7 @@ impl<'a> Scan<'a> {
                 continue;
             }
             if self.replay.seq == before && (self.gap.is_none() || next.is_none()) {
-                // Nothing in this segment counts, so the log does not go on in it.
+                // This segment has no usable batch, so it cannot be the active one.
                 self.replay.gathered = gathered.unwrap_or_default();
                 continue;
             }
@@ -261,11 +260,10 @@ impl<'a> Scan<'a> {
         self.judge_unused()
     }
 
-    /// Put a segment's footer in the place of its batches, if it can be believed. Returns where they end.
+    /// Applies a segment's footer instead of its batches, if it is valid. Returns their end offset.
     fn by_footer(&mut self, this: &Used, next: Option<Next>) -> Option<u64> {
         let (segment, start) = this.segment.as_ref().zip(this.start.as_ref())?;
-        // The start of the segment repeats the bindings, and its footer does not: where some were lost, the start
-        // is read.
+        // Only the segment start repeats the bindings, so scan it if some were lost.
         if !this.is_start_whole || self.gap.is_some() || self.replay.bindings_unsure {
             return None;
         }
@@ -294,7 +292,7 @@ impl<'a> Scan<'a> {
     ) -> Result<u64, Error> {
         let mut chunks = Chunks::new(segment);
         loop {
-            // The start of the next segment says where this one ends, whatever lies beyond.
+            // The next segment's start determines where this one ends, regardless of later bytes.
             let ends = next.is_some_and(|Next { seq, start, .. }| {
                 let chains = start.is_none_or(|start| start.previous_crc == self.replay.chain);
                 seq == self.replay.seq + 1 && chains && self.gap.is_none()
@@ -311,7 +309,7 @@ impl<'a> Scan<'a> {
         Ok(offset)
     }
 
-    /// One place: apply what is there, or judge it. Returns where to go on in this segment.
+    /// Applies or classifies the data at `offset`. Returns the next offset in this segment.
     fn step(
         &mut self,
         segment: &Arc<Segment>,
@@ -348,7 +346,7 @@ impl<'a> Scan<'a> {
         self.batch(segment, chunks, (offset, has_next), (&header, header_crc))
     }
 
-    /// A batch whose header follows.
+    /// Processes a batch whose header is in sequence.
     fn batch(
         &mut self,
         segment: &Arc<Segment>,
@@ -378,7 +376,7 @@ impl<'a> Scan<'a> {
         };
         let verdict = verdict::judge(&evidence);
         if verdict != Verdict::Whole && self.replay.may_lack_truncation(header) {
-            // This batch is not applied, so nothing later would ask what the lost ones before it truncated.
+            // This batch is not applied, so no later check would notice a truncation in the lost ones.
             return Err(segment.damaged(offset, self.replay.unbounded()));
         }
         let kind = match verdict {
@@ -406,7 +404,7 @@ impl<'a> Scan<'a> {
         let saved = salvage(frames, segment.seed, offset);
         let saved = Saved { frames: saved, segment };
         if kind == FaultyKind::Suspect && !self.replay.lacks_entries_only(header, &saved) {
-            // A term or vote that nobody was told of may be lost, and what came after it must not stay.
+            // An unacknowledged term or vote may be lost, so later records must not be kept.
             self.note_damage(segment, offset, FaultyKind::EndUnknown);
             self.doubt_end();
             return Ok(None);
@@ -418,7 +416,7 @@ impl<'a> Scan<'a> {
         Ok(Some(offset + size))
     }
 
-    /// Judge a place where no header follows the batch before.
+    /// Classifies a position that has no in-sequence header.
     fn judge_end(
         &mut self,
         segment: &Arc<Segment>,
@@ -427,7 +425,7 @@ impl<'a> Scan<'a> {
         (offset, has_next): (u64, bool),
     ) -> Result<Option<u64>, Error> {
         let evidence = Evidence { header, ..self.evidence(has_next) };
-        // The log's own word about its end suffices, unless something else knows of more.
+        // A clean-shutdown record is enough, unless other evidence indicates more batches.
         let is_silent =
             evidence.stopped && !self.manifest.is_rebuilt && !has_next && !evidence.ledger_knows;
         let is_gap = self.gap.is_some();
@@ -449,8 +447,7 @@ impl<'a> Scan<'a> {
                 self.cut(segment, offset, look.end);
                 return Ok(None);
             }
-            // What was written after a batch that may be lost without having been acknowledged must not stay
-            // without it.
+            // Batches after a lost and possibly unacknowledged one must not be kept without it.
             Verdict::EndUnknown | Verdict::Suspect => {
                 self.note_damage(segment, offset, FaultyKind::EndUnknown);
                 self.doubt_end();
@@ -473,7 +470,7 @@ impl<'a> Scan<'a> {
         Ok(look.next_header.map(|(offset, _)| offset))
     }
 
-    /// A place in no file, because the file is gone or there never was one.
+    /// Classifies a position whose file is missing or never existed.
     fn judge_nowhere(&mut self, path: PathBuf, has_next: bool) -> Result<(), Error> {
         let evidence = Evidence { header: HeaderSeen::NoRoom, ..self.evidence(has_next) };
         match verdict::judge(&evidence) {
@@ -491,7 +488,7 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// Judge the start of each unused segment too; the rest of it is written only after the start is durable.
+    /// Classifies the start of each unused segment. The rest is written only after the start is durable.
     fn judge_unused(&mut self) -> Result<(), Error> {
         let is_rebuilt = self.manifest.is_rebuilt;
         if self.stopped && !is_rebuilt {
@@ -518,7 +515,7 @@ impl<'a> Scan<'a> {
             match verdict::judge(&evidence) {
                 Verdict::CleanEnd | Verdict::Stopped if !is_rebuilt || look.end.is_none() => {}
                 Verdict::Torn => self.cut(&segment, DATA_OFFSET, look.end),
-                // The segment is useless, but casts no doubt on those in use.
+                // The segment is unusable, but does not affect those in use.
                 Verdict::EndUnknown if is_zero && look.beyond == Beyond::Zeros => {}
                 Verdict::Refused(damage) => {
                     return Err(self.refused(&segment, DATA_OFFSET, damage));
@@ -537,14 +534,14 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// What is known of every place now.
+    /// The evidence that is independent of the current position's bytes.
     fn evidence(&self, has_next: bool) -> Evidence {
         let stopped = self.replay.is_clean && self.replay.epoch == self.manifest.epoch;
         Evidence {
             header: HeaderSeen::NoRoom,
             body_holds: false,
             sector_lost: false,
-            // A segment in use proves all before it.
+            // A later segment in use proves that this one was durable.
             beyond: if has_next { Beyond::Durable } else { Beyond::Zeros },
             ledger_knows: self.ledger_seq > self.replay.seq,
             stopped,
@@ -583,7 +580,7 @@ impl<'a> Scan<'a> {
 
     fn refused(&self, segment: &Segment, offset: u64, damage: Damage) -> Error {
         if damage == Damage::Stale {
-            // A rebuilt manifest has the number of openings from the vote file, so that file is the stale one.
+            // A rebuilt manifest takes its epoch from the vote file, so that file is the stale one.
             let file = if self.manifest.is_rebuilt { VOTE } else { MANIFEST };
             return damaged(&self.io.path(file.name), 0, damage);
         }

@@ -1,9 +1,9 @@
-//! Where the log can be divided between two segments.
+//! Segment boundaries at which the log can be purged.
 //!
-//! What always holds: up to a seam's index every entry in force lies before its segment, and after it none
-//! does. A truncation to below an index ends the seams above: what replaced those entries lies later.
+//! Invariant: all current entries up to a boundary's index are stored before its segment, and no later ones are. A
+//! truncation removes the boundaries above it, since the replacement entries are stored later.
 
-/// A segment begins here.
+/// The start of a segment.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Seam {
     /// The last entry before the segment.
@@ -12,7 +12,7 @@ pub(crate) struct Seam {
     pub(crate) segment: u64,
 }
 
-/// All seams of a log, ascending.
+/// All boundaries of a log, ascending.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Seams {
     seams: Vec<Seam>,
@@ -31,7 +31,7 @@ impl Seams {
         }
     }
 
-    /// The seams at or below `index`, the last one first.
+    /// The boundaries at or below `index`, descending.
     pub(crate) fn up_to(&self, index: u64) -> impl Iterator<Item = &Seam> {
         self.seams.iter().rev().skip_while(move |seam| seam.index > index)
     }

@@ -1,8 +1,9 @@
-//! Which listed segments are in use, in the order of their first batches.
+//! Finds the listed segments that are in use, ordered by first batch.
 //!
-//! What always holds: a segment is in use when its start, a batch in it or the manifest says so; of two with
-//! one first batch the whole start of the later epoch goes on, because the opening that wrote it had judged
-//! the other (F20), and anything else is refused.
+//! Invariants:
+//! - a segment is in use if its start, a batch in it or the manifest shows that;
+//! - if two have the same first batch, the intact start with the later epoch wins, because the recovery that wrote
+//!   it had already rejected the other (F20); any other conflict is an error.
 
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map::Entry},
@@ -42,11 +43,11 @@ pub(super) struct Used {
 pub(super) struct Gathering {
     /// The segments by their first batches.
     pub(super) used: BTreeMap<u64, Used>,
-    /// The numbers of segments whose place another one took.
+    /// Segments that were replaced by another.
     pub(super) superseded: BTreeSet<u64>,
 }
 
-/// Look at the start of each listed segment.
+/// Reads the start of each listed segment.
 pub(super) fn gather(
     io: &dyn Io,
     segments: &[(Arc<Segment>, Listed)],
@@ -94,7 +95,7 @@ pub(super) fn gather(
 }
 
 impl Gathering {
-    /// Take up a segment. False when two of one first batch cannot be told apart.
+    /// Adds a segment. Returns false on an unresolvable conflict over the first batch.
     fn take(&mut self, seq: u64, this: Used) -> bool {
         let mut place = match self.used.entry(seq) {
             Entry::Vacant(place) => {

@@ -1,28 +1,30 @@
-//! What is made of one place in the log where the next batch should be: a pure decision.
+//! Classifies a position where the next batch is expected. A pure function.
 //!
-//! What always holds (F15, F16): every evidence gets exactly one verdict; what anything says
-//! was durable is never called torn or the end; only what a lost write explains is cut; with less to
-//! see, or more amiss, the verdict never trusts more.
+//! Invariants (F15, F16):
+//! - every combination of evidence gets exactly one verdict;
+//! - a batch known to be durable is never classified as torn or as the end;
+//! - only damage that a lost write explains is truncated;
+//! - less evidence or more damage never gives a more trusting verdict.
 //!
 //! ```text
-//! later header, manifest or vote file says "it was durable"  -> corrupt, if a good header bounds it
-//!                                                            -> end unknown, if none does
-//! the run before ended in order                              -> stopped
-//! zeros from here on                                         -> clean end
-//! a sector that was written is zero                          -> torn
-//! anything else                                              -> suspect, or end unknown
+//! durable by a later header, manifest or vote file  -> corrupt, if a good header delimits it
+//!                                                   -> end unknown, if none does
+//! previous batch records a clean shutdown           -> stopped
+//! zeros from here on                                -> clean end
+//! a sector that was written is zero                 -> torn
+//! anything else                                     -> suspect, or end unknown
 //! ```
 
 use crate::error::Damage;
 
-/// What stands where the next batch's header should be.
+/// The state of the expected batch header.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum HeaderSeen {
     /// A good header that follows the batch before.
     Follows,
     /// A good header that does not follow.
     Strays,
-    /// Something else.
+    /// An invalid header.
     Bad,
     /// Zeros.
     Zero,
@@ -30,34 +32,34 @@ pub(crate) enum HeaderSeen {
     NoRoom,
 }
 
-/// What lies beyond the place, in this segment and in later ones.
+/// The data after the position, in this segment and later ones.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Beyond {
     /// Zeros.
     Zeros,
-    /// Something, and no good header in it.
+    /// Non-zero data without a valid header.
     Remains,
-    /// A good header of a later batch, which does not know this one to be durable.
+    /// A later header whose durable watermark is below this batch.
     Batch,
-    /// A good header of a later batch, which knows this one to be durable.
+    /// A later header whose durable watermark covers this batch.
     Durable,
 }
 
-/// Everything that can be known about one place.
+/// The evidence about one position.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Evidence {
     pub(crate) header: HeaderSeen,
-    /// Does the body's checksum hold? Means something only after a header that follows.
+    /// Whether the body's checksum is valid. Meaningful only after an in-sequence header.
     pub(crate) body_holds: bool,
-    /// Has the body more zero sectors than were written? Means something only after such a header.
+    /// Whether the body has more zero sectors than were written. Meaningful only after an in-sequence header.
     pub(crate) sector_lost: bool,
     pub(crate) beyond: Beyond,
-    /// The manifest or the vote file knows this batch to be durable.
+    /// The watermark in the manifest or vote file covers this batch.
     pub(crate) ledger_knows: bool,
-    /// The batch before says that the run ended in order, and it is of the newest epoch, as the manifest says,
-    /// or the vote file when the manifest is lost.
+    /// The previous batch records a clean shutdown in the newest epoch of the manifest, or of the vote file if the
+    /// manifest is lost.
     pub(crate) stopped: bool,
-    /// There is a batch of an epoch that the manifest does not know.
+    /// A batch has a higher epoch than the manifest.
     pub(crate) epoch_above: bool,
     /// The manifest was rebuilt: it cannot tell whether a segment is missing.
     pub(crate) rebuilt: bool,
@@ -65,28 +67,28 @@ pub(crate) struct Evidence {
     pub(crate) missing: bool,
 }
 
-/// What is to be done about the place.
+/// The classification of a position.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Verdict {
-    /// A whole batch: it counts, and the next one is looked for.
+    /// An intact batch: apply it and continue.
     Whole,
-    /// The log says that it ends here: nothing can be missing.
+    /// Clean shutdown: nothing can be missing.
     Stopped,
     /// The end after a crash.
     CleanEnd,
-    /// A write that a crash cut short and nobody was told of: it is cut off.
+    /// A torn, unacknowledged write: truncate it.
     Torn,
-    /// Acknowledged and damaged: kept, and faulty up to what the next good header says.
+    /// Acknowledged but corrupt: keep it, and mark entries faulty up to the next valid header.
     Corrupt,
     /// Damaged, and perhaps acknowledged: as above.
     Suspect,
-    /// Something may have been here and beyond, and nothing says how much.
+    /// An unknown amount of data may be lost from here on.
     EndUnknown,
-    /// Nothing can be built on this.
+    /// Unrecoverable.
     Refused(Damage),
 }
 
-/// The one decision.
+/// Classifies the evidence.
 pub(crate) fn judge(evidence: &Evidence) -> Verdict {
     let Evidence { header, body_holds, sector_lost, beyond, .. } = *evidence;
     if evidence.epoch_above {
@@ -104,12 +106,12 @@ pub(crate) fn judge(evidence: &Evidence) -> Verdict {
     if was_acknowledged {
         return if is_bounded { Verdict::Corrupt } else { Verdict::EndUnknown };
     }
-    // The log said that it ends here, and yet something follows: its word counts for nothing.
+    // A clean-shutdown record is ignored if a batch follows it.
     if evidence.stopped && !is_bounded {
         return Verdict::Stopped;
     }
     let nothing_follows = beyond == Beyond::Zeros;
-    // That nothing speaks against this place means little when what could speak is gone.
+    // Absence of evidence is inconclusive if the manifest or a segment is lost.
     if !evidence.rebuilt && !evidence.missing {
         match header {
             HeaderSeen::Zero | HeaderSeen::NoRoom if nothing_follows => return Verdict::CleanEnd,

@@ -1,4 +1,4 @@
-//! The archive on a real directory: what is put in comes out, and damage costs no more than what it hit.
+//! Archive tests on a real directory: round trips and containment of corruption.
 
 use std::{fs, path::Path};
 
@@ -9,14 +9,14 @@ fn open(dir: &Path) -> Archive {
     Archive::open(io(dir), IDENTITY, &small()).unwrap()
 }
 
-/// Bytes that tell their place.
+/// Bytes that depend on their offset.
 fn state(len: usize, seed: u64) -> Vec<u8> {
     (seed..).flat_map(|n| (n * 0x9e37_79b9).to_le_bytes()).take(len).collect()
 }
 
 fn checkpoint(archive: &Archive, index: u64, bytes: &[u8]) -> CheckpointId {
     let mut writer = archive.begin_checkpoint(index, 3).unwrap();
-    // In pieces that fit nothing.
+    // Write in unaligned pieces.
     bytes.chunks(10_007).for_each(|piece| writer.write(piece).unwrap());
     writer.finish().unwrap()
 }
@@ -67,7 +67,7 @@ fn two_checkpoints_are_kept_and_read_back_whatever_their_length() {
     }
     let gone = CheckpointId { index: 10, ..kept[0].0 };
     assert_eq!(archive.read_checkpoint(&gone, 0, 1).unwrap(), None);
-    // One that is given up leaves nothing.
+    // An abandoned checkpoint leaves no file.
     let mut writer = archive.begin_checkpoint(99, 3).unwrap();
     writer.write(&state(5_000_000, 1)).unwrap();
     drop(writer);
@@ -75,7 +75,7 @@ fn two_checkpoints_are_kept_and_read_back_whatever_their_length() {
 }
 
 #[test]
-fn a_damaged_chunk_is_named_and_can_be_put_back() {
+fn corrupt_chunk_is_reported_and_repairable() {
     let dir = tempfile::tempdir().unwrap();
     let archive = open(dir.path());
     let bytes = state(2 * CHUNK_BYTES + 9, 7);
@@ -115,7 +115,7 @@ fn a_damaged_chunk_is_named_and_can_be_put_back() {
 }
 
 #[test]
-fn what_is_no_archive_of_this_node_is_refused() {
+fn foreign_or_invalid_archive_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     checkpoint(&open(dir.path()), 10, &state(100, 1));
     let other = crate::Identity { node: 9, ..IDENTITY };

@@ -1,4 +1,4 @@
-//! A disk that cannot read some of what it holds.
+//! A disk with unreadable ranges.
 
 use std::{
     io,
@@ -13,7 +13,7 @@ use crate::{File, FileLayer, Io, IoLayer, RealIo};
 /// Bytes of one file that cannot be read.
 pub(super) type Spoiled = Arc<Mutex<Option<(String, Range<u64>)>>>;
 
-/// A disk that cannot read them, through a map neither.
+/// A disk that fails reads and maps of those bytes.
 #[derive(Debug)]
 pub(super) struct BadDisk {
     disk: RealIo,

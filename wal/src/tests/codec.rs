@@ -1,4 +1,4 @@
-//! Batches and frames: what goes in comes out, and nothing else ever does.
+//! Round-trip and corruption tests for batches and frames.
 
 use bytes::Bytes;
 use proptest::{collection::vec, prelude::*};
@@ -72,7 +72,7 @@ fn encode(records: &[Record], place: Place) -> (Vec<u8>, Vec<u64>) {
     (encoder.finish(place, SEED, AT).0.to_vec(), offsets)
 }
 
-/// Everything in a batch, if it is whole: as opening does it.
+/// Decodes a whole batch as recovery does.
 fn decode(bytes: &[u8]) -> Result<(Header, Vec<(u64, Record)>), Fault> {
     let header = Header::decode(bytes, SEED, AT)?;
     let size = usize::try_from(header.batch_bytes()).unwrap();
@@ -101,7 +101,7 @@ fn decode(bytes: &[u8]) -> Result<(Header, Vec<(u64, Record)>), Fault> {
 
 proptest! {
     #[test]
-    fn a_batch_comes_back(records in vec(record(), 0..12), place in place()) {
+    fn batch_round_trips(records in vec(record(), 0..12), place in place()) {
         let (bytes, offsets) = encode(&records, place);
         prop_assert_eq!(bytes.len() % SECTOR_BYTES, 0);
         let body: usize = records.iter().map(Record::frame_bytes).sum();
@@ -121,7 +121,7 @@ proptest! {
     }
 
     #[test]
-    fn a_batch_cut_anywhere_is_none(records in vec(record(), 1..4), place in place()) {
+    fn truncated_batch_is_rejected(records in vec(record(), 1..4), place in place()) {
         let (bytes, _) = encode(&records, place);
         for len in 0..bytes.len() {
             prop_assert_eq!(decode(&bytes[..len]), Err(Fault::Checksum));
@@ -129,7 +129,7 @@ proptest! {
     }
 
     #[test]
-    fn a_batch_with_any_flipped_bit_is_none(records in vec(record(), 1..3), place in place(), bit in 0..8) {
+    fn batch_with_flipped_bit_is_rejected(records in vec(record(), 1..3), place in place(), bit in 0..8) {
         let (mut bytes, _) = encode(&records, place);
         for at in 0..bytes.len() {
             bytes[at] ^= 1u8 << bit;
@@ -139,7 +139,7 @@ proptest! {
     }
 
     #[test]
-    fn a_lost_sector_shows(records in vec(record(), 1..6), place in place()) {
+    fn lost_sector_is_detected(records in vec(record(), 1..6), place in place()) {
         let (bytes, _) = encode(&records, place);
         let (header, _) = decode(&bytes).unwrap();
         for sector in 1..bytes.len() / SECTOR_BYTES {
@@ -153,7 +153,7 @@ proptest! {
     }
 
     #[test]
-    fn a_batch_elsewhere_is_none(records in vec(record(), 1..4), place in place(), moved in 1..9u64) {
+    fn misplaced_batch_is_rejected(records in vec(record(), 1..4), place in place(), moved in 1..9u64) {
         let (bytes, offsets) = encode(&records, place);
         let at = AT + moved * 512;
         prop_assert_eq!(Header::decode(&bytes, SEED, at), Err(Fault::Checksum));

@@ -1,5 +1,5 @@
-//! The laws of the history: what is live reads byte for byte as it was written; what is dead is in no file
-//! after a compaction that erases; what is lost is told and stays where it is until it is put back.
+//! Properties of the history: live entries read back unchanged, an erasing compaction leaves no dead bytes, and
+//! lost entries are reported and kept until repaired.
 
 use std::{collections::BTreeSet, fs, path::Path, sync::Arc};
 
@@ -33,7 +33,7 @@ fn sieve(live: &BTreeSet<u64>, upto: u64, erases: bool) -> Sieve {
     Sieve { live: Arc::new(live.iter().copied().collect()), live_at: upto, upto, erases }
 }
 
-/// Compact to the end, in small steps; what was lost comes back.
+/// Compacts to completion in small steps and returns the lost entries.
 fn compact(archive: &Archive, reader: &Reader, sieve: Sieve) -> IndexSet {
     let mut compaction = archive.compact(reader, sieve);
     while compaction.step(5000).unwrap() {}
@@ -56,7 +56,7 @@ fn stored(dir: &Path) -> Vec<u8> {
     paths.filter(is_history).flat_map(padded).collect()
 }
 
-/// Which of the entries up to `last` have left bytes in there. Frames begin on a multiple of 8.
+/// The entries up to `last` that have bytes in `bytes`. Frames are 8-byte aligned.
 fn remains(bytes: &[u8], last: u64) -> BTreeSet<u64> {
     let words: BTreeSet<&[u8]> = bytes.windows(16).step_by(8).collect();
     (1..=last).filter(|&index| words.contains(&message(index).payload[..16])).collect()
@@ -86,9 +86,9 @@ fn expect(archive: &Archive, live: &BTreeSet<u64>, upto: u64, may_have_more: boo
 proptest! {
     #![proptest_config(proptest::prelude::ProptestConfig { cases: 24, ..Default::default() })]
 
-    /// Whatever is written, deleted and compacted in whatever order.
+    /// Covers any order of writes, deletions and compactions.
     #[test]
-    fn the_living_are_read_and_the_dead_are_gone(
+    fn live_entries_are_kept_and_dead_ones_erased(
         rounds in vec((1..400_u64, 0..100_u64, any::<u64>(), any::<bool>(), any::<bool>()), 1..5),
     ) {
         let dir = tempfile::tempdir().unwrap();
@@ -117,7 +117,7 @@ proptest! {
 }
 
 #[test]
-fn space_comes_back_and_small_files_become_one() {
+fn compaction_reclaims_space_and_merges_small_files() {
     let dir = tempfile::tempdir().unwrap();
     let (mut log, _) = fresh(dir.path(), &small());
     let (archive, mut ticket) = (open(dir.path()), 0);
@@ -146,10 +146,10 @@ fn space_comes_back_and_small_files_become_one() {
     }
 }
 
-/// Damage anywhere in a file: what it hit is named, everything else reads; a compaction drops nothing, and
-/// mends all once the entries are put back.
+/// For corruption anywhere in a file, affected entries are reported and the rest are readable. Compaction drops
+/// nothing, and restores the file once they are repaired.
 #[test]
-fn what_is_lost_is_told_and_can_be_put_back() {
+fn lost_entries_are_reported_and_repairable() {
     let dir = tempfile::tempdir().unwrap();
     let options = Options { segment_bytes: 1 << 20, ..small() };
     let (mut log, _) = fresh(dir.path(), &options);
@@ -196,9 +196,9 @@ fn what_is_lost_is_told_and_can_be_put_back() {
     }
 }
 
-/// A file may end anywhere: what is lost with its end is one part, in order.
+/// Truncation at any offset loses one contiguous range.
 #[test]
-fn a_file_that_was_cut_short_is_named_and_mended() {
+fn truncated_file_is_reported_and_repaired() {
     for cut in [1, 100, 700, 9_500, 30_000] {
         let dir = tempfile::tempdir().unwrap();
         let options = Options { segment_bytes: 1 << 20, ..small() };
@@ -223,7 +223,7 @@ fn a_file_that_was_cut_short_is_named_and_mended() {
     }
 }
 
-/// A log that ends before the checkpoint keeps what somebody can read when it is given up.
+/// Discarding a log that ends before the checkpoint keeps its live entries.
 #[test]
 fn a_whole_log_is_taken_over() {
     let dir = tempfile::tempdir().unwrap();
@@ -239,9 +239,9 @@ fn a_whole_log_is_taken_over() {
     }
 }
 
-/// Damage in one file holds up neither the log, which would grow for ever, nor what else is dead.
+/// Corruption in one file blocks neither purging the log nor dropping other dead entries.
 #[test]
-fn what_is_lost_holds_up_nothing_else() {
+fn lost_entries_do_not_block_compaction() {
     let dir = tempfile::tempdir().unwrap();
     let options = Options { segment_bytes: 1 << 20, ..small() };
     let (mut log, _) = fresh(dir.path(), &options);
@@ -272,9 +272,9 @@ fn what_is_lost_holds_up_nothing_else() {
     }
 }
 
-/// What no node has is left out once; by the next state it is live again.
+/// An entry that no node has is excluded once, but is live again in the next state.
 #[test]
-fn what_was_left_out_is_missed_and_holds_nothing_up() {
+fn excluded_entry_is_missing_and_blocks_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let (mut log, _) = fresh(dir.path(), &small());
     append(&mut log, &mut 0, 300);

@@ -1,5 +1,5 @@
-//! Writing past the page cache: the same log, whichever way it is written. Where `/tmp` is in memory all
-//! of this goes through the page cache, and has to hold as well.
+//! Direct I/O must produce the same log as buffered I/O. If `/tmp` is a tmpfs, these tests use the page cache and
+//! must still pass.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -24,7 +24,7 @@ fn files(dir: &Path) -> Vec<(String, Vec<u8>)> {
 }
 
 #[test]
-fn both_ways_of_writing_leave_the_same_bytes() {
+fn direct_and_buffered_writes_produce_the_same_bytes() {
     let dirs = [tempdir().unwrap(), tempdir().unwrap()];
     for (dir, buffered) in dirs.iter().zip([false, true]) {
         for life in 0..3 {
@@ -46,7 +46,7 @@ fn both_ways_of_writing_leave_the_same_bytes() {
 }
 
 #[test]
-fn what_goes_past_the_page_cache_is_read_at_once() {
+fn direct_writes_are_immediately_readable() {
     let dir = tempdir().unwrap();
     // Nothing is kept in memory: every read asks the file.
     let options = Options { tail_cache_bytes: 0, ..small() };
@@ -66,7 +66,7 @@ fn what_goes_past_the_page_cache_is_read_at_once() {
 }
 
 #[test]
-fn only_whole_aligned_sectors_go_past_the_page_cache() {
+fn only_aligned_whole_sectors_use_direct_io() {
     let dir = tempdir().unwrap();
     let io = RealIo::new(dir.path()).unwrap();
     let file: Box<dyn File> = io.create("file").unwrap();

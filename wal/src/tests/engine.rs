@@ -23,7 +23,7 @@ fn a_fresh_log_is_empty() {
 }
 
 #[test]
-fn everything_comes_back() {
+fn reopen_recovers_everything() {
     let dir = tempdir().unwrap();
     let (mut log, _) = fresh(dir.path(), &small());
     let config = Entry::new(4, 2, EntryKind::Config, "config".into());
@@ -79,7 +79,7 @@ fn rotation_keeps_every_entry_readable() {
 }
 
 #[test]
-fn a_read_is_bounded_but_never_empty_handed() {
+fn read_respects_limit_but_returns_at_least_one_entry() {
     let dir = tempdir().unwrap();
     let (mut log, _) = fresh(dir.path(), &small());
     log.stage(1, append(1..=100, 1, 68));
@@ -95,7 +95,7 @@ fn a_read_is_bounded_but_never_empty_handed() {
 }
 
 #[test]
-fn readers_see_what_is_staged_and_never_what_is_truncated() {
+fn readers_see_staged_but_not_truncated_entries() {
     let dir = tempdir().unwrap();
     let (mut log, _) = fresh(dir.path(), &small());
     let reader = log.reader();
@@ -155,7 +155,7 @@ fn one_process_at_a_time() {
 }
 
 #[test]
-fn a_log_is_made_once_and_only_found_where_it_is() {
+fn create_rejects_existing_log_and_open_rejects_missing_one() {
     let dir = tempdir().unwrap();
     let error = Log::open(io(dir.path()), small()).unwrap_err();
     assert!(matches!(error, Error::Missing { .. }), "{error}");
@@ -165,7 +165,7 @@ fn a_log_is_made_once_and_only_found_where_it_is() {
 }
 
 #[test]
-fn an_unclean_end_is_told_from_a_clean_one() {
+fn crash_is_distinguished_from_clean_shutdown() {
     let dir = tempdir().unwrap();
     let (mut log, _) = fresh(dir.path(), &small());
     log.stage(9, Op::Append(vec![entry(1, 1, 10)]));
@@ -183,7 +183,7 @@ fn an_unclean_end_is_told_from_a_clean_one() {
     assert_eq!(recovery.epoch, 4);
 }
 
-/// Its number is free as long as no manifest lists it: the next process may be given the same.
+/// An unlisted spare's number could be reused by the next process.
 #[test]
 fn a_log_is_locked_until_its_last_spare_is_made() {
     let dir = tempdir().unwrap();
@@ -197,9 +197,9 @@ fn a_log_is_locked_until_its_last_spare_is_made() {
     reopen(dir.path(), &options);
 }
 
-/// A reader that is slow holds up no writer, and what it set out to read stays where it was.
+/// A slow reader does not block the writer, and its positions stay valid.
 #[test]
-fn what_is_being_read_from_the_segment_in_use_can_be_appended_to() {
+fn active_segment_accepts_appends_during_a_read() {
     let dir = tempdir().unwrap();
     let (mut log, _) = fresh(dir.path(), &Options { tail_cache_bytes: 0, ..small() });
     log.stage(1, append(1..=3, 1, 100));
@@ -215,14 +215,13 @@ fn what_is_being_read_from_the_segment_in_use_can_be_appended_to() {
     assert!(piece.read(&mut budget, &mut found).unwrap());
     assert_eq!(found, entries(1..=3, 1, 100));
     let view = log.shared().lock();
-    assert!(view.positions.is_in(2, piece), "it is there still");
-    assert!(!view.positions.is_in(3, piece), "it is not in force any more");
+    assert!(view.positions.is_in(2, piece), "the position is still valid");
+    assert!(!view.positions.is_in(3, piece), "the entry was truncated");
 }
 
-/// Trap 37: a doubt that somebody else tells of is remembered like one that an opening found, beyond
-/// what is appended later, until it is settled.
+/// Trap 37: an externally reported uncertain end persists across later appends until it is settled.
 #[test]
-fn a_doubt_that_was_told_is_remembered_until_it_is_settled() {
+fn reported_uncertain_end_persists_until_settled() {
     let (dir, options) = (tempdir().unwrap(), small());
     let (mut log, _) = fresh(dir.path(), &options);
     for (ticket, op) in (1..).zip([append(1..=3, 2, 10), Op::Doubt, append(4..=5, 3, 10)]) {
@@ -244,10 +243,9 @@ fn a_doubt_that_was_told_is_remembered_until_it_is_settled() {
     assert!(recovery.is_whole());
 }
 
-/// The sender of a repair may know less of the log than the log does: an entry that can be read is not written a
-/// second time.
+/// A repair's sender may have a stale view of the log, so a readable entry is not rewritten.
 #[test]
-fn a_repair_of_what_can_be_read_writes_nothing() {
+fn repair_of_readable_entry_writes_nothing() {
     let (dir, options) = (tempdir().unwrap(), small());
     let (mut log, _) = fresh(dir.path(), &options);
     log.stage(1, append(1..=3, 2, 10));

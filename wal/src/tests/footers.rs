@@ -1,4 +1,4 @@
-//! Opening by footers finds what opening by a scan finds.
+//! Recovery from footers must match recovery by a full scan.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -24,7 +24,7 @@ enum Step {
     Bind(u64),
     Write,
     Upkeep,
-    /// Up to so many entries before the last.
+    /// Purges up to this many entries before the last.
     Purge(u64),
     Reopen {
         orderly: bool,
@@ -101,7 +101,7 @@ impl History {
                 log.write().unwrap();
                 log.sync().unwrap();
                 let upto = self.last.0.saturating_sub(count);
-                // What is kept may be truncated, and what was dropped not.
+                // Only retained entries may be truncated.
                 let first = log.purge(upto).unwrap();
                 assert_eq!(log.reader().bounds(), (first, self.last.0));
                 assert!(first <= self.first.max(upto + 1));
@@ -136,7 +136,7 @@ fn compare(dir: &Path) -> Recovery {
     recovery
 }
 
-/// What a caller sees.
+/// The contents visible to a caller.
 fn contents(dir: &Path, footers: Footers) -> (Recovery, Vec<Entry>) {
     let overlay = Arc::new(Overlay::over(io(dir)).unwrap());
     let (log, recovery) = Log::open_with(overlay, small(), footers).unwrap();
@@ -149,7 +149,7 @@ fn contents(dir: &Path, footers: Footers) -> (Recovery, Vec<Entry>) {
     (recovery, entries)
 }
 
-/// What the next batch rests on.
+/// The internal state that the next batch depends on.
 fn state(dir: &Path, footers: Footers) -> String {
     let overlay = Overlay::over(io(dir)).unwrap();
     let (_, _, ledger) = Ledger::open(&overlay).unwrap();
@@ -165,7 +165,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
 
     #[test]
-    fn footers_stand_for_exactly_what_a_scan_finds(steps in vec(step(), 0..120)) {
+    fn footer_recovery_matches_full_scan(steps in vec(step(), 0..120)) {
         let dir = tempdir().unwrap();
         Log::create(&io(dir.path()), IDENTITY, &small()).unwrap();
         let log = Some(Log::open(io(dir.path()), small()).unwrap().0);
@@ -201,7 +201,7 @@ fn segments(dir: &Path) -> Vec<std::path::PathBuf> {
 }
 
 #[test]
-fn after_an_orderly_stop_nothing_is_scanned() {
+fn clean_shutdown_avoids_scan() {
     let dir = stopped();
     let recovery = compare(dir.path());
     assert_eq!(recovery.tail, TailVerdict::Stopped);
@@ -209,9 +209,9 @@ fn after_an_orderly_stop_nothing_is_scanned() {
     assert!(segments(dir.path()).len() > 4);
 }
 
-/// F19: a rotten footer costs time, not data.
+/// F19: a corrupt footer costs time, not data.
 #[test]
-fn a_rotten_footer_is_not_believed() {
+fn corrupt_footer_is_ignored() {
     let dir = stopped();
     let whole = compare(dir.path());
     for (number, path) in segments(dir.path()).into_iter().enumerate() {
@@ -228,9 +228,9 @@ fn a_rotten_footer_is_not_believed() {
     }
 }
 
-/// F19: what is read by a footer is checked like everything else, and what can be read is.
+/// F19: reads through a footer are verified too, and intact entries stay readable.
 #[test]
-fn around_rot_in_a_sealed_segment_everything_reads() {
+fn entries_around_corruption_in_sealed_segment_are_readable() {
     let dir = stopped();
     let path = segments(dir.path()).remove(1);
     let bytes = fs::read(&path).unwrap();

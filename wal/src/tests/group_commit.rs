@@ -41,11 +41,11 @@ fn every_ticket_becomes_durable_in_order() {
 }
 
 #[test]
-fn the_line_is_bounded_in_bytes() {
+fn queue_is_limited_in_bytes() {
     let dir = tempdir().unwrap();
     let options = Options { queue_bytes_max: 4096, ..small() };
     let (log, _) = fresh(dir.path(), &options);
-    // The writer stands still in `on_durable` until it may go on.
+    // The writer blocks in `on_durable` until released.
     let (entered, enter) = sync_channel(16);
     let (go, gone) = sync_channel::<()>(16);
     let hold = move |_| {
@@ -55,7 +55,7 @@ fn the_line_is_bounded_in_bytes() {
     let writer = Writer::spawn(log, Box::new(hold)).unwrap();
     writer.submit(1, append(1..=1, 1, 16)).unwrap();
     enter.recv().unwrap();
-    // A frame of 1024 bytes four times, to the bound.
+    // Four frames of 1024 bytes fill the queue.
     for ticket in 2..=5 {
         writer.submit(ticket, append(ticket..=ticket, 1, 992)).unwrap();
     }
@@ -73,7 +73,7 @@ fn the_line_is_bounded_in_bytes() {
 }
 
 #[test]
-fn an_empty_line_takes_an_operation_of_any_size() {
+fn empty_queue_accepts_operation_of_any_size() {
     let dir = tempdir().unwrap();
     let options = Options { queue_bytes_max: 4096, ..small() };
     let (log, _) = fresh(dir.path(), &options);

@@ -1,4 +1,4 @@
-//! Looking at a log and what opening it would do, without changing a byte.
+//! Tests of read-only inspection and the overlay.
 
 use std::{collections::BTreeMap, fs, io::ErrorKind, path::Path, sync::Arc};
 
@@ -45,11 +45,11 @@ fn flip(path: &Path, offset: usize) {
 }
 
 #[test]
-fn everything_is_told_and_nothing_is_changed() {
+fn inspection_reports_everything_and_changes_nothing() {
     let dir = used(true);
     let before = bytes_of(dir.path());
     let found = look(dir.path()).unwrap();
-    assert!(bytes_of(dir.path()) == before, "looking changed something");
+    assert!(bytes_of(dir.path()) == before, "inspection changed a file");
     assert_eq!(found.identity, Some(IDENTITY));
     assert_eq!(found.epoch, Some(1));
     assert_eq!(found.voted, Some(HardState { term: 2, voted_for: None }));
@@ -93,7 +93,7 @@ fn a_log_in_use_is_left_alone() {
 }
 
 #[test]
-fn a_footer_is_told_by_what_it_is_worth_and_verified_against_the_batches() {
+fn footer_state_is_reported_and_verified_against_batches() {
     let dir = used(true);
     let footers = |found: &Inspection| -> Vec<_> {
         let sealed = |segment: &&SegmentView| segment.state == SegmentState::Sealed;
@@ -104,7 +104,7 @@ fn a_footer_is_told_by_what_it_is_worth_and_verified_against_the_batches() {
     assert_eq!(footers(&whole), vec![FooterState::Good; count]);
     let verified = verify(&(Arc::new(RealIo::read_only(dir.path()).unwrap()) as Arc<dyn Io>));
     let verified = verified.unwrap();
-    assert_eq!(verified.segments, whole.segments, "footers say what the batches say");
+    assert_eq!(verified.segments, whole.segments, "footers match the batches");
     let (quick, full) = (whole.contents.unwrap(), verified.contents.unwrap());
     assert!(quick.scanned_bytes < full.scanned_bytes);
     assert_eq!(Recovery { scanned_bytes: quick.scanned_bytes, ..full }, quick);
@@ -121,11 +121,11 @@ fn a_footer_is_told_by_what_it_is_worth_and_verified_against_the_batches() {
     assert_eq!(found.contents.unwrap().last, (200, 3), "nothing is lost with it");
     let told = |segment: &SegmentView| SegmentView { footer: None, ..segment.clone() };
     let [before, now] = [&whole.segments, &found.segments].map(|all| all.iter().map(told));
-    assert!(before.eq(now), "headers tell the same");
+    assert!(before.eq(now), "headers give the same result");
 }
 
 #[test]
-fn what_is_no_log_is_said_to_be_none_and_stays_as_it_is() {
+fn missing_log_is_reported_and_directory_is_unchanged() {
     let dir = tempdir().unwrap();
     fs::write(dir.path().join("genesis.toml"), "mine").unwrap();
     assert!(matches!(look(dir.path()), Err(Error::Missing { .. })));
@@ -138,7 +138,7 @@ fn what_is_no_log_is_said_to_be_none_and_stays_as_it_is() {
 }
 
 #[test]
-fn damage_is_told_with_its_place_beside_everything_else() {
+fn corruption_is_reported_with_its_location() {
     let dir = used(false);
     let whole = look(dir.path()).unwrap();
     assert_eq!(whole.contents.unwrap().tail, TailVerdict::CleanEnd);
@@ -160,7 +160,7 @@ fn damage_is_told_with_its_place_beside_everything_else() {
 }
 
 #[test]
-fn missing_unlisted_and_unreadable_files_are_told_apart() {
+fn missing_unlisted_and_unreadable_files_are_distinguished() {
     let dir = used(true);
     let whole = look(dir.path()).unwrap();
     let [first, second, .., active, spare] = &whole.segments[..] else { panic!("too few") };
@@ -192,7 +192,7 @@ fn missing_unlisted_and_unreadable_files_are_told_apart() {
 }
 
 #[test]
-fn what_is_written_above_is_read_above_and_not_below() {
+fn overlay_writes_do_not_reach_the_base() {
     let dir = tempdir().unwrap();
     fs::write(dir.path().join("kept"), [1; 10_000]).unwrap();
     fs::write(dir.path().join("gone"), [2; 10]).unwrap();
@@ -228,7 +228,7 @@ fn what_is_written_above_is_read_above_and_not_below() {
 }
 
 #[test]
-fn an_overlay_keeps_no_more_than_its_bound() {
+fn overlay_enforces_its_size_limit() {
     let dir = tempdir().unwrap();
     let overlay = Overlay::over(Arc::new(RealIo::read_only(dir.path()).unwrap())).unwrap();
     let file = overlay.create("large").unwrap();

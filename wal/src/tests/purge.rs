@@ -1,4 +1,4 @@
-//! Checkpoints end their segments, so that whole segments can go.
+//! Purge tests. A checkpoint ends its segment, so whole segments can be dropped.
 
 use std::{fs, path::Path, thread};
 
@@ -25,7 +25,7 @@ fn stop(log: Log, orderly: bool) {
     }
 }
 
-/// Whatever comes with it in one operation, and whenever the process ends.
+/// Holds for any grouping of entries into operations, and across restarts.
 #[test]
 fn no_segment_has_entries_on_both_sides_of_a_checkpoint() {
     for orderly in [true, false] {
@@ -42,7 +42,7 @@ fn no_segment_has_entries_on_both_sides_of_a_checkpoint() {
         let end = |log: Log| stop(log, orderly);
         end(log);
         assert_eq!(segments(dir.path()), [(1, 3), (4, 4), (5, 10)]);
-        // The one that is written last ends with a checkpoint: the next process knows.
+        // After a restart, the active segment is still known to end with a checkpoint.
         let (mut log, recovery) = reopen(dir.path(), &small());
         assert_eq!(recovery.last, (10, 1));
         log.stage(1, Op::Append(vec![entry(11, 1, 100)]));
@@ -71,7 +71,7 @@ fn files(dir: &Path) -> usize {
 }
 
 #[test]
-fn what_is_purged_is_gone_and_the_rest_reads() {
+fn purged_entries_are_gone_and_the_rest_are_readable() {
     let dir = tempdir().unwrap();
     let (mut log, _) = full(dir.path());
     let (reader, before) = (log.reader(), files(dir.path()));
@@ -103,7 +103,7 @@ fn full_entries(first: u64) -> Vec<Entry> {
     (first..=500).map(kind).collect()
 }
 
-/// Nothing needs to be written after a start for what is damaged or missing to go.
+/// Damaged or missing segments can be purged right after opening, without a write.
 #[test]
 fn a_lost_beginning_can_be_purged_at_once() {
     for is_missing in [false, true] {
@@ -131,9 +131,9 @@ fn a_lost_beginning_can_be_purged_at_once() {
     }
 }
 
-/// Whatever was already removed, and whichever of the two files is lost.
+/// Holds whichever segments were already removed and whichever metadata file is lost.
 #[test]
-fn a_purged_log_begins_where_it_did_without_manifest_or_vote_file() {
+fn purge_point_survives_loss_of_manifest_or_vote_file() {
     for (name, orderly, removes) in [
         ("MANIFEST", true, true),
         ("MANIFEST", false, true),
@@ -163,9 +163,9 @@ fn a_purged_log_begins_where_it_did_without_manifest_or_vote_file() {
     }
 }
 
-/// Without the segment start that would tell, all that the log may have held before is lost, not purged.
+/// Without the segment start that holds the anchor, earlier entries count as lost, not purged.
 #[test]
-fn nothing_is_taken_for_purged_that_was_not() {
+fn lost_entries_are_not_mistaken_for_purged() {
     let dir = tempdir().unwrap();
     let (mut log, _) = full(dir.path());
     log.upkeep().unwrap();

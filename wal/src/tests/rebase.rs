@@ -1,4 +1,4 @@
-//! A log that goes on after an entry which it never held.
+//! Tests of rebasing a log onto an entry that it never held.
 
 use std::{fs, path::Path};
 
@@ -17,7 +17,7 @@ fn write(log: &mut Log, ops: impl IntoIterator<Item = Op>) {
     log.sync().unwrap();
 }
 
-/// A log with a vote and a binding, cut short, then opened again.
+/// A log with a vote and a binding, reopened after a crash.
 fn used(dir: &Path) -> (Log, Recovery) {
     let (mut log, _) = fresh(dir, &small());
     let bind = Op::Bind { node: 1, store: 11 };
@@ -35,7 +35,7 @@ fn check(log: &Log, recovery: &Recovery, base: (u64, u64), last: (u64, u64)) {
 }
 
 #[test]
-fn a_rebased_log_goes_on_after_its_base() {
+fn rebased_log_continues_after_its_base() {
     for base in [(1000, 3), (200, 2), (400, 1)] {
         let dir = tempdir().unwrap();
         let (log, recovery) = used(dir.path());
@@ -62,7 +62,7 @@ fn a_rebased_log_goes_on_after_its_base() {
 }
 
 #[test]
-fn a_doubt_about_the_end_stays_and_damage_goes() {
+fn rebase_keeps_uncertain_end_and_clears_corruption() {
     let dir = tempdir().unwrap();
     let (mut log, recovery) = used(dir.path());
     write(&mut log, [Op::Doubt]);

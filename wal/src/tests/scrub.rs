@@ -1,4 +1,4 @@
-//! Reading again what was written long ago.
+//! Log scrubbing tests.
 
 use std::{
     fs,
@@ -83,7 +83,7 @@ fn pass(scrub: &mut Scrub, budget_bytes: u64) -> Vec<ScrubStep> {
             return steps;
         }
     }
-    panic!("a pass has no end");
+    panic!("the pass never ends");
 }
 
 fn findings(steps: &[ScrubStep]) -> Vec<Finding> {
@@ -91,7 +91,7 @@ fn findings(steps: &[ScrubStep]) -> Vec<Finding> {
 }
 
 #[test]
-fn a_whole_log_is_read_step_by_step_and_nothing_is_found() {
+fn intact_log_is_scrubbed_in_steps_without_findings() {
     let mut case = Case::new();
     let mut scrub = case.scrub();
     let small_steps = pass(&mut scrub, 1);
@@ -120,12 +120,12 @@ fn without_a_sealed_segment_there_is_nothing_to_do() {
     log.stage(1, append(1..=1, 1, 10));
     log.write().unwrap();
     log.sync().unwrap();
-    assert_eq!(scrub.step(1 << 20), ScrubStep::default(), "the active one is its writer's");
+    assert_eq!(scrub.step(1 << 20), ScrubStep::default(), "the active segment is skipped");
 }
 
 /// F19: every byte of a batch is covered.
 #[test]
-fn each_flipped_bit_of_a_sealed_batch_is_found_with_what_it_may_have_lost() {
+fn every_flipped_bit_is_found_with_the_affected_entries() {
     let case = Case::new();
     let segment = &case.sealed[1];
     let (first, last, _) = segment.entries.unwrap();
@@ -147,9 +147,9 @@ fn each_flipped_bit_of_a_sealed_batch_is_found_with_what_it_may_have_lost() {
     assert_eq!(findings(&pass(&mut case.scrub(), 64 * 1024)), []);
 }
 
-/// F16: what damage took is known to be faulty, and everything around it reads.
+/// F16: lost entries are marked faulty, and the others stay readable.
 #[test]
-fn what_the_scrub_found_lost_is_faulty_and_the_rest_reads() {
+fn scrub_marks_lost_entries_faulty() {
     let case = Case::new();
     let reader = case.log.reader();
     case.flip(0, 4096 + 512 + 300);
@@ -168,7 +168,7 @@ fn what_the_scrub_found_lost_is_faulty_and_the_rest_reads() {
 }
 
 #[test]
-fn a_batch_header_is_missed_and_the_entries_between_its_neighbours_are_named() {
+fn lost_batch_header_reports_entries_between_its_neighbours() {
     let case = Case::new();
     let (first, ..) = case.sealed[1].entries.unwrap();
     case.flip(1, 4096 + 512 + 8);
@@ -189,7 +189,7 @@ fn a_batch_header_is_missed_and_the_entries_between_its_neighbours_are_named() {
 }
 
 #[test]
-fn what_is_cut_off_at_a_segments_end_is_missed() {
+fn lost_batches_at_segment_end_are_reported() {
     let case = Case::new();
     let segment = &case.sealed[0];
     let mut bytes = fs::read(case.path(0)).unwrap();
@@ -202,9 +202,9 @@ fn what_is_cut_off_at_a_segments_end_is_missed() {
     assert_eq!((last.damage, last.entries.unwrap().1), (Damage::Header, upto));
 }
 
-/// F6: an unreadable sector is an answer, and its neighbours are still checked.
+/// F6: an unreadable sector is reported, and its neighbours are still checked.
 #[test]
-fn a_sector_that_the_disk_cannot_read_is_a_finding_and_not_the_end() {
+fn unreadable_sector_is_reported_and_scrub_continues() {
     let case = Case::new();
     let name = case.sealed[0].name.clone();
     for (byte, is_header) in [(4096 + 512 + 10, true), (4096 + 512 + 1000, false)] {
@@ -217,7 +217,7 @@ fn a_sector_that_the_disk_cannot_read_is_a_finding_and_not_the_end() {
 }
 
 #[test]
-fn a_finding_is_told_once() {
+fn finding_is_reported_once() {
     let case = Case::new();
     case.flip(0, 5000);
     let mut scrub = case.scrub();
@@ -229,7 +229,7 @@ fn a_finding_is_told_once() {
 }
 
 #[test]
-fn a_footer_that_cannot_be_believed_is_found_once_and_loses_nothing() {
+fn invalid_footer_is_reported_once_and_loses_nothing() {
     let mut case = Case::new();
     case.log.upkeep().unwrap();
     assert_eq!(findings(&pass(&mut case.scrub(), 1 << 20)), []);
@@ -244,7 +244,7 @@ fn a_footer_that_cannot_be_believed_is_found_once_and_loses_nothing() {
     }
 }
 
-/// However many entries a loss takes, they are marked by terms and not one by one, under the lock.
+/// A loss is marked per term and not per entry, to keep the lock short.
 #[test]
 fn a_large_loss_is_marked_as_a_few_ranges() {
     let dir = tempdir().unwrap();
@@ -281,9 +281,9 @@ fn a_large_loss_is_marked_as_a_few_ranges() {
     assert!(took < Duration::from_secs(1), "200 losses of {last} entries took {took:?}");
 }
 
-/// What was replaced, or was lost before, is not lost again.
+/// Entries that were replaced or already lost are not reported as lost.
 #[test]
-fn damage_of_what_is_not_in_force_takes_nothing() {
+fn corruption_of_obsolete_entries_loses_nothing() {
     let mut case = Case::new();
     let last = case.log.reader().bounds().1;
     case.tickets += 1;

@@ -1,4 +1,4 @@
-//! The seal footer: what goes in comes out, and nothing else ever does.
+//! Round-trip and corruption tests for the seal footer.
 
 use proptest::{collection::vec, prelude::*};
 
@@ -53,7 +53,7 @@ fn area_bytes(summary: &Summary, index: &[Sparse]) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-/// Everything in a footer area, if all of it holds.
+/// Decodes a footer area if all its checksums are valid.
 fn decode(bytes: &[u8], area: Area) -> Option<(Summary, Vec<Sparse>)> {
     let trailer = Trailer::decode(bytes.get(bytes.len().checked_sub(TRAILER_BYTES)?..)?, area)?;
     let at = usize::try_from(trailer.summary_at(area) - area.data_end).unwrap();
@@ -67,7 +67,7 @@ fn decode(bytes: &[u8], area: Area) -> Option<(Summary, Vec<Sparse>)> {
 
 proptest! {
     #[test]
-    fn a_footer_comes_back(summary in summary(), index in vec(sparse(), 0..200)) {
+    fn footer_round_trips(summary in summary(), index in vec(sparse(), 0..200)) {
         let bytes = area_bytes(&summary, &index).unwrap();
         prop_assert_eq!(decode(&bytes, AREA), Some((summary, index)));
     }
@@ -90,7 +90,7 @@ proptest! {
 
     /// F14
     #[test]
-    fn a_footer_of_another_place_is_refused(summary in summary(), moved in 1..9u64) {
+    fn misplaced_footer_is_rejected(summary in summary(), moved in 1..9u64) {
         let bytes = area_bytes(&summary, &[]).unwrap();
         let by = moved * 512;
         let elsewhere = Area { data_end: AREA.data_end + by, capacity: AREA.capacity + by, ..AREA };
@@ -112,7 +112,7 @@ proptest! {
     }
 }
 
-/// What does not fit is not written: the segment is scanned instead.
+/// An oversized footer is not written; the segment is scanned instead.
 #[test]
 fn a_footer_fills_its_area_at_most() {
     let sparse = Sparse { index: 1, term: 1, offset: 1 };

@@ -1,4 +1,4 @@
-//! What was held at one moment is read as it was, whatever is purged and erased before it is read.
+//! A snapshot is unaffected by later purges and erasures.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -12,7 +12,7 @@ fn message(index: u64) -> Entry {
 
 fn append(log: &mut Log, upto: u64) {
     for index in log.reader().bounds().1 + 1..=upto {
-        // A segment ends behind it.
+        // A checkpoint ends its segment.
         let is_checkpoint = index.is_multiple_of(100);
         let entry = if is_checkpoint {
             Entry::new(index, 1, EntryKind::Checkpoint, bytes::Bytes::new())
@@ -33,7 +33,7 @@ fn compact(archive: &Archive, reader: &Reader, live: &BTreeSet<u64>, upto: u64) 
 }
 
 #[test]
-fn what_dies_and_is_purged_meanwhile_is_still_in_it() {
+fn snapshot_keeps_entries_purged_later() {
     let dir = tempfile::tempdir().unwrap();
     let (mut log, _) = fresh(dir.path(), &small());
     let archive = Archive::open(io(dir.path()), IDENTITY, &small()).unwrap();
@@ -70,7 +70,7 @@ fn what_dies_and_is_purged_meanwhile_is_still_in_it() {
 }
 
 #[test]
-fn what_is_skipped_is_not_read() {
+fn skipped_entries_are_not_read() {
     let dir = tempfile::tempdir().unwrap();
     let (mut log, _) = fresh(dir.path(), &small());
     let archive = Archive::open(io(dir.path()), IDENTITY, &small()).unwrap();
@@ -84,7 +84,7 @@ fn what_is_skipped_is_not_read() {
     snapshot.skip(149);
     // Its block may begin a little earlier.
     assert!((145..=150).contains(&first(snapshot.next(1).unwrap())));
-    // What the log has is held as a whole.
+    // The log's part cannot be skipped.
     snapshot.skip(220);
     assert_eq!(first(snapshot.next(1).unwrap()), 201);
 }

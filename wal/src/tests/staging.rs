@@ -1,4 +1,4 @@
-//! A checkpoint and its history on their way from one node to another.
+//! Tests of staging a checkpoint and its history during state transfer.
 
 use std::{path::Path, sync::Arc};
 
@@ -48,9 +48,9 @@ fn source(dir: &Path) -> (Archive, CheckpointId, Vec<u8>) {
     (archive, id, state)
 }
 
-/// Whatever it has of its own, and however often it is stopped on the way.
+/// Holds regardless of the node's own entries and of interruptions.
 #[test]
-fn a_node_that_lacks_much_or_little_ends_with_the_same() {
+fn transfer_converges_from_any_starting_point() {
     let there = tempfile::tempdir().unwrap();
     let (source, id, state) = source(there.path());
     let live = live();
@@ -65,7 +65,7 @@ fn a_node_that_lacks_much_or_little_ends_with_the_same() {
         let (mut fetched, mut rounds) = (0, 0);
         loop {
             rounds += 1;
-            assert!(rounds < 2000, "it goes on and on");
+            assert!(rounds < 2000, "the transfer never ends");
             let mut staging = archive.stage(id).unwrap();
             for _ in 0..7 {
                 let at = staging.checkpoint_bytes();
@@ -88,7 +88,7 @@ fn a_node_that_lacks_much_or_little_ends_with_the_same() {
                 assert!(staging.adopt().unwrap());
                 break;
             }
-            // What was not settled comes again.
+            // Data that was not synced is transferred again.
             if rounds % 2 == 0 {
                 staging.settle().unwrap();
             }
@@ -106,9 +106,9 @@ fn a_node_that_lacks_much_or_little_ends_with_the_same() {
     }
 }
 
-/// Another checkpoint than the one asked for is found out, and comes again.
+/// A checkpoint that does not match its id is detected and transferred again.
 #[test]
-fn bytes_that_are_no_checkpoint_are_not_taken_for_one() {
+fn mismatched_checkpoint_is_rejected() {
     let there = tempfile::tempdir().unwrap();
     let (_, id, mut state) = source(there.path());
     let here = tempfile::tempdir().unwrap();
@@ -125,9 +125,9 @@ fn bytes_that_are_no_checkpoint_are_not_taken_for_one() {
     assert_eq!(archive.stage(id).unwrap().checkpoint_bytes(), id.bytes);
 }
 
-/// Every part is read, and what rots is found before anyone asks for it.
+/// Scrubbing reads every part and finds corruption before a reader does.
 #[test]
-fn scrubbing_finds_what_rots_and_what_it_may_cost() {
+fn scrub_finds_corruption_and_the_affected_data() {
     let dir = tempfile::tempdir().unwrap();
     let (archive, id, state) = source(dir.path());
     let mut scrub = archive.scrub();

@@ -1,5 +1,4 @@
-//! A disk that cannot read some of what it holds, and files that somebody cut short: what lies there is
-//! lost, and nothing else.
+//! Unreadable sectors and truncated files lose only the data stored there.
 
 use std::{fs, io::ErrorKind, path::Path, sync::Arc};
 
@@ -54,10 +53,10 @@ fn readable(log: &Log) -> Vec<u64> {
     (1..=300).filter(reads).collect()
 }
 
-/// F6, F16: every sector of a full segment in turn cannot be read: what lies in it is lost, is repaired, and
-/// all around it reads, in one read and one by one.
+/// F6, F16: makes each sector of a full segment unreadable in turn. Its entries are lost and repairable, and the
+/// others are readable, singly and in bulk.
 #[test]
-fn a_sector_that_cannot_be_read_costs_what_lies_in_it() {
+fn unreadable_sector_loses_only_its_entries() {
     let dir = tempdir().unwrap();
     let spoiled = Spoiled::default();
     let disk = BadDisk::new(RealIo::new(dir.path()).unwrap(), &spoiled);
@@ -93,9 +92,9 @@ fn a_sector_that_cannot_be_read_costs_what_lies_in_it() {
     }
 }
 
-/// F6: the tools tell where the disk cannot read, also when the log does not open for it, and look at the rest.
+/// F6: inspection locates unreadable sectors and checks the rest, even if the log cannot be opened.
 #[test]
-fn a_log_that_cannot_be_read_is_told_place_by_place() {
+fn inspection_locates_unreadable_sectors() {
     let dir = tempdir().unwrap();
     let (mut log, _) = fresh(dir.path(), &options());
     filled(&mut log);
@@ -129,9 +128,9 @@ fn a_log_that_cannot_be_read_is_told_place_by_place() {
     assert_eq!(found.places[0].offset, 0);
 }
 
-/// F5, F6: somebody cuts a full segment short under a running process: no signal, but entries that are lost.
+/// F5, F6: truncating a full segment under a running process loses entries but raises no signal.
 #[test]
-fn a_full_segment_that_is_cut_short_is_an_error_and_not_the_end() {
+fn truncated_sealed_segment_is_an_error_not_a_signal() {
     let dir = tempdir().unwrap();
     let (mut log, _) = fresh(dir.path(), &options());
     filled(&mut log);
@@ -147,9 +146,9 @@ fn a_full_segment_that_is_cut_short_is_an_error_and_not_the_end() {
     assert_eq!(log.reader().read(1, 300, usize::MAX).unwrap().len() as u64, first - 1);
 }
 
-/// F6: the same below a map: what was not touched yet is asked for first.
+/// F6: the same for a map, because untouched pages are prefaulted.
 #[test]
-fn what_a_map_can_no_longer_read_is_an_error_before_it_is_touched() {
+fn unreadable_mapped_range_fails_before_access() {
     let dir = tempdir().unwrap();
     let io = RealIo::new(dir.path()).unwrap();
     let file = io.create("file").unwrap();

@@ -1,5 +1,4 @@
-//! What a later version wrote is refused with its version and its file, or ignored where `FORMAT.md` says
-//! that it may be.
+//! Data from a newer version is rejected with its file and version, or ignored where `FORMAT.md` allows it.
 
 use std::{fs, path::Path};
 
@@ -8,7 +7,7 @@ use tempfile::{TempDir, tempdir};
 use super::{IDENTITY, fresh, io, small};
 use crate::{Error, Log, Op, Recovery, entry::checksum_of, format::batch::Seed};
 
-/// Where the batch of interest begins: after the header and the segment start.
+/// Offset of the batch under test, after the header and the segment start.
 const BATCH_AT: usize = 4096 + 512;
 const SEGMENT: &str = "seg-00000000000000000001.wal";
 
@@ -39,7 +38,7 @@ fn assert_refused(dir: &Path, name: &str, what: &str) {
     assert!(matches!(error, Error::Version { found: 2, supported: 1, .. }), "{what}: {error}");
     let text = error.to_string();
     assert!(text.contains(name) && text.contains("use a newer version"), "{what}: {text}");
-    // The log is not taken for damaged, and nothing is changed: a newer version opens it.
+    // The log is neither reported as damaged nor changed, so a newer version can open it.
     assert!(matches!(reopened(dir), Err(Error::Version { .. })), "{what}: twice");
 }
 
@@ -108,7 +107,7 @@ fn a_newer_major_version_of_any_file_is_refused() {
 }
 
 #[test]
-fn what_must_be_understood_and_is_not_is_refused() {
+fn unknown_required_features_are_rejected() {
     let dir = made();
     edit_segment_header(dir.path(), |header| header[80] = 1);
     assert_refused(dir.path(), SEGMENT, "a flag of a segment");
@@ -121,7 +120,7 @@ fn what_must_be_understood_and_is_not_is_refused() {
 }
 
 #[test]
-fn what_need_not_be_understood_is_ignored() {
+fn unknown_optional_features_are_ignored() {
     let dir = made();
     let whole = reopened(dir.path()).unwrap();
     let dir = made();
@@ -147,7 +146,7 @@ fn what_need_not_be_understood_is_ignored() {
 
 /// The edits themselves change nothing.
 #[test]
-fn what_is_written_again_as_it_was_opens() {
+fn no_op_edit_keeps_log_valid() {
     let dir = made();
     let whole = reopened(dir.path()).unwrap();
     let dir = made();

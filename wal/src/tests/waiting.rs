@@ -1,4 +1,4 @@
-//! Appends that wait, on many threads.
+//! Blocking appends from many threads.
 
 use std::{
     io,
@@ -17,7 +17,7 @@ use tempfile::tempdir;
 use super::{IDENTITY, append, reopen, small, watched::Watched};
 use crate::{Busy, EntryKind, Error, Io, Log, NotAppended, Options, Writer};
 
-/// Long enough for any machine; a wake-up that is lost is never made up for.
+/// Long enough for any machine; a lost wakeup hangs forever.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// A log in this directory with one entry, so that its segment is begun.
@@ -31,7 +31,7 @@ fn begun(io: &Arc<Watched>, options: &Options) -> Log {
     log
 }
 
-/// With room for everything in the first segment, and nothing prepared beside it.
+/// Options for one large segment without spares.
 fn one_segment() -> Options {
     let bytes = 1 << 20;
     Options { segment_bytes: bytes, small_segment_bytes: bytes, spare_segments: 0, ..small() }
@@ -41,7 +41,7 @@ fn payload(writer: u64, number: u64) -> Bytes {
     [writer.to_le_bytes(), number.to_le_bytes()].concat().into()
 }
 
-/// Run `work` for each number below `count` on a thread of its own; what they return, in any order.
+/// Runs `work` on `count` threads and returns the results in any order.
 fn on_threads<T: Send + 'static>(
     count: u64,
     work: impl Fn(u64) -> T + Clone + Send + 'static,
@@ -56,7 +56,7 @@ fn on_threads<T: Send + 'static>(
         });
     }
     drop((send, work));
-    (0..count).map(|_| results.recv_timeout(PATIENCE).expect("nobody waits for ever")).collect()
+    (0..count).map(|_| results.recv_timeout(PATIENCE).expect("a waiter hangs")).collect()
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn an_append_returns_when_it_is_durable_and_after_one_flush() {
         assert_eq!(io.syncs() - before, number, "one flush each");
         assert_eq!(told.load(Ordering::Relaxed), 1 + number);
     }
-    // A caller that is told later shares the same rounds.
+    // Asynchronous submits share the same rounds.
     writer.submit(52, append(102..=102, 1, 16)).unwrap();
     writer.append(1, EntryKind::NoOp, &[]).unwrap();
     assert_eq!(told.load(Ordering::Relaxed), 53);
@@ -89,11 +89,11 @@ fn an_append_returns_when_it_is_durable_and_after_one_flush() {
 }
 
 #[test]
-fn everybody_who_waits_is_woken_and_finds_the_entry_again() {
+fn every_waiter_is_woken_and_finds_its_entry() {
     const WRITERS: u64 = 12;
     const APPENDS: u64 = 400;
     let dir = tempdir().unwrap();
-    // Without the device a round is short, and everything that can meet does.
+    // Skipping the real sync shortens rounds and provokes races.
     let io = Watched::new(dir.path(), || Ok(false));
     let options = Options { segment_bytes: 1 << 18, small_segment_bytes: 1 << 18, ..small() };
     let writer = Arc::new(Writer::spawn(begun(&io, &options), Box::new(|_| ())).unwrap());
@@ -120,7 +120,7 @@ fn everybody_who_waits_is_woken_and_finds_the_entry_again() {
 }
 
 #[test]
-fn a_failed_flush_is_told_to_everybody_who_waits() {
+fn failed_flush_is_reported_to_every_waiter() {
     const GOOD_SYNCS: u64 = 40;
     let dir = tempdir().unwrap();
     let count = AtomicU64::new(0);
@@ -142,7 +142,7 @@ fn a_failed_flush_is_told_to_everybody_who_waits() {
             match writer.append(1, EntryKind::Command, &[payload(number, 0)]) {
                 Ok(_) => {}
                 Err(NotAppended::Failed(error)) => return error,
-                Err(NotAppended::Busy) => panic!("the line is long enough"),
+                Err(NotAppended::Busy) => panic!("the queue is large enough"),
             }
         }
     };
@@ -154,12 +154,12 @@ fn a_failed_flush_is_told_to_everybody_who_waits() {
     assert!(matches!(after, Err(NotAppended::Failed(Error::Io { .. }))), "{after:?}");
     assert_eq!(writer.submit(99, append(99..=99, 1, 1)), Err(Busy(append(99..=99, 1, 1))));
     assert!(matches!(Arc::into_inner(writer).unwrap().stop(), Err(Error::Io { .. })));
-    assert_eq!(told.iter().count(), 1, "the owner is told once");
+    assert_eq!(told.iter().count(), 1, "the owner is notified once");
     assert_eq!(io.syncs(), GOOD_SYNCS + 1, "nothing is tried again (F1)");
 }
 
 #[test]
-fn an_append_that_finds_no_room_is_not_taken() {
+fn append_to_full_queue_is_rejected() {
     let dir = tempdir().unwrap();
     let (held, hold) = sync_channel(0);
     let (go, gone) = sync_channel::<()>(0);
@@ -176,7 +176,7 @@ fn an_append_that_finds_no_room_is_not_taken() {
     let options = Options { queue_bytes_max: 4096, spare_segments: 0, ..small() };
     let writer = Arc::new(Writer::spawn(begun(&io, &options), Box::new(|_| ())).unwrap());
     is_holding.store(1, Ordering::Relaxed);
-    // One who writes, and stands still; four who wait, with a frame of 1024 bytes each, to the bound.
+    // One thread blocks while writing; four more fill the queue with 1024-byte frames.
     let (sender, results) = sync_channel(8);
     for number in 0..5 {
         let (writer, sender) = (Arc::clone(&writer), sender.clone());

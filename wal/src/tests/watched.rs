@@ -1,4 +1,4 @@
-//! A real directory whose flushes a test counts, holds up, fails or leaves out.
+//! A real directory whose flushes a test can count, delay, fail or skip.
 
 use std::{
     fmt, io,
@@ -11,7 +11,7 @@ use std::{
 
 use crate::{File, FileLayer, Io, IoLayer, RealIo};
 
-/// Called instead of flushing a file. True asks for the real flush.
+/// Called instead of flushing a file. Returns true to perform the real flush.
 type OnSync = Arc<dyn Fn() -> io::Result<bool> + Send + Sync>;
 
 /// The directory.
@@ -30,7 +30,7 @@ impl Watched {
         Arc::new(Self { inner, on_sync: Arc::new(on_sync), syncs: Arc::default() })
     }
 
-    /// How many flushes of files were asked for.
+    /// Number of file flushes requested.
     pub(super) fn syncs(&self) -> u64 {
         self.syncs.load(Ordering::Relaxed)
     }

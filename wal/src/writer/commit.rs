@@ -1,15 +1,16 @@
-//! Group commit: who writes, and who is told.
+//! Group commit.
 //!
 //! ```text
-//! append, submit -> line -> [ everything in line -> one pwrite -> one fdatasync ] -> told
-//!                            ^ fills while the one before is being synced
+//! append, submit -> queue -> [ whole queue -> one pwrite -> one fdatasync ] -> notify
+//!                    ^ fills while the previous round syncs
 //! ```
 //!
-//! What always holds: one thread at a time has the *turn*, and only it touches the log. An appender
-//! that finds nobody at work takes the turn itself and hands nothing to another thread; what came into
-//! line meanwhile is the writer thread's. Nobody who waits is forgotten: an operation belongs to the
-//! round that begins next after it came into line, and the end of that round wakes all who wait for it;
-//! a failure wakes everybody.
+//! Invariants:
+//! - one thread at a time has the *turn*, and only it accesses the log;
+//! - an appender that finds the log idle takes the turn itself; operations queued meanwhile go to the writer
+//!   thread;
+//! - no wakeup is lost: an operation belongs to the next round to start, whose end wakes all its waiters, and a
+//!   failure wakes all waiters.
 
 use std::{
     fmt,
@@ -29,24 +30,24 @@ use crate::{
     view::{Shared, View},
 };
 
-/// What the writer thread is told beside the operations, and whether someone has the turn.
+/// Control state for the writer thread, including whether the turn is taken.
 #[derive(Debug, Default)]
 pub(crate) struct Signals {
     pub(crate) end: Option<End>,
     pub(crate) tasks: Tasks,
     pub(crate) at_work: bool,
-    /// How many callers wait for a round: even ones and odd ones.
+    /// Number of waiters for even and for odd rounds.
     pub(crate) waiting: [u32; 2],
 }
 
-/// What is to be done after the next round.
+/// Work to do after the next round.
 #[derive(Debug, Default)]
 pub(crate) struct Tasks {
     pub(crate) done: Option<Done>,
     pub(crate) purges: Vec<Purge>,
 }
 
-/// A caller waits for the log to be purged, and is told the first index that is kept.
+/// A purge request, with a channel for the first retained index.
 #[derive(Debug)]
 pub(crate) struct Purge {
     pub(crate) upto: u64,
@@ -61,13 +62,13 @@ impl Tasks {
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum End {
-    /// Write what is in line, close the log.
+    /// Flush the queue and close the log.
     Stop,
     /// Leave everything as it is.
     Abandon,
 }
 
-/// The log, and everybody who writes to it or waits for it.
+/// The state shared by all threads that write to or wait for the log.
 #[derive(Debug)]
 pub(crate) struct Commit {
     pub(crate) shared: Arc<Shared>,
@@ -76,7 +77,7 @@ pub(crate) struct Commit {
     gate: Gate,
 }
 
-/// What only the thread that has the turn touches.
+/// State accessed only by the thread that has the turn.
 struct Engine {
     /// The log, until it is closed.
     log: Option<Log>,
@@ -93,8 +94,7 @@ impl Commit {
         Self { shared, engine: Mutex::new(Some(engine)), gate: Gate::default() }
     }
 
-    /// Wait until `ticket`, which came into line under this lock, is durable. If nobody is at work, this thread
-    /// does the work.
+    /// Waits until `ticket`, queued under this lock, is durable. Runs the round itself if the log is idle.
     pub(crate) fn complete(
         &self,
         mut view: MutexGuard<'_, View>,
@@ -117,7 +117,7 @@ impl Commit {
         if done { Ok(()) } else { Err(self.shared.lock().failure()) }
     }
 
-    /// The writer thread: whatever nobody else does, until the end.
+    /// The writer thread's loop.
     pub(crate) fn run(&self) -> Result<(), Error> {
         let mut has_turn = false;
         loop {
@@ -131,14 +131,14 @@ impl Commit {
         }
     }
 
-    /// The writer thread has ended: let go of the log.
+    /// Releases the log after the writer thread has ended.
     pub(crate) fn end(&self) {
         drop(self.engine().take());
-        // Dropping these tells everyone who waits for a purge that none will come.
+        // Dropping the senders wakes the callers that wait for a purge.
         self.shared.lock().signals.tasks.purges.clear();
     }
 
-    /// Wait until there is something to do and nobody else does it; then this thread has the turn.
+    /// Waits for work and takes the turn.
     fn wait_for_work(&self, mut has_turn: bool) -> Result<(Option<End>, Tasks), Error> {
         let mut view = self.shared.lock();
         while !view.poisoned && !(view.is_work() && (has_turn || !view.signals.at_work)) {
@@ -158,9 +158,9 @@ impl Commit {
         if closed { Ok(()) } else { Err(Error::Poisoned) }
     }
 
-    /// Everything in line becomes durable, and then what else there is to do is done.
+    /// Makes the queue durable, then runs `tasks`.
     fn round(&self, engine: &mut Engine, tasks: Tasks) -> Result<(), Error> {
-        let log = engine.log.as_mut().expect("it is open until the end");
+        let log = engine.log.as_mut().expect("the log is open until shutdown");
         log.write()?;
         let durable = log.sync()?;
         if durable > engine.told {
@@ -180,10 +180,10 @@ impl Commit {
         Ok(())
     }
 
-    /// Do `work` on the log. Did it succeed? If not, or if it panics, everybody has been told.
+    /// Runs `work` on the log and returns whether it succeeded. An error or panic is reported to all waiters.
     fn turn(&self, work: impl FnOnce(&mut Engine) -> Result<(), Error>) -> bool {
         let mut engine = self.engine();
-        let engine = engine.as_mut().expect("nobody works after the end");
+        let engine = engine.as_mut().expect("no work runs after shutdown");
         let mut turn = Turn { commit: self, engine };
         let result = work(turn.engine);
         let done = result.is_ok();
@@ -198,8 +198,8 @@ impl Commit {
         self.engine.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A round is over: wake those who waited for it, and let go of the turn, unless the thread keeps it for what
-    /// came into line meanwhile. True when there is something.
+    /// Ends a round: wakes its waiters and releases the turn, unless `keep` is set and work remains. Returns
+    /// whether work remains.
     fn finish(&self, keep: bool) -> bool {
         let mut view = self.shared.lock();
         let round = view.round();
@@ -217,8 +217,8 @@ impl Commit {
 impl Engine {
     fn ask_for_upkeep(&mut self) {
         if let Some(job) = self.log.as_mut().and_then(Log::next_job) {
-            // One job is done at a time, so there is room in the channel; if the thread has ended, nobody needs
-            // the job.
+            // Only one job runs at a time, so the channel has capacity. If the thread has ended, the job is not
+            // needed.
             drop(self.jobs.send(job));
         }
     }
@@ -237,8 +237,7 @@ impl Signals {
     }
 }
 
-/// The log in the hands of the one thread that has the turn. If that thread panics, everybody is told all the
-/// same: nothing else would wake them.
+/// Guard for the turn. On a panic it reports failure to all waiters, which would otherwise hang.
 struct Turn<'a> {
     commit: &'a Commit,
     engine: &'a mut Engine,
@@ -261,8 +260,8 @@ impl Drop for Turn<'_> {
     }
 }
 
-/// Where appenders wait. Two rounds are waited for at a time, the one at work and the one that comes
-/// into line, so that the end of one wakes nobody of the other.
+/// The futexes that appenders wait on. The running round and the next one use separate futexes, so the end of one
+/// does not wake the other's waiters.
 #[derive(Debug, Default)]
 struct Gate {
     /// The newest durable ticket.
@@ -282,8 +281,8 @@ impl Gate {
     fn wait(&self, round: u32, ticket: u64) -> bool {
         let end = self.end_of(round);
         loop {
-            // The counter is read before the ticket: a round that ends after that changes the counter, and the
-            // sleep does not begin.
+            // Read the counter before the ticket: a round that ends later changes the counter, so the wait returns
+            // at once.
             let seen = end.load(Ordering::Acquire);
             if self.durable.load(Ordering::Acquire) >= ticket {
                 return true;
@@ -294,7 +293,7 @@ impl Gate {
             match futex::wait(end, futex::Flags::PRIVATE, seen, None) {
                 // Woken, changed before, or interrupted: look again.
                 Ok(()) | Err(Errno::AGAIN | Errno::INTR) => {}
-                Err(error) => panic!("no way to wait: {error}"),
+                Err(error) => panic!("futex wait failed: {error}"),
             }
         }
     }
@@ -303,7 +302,7 @@ impl Gate {
         let end = self.end_of(round);
         end.fetch_add(1, Ordering::Release);
         let woken = futex::wake(end, futex::Flags::PRIVATE, u32::MAX >> 1);
-        assert_eq!(woken.err(), None, "no way to wake");
+        assert_eq!(woken.err(), None, "futex wake failed");
     }
 
     fn fail(&self) {

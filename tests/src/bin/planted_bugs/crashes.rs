@@ -1,4 +1,4 @@
-//! Run crash tests of the copy until the first fails.
+//! Runs the crash tests on the mutated copy until one fails.
 
 use std::{
     collections::BTreeSet,
@@ -14,17 +14,17 @@ use tests::mutation::SWITCH;
 
 use super::Verdict;
 
-/// When no test has ended for this long, none ever will: the longest takes a minute.
+/// Hang timeout. The longest test takes a minute.
 const SILENCE_MAX: Duration = Duration::from_secs(600);
 
-/// The test program with all mutants, none of them on.
+/// The test binary with all mutants compiled in and disabled.
 pub(super) struct Crashes {
     pub(super) program: PathBuf,
     pub(super) folder: PathBuf,
 }
 
 impl Crashes {
-    /// Without a mutant all of these pass.
+    /// Checks that these tests pass without a mutant.
     pub(super) fn check(&self, filters: impl Iterator<Item = &'static str>) -> Result<(), String> {
         for filter in filters.collect::<BTreeSet<_>>() {
             match self.run("", filter) {
@@ -48,7 +48,7 @@ impl Crashes {
             .spawn()
             .expect("the program was just built");
         let verdict = first_failure(&mut tests);
-        // Dead already, or not wanted any more.
+        // The process has exited or is no longer needed.
         drop(tests.kill());
         drop(tests.wait());
         verdict

@@ -1,8 +1,8 @@
-//! The log's safeguards, each with the smallest change that takes it away.
+//! Mutants of the WAL: each is the smallest change that disables one safeguard.
 
 use super::mutant::{By::Crashes, Mutant};
 
-/// All of them.
+/// The WAL mutants.
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: None,
@@ -85,21 +85,21 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: None,
         name: "watermark-reading",
-        removed: "the look for a later batch that knows this one durable",
+        removed: "the search for a later batch that marks this one durable",
         caught: Crashes("wal_sectors"),
         changes: &[("wal", "header.durable_seq >= seq", "false")],
     },
     Mutant {
         trap: None,
         name: "ledger",
-        removed: "what manifest and vote file know to be durable",
+        removed: "the durable watermark in the manifest and vote file",
         caught: Crashes("wal_sectors"),
         changes: &[("wal", "vote.durable_seq.max(manifest.durable_seq)", "0")],
     },
     Mutant {
         trap: None,
         name: "torn-without-proof",
-        removed: "the proof, a lost sector, that a batch is torn",
+        removed: "the lost sector required as proof of a torn batch",
         caught: Crashes("wal_damage"),
         changes: &[("wal", "HeaderSeen::Follows if «sector_lost» =>", "true")],
     },
@@ -120,14 +120,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: None,
         name: "poison",
-        removed: "the end of everything after a failed write or sync",
+        removed: "the poisoning of the log after a failed write or sync",
         caught: Crashes("wal_faults"),
         changes: &[("wal", "self.shared.lock().poisoned = true;", "")],
     },
     Mutant {
         trap: None,
         name: "sync-before-read",
-        removed: "the sync of a segment before it is read at the opening",
+        removed: "the sync of a segment before recovery reads it",
         caught: Crashes("wal_protocol"),
         changes: &[(
             "wal",
@@ -185,7 +185,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: None,
         name: "doubt-without-manifest",
-        removed: "the memory that the manifest was lost",
+        removed: "the flag that records a lost manifest",
         caught: Crashes("wal_slots"),
         changes: &[(
             "wal",
@@ -196,14 +196,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: None,
         name: "doubt-without-vote-file",
-        removed: "the refusal to take a vote from a log with a doubtful end",
+        removed: "the refusal to recover a vote from a log with an uncertain tail",
         caught: Crashes("wal_slots"),
         changes: &[("wal", "may_lack_vote || !scan.cuts.is_empty()", "false")],
     },
     Mutant {
         trap: None,
         name: "directory-fsync-at-open",
-        removed: "the sync of the directory at the opening",
+        removed: "the sync of the directory on open",
         caught: Crashes("wal_faults"),
         changes: &[("wal", "io.sync_dir().map_err(Error::io(\"sync\", &io.path(\"\")))?;", "")],
     },
@@ -235,7 +235,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: None,
         name: "epoch",
-        removed: "the new epoch of every opening",
+        removed: "the new epoch on every open",
         caught: Crashes("wal_"),
         changes: &[("wal", "manifest.epoch += 1;", "")],
     },
@@ -253,14 +253,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: None,
         name: "seams",
-        removed: "what keeps segments together that share entries",
+        removed: "the tracking of segments that share entries",
         caught: Crashes("wal_purge"),
         changes: &[("wal", "self.seams.truncate_after(*index);", "")],
     },
     Mutant {
         trap: None,
         name: "votes-of-rebase",
-        removed: "the bindings that a log keeps when its entries go",
+        removed: "the bindings that survive a rebase",
         caught: Crashes("wal_states"),
         changes: &[(
             "wal",
@@ -299,14 +299,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: None,
         name: "footer-proof",
-        removed: "the proof that a footer speaks of the batches before the next segment",
+        removed: "the check that a footer chains to the next segment",
         caught: Crashes("wal_footers"),
         changes: &[("wal", "next.previous_crc == summary.chain", "true")],
     },
     Mutant {
         trap: None,
         name: "footer-of-stop",
-        removed: "the look for the last batch that a footer names",
+        removed: "the check of the last batch that a footer names",
         caught: Crashes("wal_footers"),
         changes: &[("wal", "&& «ends_clean(segment, &summary)»", "true")],
     },
@@ -334,7 +334,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: None,
         name: "archive-order",
-        removed: "the order: a file goes once `ARCHIVE` does not list it",
+        removed: "the rule that a file is removed only after `ARCHIVE` drops it",
         caught: Crashes("archive"),
         changes: &[(
             "wal",
@@ -346,7 +346,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: None,
         name: "archive-lost",
-        removed: "the stay of a file of which something live cannot be read",
+        removed: "the retention of a file with unreadable live entries",
         caught: Crashes("archive"),
         changes: &[("wal", "rewrite.is_lossy = true;", "")],
     },

@@ -1,4 +1,4 @@
-//! Of what is saved, and of how much work it takes.
+//! Tests of salvage results and their cost.
 
 #![expect(clippy::indexing_slicing, reason = "a test fails by panicking")]
 
@@ -51,7 +51,7 @@ fn indexes(frames: &[u8]) -> Vec<u64> {
 
 /// F16: everything around a damaged entry is kept.
 #[test]
-fn every_frame_but_the_damaged_one_is_saved() {
+fn salvages_every_frame_except_the_corrupt_one() {
     let frames = 10 * (32 + 104);
     for at in 0..frames {
         let mut body = body(10, 3);
@@ -64,7 +64,7 @@ fn every_frame_but_the_damaged_one_is_saved() {
     }
 }
 
-/// Bytes that look like the beginning of a large frame again and again cost no more than the bound.
+/// Input that repeatedly looks like the start of a large frame stays within the work limit.
 #[test]
 fn the_work_is_bounded() {
     let mut hostile = Vec::new();

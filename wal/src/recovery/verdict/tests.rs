@@ -1,4 +1,4 @@
-//! The decision against a table written on its own, and against the laws that every table must keep.
+//! Checks the classification against an independent table, and against properties of any valid table.
 
 use super::{Beyond, Evidence, HeaderSeen, Verdict, judge};
 use crate::error::Damage;
@@ -117,9 +117,9 @@ fn verdict_named(name: &str) -> Verdict {
     }
 }
 
-/// F15: a crash and damage are told apart, for every combination of what can be seen.
+/// F15: crashes and corruption are distinguished for every combination of evidence.
 #[test]
-fn every_combination_of_evidence_gets_the_one_verdict_of_the_table() {
+fn every_evidence_matches_the_table() {
     let rows: Vec<Vec<&str>> =
         TABLE.lines().skip(2).map(|row| row.split_whitespace().collect()).collect();
     for evidence in all() {
@@ -133,9 +133,9 @@ fn every_combination_of_evidence_gets_the_one_verdict_of_the_table() {
     }
 }
 
-/// F16: what was acknowledged is never cut, nor taken for the end.
+/// F16: acknowledged data is never truncated or mistaken for the end.
 #[test]
-fn what_was_acknowledged_is_never_called_torn_or_the_end() {
+fn acknowledged_batch_is_never_torn_or_the_end() {
     for evidence in all() {
         if evidence.beyond == Beyond::Durable || evidence.ledger_knows {
             let verdict = judge(&evidence);
@@ -147,9 +147,9 @@ fn what_was_acknowledged_is_never_called_torn_or_the_end() {
     }
 }
 
-/// F16: only a sector that never reached the disk proves that nobody was told.
+/// F16: only a sector that never reached the disk proves that a batch was unacknowledged.
 #[test]
-fn nothing_is_cut_without_a_lost_sector() {
+fn truncation_requires_a_lost_sector() {
     for evidence in all().into_iter().filter(|evidence| judge(evidence) == Verdict::Torn) {
         let sector_lost = match evidence.header {
             HeaderSeen::Zero => evidence.beyond != Beyond::Zeros,
@@ -161,9 +161,9 @@ fn nothing_is_cut_without_a_lost_sector() {
     }
 }
 
-/// The end is only where zeros are, or where the log itself says so.
+/// The log ends only at zeros or at a clean-shutdown record.
 #[test]
-fn the_end_is_never_where_something_lies_unexplained() {
+fn unexplained_data_is_never_the_end() {
     for evidence in all() {
         match judge(&evidence) {
             Verdict::CleanEnd => assert_eq!(evidence.beyond, Beyond::Zeros),
@@ -178,7 +178,7 @@ fn the_end_is_never_where_something_lies_unexplained() {
     }
 }
 
-/// How much a verdict trusts: the lower, the less.
+/// Ranks verdicts; lower is less trusting.
 fn trust(verdict: Verdict) -> u8 {
     match verdict {
         Verdict::Whole => 7,
@@ -205,13 +205,13 @@ fn more_damage_never_gives_a_more_trusting_verdict() {
             Evidence { rebuilt: true, ..less },
             Evidence { missing: true, ..less },
         ];
-        // A header may rot too: one that follows, and one that never came.
+        // A header may be corrupted too, whether or not it was written.
         let rots = matches!(less.header, HeaderSeen::Follows | HeaderSeen::Zero);
         let rotten = rots.then_some(Evidence { header: HeaderSeen::Bad, ..less });
         for more in damages.into_iter().chain(rotten) {
             let (before, after) = (judge(&less), judge(&more));
-            // With its header a damaged batch loses its bound; where the run had ended in order before
-            // it, its own header was what said otherwise, and the manifest knows better.
+            // Without its header, a damaged batch has no known extent. If a clean shutdown precedes it, that header
+            // was the only evidence against the shutdown, and the manifest overrides it.
             let lost_witness = more.header != less.header && after == Verdict::Stopped;
             assert!(
                 trust(after) <= trust(before) || lost_witness,
