@@ -7,7 +7,9 @@ use tests::{
     crash::{Random, choices},
     sim::disk::{Call, Fault, SimDisk},
 };
-use wal::{Archive, CheckpointId, Entry, EntryKind, Error, IndexSet, Log, Op, Reader, Sieve};
+use wal::{
+    Archive, CheckpointId, Entry, EntryKind, Error, IndexSet, Log, Op, Reader, RetainFilter,
+};
 
 use crate::wal_model::{IDENTITY, small};
 
@@ -71,7 +73,7 @@ impl Step {
                 assert_eq!(writer.finish()?, id(index));
             }
             Self::Compact { live_at: index, upto, erases } => {
-                let sieve = Sieve { live: live_at(index), live_at: index, upto, erases };
+                let sieve = RetainFilter { live: live_at(index), live_at: index, upto, erases };
                 let lost = compact(archive, reader, sieve.clone())?;
                 for index in lost.range(0, LAST) {
                     assert!(archive.put_back(entry(index)));
@@ -86,7 +88,11 @@ impl Step {
     }
 }
 
-pub(crate) fn compact(archive: &Archive, reader: &Reader, sieve: Sieve) -> Result<IndexSet, Error> {
+pub(crate) fn compact(
+    archive: &Archive,
+    reader: &Reader,
+    sieve: RetainFilter,
+) -> Result<IndexSet, Error> {
     let mut compaction = archive.compact(reader, sieve);
     while compaction.step(20_000)? {}
     Ok(compaction.lost().clone())
@@ -159,7 +165,7 @@ fn go_on(archive: &Archive, log: &Log, from: usize) -> (usize, Result<(), Error>
 }
 
 /// Checks the archive after `done` steps and possibly part of the next.
-fn judge(disk: &SimDisk, done: usize, what: &str) -> Archive {
+fn check_archive(disk: &SimDisk, done: usize, what: &str) -> Archive {
     let opened = Archive::open(disk.io(), IDENTITY, &small());
     let archive = opened.unwrap_or_else(|error| panic!("{what}: {error}"));
     let (before, after) = (expected(done), expected((done + 1).min(STEPS.len())));
@@ -190,7 +196,7 @@ fn finish(disk: &SimDisk, done: usize, what: &str) {
     let (log, _) = Log::open(disk.io(), small()).unwrap();
     let (all, end) = work(disk, &log, done);
     assert_eq!(all, STEPS.len(), "{what}: {end:?}");
-    let (archive, live) = (judge(disk, all, what), live_at(TRANSFERRED));
+    let (archive, live) = (check_archive(disk, all, what), live_at(TRANSFERRED));
     let names: Vec<String> =
         disk.names().into_iter().filter(|name| !name.starts_with("seg-")).collect();
     let history = names.iter().filter(|name| name.starts_with("history-"));
@@ -233,7 +239,7 @@ fn archive_survives_any_crash() {
                 }
                 states += 1;
                 let what = format!("call {call} in {:?}, {garbage}, {choices:?}", STEPS[done]);
-                judge(&crashed, done, &what);
+                check_archive(&crashed, done, &what);
                 if random.below(8) == 0 {
                     finish(&crashed, done, &what);
                 }
@@ -254,7 +260,7 @@ fn every_call_may_fail_once() {
             let disk = full.fork(n);
             let (log, _) = Log::open(disk.io(), small()).unwrap();
             let archive = Archive::open(disk.io(), IDENTITY, &small()).unwrap();
-            disk.strike(call, n, fault);
+            disk.inject(call, n, fault);
             let (done, end) = go_on(&archive, &log, 0);
             if disk.has_planned() {
                 end.unwrap();
@@ -263,7 +269,7 @@ fn every_call_may_fail_once() {
             let what = format!("{call:?} {n}: {fault:?}");
             let there = disk.fork(n);
             there.kill();
-            judge(&there, done.min(STEPS.len() - 1), &what);
+            check_archive(&there, done.min(STEPS.len() - 1), &what);
             if n.is_multiple_of(4) {
                 finish(&there, done, &what);
             }
@@ -272,7 +278,7 @@ fn every_call_may_fail_once() {
                 (_, end) => {
                     end.unwrap_or_else(|error| panic!("{what}: {error}"));
                     let names = disk.names();
-                    judge(&disk, STEPS.len(), &what);
+                    check_archive(&disk, STEPS.len(), &what);
                     // Only files whose removal or creation failed are left to clean up.
                     let may_leave =
                         fault == Fault::Eio && matches!(call, Call::Remove | Call::Create);

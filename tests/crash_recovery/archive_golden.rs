@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use tests::{fuzz::put_right, sim::disk::SimDisk};
-use wal::{Archive, CheckpointId, Entry, EntryKind, Error, IndexSet, Log, Op, Options, Sieve};
+use wal::{
+    Archive, CheckpointId, Entry, EntryKind, Error, IndexSet, Log, Op, Options, RetainFilter,
+};
 
 use crate::wal_golden::{IDENTITY, golden};
 
@@ -34,7 +36,7 @@ pub(crate) fn archived() -> SimDisk {
         writer.write(format!("the state at {index}").as_bytes()).unwrap();
         writer.finish().unwrap();
     }
-    let sieve = Sieve { live: live(), live_at: 10, upto: 7, erases: false };
+    let sieve = RetainFilter { live: live(), live_at: 10, upto: 7, erases: false };
     let mut compaction = archive.compact(&log.reader(), sieve);
     while compaction.step(1000).unwrap() {}
     let mut staging = archive.stage(staged()).unwrap();

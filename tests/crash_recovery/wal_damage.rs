@@ -14,7 +14,7 @@ use crate::{
 fn flipped_bit_is_harmless_or_reported_and_repaired() {
     for closed in [false, true] {
         let (disk, truth) = damageable(closed);
-        let (mut mended, mut refused) = (0, 0);
+        let (mut repaired, mut refused) = (0, 0);
         for name in disk.names() {
             for sector in disk.used_sectors(&name) {
                 // Every byte of a batch header, and some of all others.
@@ -23,17 +23,17 @@ fn flipped_bit_is_harmless_or_reported_and_repaired() {
                     let disk = disk.fork(offset);
                     disk.corrupt(&name, offset, 1 << (offset % 8));
                     let what = format!("a flip at {offset} of {name} ({closed})");
-                    match truth.judge(&disk, &what) {
+                    match truth.check_damaged(&disk, &what) {
                         Outcome::Harmless => {}
                         Outcome::Refused => refused += 1,
-                        Outcome::Mended => mended += 1,
+                        Outcome::Repaired => repaired += 1,
                     }
                 }
             }
         }
-        println!("{closed}: {mended} mended, {refused} refused");
-        assert!(mended > 800, "only {mended} flips were mended");
-        assert!(refused < 2 * mended, "{refused} flips were refused");
+        println!("{closed}: {repaired} repaired, {refused} refused");
+        assert!(repaired > 800, "only {repaired} flips were repaired");
+        assert!(refused < 2 * repaired, "{refused} flips were refused");
     }
 }
 
@@ -45,7 +45,7 @@ fn lost_sector_is_harmless_or_reported_and_repaired() {
         for sector in disk.used_sectors(&name) {
             let disk = disk.fork(sector);
             disk.zero_sector(&name, sector);
-            truth.judge(&disk, &format!("sector {sector} of {name} lost"));
+            truth.check_damaged(&disk, &format!("sector {sector} of {name} lost"));
         }
     }
 }
@@ -61,7 +61,7 @@ fn misdirected_write_is_harmless_or_reported_and_repaired() {
         for to in 8..last + 4 {
             let disk = disk.fork(from);
             disk.misdirect((segment, from), (segment, to));
-            truth.judge(&disk, &format!("sector {from} written to {to}"));
+            truth.check_damaged(&disk, &format!("sector {from} written to {to}"));
         }
     }
 }
@@ -80,7 +80,7 @@ fn a_lost_file_is_named() {
                 let found = all.any(|found| found.path.ends_with(&name));
                 assert!(found, "{name}: {recovery:?}");
                 disk.kill();
-                truth.judge(&disk, &name);
+                truth.check_damaged(&disk, &name);
             }
             Err(
                 error @ (Error::Missing { .. }

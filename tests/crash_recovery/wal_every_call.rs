@@ -66,7 +66,7 @@ fn every_call_of_every_kind_may_fail_once() {
         let mut failed = 0;
         for n in 0.. {
             let (disk, mut model) = (SimDisk::new(n), Model::new());
-            disk.strike(call, n, Fault::Eio);
+            disk.inject(call, n, Fault::Eio);
             let lived = live(&disk, &mut model, 3);
             if disk.has_planned() {
                 lived.unwrap();
@@ -85,7 +85,7 @@ fn every_write_and_every_new_file_may_find_the_disk_full() {
     for call in [Call::Write, Call::Create] {
         for n in 0.. {
             let (disk, mut model) = (SimDisk::new(n), Model::new());
-            disk.strike(call, n, Fault::Full);
+            disk.inject(call, n, Fault::Full);
             let lived = live(&disk, &mut model, 4);
             if disk.has_planned() {
                 lived.unwrap();

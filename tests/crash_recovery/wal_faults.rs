@@ -178,7 +178,7 @@ fn log_continues_without_space_for_a_spare() {
     assert!(error.to_string().contains("cannot prepare"), "{error}");
     drop(log);
     disk.crash();
-    // The disk is still full: opening needs no room.
+    // The disk is still full: opening needs no space.
     let (log, recovery) = open(&disk, &small()).unwrap();
     assert_eq!(recovery.last.0, durable);
     drop(log);

@@ -147,7 +147,7 @@ fn a_failed_footer_stops_the_log() {
 
 /// A footer overwrites preallocated zeros, so a full disk does not matter.
 #[test]
-fn a_footer_needs_no_room() {
+fn a_footer_needs_no_space() {
     let disk = SimDisk::new(1);
     let (mut log, _) = open(&disk, &small()).unwrap();
     for index in 1..=20 {

@@ -14,7 +14,7 @@ pub(crate) const IDENTITY: Identity = Identity { cluster: 0xc0ffee, node: 3, sto
 const FIRST: &str = "seg-00000000000000000001.wal";
 const SECOND: &str = "seg-00000000000000000002.wal";
 /// The entries to corrupt, each with the offset of a byte in its frame.
-const ROTTEN: [(u64, u64); 2] = [(5, 0x18d4), (6, 0x1914)];
+const CORRUPTED: [(u64, u64); 2] = [(5, 0x18d4), (6, 0x1914)];
 /// Bytes in a line of a golden file.
 const ROW: usize = 32;
 const HOW_TO_READ: &str = "left is the golden file, right what is written today; a line is a place in \
@@ -62,7 +62,7 @@ fn commit(log: &mut Log, ticket: &mut u64, ops: impl IntoIterator<Item = Op>) {
 }
 
 /// A log with every kind of batch and every frame that a healthy one has: two segments, the first with
-/// its footer, the second with the batch and the footer of an orderly stop, and a spare.
+/// its footer, the second with the batch and the footer of a clean shutdown, and a spare.
 fn stopped() -> SimDisk {
     let disk = SimDisk::new(1);
     let io = disk.io();
@@ -108,20 +108,20 @@ fn torn() -> SimDisk {
 }
 
 /// The log of `torn`, with two bits flipped: each in an entry that was acknowledged.
-fn rotten() -> SimDisk {
+fn corrupted() -> SimDisk {
     let disk = torn();
-    for (_, at) in ROTTEN {
+    for (_, at) in CORRUPTED {
         disk.corrupt(FIRST, at, 1);
     }
     disk
 }
 
-/// The log of `rotten`, opened, read, one of the two entries repaired, and the end called certain; then a new
+/// The log of `corrupted`, opened, read, one of the two entries repaired, and the end called certain; then a new
 /// segment, which begins with what is still to be repaired.
 fn repaired() -> SimDisk {
-    let disk = rotten();
+    let disk = corrupted();
     let (mut log, _) = open(&disk).unwrap();
-    for (index, _) in ROTTEN {
+    for (index, _) in CORRUPTED {
         log.reader().entry(index).unwrap_err();
     }
     let mut ticket = 0;
@@ -154,7 +154,7 @@ type Made = (&'static str, fn() -> SimDisk);
 const MADE: [Made; 6] = [
     ("stopped", stopped),
     ("torn", torn),
-    ("rotten", rotten),
+    ("rotten", corrupted),
     ("repaired", repaired),
     ("archive", archive_golden::archived),
     ("purged", purged),

@@ -190,13 +190,13 @@ fn recovery_after_failed_sync_bypasses_the_cache() {
     let large = Options { segment_bytes: bytes, small_segment_bytes: bytes, ..small() };
     let large = Options { entry_bytes_max: 1 << 20, ..large };
     for n in 0..8 {
-        asks_the_disk(n, &small(), 3000);
-        asks_the_disk(n, &large, 900_000);
+        check_cache_bypass(n, &small(), 3000);
+        check_cache_bypass(n, &large, 900_000);
     }
 }
 
 /// `payload_bytes` an entry, and sync `n` fails.
-fn asks_the_disk(n: u64, options: &Options, payload_bytes: usize) {
+fn check_cache_bypass(n: u64, options: &Options, payload_bytes: usize) {
     let disk = SimDisk::new(n);
     let recorder = Recorder::new(disk.io(), Protocol::default());
     let (mut log, _) = open(&recorder, options).unwrap();
@@ -242,7 +242,7 @@ fn recovery_maps_nothing() {
 
 /// F20: recovering a torn log only zeroes existing sectors, so it needs no space.
 #[test]
-fn recovery_needs_no_room() {
+fn recovery_needs_no_space() {
     let mut cuts = 0;
     for seed in 0..100 {
         let disk = SimDisk::new(seed);

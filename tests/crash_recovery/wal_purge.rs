@@ -5,7 +5,7 @@ use wal::{Entry, EntryKind, Error, Log, Op};
 
 use crate::wal_model::{IDENTITY, open, small};
 
-/// Five segments of ten entries, the last two of them kept, and stopped in order.
+/// Five segments of ten entries, the last two of them kept, and shut down cleanly.
 fn purged() -> SimDisk {
     let disk = SimDisk::new(1);
     let (mut log, _) = open(&disk, &small()).unwrap();

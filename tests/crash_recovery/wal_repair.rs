@@ -23,7 +23,7 @@ pub(crate) enum Outcome {
     /// It does not open.
     Refused,
     /// The loss was reported and repaired.
-    Mended,
+    Repaired,
 }
 
 /// A log with every kind of record, and its contents.
@@ -59,7 +59,7 @@ impl Truth {
     /// Opens a damaged log and checks that it is unchanged, fails to open, or reports the loss, serves the other
     /// entries and can be repaired.
     #[track_caller]
-    pub(crate) fn judge(&self, disk: &SimDisk, what: &str) -> Outcome {
+    pub(crate) fn check_damaged(&self, disk: &SimDisk, what: &str) -> Outcome {
         let mut outcome = Outcome::Harmless;
         // A recovery that trusts a footer skips its batches; only the next one reads them.
         for _ in 0..2 {
@@ -70,8 +70,8 @@ impl Truth {
             };
             self.expect_around(&log, &recovery, what);
             if !log.reader().faulty().is_empty() {
-                self.mend(&mut log, what);
-                outcome = Outcome::Mended;
+                self.repair(&mut log, what);
+                outcome = Outcome::Repaired;
             } else if recovery.is_whole() {
                 let found = Contents::of(&log, &recovery);
                 assert!(found == self.contents, "{what} changed the contents: {recovery:?}");
@@ -134,8 +134,8 @@ impl Truth {
     }
 
     /// Repairs the faulty entries, as a leader would.
-    pub(crate) fn mend(&self, log: &mut Log, what: &str) {
-        let ops = self.ops_to_mend(log, what);
+    pub(crate) fn repair(&self, log: &mut Log, what: &str) {
+        let ops = self.repair_ops(log, what);
         for (ticket, op) in (1..).zip(ops) {
             log.stage(ticket, op);
         }
@@ -147,7 +147,7 @@ impl Truth {
         assert!(found == self.contents.entries, "{what}: {found:?}");
     }
 
-    pub(crate) fn ops_to_mend(&self, log: &Log, what: &str) -> Vec<Op> {
+    pub(crate) fn repair_ops(&self, log: &Log, what: &str) -> Vec<Op> {
         let (reader, mut ops) = (log.reader(), Vec::new());
         let entries = &self.contents.entries;
         let mut last = reader.bounds().1;
@@ -294,7 +294,7 @@ fn a_crash_at_every_call_of_a_repair_loses_nothing() {
             disk.cut_power_after(n);
             let mut finished = false;
             if let Ok((mut log, _)) = open(&disk, &small()) {
-                let ops = truth.ops_to_mend(&log, what);
+                let ops = truth.repair_ops(&log, what);
                 for (ticket, op) in (1..).zip(ops) {
                     log.stage(ticket, op);
                 }
@@ -302,7 +302,7 @@ fn a_crash_at_every_call_of_a_repair_loses_nothing() {
             }
             disk.crash();
             let what = format!("{what}, cut at call {n}");
-            assert_ne!(truth.judge(&disk, &what), Outcome::Refused, "{what}");
+            assert_ne!(truth.check_damaged(&disk, &what), Outcome::Refused, "{what}");
             crashes += 1;
             if finished {
                 break;
@@ -328,7 +328,7 @@ fn only_lost_entries_can_be_repaired() {
     assert_eq!(log.can_repair(&broken), Err(RepairError::Damaged { index }));
     let good = truth.contents.entries.iter().find(|entry| !range.contains(entry.index)).unwrap();
     assert_eq!(log.can_repair(good), Err(RepairError::NotFaulty { index: good.index }));
-    truth.mend(&mut log, "refused before");
+    truth.repair(&mut log, "refused before");
 }
 
 /// F16: a truncation clears the faulty ranges above it, and entries appended there are readable.
@@ -392,7 +392,7 @@ fn a_read_that_meets_damage_marks_it_for_repair() {
 /// damage stays on disk.
 #[test]
 fn repeated_damage_is_reported_and_repaired() {
-    let (mut mended, mut refused) = (0, 0);
+    let (mut repaired, mut refused) = (0, 0);
     for seed in 0..100 {
         let disk = SimDisk::new(seed);
         let (mut model, mut random) = (Model::new(), Random(seed));
@@ -445,16 +445,16 @@ fn repeated_damage_is_reported_and_repaired() {
                 // The power fails during the repair.
                 disk.cut_power_after(random.below(40));
                 if let Ok((mut log, _)) = open(&disk, &small()) {
-                    for (ticket, op) in (1..).zip(truth.ops_to_mend(&log, &what)) {
+                    for (ticket, op) in (1..).zip(truth.repair_ops(&log, &what)) {
                         log.stage(ticket, op);
                     }
                     drop(log.write().and_then(|()| log.sync()));
                 }
                 disk.crash();
             }
-            match truth.judge(&disk, &what) {
+            match truth.check_damaged(&disk, &what) {
                 Outcome::Harmless => {}
-                Outcome::Mended => mended += 1,
+                Outcome::Repaired => repaired += 1,
                 Outcome::Refused => {
                     refused += 1;
                     break;
@@ -462,7 +462,7 @@ fn repeated_damage_is_reported_and_repaired() {
             }
         }
     }
-    assert!(mended > 10 * refused && mended > 300, "{mended} mended, {refused} refused");
+    assert!(repaired > 10 * refused && repaired > 300, "{repaired} repaired, {refused} refused");
 }
 
 /// Every sector that holds something.

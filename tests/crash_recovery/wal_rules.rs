@@ -39,14 +39,14 @@ const RULES: [&str; 24] = [
 ];
 
 /// The directories searched for tests.
-const FOLDERS: [&str; 3] = ["wal", "tests", "bin/node"];
+const DIRS: [&str; 3] = ["wal", "tests", "bin/node"];
 
 #[test]
 fn every_rule_has_a_test_that_names_it() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let mut tests: BTreeMap<usize, Vec<String>> = BTreeMap::new();
-    for folder in FOLDERS {
-        for path in sources(&root.join(folder)) {
+    for dir in DIRS {
+        for path in sources(&root.join(dir)) {
             let text = fs::read_to_string(&path).unwrap();
             let file = path.strip_prefix(root).unwrap().display().to_string();
             for (rule, test) in named(&text) {
@@ -68,9 +68,9 @@ fn every_rule_has_a_test_that_names_it() {
     assert!(tests.is_empty(), "rules that do not exist are named: {tests:?}");
 }
 
-fn sources(folder: &Path) -> Vec<PathBuf> {
+fn sources(dir: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    for entry in fs::read_dir(folder).unwrap() {
+    for entry in fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
             found.extend(sources(&path));

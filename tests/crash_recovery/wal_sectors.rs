@@ -98,10 +98,10 @@ fn copy_of_old_batch_after_the_end_is_ignored() {
     let (log, batches) = written(&disk, IDENTITY, &[300, 300, 300]);
     drop(log);
     disk.kill();
-    let behind = batches[2].last().unwrap() + 3;
+    let past_end = batches[2].last().unwrap() + 3;
     for from in [batches[0][0], batches[1][0], batches[2][0]] {
         let disk = disk.fork(from);
-        disk.misdirect((SEGMENT, from), (SEGMENT, behind));
+        disk.misdirect((SEGMENT, from), (SEGMENT, past_end));
         let (last, recovery) = last_of(&disk).unwrap();
         assert_eq!(last, 3, "sector {from}");
         assert!(matches!(recovery.tail, TailVerdict::Torn { .. }), "{:?}", recovery.tail);
@@ -191,8 +191,8 @@ fn byte_corrupted_under_open_log_is_never_returned() {
     for (count, index) in [(10, 1), (10, 4), (10, 7), (30, 1), (30, 4), (30, 7)] {
         let disk = SimDisk::new(index);
         let (log, batches) = written(&disk, IDENTITY, &vec![3000; count]);
-        let rotten = batches[usize::try_from(index - 1).unwrap()][2];
-        disk.corrupt(SEGMENT, rotten * SECTOR_BYTES as u64 + 9, 1);
+        let corrupted = batches[usize::try_from(index - 1).unwrap()][2];
+        disk.corrupt(SEGMENT, corrupted * SECTOR_BYTES as u64 + 9, 1);
         let reader = log.reader();
         let read = reader.entry(index);
         assert_eq!(read.ok(), None, "entry {index} of {count}");

@@ -15,10 +15,10 @@ use crate::{
 const FILES: [(&str, u64); 2] = [("MANIFEST", 128), ("VOTE", 8)];
 
 /// A named way of damaging a sector.
-type Strike = (&'static str, fn(&SimDisk, &str, u64));
-const STRIKES: [Strike; 4] = [
+type SectorFault = (&'static str, fn(&SimDisk, &str, u64));
+const SECTOR_FAULTS: [SectorFault; 4] = [
     ("zeroed", |disk, name, sector| disk.zero_sector(name, sector)),
-    ("rotten", |disk, name, sector| disk.corrupt(name, sector * 512 + 40, 1)),
+    ("corrupt", |disk, name, sector| disk.corrupt(name, sector * 512 + 40, 1)),
     ("gone back", |disk, name, sector| disk.revert_sector(name, sector)),
     ("unreadable", |disk, name, sector| disk.spoil_sector(name, sector)),
 ];
@@ -42,10 +42,10 @@ fn a_bad_slot_costs_nothing() {
         let (disk, truth) = damageable(closed);
         expect_doubled(&disk, "a log in use");
         for (name, size) in FILES {
-            for (damage, strike) in STRIKES {
+            for (damage, inject) in SECTOR_FAULTS {
                 for slot in 0..2 {
                     let disk = disk.fork(slot);
-                    strike(&disk, name, slot * size);
+                    inject(&disk, name, slot * size);
                     let what = format!("slot {slot} of {name} {damage} ({closed})");
                     truth.expect_whole(&disk, &what);
                     disk.crash();
@@ -205,7 +205,7 @@ fn without_a_manifest_the_end_of_a_killed_log_is_in_doubt() {
             drop(log);
             disk.crash();
         }
-        assert_eq!(truth.judge(&disk, loss), Outcome::Mended);
+        assert_eq!(truth.check_damaged(&disk, loss), Outcome::Repaired);
     }
 }
 
@@ -247,10 +247,12 @@ fn vote_is_recovered_from_the_log_only_if_its_end_is_certain() {
         whole.crash();
         truth.expect_whole(&whole, loss);
 
-        // Of the last batch a sector in the middle never reached the disk, or its header rots.
-        for (damage, strike, sector) in [("torn", STRIKES[0].1, 2), ("suspect", STRIKES[1].1, 0)] {
+        // Of the last batch a sector in the middle never reached the disk, or its header is corrupt.
+        for (damage, inject, sector) in
+            [("torn", SECTOR_FAULTS[0].1, 2), ("suspect", SECTOR_FAULTS[1].1, 0)]
+        {
             let (disk, first) = voted();
-            strike(&disk, SEGMENT, first + sector);
+            inject(&disk, SEGMENT, first + sector);
             lose(&disk, "VOTE");
             expect_refused(&disk, "VOTE", &format!("VOTE {loss}, the end {damage}"));
         }
@@ -317,7 +319,7 @@ fn crash_while_rebuilding_a_file_changes_nothing() {
             for (loss, lose) in LOSSES {
                 let lost = disk.fork(1);
                 lose(&lost, name);
-                // What cannot be read may be readable again after a crash, as it was.
+                // Unreadable data may be readable again after a crash, as it was.
                 let may_return = loss == "cannot be read";
                 let is_whole = closed || name == "VOTE";
                 let whole = lost.fork(1);

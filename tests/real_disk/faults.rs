@@ -13,7 +13,7 @@ use tests::{
 use crate::program;
 
 /// The call numbers to fail in each thread: during recovery, in the first appends, and later.
-const PLACES: [u64; 9] = [1, 2, 3, 4, 6, 9, 14, 22, 35];
+const CALL_NUMBERS: [u64; 9] = [1, 2, 3, 4, 6, 9, 14, 22, 35];
 
 /// Outcome counts of the runs with a fault.
 #[derive(Debug, Default)]
@@ -43,7 +43,7 @@ fn a_failed_call_ends_the_process_and_a_restart_loses_nothing() {
         let dir = tempfile::tempdir().unwrap();
         let mut log = Log { dir: &dir.path().join("log"), contents: Contents::default() };
         let mut faulty = Faulty::default();
-        for (round, place) in (0..).zip(PLACES) {
+        for (round, place) in (0..).zip(CALL_NUMBERS) {
             let place = before + place;
             log.run(round, &format!("{call}:error={error}:when={place}"), &mut faulty);
         }
@@ -80,10 +80,10 @@ impl Log<'_> {
         let struck = trace.struck();
         faulty.struck += u64::from(!struck.is_empty());
         // An unreadable footer is tolerated.
-        let is_borne = |strike: &Strike| strike.is_spare() || strike.is_read();
-        let told = fault.contains("ENOSPC") || struck.iter().all(is_borne);
+        let is_harmless = |strike: &Strike| strike.is_spare() || strike.is_read();
+        let is_tolerated = fault.contains("ENOSPC") || struck.iter().all(is_harmless);
         match output.status.code() {
-            Some(0) => assert!(told, "{fault}: it went on: {struck:?}"),
+            Some(0) => assert!(is_tolerated, "{fault}: it went on: {struck:?}"),
             Some(1) => {
                 faulty.ended += 1;
                 let dir = self.dir.display().to_string();
@@ -93,7 +93,7 @@ impl Log<'_> {
             }
             code => panic!("{fault}: ended with {code:?}: {complaint}"),
         }
-        for strike in struck.iter().filter(|strike| !is_borne(strike)) {
+        for strike in struck.iter().filter(|strike| !is_harmless(strike)) {
             // The "closing" message is printed by another thread.
             let touched = strike.after.iter().find(|call| !call.contains("\"closing"));
             assert_eq!(touched, None, "{fault}: after it failed");

@@ -19,7 +19,7 @@ const DISK_BYTES: u64 = 64 << 20;
 const SEGMENT_BYTES: u64 = 1 << 20;
 const PAYLOAD_BYTES: usize = 8_000;
 /// Timeout for any wait.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn options() -> Options {
     Options {
@@ -42,7 +42,7 @@ fn io(dir: &Path) -> Arc<dyn Io> {
     Arc::new(RealIo::new(dir).unwrap())
 }
 
-/// Make the log if there is none, open it, and check every entry in it. Returns the last index too.
+/// Makes the log if there is none, open it, and check every entry in it. Returns the last index too.
 fn open(dir: &Path) -> (Log, u64) {
     let io = io(dir);
     if !Log::exists(&io).unwrap() {
@@ -55,7 +55,7 @@ fn open(dir: &Path) -> (Log, u64) {
     (log, last)
 }
 
-/// Append and sync one by one, each index its own ticket, with upkeep between them, until it fails; the last index that was
+/// Appends and sync one by one, each index its own ticket, with upkeep between them, until it fails; the last index that was
 /// acknowledged.
 fn append_until_it_fails(log: &mut Log, last: u64, mut check: impl FnMut()) -> (u64, Error) {
     for index in last + 1.. {
@@ -150,14 +150,14 @@ fn writer_resumes_when_space_is_freed() {
     let Some(disk) = SmallDisk::mount(DISK_BYTES) else { return };
     let dir = disk.path().join("log");
     let (log, _) = open(&dir);
-    let (tell, told) = sync_channel(1 << 12);
-    let writer = Writer::spawn(log, Box::new(move |result| tell.send(result).unwrap())).unwrap();
+    let (sender, receiver) = sync_channel(1 << 12);
+    let writer = Writer::spawn(log, Box::new(move |result| sender.send(result).unwrap())).unwrap();
     let mut appended = 0;
     let mut append_bytes = |bytes: u64| {
         for _ in 0..bytes.div_ceil(PAYLOAD_BYTES as u64) {
             appended += 1;
             writer.submit(appended, Op::Append(vec![entry(appended)])).unwrap();
-            durable(&told, appended);
+            durable(&receiver, appended);
         }
         appended
     };
@@ -187,14 +187,14 @@ fn creation_on_full_disk_can_be_retried() {
     assert_eq!(open(&dir).1, 0);
 }
 
-fn durable(told: &Receiver<Result<u64, Error>>, ticket: u64) {
-    while told.recv_timeout(PATIENCE).unwrap().unwrap() < ticket {}
+fn durable(receiver: &Receiver<Result<u64, Error>>, ticket: u64) {
+    while receiver.recv_timeout(TIMEOUT).unwrap().unwrap() < ticket {}
 }
 
 fn until(what: &str, condition: impl Fn() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !condition() {
-        assert!(Instant::now() < deadline, "not within {PATIENCE:?}: {what}");
+        assert!(Instant::now() < deadline, "not within {TIMEOUT:?}: {what}");
         std::thread::yield_now();
     }
 }

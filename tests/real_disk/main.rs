@@ -7,10 +7,10 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
+mod corruption;
 mod faults;
 mod full;
 mod killed;
-mod rot;
 
 use std::path::Path;
 

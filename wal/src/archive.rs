@@ -20,16 +20,16 @@
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-mod book;
 mod checkpoint;
 mod compaction;
+mod file_set;
 mod header;
 mod history;
 mod index_set;
 mod input;
-mod listing;
+mod manifest;
 mod output;
-mod put_back;
+mod repaired;
 mod scrub;
 mod snapshot;
 mod staging;
@@ -39,17 +39,17 @@ use std::{mem, sync::Arc};
 use bytes::Bytes;
 
 use self::{
-    book::{Book, Files},
     checkpoint::Checkpoint,
-    history::Stretch,
-    put_back::PutBack,
+    file_set::{FileSet, Files},
+    history::EntrySpan,
+    repaired::RepairBuffer,
 };
 pub use self::{
     checkpoint::{CHUNK_BYTES, CheckpointWriter},
-    compaction::{Compaction, Sieve},
+    compaction::{Compaction, RetainFilter},
     index_set::IndexSet,
-    listing::CheckpointId,
-    scrub::{ArchiveScrub, Rot, RottenPart},
+    manifest::CheckpointId,
+    scrub::{ArchiveScrub, Corruption, RottenPart},
     snapshot::Snapshot,
     staging::Staging,
 };
@@ -68,8 +68,8 @@ pub struct Archive {
 
 #[derive(Debug)]
 struct Shared {
-    book: Book,
-    put_back: PutBack,
+    file_set: FileSet,
+    repaired: RepairBuffer,
     /// Target size of a history file.
     file_bytes: u64,
 }
@@ -89,8 +89,8 @@ impl Archive {
     /// [`Error::Damaged`] if archive files exist but `ARCHIVE` is unreadable. Also fails if the archive belongs to
     /// another node or a newer version, or on an I/O error.
     pub fn open(io: Arc<dyn Io>, identity: Identity, options: &Options) -> Result<Self, Error> {
-        let (book, put_back) = (Book::open(io, identity)?, PutBack::default());
-        let shared = Shared { book, put_back, file_bytes: options.segment_bytes };
+        let (file_set, repaired) = (FileSet::open(io, identity)?, RepairBuffer::default());
+        let shared = Shared { file_set, repaired, file_bytes: options.segment_bytes };
         Ok(Self { shared: Arc::new(shared) })
     }
 
@@ -100,13 +100,13 @@ impl Archive {
     /// # Errors
     /// If a write fails.
     pub fn remove(io: &dyn Io) -> Result<(), Error> {
-        Book::remove(io)
+        FileSet::remove(io)
     }
 
     /// The checkpoints that are kept, at most two, newest first.
     #[must_use]
     pub fn checkpoints(&self) -> Vec<CheckpointId> {
-        self.files().checkpoints.iter().map(|checkpoint| checkpoint.kept.id).collect()
+        self.files().checkpoints.iter().map(|checkpoint| checkpoint.meta.id).collect()
     }
 
     /// The checkpoints from which a log that starts at `first` can be replayed. After a state transfer, the log may
@@ -137,14 +137,14 @@ impl Archive {
     /// If a write fails.
     pub fn drop_checkpoints(&self) -> Result<(), Error> {
         let dropped =
-            self.book().change(None, |listing| !mem::take(&mut listing.checkpoints).is_empty());
+            self.file_set().change(None, |listing| !mem::take(&mut listing.checkpoints).is_empty());
         dropped.map(drop)
     }
 
-    /// Write a checkpoint of the state after the entry at `index`.
+    /// Writes a checkpoint of the state after the entry at `index`.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If a write fails.
     pub fn begin_checkpoint(&self, index: u64, term: u64) -> Result<CheckpointWriter, Error> {
         CheckpointWriter::begin(self, index, term)
     }
@@ -181,7 +181,7 @@ impl Archive {
 
     fn checkpoint(&self, id: &CheckpointId) -> Option<Arc<Checkpoint>> {
         let files = self.files();
-        files.checkpoints.iter().find(|checkpoint| checkpoint.kept.id == *id).cloned()
+        files.checkpoints.iter().find(|checkpoint| checkpoint.meta.id == *id).cloned()
     }
 
     /// The entry at `index`, or `None` if the history does not contain it.
@@ -210,18 +210,18 @@ impl Archive {
     }
 
     fn pick_from(&self, files: &Files, indexes: &[u64]) -> Result<Vec<Entry>, Error> {
-        let (mut picked, mut around): (_, Option<Stretch>) = (Vec::new(), None);
+        let (mut picked, mut around): (_, Option<EntrySpan>) = (Vec::new(), None);
         for &index in indexes {
-            if around.as_ref().is_none_or(|stretch| stretch.last < index) {
+            if around.as_ref().is_none_or(|span| span.last < index) {
                 let file = files.history_of(index);
                 around = file.map(|file| file.around(index)).transpose()?;
             }
-            let Some(stretch) = &mut around else { break };
-            let place = stretch.entries.binary_search_by_key(&index, |entry| entry.index);
-            let found = place.ok().and_then(|place| stretch.entries.get(place).cloned());
-            match found.or_else(|| self.shared.put_back.get(index)) {
+            let Some(span) = &mut around else { break };
+            let position = span.entries.binary_search_by_key(&index, |entry| entry.index);
+            let found = position.ok().and_then(|position| span.entries.get(position).cloned());
+            match found.or_else(|| self.shared.repaired.get(index)) {
                 Some(entry) => picked.push(entry),
-                None => stretch.damage.take().map_or(Ok(()), Err)?,
+                None => span.damage.take().map_or(Ok(()), Err)?,
             }
         }
         Ok(picked)
@@ -242,9 +242,9 @@ impl Archive {
     /// runs.
     #[must_use]
     pub fn put_back(&self, entry: Entry) -> bool {
-        let lengths = self.files().history.iter().map(|file| file.sifted.bytes).max();
+        let lengths = self.files().history.iter().map(|file| file.meta.bytes).max();
         let longest = self.file_bytes().max(lengths.unwrap_or(0));
-        self.shared.put_back.insert(entry, longest.saturating_mul(2))
+        self.shared.repaired.insert(entry, longest.saturating_mul(2))
     }
 
     /// Builds the compaction filter from the entries that are live at the newest checkpoint. The history extends to
@@ -256,12 +256,12 @@ impl Archive {
         reader: &Reader,
         live_at: u64,
         live: impl FnOnce() -> IndexSet,
-    ) -> Option<Sieve> {
+    ) -> Option<RetainFilter> {
         let checkpoints = self.checkpoints();
         let newest = checkpoints.first().filter(|newest| newest.index == live_at)?;
         let older = checkpoints.get(1).map_or(0, |older| older.index);
         let upto = older.max(self.upto()).max(reader.bounds().0.saturating_sub(1));
-        (0 < upto && upto <= newest.index).then(|| Sieve {
+        (0 < upto && upto <= newest.index).then(|| RetainFilter {
             live: Arc::new(live()),
             live_at,
             upto,
@@ -273,13 +273,13 @@ impl Archive {
     /// the first [step](Compaction::step).
     ///
     /// # Panics
-    /// If `sieve.upto` is beyond the end of the log or beyond `sieve.live_at`.
+    /// If `filter.upto` is beyond the end of the log or beyond `filter.live_at`.
     #[must_use]
-    pub fn compact(&self, reader: &Reader, sieve: Sieve) -> Compaction {
+    pub fn compact(&self, reader: &Reader, filter: RetainFilter) -> Compaction {
         let last = reader.bounds().1;
-        assert!(sieve.upto <= last, "history up to {} of a log up to {last}", sieve.upto);
-        assert!(sieve.upto <= sieve.live_at, "{} is beyond {}", sieve.upto, sieve.live_at);
-        Compaction::new(self, reader, sieve)
+        assert!(filter.upto <= last, "history up to {} of a log up to {last}", filter.upto);
+        assert!(filter.upto <= filter.live_at, "{} is beyond {}", filter.upto, filter.live_at);
+        Compaction::new(self, reader, filter)
     }
 
     /// Moves all entries that are live at the checkpoint `live_at` to the history, before the log, which ends
@@ -291,8 +291,8 @@ impl Archive {
     pub fn take_over(&self, reader: &Reader, live: IndexSet, live_at: u64) -> Result<(), Error> {
         let (mut live, upto) = (Arc::new(live), reader.bounds().1);
         loop {
-            let sieve = Sieve { live: Arc::clone(&live), live_at, upto, erases: false };
-            let mut compaction = self.compact(reader, sieve);
+            let filter = RetainFilter { live: Arc::clone(&live), live_at, upto, erases: false };
+            let mut compaction = self.compact(reader, filter);
             while compaction.step(TAKEN_BYTES)? {}
             let lost = compaction.lost();
             if lost.next(0).is_none() {
@@ -325,7 +325,7 @@ impl Archive {
     }
 
     fn history_bytes(&self) -> u64 {
-        self.files().history.iter().map(|file| file.sifted.bytes).sum()
+        self.files().history.iter().map(|file| file.meta.bytes).sum()
     }
 
     /// Target size of a history file, raised to limit the number of files.
@@ -333,15 +333,15 @@ impl Archive {
         self.shared.file_bytes.max(self.history_bytes() / FILES_WANTED_MAX)
     }
 
-    fn book(&self) -> &Book {
-        &self.shared.book
+    fn file_set(&self) -> &FileSet {
+        &self.shared.file_set
     }
 
     fn files(&self) -> Arc<Files> {
-        self.book().files()
+        self.file_set().files()
     }
 
     fn io(&self) -> &Arc<dyn Io> {
-        self.book().io()
+        self.file_set().io()
     }
 }

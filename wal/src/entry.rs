@@ -49,7 +49,7 @@ impl EntryKind {
 }
 
 impl Entry {
-    /// Make an entry and its checksum.
+    /// Makes an entry and its checksum.
     #[must_use]
     pub fn new(index: u64, term: u64, kind: EntryKind, payload: Bytes) -> Self {
         let checksum = content_checksum(kind as u8, index, term, &payload);

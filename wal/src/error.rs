@@ -148,7 +148,9 @@ fn advice(source: &io::Error) -> &'static str {
     match Errno::from_io_error(source) {
         Some(Errno::NOSPC | Errno::DQUOT) => " (free up space on its disk)",
         Some(Errno::ACCESS | Errno::PERM) => " (it must belong to the user that runs this)",
-        Some(Errno::ROFS) => " (its file system must be writable; a failing disk can make it read-only)",
+        Some(Errno::ROFS) => {
+            " (its file system must be writable; a failing disk can make it read-only)"
+        }
         Some(Errno::NOENT) => " (is its disk mounted?)",
         Some(Errno::IO) => " (its disk is failing: check it)",
         Some(_) | None => "",
@@ -156,7 +158,7 @@ fn advice(source: &io::Error) -> &'static str {
 }
 
 /// Whether this is a media error or an unexpected end of file.
-pub(crate) fn is_of_disk(error: &io::Error) -> bool {
+pub(crate) fn is_media_error(error: &io::Error) -> bool {
     match Errno::from_io_error(error) {
         // Linux has several codes for failures of the medium or its transport.
         Some(
@@ -192,7 +194,7 @@ pub enum Damage {
     Entry,
     /// A part of a checkpoint fails its checksum.
     Chunk,
-    /// The checksums hold but the contents make no sense.
+    /// The checksums are valid but the contents are not.
     Contents,
     /// A file of the log is not there.
     FileMissing,

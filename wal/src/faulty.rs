@@ -131,7 +131,7 @@ impl Faulty {
     }
 
     /// Whether there are more ranges than a segment start can list.
-    pub(crate) fn is_beyond_bound(&self) -> bool {
+    pub(crate) fn exceeds_limit(&self) -> bool {
         self.ranges.len() + usize::from(self.end.is_some()) > FAULTY_RANGES_MAX
     }
 
@@ -152,7 +152,10 @@ impl Faulty {
     /// # Panics
     /// If its indexes or terms are inverted.
     pub fn mark(&mut self, new: FaultyRange) {
-        assert!(new.first <= new.last && new.term_min <= new.term_max, "{new:?} is not a valid range");
+        assert!(
+            new.first <= new.last && new.term_min <= new.term_max,
+            "{new:?} is not a valid range"
+        );
         if new.kind == FaultyKind::EndUnknown {
             self.doubt_end(new.first, new.term_min);
             return;
@@ -329,11 +332,11 @@ mod tests {
         for n in 1..=len_u64() {
             faulty.mark(range(n * 10, n * 10 + 5, 1, 1));
         }
-        assert!(!faulty.is_beyond_bound());
+        assert!(!faulty.exceeds_limit());
         assert_eq!(faulty.admits(12, 1), Err(RepairError::TooManyRanges { index: 12 }));
         assert_eq!(faulty.admits(10, 1), Ok(()));
         faulty.mark(range(1, 1, 1, 1));
-        assert!(faulty.is_beyond_bound());
+        assert!(faulty.exceeds_limit());
     }
 
     fn len_u64() -> u64 {

@@ -7,19 +7,19 @@
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-mod behind;
+mod archive;
 mod segments;
 
 use std::sync::Arc;
 
-use self::segments::{Judged, Views};
+use self::segments::{FooterChecks, Views};
 pub use self::{
-    behind::ArchiveView,
+    archive::ArchiveView,
     segments::{SegmentState, SegmentView},
 };
 use crate::{
     Error, Found, HardState, Identity, Io, Log, Options, Overlay, Recovery,
-    error::is_of_disk,
+    error::is_media_error,
     format::{
         manifest,
         manifest::{MANIFEST, Manifest},
@@ -76,7 +76,7 @@ pub enum SlotState {
     },
     /// The slot fails its checksum: a torn write, or corruption.
     Unreadable,
-    /// A state of a later version.
+    /// A state of a newer version.
     Newer,
 }
 
@@ -86,7 +86,7 @@ pub enum SlotState {
 /// If the log is missing, in use or of a newer version, or its directory is unreadable. Corruption is reported in
 /// the result.
 pub fn inspect(io: &Arc<dyn Io>) -> Result<Inspection, Error> {
-    look(io, Depth::AsOpened)
+    inspect_at(io, Depth::AsOpened)
 }
 
 /// Like [`inspect`], but reads every byte of the batches, the footers and the archive.
@@ -94,7 +94,7 @@ pub fn inspect(io: &Arc<dyn Io>) -> Result<Inspection, Error> {
 /// # Errors
 /// As [`inspect`].
 pub fn verify(io: &Arc<dyn Io>) -> Result<Inspection, Error> {
-    look(io, Depth::EveryByte)
+    inspect_at(io, Depth::EveryByte)
 }
 
 /// The amount of data to read.
@@ -115,11 +115,11 @@ fn drop_caches(io: &dyn Io) -> Result<(), Error> {
     Ok(())
 }
 
-fn look(io: &Arc<dyn Io>, depth: Depth) -> Result<Inspection, Error> {
+fn inspect_at(io: &Arc<dyn Io>, depth: Depth) -> Result<Inspection, Error> {
     // Recovery writes to a second overlay; this one mirrors the directory.
     let below = Overlay::over(Arc::clone(io))?;
-    let manifest_slots = slots::look(&below, MANIFEST)?;
-    let vote_slots = slots::look(&below, VOTE)?;
+    let manifest_slots = slots::read_both(&below, MANIFEST)?;
+    let vote_slots = slots::read_both(&below, VOTE)?;
     let manifest = newest(manifest_slots.as_ref()).and_then(manifest::decode);
     let vote = newest(vote_slots.as_ref()).and_then(vote::decode);
     let below: Arc<dyn Io> = Arc::new(below);
@@ -127,24 +127,24 @@ fn look(io: &Arc<dyn Io>, depth: Depth) -> Result<Inspection, Error> {
         return Err(Error::Missing { path: below.path(MANIFEST.name) });
     }
     let mut opened = open(&below, Footers::Used)?;
-    let mut judged = Judged::of(opened.as_ref().ok().map(|opened| &opened.0));
+    let mut checks = FooterChecks::of(opened.as_ref().ok().map(|opened| &opened.0));
     if depth == Depth::EveryByte {
         drop(opened);
         drop_caches(&*below)?;
         opened = open(&below, Footers::Ignored)?;
         if let Ok((log, _)) = &opened {
-            judged.compare(log);
+            checks.compare(log);
         }
     }
     let made = opened.as_ref().ok().map(|(log, _)| log.manifest());
     let is_unreadable =
-        |error: &Error| matches!(error, Error::Io { source, .. } if is_of_disk(source));
-    let looks_on = opened.as_ref().is_err_and(is_unreadable);
+        |error: &Error| matches!(error, Error::Io { source, .. } if is_media_error(source));
+    let locate_damage = opened.as_ref().is_err_and(is_unreadable);
     let Views { views: segments, places } =
-        segments::view_all(&*below, manifest.as_ref().or(made), &judged, looks_on)?;
+        segments::view_all(&*below, manifest.as_ref().or(made), &checks, locate_damage)?;
     let identity = identity_of(manifest.as_ref(), vote.as_ref());
     let above: Arc<dyn Io> = Arc::new(Overlay::over(Arc::clone(&below))?);
-    let archive = identity.map(|identity| behind::view(&above, identity, depth)).transpose()?;
+    let archive = identity.map(|identity| archive::view(&above, identity, depth)).transpose()?;
     Ok(Inspection {
         contents: opened.map(|opened| opened.1),
         identity,

@@ -32,9 +32,11 @@ mod scrub;
 mod disk;
 mod format;
 
+// Former names, kept for compatibility.
 pub use archive::{
-    Archive, ArchiveScrub, CHUNK_BYTES, CheckpointId, CheckpointWriter, Compaction, IndexSet, Rot,
-    RottenPart, Sieve, Snapshot, Staging,
+    Archive, ArchiveScrub, CHUNK_BYTES, CheckpointId, CheckpointWriter, Compaction,
+    Corruption as Rot, Corruption, IndexSet, RetainFilter, RetainFilter as Sieve, RottenPart,
+    Snapshot, Staging,
 };
 pub use disk::{
     io::{File, Io, Lock, RealIo},

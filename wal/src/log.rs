@@ -8,10 +8,10 @@
 
 pub(crate) mod anchor;
 mod damage;
+pub(crate) mod maintenance;
 mod purge;
 mod rebase;
 pub(crate) mod terms;
-pub(crate) mod upkeep;
 mod written;
 
 use std::{
@@ -23,26 +23,28 @@ use std::{
 
 use self::{
     damage::Unlisted,
-    upkeep::{FooterJob, Spare, SpareJob},
+    maintenance::{FooterJob, Spare, SpareJob},
     written::Written,
 };
 use crate::{
     Entry, Error, HardState, Identity, Io, Lock, Op, Options, Reader, Recovery, RepairError,
     TailVerdict,
     format::{
-        batch::{BatchKind, Encoder, HEADER_BYTES, Place, Record, SECTOR_BYTES, batch_bytes},
+        batch::{
+            BatchKind, Encoder, HEADER_BYTES, HeaderFields, Record, SECTOR_BYTES, batch_bytes,
+        },
         codec::{len_u64, to_usize},
         directory::{holds_log, list},
         manifest::{DROPPED, Listed, MANIFEST, Manifest, ManifestFile, SEGMENTS_MAX},
-        seal::Gathered,
+        seal::FooterData,
         segment,
         segment::{DATA_OFFSET, START_BYTES_MAX, Segment},
         vote::{VOTE, VoteFile, VoteState},
     },
     log::anchor::Anchor,
     recovery,
-    recovery::{Footers, Ledger, Recovered},
-    view::{Pending, Shared, View, ViewBounds},
+    recovery::{Footers, Metadata, Recovered},
+    view::{Pending, Shared, View, ViewLimits},
 };
 
 /// The lock file's name.
@@ -98,13 +100,13 @@ struct Active {
     end: u64,
     /// Something was written since the last sync.
     is_dirty: bool,
-    gathered: Gathered,
+    footer_data: FooterData,
 }
 
 impl Active {
-    fn new(segment: Arc<Segment>, end: u64, gathered: Gathered) -> Self {
+    fn new(segment: Arc<Segment>, end: u64, footer_data: FooterData) -> Self {
         segment.file.write_directly(true);
-        Self { segment, end, is_dirty: false, gathered }
+        Self { segment, end, is_dirty: false, footer_data }
     }
 }
 
@@ -183,7 +185,7 @@ impl Log {
         Self::open_with(io, options, Footers::Used)
     }
 
-    /// Open the log by its footers, or by reading every byte.
+    /// Opens the log by its footers, or by reading every byte.
     pub(crate) fn open_with(
         io: Arc<dyn Io>,
         options: Options,
@@ -193,15 +195,15 @@ impl Log {
         let lock = take_lock(&*io)?;
         // A process that died while making the log may not have synced the names (F2, F3, F7).
         io.sync_dir().map_err(Error::io("sync", &io.path("")))?;
-        let (manifest_file, vote_file, ledger) = Ledger::open(&*io)?;
-        let orphans = recovery::orphans(&*io, &ledger.manifest)?;
-        let recovered = recovery::recover(&*io, &ledger, footers)?;
-        let Ledger { mut manifest, vote, .. } = ledger;
+        let (manifest_file, vote_file, metadata) = Metadata::open(&*io)?;
+        let orphans = recovery::orphans(&*io, &metadata.manifest)?;
+        let recovered = recovery::recover(&*io, &metadata, footers)?;
+        let Metadata { mut manifest, vote, .. } = metadata;
         // Keep the flag until the log itself records that its end is uncertain.
         manifest.is_rebuilt &= recovered.tail == TailVerdict::Unknown;
         manifest.epoch += 1;
         // After a loss, keep the old watermarks until the log itself records the loss.
-        let ledger_seq = manifest.durable_seq.max(vote.durable_seq);
+        let metadata_seq = manifest.durable_seq.max(vote.durable_seq);
         if !recovered.must_rotate {
             manifest.durable_seq = recovered.replay.seq;
         }
@@ -217,7 +219,7 @@ impl Log {
             recovered;
         let written = Written::new(&replay);
         let mut view =
-            View::new(ViewBounds::of(&options), replay.terms, replay.hard_state, replay.positions);
+            View::new(ViewLimits::of(&options), replay.terms, replay.hard_state, replay.positions);
         view.used = used;
         view.spares = ready.len();
         let mut log = Self {
@@ -228,7 +230,7 @@ impl Log {
             manifest,
             vote_file,
             voted: vote,
-            active: active.map(|(segment, end)| Active::new(segment, end, replay.gathered)),
+            active: active.map(|(segment, end)| Active::new(segment, end, replay.footer_data)),
             ready: ready.into(),
             unsealed: unsealed.into_iter().map(Arc::new).collect(),
             dropped,
@@ -236,7 +238,7 @@ impl Log {
             cancel: Arc::new(AtomicBool::new(false)),
             spare_wait_bytes: 0,
             durable_seq: written.seq,
-            unlisted: must_rotate.then_some(Unlisted { ledger_seq, set_aside }),
+            unlisted: must_rotate.then_some(Unlisted { metadata_seq, set_aside }),
             written,
             durable_ticket: 0,
             encoder: Encoder::default(),
@@ -279,10 +281,10 @@ impl Log {
         self.guarded(Self::write_all)
     }
 
-    /// Make everything written durable. Returns the newest durable ticket; 0 when there is none.
+    /// Makes everything written durable. Returns the newest durable ticket; 0 when there is none.
     ///
     /// # Errors
-    /// What failed the first time; [`Error::Poisoned`] ever after.
+    /// The first I/O error, and [`Error::Poisoned`] from then on.
     pub fn sync(&mut self) -> Result<u64, Error> {
         self.guarded(Self::sync_all)
     }
@@ -374,8 +376,8 @@ impl Log {
         };
         let mut taken = std::mem::take(&mut self.taken);
         while left > 0 {
-            let bounds = (self.options.batch_bytes_max, left);
-            let fits = self.shared.lock().take(self.room(), bounds, &mut taken);
+            let bytes_max = self.options.batch_bytes_max;
+            let fits = self.shared.lock().take(self.free_bytes(), bytes_max, left, &mut taken);
             if let Err(frame_bytes) = fits {
                 self.rotate(frame_bytes)?;
                 continue;
@@ -389,8 +391,8 @@ impl Log {
     }
 
     /// Bytes available for frames in the active segment's next batch; 0 after a checkpoint.
-    fn room(&self) -> usize {
-        let is_open = |active: &&Active| self.unlisted.is_none() && !active.gathered.is_over;
+    fn free_bytes(&self) -> usize {
+        let is_open = |active: &&Active| self.unlisted.is_none() && !active.footer_data.is_over;
         let Some(active) = self.active.as_ref().filter(is_open) else { return 0 };
         let bytes = active.segment.data_end.saturating_sub(CLEAN_BYTES + active.end);
         to_usize(bytes).saturating_sub(HEADER_BYTES)
@@ -415,13 +417,13 @@ impl Log {
         for record in records.iter().filter_map(|pending| pending.record.as_ref()) {
             let offset = self.encoder.push(record, segment.seed, start);
             self.offsets.push(offset);
-            self.written.apply(record, offset, &mut active.gathered);
+            self.written.apply(record, offset, &mut active.footer_data);
             if let Record::TruncateAfter(index) = record {
                 first_index = first_index.min(index + 1);
             }
         }
         let (last_index, last_term) = self.written.terms.last;
-        let place = Place {
+        let fields = HeaderFields {
             kind,
             seq: self.written.seq + 1,
             durable_seq: self.durable_seq,
@@ -433,15 +435,15 @@ impl Log {
             counts: self.written.counts(),
             end_in_doubt: self.written.terms.faulty.is_end_in_doubt(),
         };
-        let (bytes, crc) = self.encoder.finish(place, segment.seed, start);
+        let (bytes, crc) = self.encoder.finish(fields, segment.seed, start);
         let size = len_u64(bytes.len());
         assert!(start + size <= segment.data_end, "a batch stays within its segment");
         segment.file.write_at(bytes, start).map_err(Error::io("write", &segment.path))?;
         active.end = start + size;
         active.is_dirty = true;
         self.spare_wait_bytes = self.spare_wait_bytes.saturating_sub(size);
-        (self.written.seq, self.written.chain) = (place.seq, crc);
-        self.written.epoch = place.epoch;
+        (self.written.seq, self.written.chain) = (fields.seq, crc);
+        self.written.epoch = fields.epoch;
         if kind == BatchKind::Data {
             self.shared.lock().written(records, &self.offsets, segment);
         }
@@ -464,8 +466,8 @@ impl Log {
             self.enlist(listed, made?)?;
             self.ready.rotate_right(1);
         }
-        let has_room = self.ready.front().is_some_and(|spare| spare.data_end >= needed);
-        assert!(has_room, "options keep an entry below a small segment");
+        let has_space = self.ready.front().is_some_and(|spare| spare.data_end >= needed);
+        assert!(has_space, "options keep an entry below a small segment");
         Ok(())
     }
 
@@ -478,10 +480,10 @@ impl Log {
         if let Some(listed) = self.manifest.segments.iter_mut().find(|one| one.id == segment.id) {
             listed.first_seq = self.written.seq + 1;
         }
-        self.written.seams.push(self.written.terms.last.0, segment.id);
+        self.written.boundaries.push(self.written.terms.last.0, segment.id);
         let full = self.active.take().map(|full| self.footer_job(&full));
-        let gathered = Gathered::begin(self.written.seq + 1, self.written.terms.last.0 + 1);
-        self.active = Some(Active::new(segment, DATA_OFFSET, gathered));
+        let footer_data = FooterData::begin(self.written.seq + 1, self.written.terms.last.0 + 1);
+        self.active = Some(Active::new(segment, DATA_OFFSET, footer_data));
         let records = self.written.start_records();
         self.write_batch(BatchKind::SegmentStart, &records)?;
         // Sync the first batch before writing more: recovery does not scan further into an unused segment.
@@ -517,7 +519,7 @@ impl Log {
 
     fn write_clean(&mut self) -> Result<(), Error> {
         // Without space for the closing batch, the next recovery just has more to read.
-        let has_room = self
+        let has_space = self
             .active
             .as_ref()
             .is_some_and(|active| active.end + CLEAN_BYTES <= active.segment.data_end)
@@ -527,7 +529,7 @@ impl Log {
             let (id, sealed) = (job.segment.id, job.run()?);
             self.seal(id, sealed);
         }
-        if has_room {
+        if has_space {
             self.write_batch(BatchKind::Clean, &[])?;
             // The last footer is trusted only together with the closing batch, so one sync covers both.
             let job = self.active.as_ref().map(|active| self.footer_job(active));

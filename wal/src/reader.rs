@@ -5,7 +5,7 @@
 //! - a read returns entries from the log as it was when the read began.
 
 pub(crate) mod fetch;
-pub(crate) mod held;
+pub(crate) mod pinned;
 pub(crate) mod positions;
 
 use std::sync::Arc;

@@ -11,14 +11,14 @@
 //!
 //! The classification rules are in `verdict`.
 
-mod fast;
-mod ledger;
-mod look;
+pub(crate) mod boundaries;
+mod from_footer;
+mod live_segments;
+mod metadata;
 pub(crate) mod replay;
 pub(crate) mod salvage;
 mod scan;
-pub(crate) mod seams;
-mod used;
+mod sector_scan;
 pub(crate) mod verdict;
 
 use std::{
@@ -27,10 +27,10 @@ use std::{
     sync::Arc,
 };
 
-pub(crate) use self::ledger::Ledger;
+pub(crate) use self::metadata::Metadata;
 use self::{
-    look::{Chunks, visit_sectors},
-    scan::{Cut, Scan},
+    scan::Scan,
+    sector_scan::{Chunks, visit_sectors},
 };
 use crate::{
     Entry, FaultyRange, HardState, Identity,
@@ -44,7 +44,7 @@ use crate::{
         segment::{DATA_OFFSET, Segment},
         vote::VOTE,
     },
-    log::upkeep::FooterJob,
+    log::maintenance::FooterJob,
     recovery::replay::Replay,
     view::may_follow,
 };
@@ -168,10 +168,14 @@ pub(crate) enum Footers {
 }
 
 /// Scans the log, classifies any damage and truncates a torn tail.
-pub(crate) fn recover(io: &dyn Io, ledger: &Ledger, footers: Footers) -> Result<Recovered, Error> {
-    let Ledger { manifest, vote, .. } = ledger;
-    let ledger_seq = vote.durable_seq.max(manifest.durable_seq);
-    let mut scan = Scan::open(io, manifest, ledger_seq)?;
+pub(crate) fn recover(
+    io: &dyn Io,
+    metadata: &Metadata,
+    footers: Footers,
+) -> Result<Recovered, Error> {
+    let Metadata { manifest, vote, .. } = metadata;
+    let metadata_seq = vote.durable_seq.max(manifest.durable_seq);
+    let mut scan = Scan::open(io, manifest, metadata_seq)?;
     scan.walk(footers)?;
     if scan.replay.seq >= SEQ_END / 2 || manifest.epoch == u32::MAX {
         // No log lives long enough to reach this number, so it is corruption; the counters also need headroom.
@@ -184,9 +188,9 @@ pub(crate) fn recover(io: &dyn Io, ledger: &Ledger, footers: Footers) -> Result<
     }
     let may_lack_vote = scan.end_unknown || scan.replay.hard_state_unsure;
     let is_stale = vote.epoch < scan.replay.epoch;
-    let vote_damage = ledger.vote_damage.or_else(|| is_stale.then_some(Damage::Stale));
+    let vote_damage = metadata.vote_damage.or_else(|| is_stale.then_some(Damage::Stale));
     if let Some(damage) = vote_damage
-        && (may_lack_vote || !scan.cuts.is_empty())
+        && (may_lack_vote || !scan.torn_ranges.is_empty())
     {
         // The vote is in the log alone, which may have lost it (F17).
         return damaged(damage);
@@ -196,29 +200,30 @@ pub(crate) fn recover(io: &dyn Io, ledger: &Ledger, footers: Footers) -> Result<
     }
     // The vote file is written after the log, so it cannot be newer; and no entry has a term above the hard
     // state's.
-    let is_behind = may_lack_vote && scan.replay.hard_state.term < scan.replay.terms.last.1;
-    if is_behind || !may_follow(vote.hard_state, scan.replay.hard_state) {
+    let is_older = may_lack_vote && scan.replay.hard_state.term < scan.replay.terms.last.1;
+    if is_older || !may_follow(vote.hard_state, scan.replay.hard_state) {
         return damaged(Damage::LostTail);
     }
     // Truncate nothing if there is any corruption.
-    let is_cut = !scan.cuts.is_empty();
-    let cuts = if scan.found.is_empty() { std::mem::take(&mut scan.cuts) } else { Vec::new() };
-    for cut in &cuts {
-        cut.apply()?;
+    let is_torn = !scan.torn_ranges.is_empty();
+    let torn_ranges =
+        if scan.found.is_empty() { std::mem::take(&mut scan.torn_ranges) } else { Vec::new() };
+    for torn in &torn_ranges {
+        torn.apply()?;
     }
-    let tail = match cuts.iter().map(|cut| cut.to - cut.from).sum() {
+    let tail = match torn_ranges.iter().map(|torn| torn.to - torn.from).sum() {
         _ if scan.end_unknown => TailVerdict::Unknown,
         0 if scan.stopped => TailVerdict::Stopped,
-        0 if !is_cut => TailVerdict::CleanEnd,
+        0 if !is_torn => TailVerdict::CleanEnd,
         cut_bytes => TailVerdict::Torn { cut_bytes },
     };
     let (ready, set_aside) = scan.unused();
     let lists_more = !scan.found.is_empty() && !scan.replay.terms.faulty.is_empty();
     // Bytes that were not truncated must not be overwritten either.
     let must_rotate =
-        lists_more || (!scan.found.is_empty() && (is_cut || scan.is_active_damaged()));
+        lists_more || (!scan.found.is_empty() && (is_torn || scan.is_active_damaged()));
     let used = scan.used_segments();
-    let rebuilt = [(MANIFEST, ledger.manifest_damage), (VOTE, vote_damage)].into_iter();
+    let rebuilt = [(MANIFEST, metadata.manifest_damage), (VOTE, vote_damage)].into_iter();
     let rebuilt = rebuilt.filter_map(|(kind, damage)| {
         Some(Found { path: io.path(kind.name), offset: 0, damage: damage? })
     });
@@ -272,7 +277,15 @@ pub(crate) fn unlisted_batch(io: &dyn Io, id: u64) -> Result<Option<Error>, Erro
     Ok(found)
 }
 
-impl Cut {
+/// Sectors to be zeroed.
+#[derive(Debug)]
+struct TornRange {
+    segment: Arc<Segment>,
+    from: u64,
+    to: u64,
+}
+
+impl TornRange {
     fn apply(&self) -> Result<(), Error> {
         let Self { segment, from, to } = self;
         let failed = Error::io("truncate the torn tail of", &segment.path);

@@ -44,9 +44,9 @@ pub struct Scrub {
     number: usize,
     /// A segment was begun in this pass.
     is_begun: bool,
-    place: Option<Place>,
+    position: Option<Position>,
     /// Segment and offset of every reported finding.
-    told: BTreeSet<(u64, u64)>,
+    reported: BTreeSet<(u64, u64)>,
 }
 
 /// The result of one scrub step.
@@ -92,34 +92,34 @@ impl Scrub {
     #[must_use]
     pub fn new(reader: &Reader) -> Self {
         let shared = Arc::clone(reader.shared());
-        Self { shared, number: 0, is_begun: false, place: None, told: BTreeSet::new() }
+        Self { shared, number: 0, is_begun: false, position: None, reported: BTreeSet::new() }
     }
 
-    /// Read about `budget_bytes` more: at least one batch, and no further than to the end of the pass.
+    /// Reads about `budget_bytes` more: at least one batch, and no further than to the end of the pass.
     pub fn step(&mut self, budget_bytes: u64) -> ScrubStep {
-        let mut seen = Seen::default();
+        let mut seen = Observations::default();
         let mut is_pass_over = false;
         while seen.read_bytes < budget_bytes.max(1) && !is_pass_over {
-            let next = self.place.take().or_else(|| self.next_place());
-            let Some(place) = next else {
+            let next = self.position.take().or_else(|| self.next_place());
+            let Some(position) = next else {
                 is_pass_over = std::mem::take(&mut self.is_begun);
                 self.number = 0;
                 break;
             };
-            match place.advance(&mut seen) {
-                Some(place) => self.place = Some(place),
+            match position.advance(&mut seen) {
+                Some(position) => self.position = Some(position),
                 None => self.number = self.number.saturating_add(1),
             }
         }
-        let Seen { read_bytes, is_cached, found } = seen;
+        let Observations { read_bytes, is_cached, found } = seen;
         let findings = found.into_iter().filter_map(|found| self.take_in(found)).collect();
         ScrubStep { read_bytes, findings, is_cached, is_pass_over }
     }
 
     /// Marks the affected entries as lost, and returns the finding if it is new.
-    fn take_in(&mut self, found: Found) -> Option<Finding> {
-        let Found { segment, offset, damage, entries } = found;
-        if self.told.len() >= FINDINGS_MAX || !self.told.insert((segment.id, offset)) {
+    fn take_in(&mut self, found: Detection) -> Option<Finding> {
+        let Detection { segment, offset, damage, entries } = found;
+        if self.reported.len() >= FINDINGS_MAX || !self.reported.insert((segment.id, offset)) {
             return None;
         }
         if damage == Damage::Unreadable {
@@ -132,7 +132,7 @@ impl Scrub {
     }
 
     /// The beginning of the next sealed segment.
-    fn next_place(&mut self) -> Option<Place> {
+    fn next_place(&mut self) -> Option<Position> {
         let (segment, next) = {
             let view = self.shared.lock();
             self.number = self.number.max(view.dropped);
@@ -142,17 +142,17 @@ impl Scrub {
         self.is_begun = true;
         let start = next.read(DATA_OFFSET, SECTOR_BYTES).ok();
         let start = start.and_then(|bytes| Header::decode(&bytes, next.seed, DATA_OFFSET).ok());
-        Some(Place::first_of(segment, start.map(|header| header.seq)))
+        Some(Position::first_of(segment, start.map(|header| header.seq)))
     }
 }
 
 /// Finds all corruption in a segment. `next_seq` is the next segment's first batch; without it the end is unknown,
 /// and only media errors are found.
 pub(crate) fn walk(segment: &Arc<Segment>, next_seq: Option<u64>) -> Vec<(u64, Damage)> {
-    let mut seen = Seen::default();
-    let mut place = Some(Place::first_of(Arc::clone(segment), next_seq));
-    while let Some(now) = place {
-        place = now.advance(&mut seen);
+    let mut seen = Observations::default();
+    let mut position = Some(Position::first_of(Arc::clone(segment), next_seq));
+    while let Some(now) = position {
+        position = now.advance(&mut seen);
     }
     let found = seen.found.into_iter().map(|found| (found.offset, found.damage));
     found.filter(|(_, damage)| next_seq.is_some() || *damage == Damage::Unreadable).collect()
@@ -160,13 +160,13 @@ pub(crate) fn walk(segment: &Arc<Segment>, next_seq: Option<u64>) -> Vec<(u64, D
 
 /// Observations during one step.
 #[derive(Debug, Default)]
-struct Seen {
+struct Observations {
     read_bytes: u64,
     is_cached: bool,
-    found: Vec<Found>,
+    found: Vec<Detection>,
 }
 
-impl Seen {
+impl Observations {
     /// Failed reads count against the budget, so that a failing disk cannot make a step endless.
     fn read(&mut self, segment: &Segment, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.read_bytes = self.read_bytes.saturating_add(len_u64(buffer.len()));
@@ -176,7 +176,7 @@ impl Seen {
 }
 
 #[derive(Debug)]
-struct Found {
+struct Detection {
     segment: Arc<Segment>,
     offset: u64,
     damage: Damage,
@@ -186,7 +186,7 @@ struct Found {
 
 /// The scrub's position in a segment.
 #[derive(Debug)]
-struct Place {
+struct Position {
     segment: Arc<Segment>,
     /// The first batch of the next segment, which determines where this one ends.
     next_seq: Option<u64>,
@@ -195,7 +195,7 @@ struct Place {
     before: Option<Before>,
     /// The offset of an expected batch that was not found.
     gap: Option<(u64, Damage)>,
-    window: Window,
+    window: ReadBuffer,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -205,14 +205,14 @@ struct Before {
     last_index: u64,
 }
 
-impl Place {
+impl Position {
     fn first_of(segment: Arc<Segment>, next_seq: Option<u64>) -> Self {
-        let (offset, window) = (DATA_OFFSET, Window::default());
+        let (offset, window) = (DATA_OFFSET, ReadBuffer::default());
         Self { segment, next_seq, offset, before: None, gap: None, window }
     }
 
     /// Advances by one batch, or one sector if there is none. Returns `None` at the segment's end.
-    fn advance(mut self, seen: &mut Seen) -> Option<Self> {
+    fn advance(mut self, seen: &mut Observations) -> Option<Self> {
         if self.is_over() {
             self.end(seen);
             return None;
@@ -257,8 +257,8 @@ impl Place {
         self.offset = self.offset.saturating_add(SECTOR);
     }
 
-    /// Check a batch with a good header.
-    fn check(&mut self, header: &Header, crc: u32, seen: &mut Seen) {
+    /// Checks a batch with a good header.
+    fn check(&mut self, header: &Header, crc: u32, seen: &mut Observations) {
         let follows = match self.before {
             Some(before) => {
                 header.seq == before.seq.saturating_add(1) && header.previous_crc == before.chain
@@ -281,7 +281,7 @@ impl Place {
     fn body_fault(
         &mut self,
         header: &Header,
-        seen: &mut Seen,
+        seen: &mut Observations,
     ) -> Option<(Damage, Vec<(u64, u64)>)> {
         let (offset, seed) = (self.offset, self.segment.seed);
         let Ok(batch) = self.read(offset, to_usize(header.batch_bytes()), seen) else {
@@ -289,7 +289,7 @@ impl Place {
         };
         let body = batch.get(HEADER_BYTES..).unwrap_or_default();
         let frames = body.get(..to_usize(u64::from(header.body_len))).unwrap_or_default();
-        let damage = if !header.body_holds(body, seed, offset) {
+        let damage = if !header.body_is_valid(body, seed, offset) {
             Damage::Acknowledged
         } else if Frames::new(frames, seed, offset).any(|frame| frame.is_err()) {
             Damage::Contents
@@ -300,7 +300,7 @@ impl Place {
     }
 
     /// Checks for missing batches at the end of the segment.
-    fn end(&mut self, seen: &mut Seen) {
+    fn end(&mut self, seen: &mut Observations) {
         let last_seq = self.before.map(|before| before.seq);
         let is_all = match (self.next_seq, last_seq) {
             (Some(next), Some(last)) => last.saturating_add(1) == next,
@@ -312,14 +312,14 @@ impl Place {
         if let Some((offset, damage)) = self.gap.take().filter(|_| !is_all) {
             self.report(offset, damage, u64::MAX, seen);
         }
-        if is_all && self.segment.has_footer() && !self.footer_holds(seen) {
+        if is_all && self.segment.has_footer() && !self.footer_is_valid(seen) {
             seen.found.push(self.found(self.segment.data_end, Damage::Footer, Vec::new()));
         }
     }
 
     /// Whether the footer matches the batches.
-    fn footer_holds(&self, seen: &mut Seen) -> bool {
-        let (_, summary) = footer::look(&self.segment, |offset, len| {
+    fn footer_is_valid(&self, seen: &mut Observations) -> bool {
+        let (_, summary) = footer::validate(&self.segment, |offset, len| {
             let mut bytes = vec![0; len];
             seen.read(&self.segment, &mut bytes, offset).ok().map(|()| bytes)
         });
@@ -331,17 +331,17 @@ impl Place {
     }
 
     /// Reports missing batches, which held entries up to `last`.
-    fn report(&mut self, offset: u64, damage: Damage, last: u64, seen: &mut Seen) {
+    fn report(&mut self, offset: u64, damage: Damage, last: u64, seen: &mut Observations) {
         let first = self.before.map_or(1, |before| before.last_index.saturating_add(1));
         let entries = (first <= last).then_some((first, last));
         seen.found.push(self.found(offset, damage, entries.into_iter().collect()));
     }
 
-    fn found(&self, offset: u64, damage: Damage, entries: Vec<(u64, u64)>) -> Found {
-        Found { segment: Arc::clone(&self.segment), offset, damage, entries }
+    fn found(&self, offset: u64, damage: Damage, entries: Vec<(u64, u64)>) -> Detection {
+        Detection { segment: Arc::clone(&self.segment), offset, damage, entries }
     }
 
-    fn read(&mut self, offset: u64, len: usize, seen: &mut Seen) -> io::Result<&[u8]> {
+    fn read(&mut self, offset: u64, len: usize, seen: &mut Observations) -> io::Result<&[u8]> {
         self.window.at(&self.segment, offset, len, seen)
     }
 }
@@ -368,19 +368,19 @@ fn lost(header: &Header, saved: &[(u64, Frame<'_>)]) -> Vec<(u64, u64)> {
 
 /// A piece of a segment.
 #[derive(Debug, Default)]
-struct Window {
+struct ReadBuffer {
     start: u64,
     bytes: Vec<u8>,
 }
 
-impl Window {
+impl ReadBuffer {
     /// `len` bytes at `offset`, which lie below the data end.
     fn at(
         &mut self,
         segment: &Segment,
         offset: u64,
         len: usize,
-        seen: &mut Seen,
+        seen: &mut Observations,
     ) -> io::Result<&[u8]> {
         let end = offset.saturating_add(len_u64(len));
         if offset < self.start || end > self.start.saturating_add(len_u64(self.bytes.len())) {
@@ -400,7 +400,7 @@ impl Window {
         segment: &Segment,
         offset: u64,
         len: usize,
-        seen: &mut Seen,
+        seen: &mut Observations,
     ) -> io::Result<()> {
         self.start = offset;
         self.bytes.resize(len, 0);
@@ -432,12 +432,17 @@ mod tests {
         let mut scrub = Scrub::new(&log.reader());
         let mut take_in = |offset| {
             let segment = Arc::clone(&segment);
-            scrub.take_in(Found { segment, offset, damage: Damage::Header, entries: Vec::new() })
+            scrub.take_in(Detection {
+                segment,
+                offset,
+                damage: Damage::Header,
+                entries: Vec::new(),
+            })
         };
         for offset in 0..len_u64(FINDINGS_MAX) {
             assert!(take_in(offset).is_some());
         }
         assert_eq!(take_in(len_u64(FINDINGS_MAX)), None);
-        assert_eq!(scrub.told.len(), FINDINGS_MAX);
+        assert_eq!(scrub.reported.len(), FINDINGS_MAX);
     }
 }

@@ -17,9 +17,9 @@ impl Store {
     /// # Errors
     /// If one is corrupt, or on an I/O error.
     pub fn pick(&self, indexes: &[u64]) -> Result<Vec<Entry>, Error> {
-        let behind = indexes.partition_point(|index| *index <= self.archive.upto());
-        let (behind, in_log) = indexes.split_at(behind);
-        let mut entries = self.archive.pick(behind)?;
+        let split = indexes.partition_point(|index| *index <= self.archive.upto());
+        let (archived, in_log) = indexes.split_at(split);
+        let mut entries = self.archive.pick(archived)?;
         for index in in_log {
             match self.reader.entry(*index) {
                 // The entry was moved to the history just now.

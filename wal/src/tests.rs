@@ -55,7 +55,7 @@ fn reopen(dir: &Path, options: &Options) -> (Log, Recovery) {
     Log::open(io(dir), options.clone()).unwrap()
 }
 
-/// An entry whose payload can be told from every other's.
+/// An entry whose payload can be distinguished from every other's.
 fn entry(index: u64, term: u64, len: usize) -> Entry {
     let first = index * 31 + term * 7;
     let payload: Vec<u8> = (first..).map(|n| n.to_le_bytes()[0]).take(len).collect();

@@ -87,12 +87,12 @@ struct Cached {
 
 /// The view's size limits.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ViewBounds {
+pub(crate) struct ViewLimits {
     tail_cache_bytes: usize,
     entry_bytes_max: usize,
 }
 
-impl ViewBounds {
+impl ViewLimits {
     pub(crate) const fn of(options: &Options) -> Self {
         let Options { tail_cache_bytes, entry_bytes_max, .. } = *options;
         Self { tail_cache_bytes, entry_bytes_max }
@@ -109,7 +109,7 @@ pub(crate) struct View {
     /// Control state for the writer thread.
     pub(crate) signals: Signals,
     pub(crate) terms: Terms,
-    bounds: ViewBounds,
+    bounds: ViewLimits,
     hard_state: HardState,
     pub(crate) positions: Positions,
     /// The segments in use, in the order of their batches. All but the last are full.
@@ -145,7 +145,7 @@ pub(crate) struct Plan {
 
 impl View {
     pub(crate) fn new(
-        bounds: ViewBounds,
+        bounds: ViewLimits,
         terms: Terms,
         hard_state: HardState,
         positions: Positions,
@@ -380,7 +380,10 @@ impl View {
             entry.term,
             self.terms.last
         );
-        assert!(entry.payload.len() <= self.bounds.entry_bytes_max, "an entry exceeds the size limit");
+        assert!(
+            entry.payload.len() <= self.bounds.entry_bytes_max,
+            "an entry exceeds the size limit"
+        );
         // The checksum was made with the entry, or checked when the entry came in from elsewhere: see `Op`.
         debug_assert!(entry.is_intact(), "entry {} fails its checksum", entry.index);
         self.terms.push(entry.index, entry.term);
@@ -436,25 +439,26 @@ impl View {
         self.pending.len()
     }
 
-    /// The size of the next frame in line; 0 when there is none, or the operation writes nothing.
+    /// The size of the next queued frame; 0 when there is none, or the operation writes nothing.
     fn next_frame_bytes(&self) -> usize {
         self.pending.front().map_or(0, Pending::frame_bytes)
     }
 
     /// Moves operations from the queue to the empty `taken`, up to the byte and count limits and the next
-    /// checkpoint, but at least one that fits `room`. If the first does not fit, returns its frame size as the
+    /// checkpoint, but at least one that fits `free_bytes`. If the first does not fit, returns its frame size as the
     /// error.
     pub(crate) fn take(
         &mut self,
-        room: usize,
-        (bytes_max, count_max): (usize, usize),
+        free_bytes: usize,
+        bytes_max: usize,
+        count_max: usize,
         taken: &mut VecDeque<Pending>,
     ) -> Result<(), usize> {
         let first = self.next_frame_bytes();
-        if first > room {
+        if first > free_bytes {
             return Err(first);
         }
-        let bytes_max = bytes_max.min(room);
+        let bytes_max = bytes_max.min(free_bytes);
         let count_max = count_max.min(self.count_to_checkpoint());
         if self.pending.len() <= count_max && self.pending_bytes <= bytes_max {
             self.pending_bytes = 0;

@@ -23,7 +23,7 @@ use bytes::Bytes;
 use crate::{
     Entry, EntryKind, Error, Log, Op, Reader,
     format::batch::{FRAME_HEADER_BYTES, frame_bytes},
-    log::upkeep::Job,
+    log::maintenance::Job,
     view::{Shared, View},
     writer::commit::{Commit, End, Purge},
 };
@@ -59,10 +59,10 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Start the thread.
+    /// Starts the thread.
     ///
     /// # Errors
-    /// When no thread can be started.
+    /// If no thread can be started.
     pub fn spawn(log: Log, on_durable: OnDurable) -> Result<Self, Error> {
         let cancel = Arc::clone(log.cancel());
         let queue_bytes_max = log.options().queue_bytes_max;
@@ -100,7 +100,7 @@ impl Writer {
     /// As [`Log::stage`].
     pub fn submit(&self, ticket: u64, op: Op) -> Result<(), Busy> {
         let mut view = self.commit.shared.lock();
-        if view.poisoned || !self.has_room(&view, op_bytes(&op)) {
+        if view.poisoned || !self.has_space(&view, op_bytes(&op)) {
             return Err(Busy(op));
         }
         let is_awake = view.signals.at_work || view.is_work();
@@ -132,7 +132,7 @@ impl Writer {
         if view.poisoned {
             return Err(view.failure().into());
         }
-        if !self.has_room(&view, size) {
+        if !self.has_space(&view, size) {
             return Err(NotAppended::Busy);
         }
         let ticket = view.last_ticket() + 1;
@@ -154,9 +154,9 @@ impl Writer {
         Purger { shared: Arc::clone(&self.commit.shared) }
     }
 
-    fn has_room(&self, view: &View, size: usize) -> bool {
-        let in_line = view.pending_bytes();
-        in_line == 0 || in_line.saturating_add(size) <= self.queue_bytes_max
+    fn has_space(&self, view: &View, size: usize) -> bool {
+        let queued = view.pending_bytes();
+        queued == 0 || queued.saturating_add(size) <= self.queue_bytes_max
     }
 
     /// Queued bytes.
@@ -230,7 +230,7 @@ impl Purger {
         first.recv().map_err(|_ended| self.shared.lock().failure())
     }
 
-    /// Wait until everything is durable that readers see now.
+    /// Waits until everything is durable that readers see now.
     ///
     /// # Errors
     /// As [`Purger::purge`].

@@ -84,7 +84,7 @@ struct RecordedFile {
 }
 
 impl RecordedFile {
-    fn told(&self, result: io::Result<()>) -> io::Result<()> {
+    fn reported(&self, result: io::Result<()>) -> io::Result<()> {
         result.inspect_err(|error| self.recorder.protocol().failed(error))
     }
 }
@@ -101,19 +101,19 @@ impl FileLayer for RecordedFile {
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.recorder.protocol().write(&self.name, offset, bytes);
-        self.told(self.inner.write_at(bytes, offset))
+        self.reported(self.inner.write_at(bytes, offset))
     }
 
     fn sync_data(&self) -> io::Result<()> {
         self.recorder.protocol().sync(&self.name, false);
-        self.told(self.inner.sync_data())?;
+        self.reported(self.inner.sync_data())?;
         self.recorder.protocol().synced(&self.name);
         Ok(())
     }
 
     fn sync_all(&self) -> io::Result<()> {
         self.recorder.protocol().sync(&self.name, true);
-        self.told(self.inner.sync_all())?;
+        self.reported(self.inner.sync_all())?;
         self.recorder.protocol().synced(&self.name);
         Ok(())
     }

@@ -19,7 +19,7 @@ use crc32fast::Hasher;
 use super::{
     Archive, header,
     input::{Input, Source},
-    listing::{CheckpointId, Kept, checkpoint_name},
+    manifest::{CheckpointId, CheckpointMeta, checkpoint_name},
     output::{Output, PAGE_BYTES},
 };
 use crate::{
@@ -41,7 +41,7 @@ const CHUNK: u64 = CHUNK_BYTES as u64;
 /// A listed checkpoint.
 #[derive(Debug)]
 pub(super) struct Checkpoint {
-    pub(super) kept: Kept,
+    pub(super) meta: CheckpointMeta,
     input: Input,
 }
 
@@ -55,7 +55,7 @@ pub struct CheckpointWriter {
 impl CheckpointWriter {
     pub(super) fn begin(archive: &Archive, index: u64, term: u64) -> Result<Self, Error> {
         let id = CheckpointId { index, term, bytes: 0, checksum: 0 };
-        let chunks = ChunkWriter::create(archive.io(), archive.book().next_number(), id)?;
+        let chunks = ChunkWriter::create(archive.io(), archive.file_set().next_number(), id)?;
         Ok(Self { archive: archive.clone(), chunks })
     }
 
@@ -74,12 +74,12 @@ impl CheckpointWriter {
     /// If a write fails.
     pub fn finish(mut self) -> Result<CheckpointId, Error> {
         let id = self.chunks.finish()?;
-        let kept = Kept { number: self.chunks.number, id };
-        self.archive.book().change(Some(&mut self.chunks.output), |listing| {
+        let meta = CheckpointMeta { number: self.chunks.number, id };
+        self.archive.file_set().change(Some(&mut self.chunks.output), |listing| {
             let checkpoints = &mut listing.checkpoints;
             checkpoints.retain(|other| other.id.index != id.index);
-            checkpoints.push(kept);
-            checkpoints.sort_unstable_by_key(|kept| Reverse(kept.id.index));
+            checkpoints.push(meta);
+            checkpoints.sort_unstable_by_key(|meta| Reverse(meta.id.index));
             checkpoints.truncate(CHECKPOINTS_MAX);
             if listing.staged.iter().any(|staged| staged.id.index <= id.index) {
                 listing.staged.clear();
@@ -106,18 +106,18 @@ fn chunk_crc(id: &CheckpointId, number: u64, crc: u32) -> u32 {
 }
 
 impl Checkpoint {
-    pub(super) fn open(io: &dyn Io, kept: Kept) -> Result<Self, Error> {
-        let input = Input::open(io, checkpoint_name(kept.number), header::CHECKPOINT)?;
-        Ok(Self { kept, input })
+    pub(super) fn open(io: &dyn Io, meta: CheckpointMeta) -> Result<Self, Error> {
+        let input = Input::open(io, checkpoint_name(meta.number), header::CHECKPOINT)?;
+        Ok(Self { meta, input })
     }
 
     pub(super) const fn chunks(&self) -> u64 {
-        self.kept.id.bytes.div_ceil(CHUNK)
+        self.meta.id.bytes.div_ceil(CHUNK)
     }
 
     /// The checkpoint's bytes from `offset` on, at most `bytes_max`, and no further than to the end of a chunk.
     pub(super) fn read(&self, offset: u64, bytes_max: usize) -> Result<Bytes, Error> {
-        if offset >= self.kept.id.bytes {
+        if offset >= self.meta.id.bytes {
             return Ok(Bytes::new());
         }
         let chunk = self.chunk(offset / CHUNK, Source::Cache)?;
@@ -132,21 +132,21 @@ impl Checkpoint {
         let len = CRC_BYTES.saturating_add(self.chunk_len(number));
         let stored = self.input.read(offset, offset.saturating_add(len_u64(len)), source)?;
         let (crc, bytes) = (stored.slice(..CRC_BYTES), stored.slice(CRC_BYTES..));
-        let wanted = chunk_crc(&self.kept.id, number, crc32fast::hash(&bytes));
+        let wanted = chunk_crc(&self.meta.id, number, crc32fast::hash(&bytes));
         let holds = crc == wanted.to_le_bytes()[..];
-        if holds { Ok(bytes) } else { Err(self.input.rotten(offset, Damage::Chunk)) }
+        if holds { Ok(bytes) } else { Err(self.input.corrupt(offset, Damage::Chunk)) }
     }
 
     /// Overwrites the chunk at `offset` with another node's copy. Returns false if `bytes` is not a whole chunk.
     pub(super) fn put_back(&self, io: &dyn Io, offset: u64, bytes: &[u8]) -> Result<bool, Error> {
         let number = offset / CHUNK;
         let is_whole = offset.is_multiple_of(CHUNK)
-            && offset < self.kept.id.bytes
+            && offset < self.meta.id.bytes
             && bytes.len() == self.chunk_len(number);
         if !is_whole {
             return Ok(false);
         }
-        let crc = chunk_crc(&self.kept.id, number, crc32fast::hash(bytes));
+        let crc = chunk_crc(&self.meta.id, number, crc32fast::hash(bytes));
         // Write whole pages, so that the kernel need not read the old contents.
         let mut stored = [&crc.to_le_bytes(), bytes].concat();
         stored.resize(stored.len().next_multiple_of(PAGE_BYTES), 0);
@@ -156,7 +156,7 @@ impl Checkpoint {
 
     fn chunk_len(&self, number: u64) -> usize {
         let before = number.saturating_mul(CHUNK);
-        to_usize(self.kept.id.bytes.saturating_sub(before).min(CHUNK))
+        to_usize(self.meta.id.bytes.saturating_sub(before).min(CHUNK))
     }
 }
 
@@ -179,19 +179,19 @@ impl ChunkWriter {
     pub(super) fn create(io: &Arc<dyn Io>, number: u64, id: CheckpointId) -> Result<Self, Error> {
         let mut output = Output::create(io, checkpoint_name(number))?;
         output.push(&header::encode(header::CHECKPOINT, [id.index, id.term]))?;
-        Ok(Self::new(output, Kept { number, id }))
+        Ok(Self::new(output, CheckpointMeta { number, id }))
     }
 
     /// Rewrites a listed checkpoint from the start.
-    pub(super) fn restart(io: &Arc<dyn Io>, kept: Kept) -> Result<Self, Error> {
-        let mut output = Output::resume(io, checkpoint_name(kept.number), 0)?;
-        output.push(&header::encode(header::CHECKPOINT, [kept.id.index, kept.id.term]))?;
-        Ok(Self::new(output, kept))
+    pub(super) fn restart(io: &Arc<dyn Io>, meta: CheckpointMeta) -> Result<Self, Error> {
+        let mut output = Output::resume(io, checkpoint_name(meta.number), 0)?;
+        output.push(&header::encode(header::CHECKPOINT, [meta.id.index, meta.id.term]))?;
+        Ok(Self::new(output, meta))
     }
 
     /// Resumes a listed checkpoint at its first missing or corrupt chunk.
-    pub(super) fn resume(io: &Arc<dyn Io>, kept: Kept) -> Result<Self, Error> {
-        let there = Checkpoint::open(&**io, kept)?;
+    pub(super) fn resume(io: &Arc<dyn Io>, meta: CheckpointMeta) -> Result<Self, Error> {
+        let there = Checkpoint::open(&**io, meta)?;
         let (mut chunks, mut bytes, mut total) = (0_u64, 0_u64, Hasher::new());
         while chunks < there.chunks() {
             let chunk = match there.chunk(chunks, Source::Disk) {
@@ -203,13 +203,13 @@ impl ChunkWriter {
             chunks = chunks.saturating_add(1);
         }
         if chunks == 0 {
-            return Self::restart(io, kept);
+            return Self::restart(io, meta);
         }
-        let output = Output::resume(io, checkpoint_name(kept.number), offset_of(chunks))?;
-        Ok(Self { chunks, bytes, total, ..Self::new(output, kept) })
+        let output = Output::resume(io, checkpoint_name(meta.number), offset_of(chunks))?;
+        Ok(Self { chunks, bytes, total, ..Self::new(output, meta) })
     }
 
-    fn new(output: Output, Kept { number, id }: Kept) -> Self {
+    fn new(output: Output, CheckpointMeta { number, id }: CheckpointMeta) -> Self {
         let (total, chunk) = (Hasher::new(), Vec::new());
         Self { output, number, id, chunks: 0, bytes: 0, total, chunk }
     }
@@ -221,8 +221,8 @@ impl ChunkWriter {
 
     pub(super) fn write(&mut self, mut bytes: &[u8]) -> Result<(), Error> {
         while !bytes.is_empty() {
-            let room = CHUNK_BYTES.saturating_sub(self.chunk.len());
-            let (now, later) = bytes.split_at(room.min(bytes.len()));
+            let free_bytes = CHUNK_BYTES.saturating_sub(self.chunk.len());
+            let (now, later) = bytes.split_at(free_bytes.min(bytes.len()));
             self.chunk.extend_from_slice(now);
             bytes = later;
             if self.chunk.len() == CHUNK_BYTES {
@@ -245,7 +245,7 @@ impl ChunkWriter {
         Ok(())
     }
 
-    /// Make the whole chunks durable.
+    /// Makes the whole chunks durable.
     pub(super) fn settle(&mut self) -> Result<(), Error> {
         self.output.settle()
     }

@@ -17,8 +17,8 @@ use std::sync::Arc;
 
 use super::{
     Archive,
-    book::Files,
-    history::{HistoryFile, HistoryWriter, Stretch},
+    file_set::Files,
+    history::{EntrySpan, HistoryFile, HistoryWriter},
     index_set::IndexSet,
     read_log,
 };
@@ -29,7 +29,7 @@ const DEAD_SHARE: u64 = 10;
 
 /// Selects the entries that a compaction retains.
 #[derive(Clone, Debug)]
-pub struct Sieve {
+pub struct RetainFilter {
     /// The entries that are live at the checkpoint `live_at`. All others up to `upto` are dropped.
     pub live: Arc<IndexSet>,
     /// The index of that checkpoint. A filter older than [`Archive::live_at`] has no effect.
@@ -45,7 +45,7 @@ pub struct Sieve {
 pub struct Compaction {
     archive: Archive,
     reader: Reader,
-    sieve: Sieve,
+    filter: RetainFilter,
     /// Everything up to this entry was dealt with.
     done: u64,
     rewrite: Option<Rewrite>,
@@ -69,9 +69,9 @@ struct Rewrite {
 }
 
 impl Compaction {
-    pub(super) fn new(archive: &Archive, reader: &Reader, sieve: Sieve) -> Self {
+    pub(super) fn new(archive: &Archive, reader: &Reader, filter: RetainFilter) -> Self {
         let (archive, reader, lost) = (archive.clone(), reader.clone(), IndexSet::default());
-        Self { archive, reader, sieve, done: 0, rewrite: None, lost }
+        Self { archive, reader, filter, done: 0, rewrite: None, lost }
     }
 
     /// Reads about `bytes_max` more bytes and writes the live entries. Returns false when done.
@@ -90,7 +90,7 @@ impl Compaction {
                 self.end(rewrite)?;
                 return Ok(true);
             }
-            let Stretch { entries, last, .. } = self.read(&rewrite, budget)?;
+            let EntrySpan { entries, last, .. } = self.read(&rewrite, budget)?;
             let size: usize = entries.iter().map(entry_bytes).sum();
             budget = budget.saturating_sub(size.max(1));
             self.take(&mut rewrite, entries, last)?;
@@ -110,36 +110,36 @@ impl Compaction {
     fn next_rewrite(&mut self) -> Result<Option<Rewrite>, Error> {
         let files = self.archive.files();
         let bytes_max = self.archive.file_bytes();
-        if self.sieve.live_at < files.live_at {
+        if self.filter.live_at < files.live_at {
             // With an older live set, entries dropped since then would look lost.
             return Ok(None);
         }
         loop {
             let (mut taken, mut bytes, mut is_due) = (Vec::new(), 0_u64, false);
             let mut left =
-                files.history.iter().filter(|file| file.sifted.last > self.done).peekable();
-            if let Some(file) = left.next_if(|file| self.has_lost(self.done, file.sifted.last)) {
-                self.done = file.sifted.last;
+                files.history.iter().filter(|file| file.meta.last > self.done).peekable();
+            if let Some(file) = left.next_if(|file| self.has_lost(self.done, file.meta.last)) {
+                self.done = file.meta.last;
                 continue;
             }
             let mut after = self.done;
             while let Some(file) = left.peek() {
-                let (live_bytes, is_dirty) = self.look_at(file);
+                let (live_bytes, is_dirty) = self.assess(file);
                 let is_full = !taken.is_empty() && bytes.saturating_add(live_bytes) > bytes_max;
-                if is_full || self.has_lost(after, file.sifted.last) {
+                if is_full || self.has_lost(after, file.meta.last) {
                     break;
                 }
-                after = file.sifted.last;
+                after = file.meta.last;
                 bytes = bytes.saturating_add(live_bytes);
                 is_due |= is_dirty;
                 taken.extend(left.next().cloned());
             }
             let is_last = left.peek().is_none();
-            let mut upto = taken.last().map_or(self.done, |file| file.sifted.last);
+            let mut upto = taken.last().map_or(self.done, |file| file.meta.last);
             // A long file is not joined with what comes from the log.
             let takes_log = self.takes_log(&files) && is_last && bytes <= bytes_max / 2;
             if takes_log {
-                upto = self.sieve.upto;
+                upto = self.filter.upto;
             } else if taken.is_empty() {
                 return Ok(None);
             }
@@ -166,45 +166,45 @@ impl Compaction {
     }
 
     fn takes_log(&self, files: &Files) -> bool {
-        let upto = self.sieve.upto;
+        let upto = self.filter.upto;
         // Entries after the last file are read from the log, even if the history covers them.
-        let before = files.history.last().map_or(0, |file| file.sifted.last);
+        let before = files.history.last().map_or(0, |file| file.meta.last);
         files.upto < upto && self.done < upto && !self.has_lost(before, upto)
     }
 
     /// Estimates the file's live bytes and whether it should be rewritten.
-    fn look_at(&self, file: &HistoryFile) -> (u64, bool) {
-        let (live_bytes, has_dead) = file.live_bytes(&self.sieve.live);
-        let dead_bytes = file.sifted.bytes.saturating_sub(live_bytes);
-        let pays = dead_bytes.saturating_mul(DEAD_SHARE) > file.sifted.bytes;
-        let put_back = self.archive.shared.put_back.next(self.done.saturating_add(1));
-        let is_mended = put_back.is_some_and(|index| index <= file.sifted.last);
-        let is_dirty = has_dead && (pays || self.sieve.erases);
-        (live_bytes, is_dirty || is_mended || file.is_worn())
+    fn assess(&self, file: &HistoryFile) -> (u64, bool) {
+        let (live_bytes, has_dead) = file.live_bytes(&self.filter.live);
+        let dead_bytes = file.meta.bytes.saturating_sub(live_bytes);
+        let pays = dead_bytes.saturating_mul(DEAD_SHARE) > file.meta.bytes;
+        let repaired = self.archive.shared.repaired.next(self.done.saturating_add(1));
+        let has_repairs = repaired.is_some_and(|index| index <= file.meta.last);
+        let is_dirty = has_dead && (pays || self.filter.erases);
+        (live_bytes, is_dirty || has_repairs || file.needs_rewrite())
     }
 
     /// Reads the next range, from a source file or the log.
-    fn read(&self, rewrite: &Rewrite, bytes_max: usize) -> Result<Stretch, Error> {
+    fn read(&self, rewrite: &Rewrite, bytes_max: usize) -> Result<EntrySpan, Error> {
         let next = rewrite.after.saturating_add(1);
-        if let Some(file) = rewrite.files.iter().find(|file| file.sifted.last >= next) {
+        if let Some(file) = rewrite.files.iter().find(|file| file.meta.last >= next) {
             return file.around(next);
         }
-        let nothing = |last| Stretch { entries: Vec::new(), first: next, last, damage: None };
-        let live = self.sieve.live.next(next).filter(|index| *index <= rewrite.upto);
+        let nothing = |last| EntrySpan { entries: Vec::new(), first: next, last, damage: None };
+        let live = self.filter.live.next(next).filter(|index| *index <= rewrite.upto);
         let Some(next) = live else { return Ok(nothing(rewrite.upto)) };
         let entries = read_log(&self.reader, next, rewrite.upto, bytes_max)?;
         let last = entries.last().map_or(next, |entry| entry.index);
-        Ok(Stretch { entries, ..nothing(last) })
+        Ok(EntrySpan { entries, ..nothing(last) })
     }
 
     /// Writes the live entries up to `last`; those missing from `found` are recorded as lost.
     fn take(&mut self, rewrite: &mut Rewrite, found: Vec<Entry>, last: u64) -> Result<(), Error> {
         let last = last.min(rewrite.upto);
         let mut found = found.into_iter().peekable();
-        for index in self.sieve.live.range(rewrite.after.saturating_add(1), last) {
+        for index in self.filter.live.range(rewrite.after.saturating_add(1), last) {
             while found.next_if(|entry| entry.index < index).is_some() {}
             let entry = found.next_if(|entry| entry.index == index);
-            if let Some(entry) = entry.or_else(|| self.archive.shared.put_back.get(index)) {
+            if let Some(entry) = entry.or_else(|| self.archive.shared.repaired.get(index)) {
                 rewrite.writer.push(&entry)?;
             } else {
                 self.lost.insert(index);
@@ -224,27 +224,27 @@ impl Compaction {
         }
         let before = self.done;
         self.done = after;
-        let sifted = if writer.is_empty() { None } else { Some(writer.finish(after)?) };
-        let made = sifted.and(Some(&mut writer.output));
-        let is_new = self.archive.book().change(made, |listing| {
+        let meta = if writer.is_empty() { None } else { Some(writer.finish(after)?) };
+        let made = meta.and(Some(&mut writer.output));
+        let is_new = self.archive.file_set().change(made, |listing| {
             let start = listing.history.partition_point(|file| file.last <= before);
             let end = start.saturating_add(files.len());
             let there = listing.history.get(start..end).unwrap_or_default();
             // A state transfer may have changed the files meanwhile; then the new one fits no longer.
-            let is_there = there.iter().eq(files.iter().map(|file| &file.sifted));
+            let is_there = there.iter().eq(files.iter().map(|file| &file.meta));
             if is_there {
-                listing.history.splice(start..end, sifted);
+                listing.history.splice(start..end, meta);
             }
             if listing.upto < after {
                 // The staged history was to follow the old files.
                 listing.staged_history.clear();
                 listing.upto = after;
             }
-            listing.live_at = listing.live_at.max(self.sieve.live_at);
+            listing.live_at = listing.live_at.max(self.filter.live_at);
             is_there && listing.history.is_sorted_by_key(|file| file.last)
         })?;
         if is_new {
-            self.archive.shared.put_back.forget(before.saturating_add(1), after);
+            self.archive.shared.repaired.forget(before.saturating_add(1), after);
         }
         Ok(())
     }
@@ -252,7 +252,7 @@ impl Compaction {
 
 impl Rewrite {
     fn is_over(&self) -> bool {
-        let is_in_log = self.files.last().is_none_or(|file| file.sifted.last <= self.after);
+        let is_in_log = self.files.last().is_none_or(|file| file.meta.last <= self.after);
         self.after >= self.upto || is_in_log && self.writer.len() >= self.bytes_max
     }
 }

@@ -48,7 +48,7 @@ pub(super) fn check(page: &[u8], magic: [u8; 8], path: &Path) -> Result<(), Erro
     }
 }
 
-/// The page's version, if its checksum holds.
+/// The page's version, if its checksum is valid.
 fn decode(page: &[u8], magic: [u8; 8]) -> Option<u16> {
     let mut cursor = Cursor::new(page);
     let is_known = cursor.array()? == magic;

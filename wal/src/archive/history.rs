@@ -25,7 +25,7 @@ use super::{
     Archive, header,
     index_set::IndexSet,
     input::{Input, Source},
-    listing::{Sifted, history_name},
+    manifest::{HistoryMeta, history_name},
     output::{Output, PAGE_BYTES},
 };
 use crate::{
@@ -47,17 +47,17 @@ const LISTED_BYTES: usize = 16;
 /// A listed history file.
 #[derive(Debug)]
 pub(super) struct HistoryFile {
-    pub(super) sifted: Sifted,
+    pub(super) meta: HistoryMeta,
     input: Input,
     seed: Seed,
     blocks: Vec<Block>,
     /// Something in this file is damaged, so the next compaction should write it again.
-    is_worn: AtomicBool,
+    needs_rewrite: AtomicBool,
 }
 
 /// A file's entries in a range of indexes.
 #[derive(Debug)]
-pub(super) struct Stretch {
+pub(super) struct EntrySpan {
     pub(super) entries: Vec<Entry>,
     /// The first and the last of the indexes.
     pub(super) first: u64,
@@ -71,14 +71,14 @@ pub(super) struct Stretch {
 struct Block {
     first: u64,
     /// File offset divided by 8.
-    place: u32,
+    scaled_offset: u32,
     /// Number of entries; 0 if the first frame is unreadable.
     entries: u32,
 }
 
 impl Block {
     fn offset(self) -> u64 {
-        u64::from(self.place).saturating_mul(ALIGN)
+        u64::from(self.scaled_offset).saturating_mul(ALIGN)
     }
 }
 
@@ -93,20 +93,20 @@ fn seed_of(identity: &Identity, number: u64) -> Seed {
 }
 
 impl HistoryFile {
-    pub(super) fn open(io: &dyn Io, identity: &Identity, sifted: Sifted) -> Result<Self, Error> {
-        let input = Input::open(io, history_name(sifted.number), header::HISTORY)?;
-        let (seed, is_worn) = (seed_of(identity, sifted.number), AtomicBool::new(false));
-        let mut opened = Self { sifted, input, seed, blocks: Vec::new(), is_worn };
-        opened.blocks = match opened.listed_blocks(Source::Cache)? {
+    pub(super) fn open(io: &dyn Io, identity: &Identity, meta: HistoryMeta) -> Result<Self, Error> {
+        let input = Input::open(io, history_name(meta.number), header::HISTORY)?;
+        let (seed, needs_rewrite) = (seed_of(identity, meta.number), AtomicBool::new(false));
+        let mut opened = Self { meta, input, seed, blocks: Vec::new(), needs_rewrite };
+        opened.blocks = match opened.read_index(Source::Cache)? {
             Some(blocks) => blocks,
-            None => opened.found_blocks()?,
+            None => opened.rebuild_index()?,
         };
         Ok(opened)
     }
 
-    /// The index as it was written at the end of the file; none when it is damaged.
-    fn listed_blocks(&self, source: Source) -> Result<Option<Vec<Block>>, Error> {
-        let Sifted { frames_end, bytes, .. } = self.sifted;
+    /// The index as it was written at the end of the file; `None` if it is damaged.
+    fn read_index(&self, source: Source) -> Result<Option<Vec<Block>>, Error> {
+        let HistoryMeta { frames_end, bytes, .. } = self.meta;
         if self.input.len()? < bytes {
             return Ok(None);
         }
@@ -120,22 +120,27 @@ impl HistoryFile {
         }
         let block = |bytes: &[u8]| {
             let mut cursor = Cursor::new(bytes);
-            Some(Block { first: cursor.u64()?, place: cursor.u32()?, entries: cursor.u32()? })
+            Some(Block {
+                first: cursor.u64()?,
+                scaled_offset: cursor.u32()?,
+                entries: cursor.u32()?,
+            })
         };
         let blocks: Option<Vec<Block>> = blocks.chunks(LISTED_BYTES).map(block).collect();
         let is_within = |block: &Block| {
             (len_u64(PAGE_BYTES)..frames_end).contains(&block.offset()) && block.entries > 0
         };
         Ok(blocks.filter(|blocks| {
-            let ascends = |a: &Block, b: &Block| a.first < b.first && a.place < b.place;
+            let ascends =
+                |a: &Block, b: &Block| a.first < b.first && a.scaled_offset < b.scaled_offset;
             blocks.iter().all(is_within) && blocks.is_sorted_by(ascends)
         }))
     }
 
     /// Rebuilds the index from the frames.
-    fn found_blocks(&self) -> Result<Vec<Block>, Error> {
-        self.wear();
-        let (start, end) = (len_u64(PAGE_BYTES), self.sifted.frames_end.min(self.input.len()?));
+    fn rebuild_index(&self) -> Result<Vec<Block>, Error> {
+        self.mark_for_rewrite();
+        let (start, end) = (len_u64(PAGE_BYTES), self.meta.frames_end.min(self.input.len()?));
         let mut bytes = vec![0; to_usize(end.saturating_sub(start))];
         for (page, offset) in bytes.chunks_mut(PAGE_BYTES).zip((start..end).step_by(PAGE_BYTES)) {
             match self.input.read(offset, offset.saturating_add(len_u64(page.len())), Source::Cache)
@@ -154,7 +159,7 @@ impl HistoryFile {
                 Err(offset) => lose(&mut blocks, next, offset),
             }
         }
-        if end < self.sifted.frames_end {
+        if end < self.meta.frames_end {
             lose(&mut blocks, next, end.max(start));
         }
         Ok(blocks)
@@ -164,47 +169,47 @@ impl HistoryFile {
     ///
     /// # Errors
     /// On an I/O error. Media errors are reported in the result instead.
-    pub(super) fn around(&self, index: u64) -> Result<Stretch, Error> {
+    pub(super) fn around(&self, index: u64) -> Result<EntrySpan, Error> {
         let number = self.blocks.partition_point(|block| block.first <= index).saturating_sub(1);
-        self.stretch(number, number.saturating_add(1), Source::Cache)
+        self.span(number, number.saturating_add(1), Source::Cache)
     }
 
     /// Reads the blocks `from..to`.
-    pub(super) fn stretch(&self, from: usize, to: usize, source: Source) -> Result<Stretch, Error> {
-        let (first, mut last) = (self.blocks.get(from).map_or(0, |b| b.first), self.sifted.last);
-        let (offset, mut end) = (self.offset_of(from), self.sifted.frames_end);
+    pub(super) fn span(&self, from: usize, to: usize, source: Source) -> Result<EntrySpan, Error> {
+        let (first, mut last) = (self.blocks.get(from).map_or(0, |b| b.first), self.meta.last);
+        let (offset, mut end) = (self.offset_of(from), self.meta.frames_end);
         if let Some(next) = self.blocks.get(to) {
             (last, end) = (next.first.saturating_sub(1), next.offset());
         }
-        let mut stretch = Stretch { entries: Vec::new(), first, last, damage: None };
+        let mut span = EntrySpan { entries: Vec::new(), first, last, damage: None };
         let blocks = self.blocks.get(from..to).unwrap_or_default();
         if blocks.iter().any(|block| block.entries == 0) {
-            stretch.damage = Some(self.input.rotten(offset, Damage::Entry));
-            return Ok(stretch);
+            span.damage = Some(self.input.corrupt(offset, Damage::Entry));
+            return Ok(span);
         }
         match self.input.read(offset, end, source) {
             Ok(bytes) => {
                 for found in Frames::new(bytes, offset, self.seed) {
                     match found {
-                        Ok((_, entry)) => stretch.entries.push(entry),
+                        Ok((_, entry)) => span.entries.push(entry),
                         Err(offset) => {
-                            stretch.damage = Some(self.input.rotten(offset, Damage::Entry));
+                            span.damage = Some(self.input.corrupt(offset, Damage::Entry));
                         }
                     }
                 }
             }
-            Err(error @ Error::Rotten { .. }) => stretch.damage = Some(error),
+            Err(error @ Error::Rotten { .. }) => span.damage = Some(error),
             Err(error) => return Err(error),
         }
-        if stretch.damage.is_some() {
-            self.wear();
+        if span.damage.is_some() {
+            self.mark_for_rewrite();
         }
-        Ok(stretch)
+        Ok(span)
     }
 
     /// Offset of a block, or the end of the frames if there is no such block.
     fn offset_of(&self, number: usize) -> u64 {
-        self.blocks.get(number).map_or(self.sifted.frames_end, |block| block.offset())
+        self.blocks.get(number).map_or(self.meta.frames_end, |block| block.offset())
     }
 
     /// The first block that begins `bytes` or more after this one.
@@ -219,8 +224,8 @@ impl HistoryFile {
 
     /// Verifies the on-disk index, and marks the file for rewriting if it is corrupt.
     pub(super) fn check_index(&self) -> Result<(), Error> {
-        if self.listed_blocks(Source::Disk)?.is_none() {
-            self.wear();
+        if self.read_index(Source::Disk)?.is_none() {
+            self.mark_for_rewrite();
         }
         Ok(())
     }
@@ -230,7 +235,7 @@ impl HistoryFile {
         let (mut bytes, mut has_dead) = (0_u64, false);
         for (number, block) in (1..).zip(&self.blocks) {
             let next = self.blocks.get(number);
-            let last = next.map_or(self.sifted.last, |next| next.first.saturating_sub(1));
+            let last = next.map_or(self.meta.last, |next| next.first.saturating_sub(1));
             let end = self.offset_of(number);
             let entries = u64::from(block.entries);
             let living = live.count(block.first, last).min(entries);
@@ -241,12 +246,12 @@ impl HistoryFile {
         (bytes, has_dead)
     }
 
-    pub(super) fn is_worn(&self) -> bool {
-        self.is_worn.load(Ordering::Relaxed)
+    pub(super) fn needs_rewrite(&self) -> bool {
+        self.needs_rewrite.load(Ordering::Relaxed)
     }
 
-    fn wear(&self) {
-        self.is_worn.store(true, Ordering::Relaxed);
+    fn mark_for_rewrite(&self) {
+        self.needs_rewrite.store(true, Ordering::Relaxed);
     }
 }
 
@@ -299,10 +304,10 @@ pub(super) struct HistoryWriter {
 
 impl HistoryWriter {
     pub(super) fn create(archive: &Archive) -> Result<Self, Error> {
-        let number = archive.book().next_number();
+        let number = archive.file_set().next_number();
         let mut output = Output::create(archive.io(), history_name(number))?;
         output.push(&header::encode(header::HISTORY, [number, 0]))?;
-        let seed = seed_of(archive.book().identity(), number);
+        let seed = seed_of(archive.file_set().identity(), number);
         Ok(Self { output, number, seed, blocks: Vec::new(), entries: 0, last: 0 })
     }
 
@@ -326,13 +331,13 @@ impl HistoryWriter {
     }
 
     /// Makes the file durable. It covers all indexes up to `last`.
-    pub(super) fn finish(&mut self, last: u64) -> Result<Sifted, Error> {
+    pub(super) fn finish(&mut self, last: u64) -> Result<HistoryMeta, Error> {
         assert!(self.last <= last, "entry {} lies beyond {last}", self.last);
         let (number, frames_end) = (self.number, self.output.len());
         let mut index = Vec::with_capacity(self.blocks.len().saturating_mul(LISTED_BYTES));
         for block in &self.blocks {
             index.extend_from_slice(&block.first.to_le_bytes());
-            index.extend_from_slice(&block.place.to_le_bytes());
+            index.extend_from_slice(&block.scaled_offset.to_le_bytes());
             index.extend_from_slice(&block.entries.to_le_bytes());
         }
         let crc = self.seed.crc(frames_end, &[&index]);
@@ -340,7 +345,7 @@ impl HistoryWriter {
         self.output.push(&crc.to_le_bytes())?;
         let bytes = self.output.len();
         self.output.settle()?;
-        Ok(Sifted { number, last, entries: self.entries, frames_end, bytes })
+        Ok(HistoryMeta { number, last, entries: self.entries, frames_end, bytes })
     }
 }
 
@@ -351,17 +356,21 @@ fn add(blocks: &mut Vec<Block>, entry: &Entry, offset: u64) {
         |block: &&mut Block| block.entries > 0 && end.saturating_sub(block.offset()) <= BLOCK_BYTES;
     match blocks.last_mut().filter(fits) {
         Some(block) => block.entries = block.entries.saturating_add(1),
-        None => blocks.push(Block { first: entry.index, place: place_of(offset), entries: 1 }),
+        None => blocks.push(Block {
+            first: entry.index,
+            scaled_offset: scaled_offset(offset),
+            entries: 1,
+        }),
     }
 }
 
 /// Records an unreadable run at `offset`, merging consecutive runs.
 fn lose(blocks: &mut Vec<Block>, first: u64, offset: u64) {
     if blocks.last().is_none_or(|last| last.entries > 0) {
-        blocks.push(Block { first, place: place_of(offset), entries: 0 });
+        blocks.push(Block { first, scaled_offset: scaled_offset(offset), entries: 0 });
     }
 }
 
-fn place_of(offset: u64) -> u32 {
+fn scaled_offset(offset: u64) -> u32 {
     u32::try_from(offset / ALIGN).expect("a history file ends below 32 GiB")
 }

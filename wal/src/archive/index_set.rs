@@ -26,7 +26,7 @@ pub struct IndexSet {
 impl IndexSet {
     /// Inserts an index.
     pub fn insert(&mut self, index: u64) {
-        let (block, word, bit) = place(index);
+        let (block, word, bit) = locate(index);
         let words = self.blocks.entry(block).or_insert_with(|| vec![0; WORDS].into());
         if let Some(word) = words.get_mut(word) {
             *word |= bit;
@@ -36,7 +36,7 @@ impl IndexSet {
     /// Whether the set contains `index`.
     #[must_use]
     pub fn contains(&self, index: u64) -> bool {
-        let (block, word, bit) = place(index);
+        let (block, word, bit) = locate(index);
         let word = self.blocks.get(&block).and_then(|words| words.get(word));
         word.is_some_and(|word| word & bit != 0)
     }
@@ -44,7 +44,7 @@ impl IndexSet {
     /// The first index of the set from `from` on.
     #[must_use]
     pub fn next(&self, from: u64) -> Option<u64> {
-        let (first, word, bit) = place(from);
+        let (first, word, bit) = locate(from);
         // Bits before `from` in its own word do not count.
         let mut skipped = word;
         let mut mask = !bit.wrapping_sub(1);
@@ -76,7 +76,7 @@ impl IndexSet {
             return 0;
         }
         let ((first_block, first_word, first_bit), (last_block, last_word, last_bit)) =
-            (place(first), place(last));
+            (locate(first), locate(last));
         let mut count = 0_u64;
         for (&block, words) in self.blocks.range(first_block..=last_block) {
             let from = if block == first_block { first_word } else { 0 };
@@ -113,7 +113,7 @@ impl Extend<u64> for IndexSet {
         // Indexes come in no order, so a search for the block of each would be most of the work.
         let mut by_number: Vec<Option<Box<[u64]>>> = Vec::new();
         indexes.into_iter().for_each(|index| {
-            let (block, word, bit) = place(index);
+            let (block, word, bit) = locate(index);
             if block >= LISTED_BLOCKS_MAX {
                 return self.insert(index);
             }
@@ -132,11 +132,11 @@ impl Extend<u64> for IndexSet {
 }
 
 /// Splits an index into block, word and bit mask.
-fn place(index: u64) -> (u64, usize, u64) {
+fn locate(index: u64) -> (u64, usize, u64) {
     (index / BLOCK_BITS, to_usize(index % BLOCK_BITS / 64), 1 << (index % 64))
 }
 
-#[expect(clippy::arithmetic_side_effects, reason = "the inverse of `place`")]
+#[expect(clippy::arithmetic_side_effects, reason = "the inverse of `locate`")]
 const fn index_of(block: u64, word: usize, bit: u32) -> u64 {
     block * BLOCK_BITS + word as u64 * 64 + bit as u64
 }

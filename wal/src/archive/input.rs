@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::{header, output::PAGE_BYTES};
 use crate::{
     disk::io::{File, Io},
-    error::{Damage, Error, is_of_disk},
+    error::{Damage, Error, is_media_error},
     format::codec::{len_u64, to_usize},
 };
 
@@ -32,7 +32,7 @@ pub(super) enum Source {
 }
 
 impl Input {
-    /// Open the file. One of a later version is an error.
+    /// Opens the file. One of a newer version is an error.
     pub(super) fn open(io: &dyn Io, name: String, magic: [u8; 8]) -> Result<Self, Error> {
         let path = io.path(&name);
         let file = match io.open(&name) {
@@ -54,7 +54,7 @@ impl Input {
     /// [`Error::Rotten`] if the bytes are unreadable, or an I/O error.
     pub(super) fn read(&self, offset: u64, end: u64, source: Source) -> Result<Bytes, Error> {
         let Some(file) = self.file.get() else {
-            return Err(self.rotten(offset, Damage::FileMissing));
+            return Err(self.corrupt(offset, Damage::FileMissing));
         };
         let mut bytes = vec![0; to_usize(end.saturating_sub(offset))];
         let read = match source {
@@ -63,7 +63,7 @@ impl Input {
         };
         match read {
             Ok(()) => Ok(bytes.into()),
-            Err(error) if is_of_disk(&error) => Err(self.rotten(offset, Damage::Unreadable)),
+            Err(error) if is_media_error(&error) => Err(self.corrupt(offset, Damage::Unreadable)),
             Err(error) => Err(Error::io("read", &self.path)(error)),
         }
     }
@@ -87,7 +87,7 @@ impl Input {
         written.map_err(Error::io("write", &self.path))
     }
 
-    pub(super) fn rotten(&self, offset: u64, damage: Damage) -> Error {
+    pub(super) fn corrupt(&self, offset: u64, damage: Damage) -> Error {
         Error::Rotten { path: self.path.clone(), offset, damage }
     }
 }

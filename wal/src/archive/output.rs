@@ -45,7 +45,7 @@ impl Output {
     pub(super) fn create(io: &Arc<dyn Io>, name: String) -> Result<Self, Error> {
         let path = io.path(&name);
         let file = io.create(&name).map_err(Error::io("create", &path))?;
-        Ok(Self::new(io, (name, path), file, 0))
+        Ok(Self::new(io, name, path, file, 0))
     }
 
     /// Resumes a listed file, truncating it to `offset`. Creates it if a crash lost it.
@@ -57,14 +57,15 @@ impl Output {
         };
         let file = file.map_err(Error::io("open", &path))?;
         file.set_len(offset).map_err(Error::io("shorten", &path))?;
-        let mut output = Self::new(io, (name, path), file, offset);
+        let mut output = Self::new(io, name, path, file, offset);
         output.is_kept = true;
         Ok(output)
     }
 
     fn new(
         io: &Arc<dyn Io>,
-        (name, path): (String, PathBuf),
+        name: String,
+        path: PathBuf,
         file: Box<dyn File>,
         offset: u64,
     ) -> Self {
@@ -77,7 +78,7 @@ impl Output {
         self.offset.saturating_add(len_u64(self.buffer.len()))
     }
 
-    /// Add `bytes`.
+    /// Adds `bytes`.
     pub(super) fn push(&mut self, bytes: &[u8]) -> Result<(), Error> {
         self.with(|buffer| buffer.extend(bytes))
     }
@@ -104,7 +105,7 @@ impl Output {
         Ok(())
     }
 
-    /// Make everything added so far durable, and the file's name.
+    /// Makes everything added so far durable, and the file's name.
     pub(super) fn settle(&mut self) -> Result<(), Error> {
         self.write()?;
         self.sync()?;
@@ -120,7 +121,7 @@ impl Output {
 impl Drop for Output {
     fn drop(&mut self) {
         if !self.is_kept {
-            // A file that cannot be removed now is removed by the next opening.
+            // A file that cannot be removed now is removed by the next recovery.
             drop(self.io.remove(&self.name));
         }
     }

@@ -8,7 +8,7 @@
 
 use super::{
     Archive, CHUNK_BYTES, checkpoint::Checkpoint, history::HistoryFile, input::Source,
-    listing::CheckpointId,
+    manifest::CheckpointId,
 };
 use crate::{
     error::Error,
@@ -29,7 +29,7 @@ pub struct ArchiveScrub {
 
 /// Corruption found by a scrub.
 #[derive(Debug)]
-pub struct Rot {
+pub struct Corruption {
     /// The location and cause, as an [`Error::Rotten`].
     pub error: Error,
     /// The affected data.
@@ -65,10 +65,10 @@ impl ArchiveScrub {
     ///
     /// # Errors
     /// On an I/O error.
-    pub fn step(&mut self, found: &mut Vec<Rot>) -> Result<u64, Error> {
+    pub fn step(&mut self, found: &mut Vec<Corruption>) -> Result<u64, Error> {
         let files = self.archive.files();
-        let checkpoints = files.checkpoints.iter().map(|file| (file.kept.number, Ok(file)));
-        let history = files.history.iter().map(|file| (file.sifted.number, Err(file)));
+        let checkpoints = files.checkpoints.iter().map(|file| (file.meta.number, Ok(file)));
+        let history = files.history.iter().map(|file| (file.meta.number, Err(file)));
         let left = checkpoints.chain(history).filter(|(number, _)| *number >= self.number);
         let Some((number, file)) = left.min_by_key(|(number, _)| *number) else {
             (self.number, self.part) = (0, 0);
@@ -78,8 +78,8 @@ impl ArchiveScrub {
             (self.number, self.part) = (number, 0);
         }
         let (next, read_bytes) = match file {
-            Ok(checkpoint) => look_at_chunk(checkpoint, self.part, found)?,
-            Err(history) => look_at_blocks(history, self.part, found)?,
+            Ok(checkpoint) => scrub_chunk(checkpoint, self.part, found)?,
+            Err(history) => scrub_blocks(history, self.part, found)?,
         };
         match next {
             Some(part) => self.part = part,
@@ -90,17 +90,17 @@ impl ArchiveScrub {
 }
 
 /// Returns the next part of the file, if any, and the bytes read.
-fn look_at_chunk(
+fn scrub_chunk(
     checkpoint: &Checkpoint,
     number: u64,
-    found: &mut Vec<Rot>,
+    found: &mut Vec<Corruption>,
 ) -> Result<(Option<u64>, u64), Error> {
-    let (id, chunk_bytes) = (checkpoint.kept.id, len_u64(CHUNK_BYTES));
+    let (id, chunk_bytes) = (checkpoint.meta.id, len_u64(CHUNK_BYTES));
     if number < checkpoint.chunks() {
         match checkpoint.chunk(number, Source::Disk) {
             Err(error @ Error::Rotten { .. }) => {
                 let offset = number.saturating_mul(chunk_bytes);
-                found.push(Rot { error, part: RottenPart::Chunk { id, offset } });
+                found.push(Corruption { error, part: RottenPart::Chunk { id, offset } });
             }
             read => drop(read?),
         }
@@ -109,19 +109,19 @@ fn look_at_chunk(
     Ok((Some(next).filter(|next| *next < checkpoint.chunks()), chunk_bytes))
 }
 
-fn look_at_blocks(
+fn scrub_blocks(
     file: &HistoryFile,
     part: u64,
-    found: &mut Vec<Rot>,
+    found: &mut Vec<Corruption>,
 ) -> Result<(Option<u64>, u64), Error> {
     let from = to_usize(part);
     let to = file.block_after(from, READ_BYTES).min(file.blocks());
-    if file.stretch(from, to, Source::Disk)?.damage.is_some() {
+    if file.span(from, to, Source::Disk)?.damage.is_some() {
         for number in from..to {
-            let stretch = file.stretch(number, number.saturating_add(1), Source::Disk)?;
-            if let Some(error) = stretch.damage {
-                let part = RottenPart::Entries { first: stretch.first, last: stretch.last };
-                found.push(Rot { error, part });
+            let span = file.span(number, number.saturating_add(1), Source::Disk)?;
+            if let Some(error) = span.damage {
+                let part = RottenPart::Entries { first: span.first, last: span.last };
+                found.push(Corruption { error, part });
             }
         }
     }

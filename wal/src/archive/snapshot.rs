@@ -7,8 +7,8 @@
 
 use std::sync::Arc;
 
-use super::{Archive, book::Files};
-use crate::{Entry, Reader, error::Error, reader::held::Held};
+use super::{Archive, file_set::Files};
+use crate::{Entry, Reader, error::Error, reader::pinned::Pinned};
 
 /// A point-in-time sequence of entries, read once in ascending order.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub struct Snapshot {
     after: u64,
     /// Entries up to this index come from the history, later ones from the log.
     log_after: u64,
-    log: Held,
+    log: Pinned,
 }
 
 impl Archive {
@@ -41,7 +41,7 @@ impl Archive {
         last: u64,
     ) -> Result<Snapshot, Error> {
         // Pin the log first: entries purged later stay pinned, and those purged earlier are already in the history.
-        let log = reader.hold(after, last)?;
+        let log = reader.pin(after, last)?;
         Ok(Snapshot { files: self.files(), after, log_after: log.after(), log })
     }
 }
@@ -61,7 +61,7 @@ impl Snapshot {
     /// The next entries: about `bytes_max` bytes of them, and at least one if there is any.
     ///
     /// # Errors
-    /// When something among them is damaged, or cannot be read.
+    /// If something among them is damaged, or cannot be read.
     pub fn next(&mut self, bytes_max: usize) -> Result<Vec<Entry>, Error> {
         if self.after < self.log_after {
             let found = self.files.entries(self.after, self.log_after, bytes_max)?;

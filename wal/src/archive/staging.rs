@@ -18,7 +18,7 @@ use super::{
     checkpoint::{Checkpoint, ChunkWriter},
     history::{HistoryFile, HistoryWriter},
     index_set::IndexSet,
-    listing::{Kept, Listing, Sifted},
+    manifest::{ArchiveManifest, CheckpointMeta, HistoryMeta},
     read_log,
 };
 use crate::{CheckpointId, Entry, Reader, error::Error, format::codec::len_u64};
@@ -30,44 +30,45 @@ const FILES_STAGED_ALIKE: u64 = 64;
 #[derive(Debug)]
 pub struct Staging {
     archive: Archive,
-    kept: Kept,
-    arriving: Arriving,
+    meta: CheckpointMeta,
+    incoming: Incoming,
     /// Everything live up to this entry is there.
     after: u64,
     history: Option<HistoryWriter>,
     /// The entry that the listed part of the staged history follows.
     base: u64,
-    listed: Vec<Sifted>,
+    listed: Vec<HistoryMeta>,
 }
 
 /// The checkpoint.
 #[derive(Debug)]
-enum Arriving {
+enum Incoming {
     Part(ChunkWriter),
     Whole(Checkpoint),
 }
 
 impl Staging {
     pub(super) fn begin(archive: &Archive, id: CheckpointId) -> Result<Self, Error> {
-        let number = archive.book().next_number();
-        archive.book().change(None, |listing| {
-            let before = listing.staged.first().map_or(0, |kept| kept.id.index);
-            if listing.staged.iter().any(|kept| kept.id == id) {
+        let number = archive.file_set().next_number();
+        archive.file_set().change(None, |listing| {
+            let before = listing.staged.first().map_or(0, |meta| meta.id.index);
+            if listing.staged.iter().any(|meta| meta.id == id) {
                 return false;
             }
             if before > id.index {
                 // History staged for a later checkpoint may lack entries that are live at this one.
                 listing.staged_history.clear();
             }
-            listing.staged = vec![Kept { number, id }];
+            listing.staged = vec![CheckpointMeta { number, id }];
             true
         })?;
-        let Listing { staged, staged_history: listed, upto: base, .. } = archive.book().listing();
-        let kept = staged.first().copied().unwrap_or(Kept { number, id });
-        let arriving = Arriving::Part(ChunkWriter::resume(archive.io(), kept)?);
+        let ArchiveManifest { staged, staged_history: listed, upto: base, .. } =
+            archive.file_set().listing();
+        let meta = staged.first().copied().unwrap_or(CheckpointMeta { number, id });
+        let incoming = Incoming::Part(ChunkWriter::resume(archive.io(), meta)?);
         let after = listed.last().map_or(base, |file| file.last);
         let archive = archive.clone();
-        let mut staging = Self { archive, kept, arriving, after, history: None, base, listed };
+        let mut staging = Self { archive, meta, incoming, after, history: None, base, listed };
         staging.write_checkpoint(&[])?;
         Ok(staging)
     }
@@ -75,15 +76,15 @@ impl Staging {
     /// Whether this is still staged. Writing a checkpoint that is at least as new removes the staged files.
     #[must_use]
     pub fn is_wanted(&self) -> bool {
-        self.archive.book().is_staged(&self.kept)
+        self.archive.file_set().is_staged(&self.meta)
     }
 
     /// Bytes of the checkpoint received so far: the offset to request next.
     #[must_use]
     pub fn checkpoint_bytes(&self) -> u64 {
-        match &self.arriving {
-            Arriving::Part(writer) => writer.len(),
-            Arriving::Whole(_) => self.kept.id.bytes,
+        match &self.incoming {
+            Incoming::Part(writer) => writer.len(),
+            Incoming::Whole(_) => self.meta.id.bytes,
         }
     }
 
@@ -93,18 +94,18 @@ impl Staging {
     /// # Errors
     /// If a write fails.
     pub fn write_checkpoint(&mut self, bytes: &[u8]) -> Result<(), Error> {
-        let id = self.kept.id;
-        let Arriving::Part(writer) = &mut self.arriving else { return Ok(()) };
+        let id = self.meta.id;
+        let Incoming::Part(writer) = &mut self.incoming else { return Ok(()) };
         writer.write(bytes)?;
         if writer.len() < id.bytes {
             return Ok(());
         }
         let io = self.archive.io();
         let is_it = writer.finish()? == id;
-        self.arriving = if is_it {
-            Arriving::Whole(Checkpoint::open(&**io, self.kept)?)
+        self.incoming = if is_it {
+            Incoming::Whole(Checkpoint::open(&**io, self.meta)?)
         } else {
-            Arriving::Part(ChunkWriter::restart(io, self.kept)?)
+            Incoming::Part(ChunkWriter::restart(io, self.meta)?)
         };
         Ok(())
     }
@@ -114,9 +115,9 @@ impl Staging {
     /// # Errors
     /// As there.
     pub fn read_checkpoint(&self, offset: u64, bytes_max: usize) -> Result<Bytes, Error> {
-        match &self.arriving {
-            Arriving::Part(_) => Ok(Bytes::new()),
-            Arriving::Whole(checkpoint) => checkpoint.read(offset, bytes_max),
+        match &self.incoming {
+            Incoming::Part(_) => Ok(Bytes::new()),
+            Incoming::Whole(checkpoint) => checkpoint.read(offset, bytes_max),
         }
     }
 
@@ -133,7 +134,7 @@ impl Staging {
     /// # Errors
     /// If a write fails.
     pub fn add(&mut self, live: &IndexSet, found: Vec<Entry>, upto: u64) -> Result<(), Error> {
-        let upto = upto.min(self.kept.id.index);
+        let upto = upto.min(self.meta.id.index);
         let mut found = found.into_iter().peekable();
         for index in live.range(self.after.saturating_add(1), upto) {
             while found.next_if(|entry| entry.index < index).is_some() {}
@@ -159,7 +160,7 @@ impl Staging {
         bytes_max: usize,
     ) -> Result<bool, Error> {
         let (before, next) = (self.after, self.after.saturating_add(1));
-        let upto = upto.min(self.kept.id.index);
+        let upto = upto.min(self.meta.id.index);
         let (found, last) = match live.next(next).filter(|index| *index <= upto) {
             Some(next) => {
                 let found = read_log(reader, next, upto, bytes_max)?;
@@ -172,26 +173,26 @@ impl Staging {
         Ok(self.after > before)
     }
 
-    /// The entry at `index` in the [settled](Staging::settle) part of the staged history; none when it is missing
+    /// The entry at `index` in the [settled](Staging::settle) part of the staged history; `None` if it is missing
     /// or damaged.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// On an I/O error.
     pub fn entry(&self, index: u64) -> Result<Option<Entry>, Error> {
-        let Some(&sifted) = self.listed.iter().find(|file| index <= file.last) else {
+        let Some(&meta) = self.listed.iter().find(|file| index <= file.last) else {
             return Ok(None);
         };
-        let identity = self.archive.book().listing().identity;
-        let file = HistoryFile::open(&**self.archive.io(), &identity, sifted)?;
+        let identity = self.archive.file_set().listing().identity;
+        let file = HistoryFile::open(&**self.archive.io(), &identity, meta)?;
         Ok(file.around(index)?.entries.into_iter().find(|entry| entry.index == index))
     }
 
     /// Discards the staged history, which turned out not to belong to this checkpoint.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If a write fails.
     pub fn discard_history(&mut self) -> Result<(), Error> {
-        self.archive.book().change(None, |listing| {
+        self.archive.file_set().change(None, |listing| {
             let is_mine = self.is_listed_in(listing);
             listing.staged_history.clear();
             is_mine
@@ -220,24 +221,24 @@ impl Staging {
     /// # Errors
     /// If a write fails.
     pub fn settle(&mut self) -> Result<(), Error> {
-        if let Arriving::Part(writer) = &mut self.arriving {
+        if let Incoming::Part(writer) = &mut self.incoming {
             writer.settle()?;
         }
         let Some(mut history) = self.history.take() else { return Ok(()) };
-        let sifted = history.finish(self.after)?;
-        let is_listed = self.archive.book().change(Some(&mut history.output), |listing| {
+        let meta = history.finish(self.after)?;
+        let is_listed = self.archive.file_set().change(Some(&mut history.output), |listing| {
             let is_mine = self.is_listed_in(listing);
-            listing.staged_history.push(sifted);
+            listing.staged_history.push(meta);
             is_mine
         })?;
-        self.listed.extend(is_listed.then_some(sifted));
+        self.listed.extend(is_listed.then_some(meta));
         Ok(())
     }
 
     /// Whether the archive's staged state is still the one that this wrote.
-    fn is_listed_in(&self, listing: &Listing) -> bool {
+    fn is_listed_in(&self, listing: &ArchiveManifest) -> bool {
         listing.upto == self.base
-            && listing.staged == [self.kept]
+            && listing.staged == [self.meta]
             && listing.staged_history == self.listed
     }
 
@@ -248,11 +249,11 @@ impl Staging {
     /// If a write fails.
     pub fn adopt(mut self) -> Result<bool, Error> {
         self.settle()?;
-        let index = self.kept.id.index;
-        if !matches!(self.arriving, Arriving::Whole(_)) || self.after < index {
+        let index = self.meta.id.index;
+        if !matches!(self.incoming, Incoming::Whole(_)) || self.after < index {
             return Ok(false);
         }
-        self.archive.book().change(None, |listing| {
+        self.archive.file_set().change(None, |listing| {
             let is_mine = self.is_listed_in(listing);
             listing.checkpoints = std::mem::take(&mut listing.staged);
             listing.history.append(&mut listing.staged_history);

@@ -43,15 +43,15 @@ const AHEAD_BYTES: usize = 1024 * 1024;
 pub trait Io: fmt::Debug + Send + Sync {
     /// The path of `name`, for error messages.
     fn path(&self, name: &str) -> PathBuf;
-    /// Make `name`, which must not exist. Its directory entry is durable after [`Io::sync_dir`].
+    /// Makes `name`, which must not exist. Its directory entry is durable after [`Io::sync_dir`].
     fn create(&self, name: &str) -> io::Result<Box<dyn File>>;
-    /// Open `name` for reading and writing.
+    /// Opens `name` for reading and writing.
     fn open(&self, name: &str) -> io::Result<Box<dyn File>>;
     /// The names of all files, ascending.
     fn list(&self) -> io::Result<Vec<String>>;
-    /// Remove `name`. Durable after [`Io::sync_dir`].
+    /// Removes `name`. Durable after [`Io::sync_dir`].
     fn remove(&self, name: &str) -> io::Result<()>;
-    /// Make every creation and removal before it durable.
+    /// Makes every creation and removal before it durable.
     fn sync_dir(&self) -> io::Result<()>;
     /// Locks the file `name`, creating it if needed, until the guard is dropped or the process dies. Fails with
     /// `WouldBlock` if it is already locked.
@@ -60,7 +60,7 @@ pub trait Io: fmt::Debug + Send + Sync {
 
 /// One file; every method may be called from any thread.
 pub trait File: fmt::Debug + Send + Sync {
-    /// Fill `buffer` from `offset`; `UnexpectedEof` when the file ends before.
+    /// Fills `buffer` from `offset`; `UnexpectedEof` when the file ends before.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
     /// Fills `buffer` from the disk, bypassing the page cache, and returns true. If the file system cannot do that,
     /// drops the cached range first (mapped and dirty pages remain) and returns false.
@@ -69,7 +69,7 @@ pub trait File: fmt::Debug + Send + Sync {
         self.read_at(buffer, offset)?;
         Ok(false)
     }
-    /// Write all of `bytes` at `offset`. Durable after [`File::sync_data`]; until then a crash may keep
+    /// Writes all of `bytes` at `offset`. Durable after [`File::sync_data`]; until then a crash may keep
     /// any subset of its sectors.
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
     /// Enables or disables direct I/O for aligned whole-sector writes, if the file system and the directory's
@@ -116,7 +116,7 @@ impl RealIo {
     /// The directory `dir`, which is made if it is missing (its parent must be there).
     ///
     /// # Errors
-    /// When it cannot be made or is no directory.
+    /// If it cannot be made or is no directory.
     pub fn new(dir: impl Into<PathBuf>) -> io::Result<Self> {
         let dir = dir.into();
         match fs::create_dir(&dir) {
@@ -142,7 +142,7 @@ impl RealIo {
         Ok(Self { dir, read_only: true, buffered: true })
     }
 
-    /// Write through the page cache only.
+    /// Writes through the page cache only.
     #[must_use]
     pub fn buffered(self) -> Self {
         Self { buffered: true, ..self }
@@ -202,7 +202,7 @@ impl Io for RealIo {
         let file = match options.open(self.path(name)) {
             // A directory opened for reading has no lock file until a writer has made one.
             Err(error) if self.read_only && error.kind() == io::ErrorKind::NotFound => {
-                return Ok(Box::new(Unneeded));
+                return Ok(Box::new(NoLock));
             }
             opened => opened?,
         };
@@ -231,9 +231,9 @@ impl Drop for RealLock {
 
 /// No-op lock for a read-only directory that has no lock file.
 #[derive(Debug)]
-struct Unneeded;
+struct NoLock;
 
-impl Lock for Unneeded {}
+impl Lock for NoLock {}
 
 #[derive(Debug)]
 struct RealFile {
@@ -289,7 +289,7 @@ impl Direct {
         fits.then_some(Self { file, memory, sector })
     }
 
-    /// Read the sectors around the wanted bytes, and take those.
+    /// Reads the sectors around the wanted bytes, and take those.
     fn read(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         let before = offset % len_u64(self.sector);
         let skipped = to_usize(before);

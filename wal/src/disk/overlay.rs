@@ -36,22 +36,22 @@ const PAGE_BYTES: usize = 4096;
 #[derive(Debug)]
 pub struct Overlay {
     base: Arc<dyn Io>,
-    above: Arc<Mutex<Above>>,
+    changes: Arc<Mutex<Changes>>,
     _lock: Box<dyn Lock>,
 }
 
 /// Changes relative to the underlying directory.
 #[derive(Debug, Default)]
-struct Above {
+struct Changes {
     /// The files opened or made, by name.
-    files: BTreeMap<String, Arc<Mutex<Sheet>>>,
+    files: BTreeMap<String, Arc<Mutex<OverlayPages>>>,
     removed: BTreeSet<String>,
     bytes: Arc<AtomicUsize>,
 }
 
 /// The modified pages of one file. Zero pages take no memory.
-struct Sheet {
-    /// The file below; none when there is no such file.
+struct OverlayPages {
+    /// The file below; `None` if there is no such file.
     base: Option<Box<dyn File>>,
     base_len: u64,
     len: u64,
@@ -60,10 +60,10 @@ struct Sheet {
     bytes: Arc<AtomicUsize>,
 }
 
-impl fmt::Debug for Sheet {
+impl fmt::Debug for OverlayPages {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let pages = self.pages.len();
-        f.debug_struct("Sheet").field("len", &self.len).field("pages", &pages).finish()
+        f.debug_struct("OverlayPages").field("len", &self.len).field("pages", &pages).finish()
     }
 }
 
@@ -74,16 +74,17 @@ impl Overlay {
     /// If another process has the log open, or locking fails.
     pub fn over(base: Arc<dyn Io>) -> Result<Self, Error> {
         let lock = take_lock(&*base)?;
-        Ok(Self { base, above: Arc::default(), _lock: lock })
+        Ok(Self { base, changes: Arc::default(), _lock: lock })
     }
 
     fn enter(&self, name: &str, base: Option<Box<dyn File>>) -> io::Result<Box<dyn File>> {
-        let mut above = lock(&self.above);
+        let mut changes = lock(&self.changes);
         let len = base.as_ref().map_or(Ok(0), |file| file.len())?;
-        let (pages, bytes) = (BTreeMap::new(), Arc::clone(&above.bytes));
-        let sheet = Arc::new(Mutex::new(Sheet { base, base_len: len, len, pages, bytes }));
-        above.files.insert(name.to_owned(), Arc::clone(&sheet));
-        Ok(Box::new(OverlayFile { sheet }))
+        let (pages, bytes) = (BTreeMap::new(), Arc::clone(&changes.bytes));
+        let contents =
+            Arc::new(Mutex::new(OverlayPages { base, base_len: len, len, pages, bytes }));
+        changes.files.insert(name.to_owned(), Arc::clone(&contents));
+        Ok(Box::new(OverlayFile { contents }))
     }
 }
 
@@ -101,11 +102,11 @@ impl Io for Overlay {
 
     fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
         {
-            let above = lock(&self.above);
-            if let Some(sheet) = above.files.get(name) {
-                return Ok(Box::new(OverlayFile { sheet: Arc::clone(sheet) }));
+            let changes = lock(&self.changes);
+            if let Some(contents) = changes.files.get(name) {
+                return Ok(Box::new(OverlayFile { contents: Arc::clone(contents) }));
             }
-            if above.removed.contains(name) {
+            if changes.removed.contains(name) {
                 return Err(ErrorKind::NotFound.into());
             }
         }
@@ -114,9 +115,9 @@ impl Io for Overlay {
 
     fn list(&self) -> io::Result<Vec<String>> {
         let below = self.base.list()?;
-        let above = lock(&self.above);
-        let left = below.into_iter().filter(|name| !above.removed.contains(name));
-        let names: BTreeSet<String> = left.chain(above.files.keys().cloned()).collect();
+        let changes = lock(&self.changes);
+        let left = below.into_iter().filter(|name| !changes.removed.contains(name));
+        let names: BTreeSet<String> = left.chain(changes.files.keys().cloned()).collect();
         Ok(names.into_iter().collect())
     }
 
@@ -124,9 +125,9 @@ impl Io for Overlay {
         if !self.list()?.iter().any(|there| there == name) {
             return Err(ErrorKind::NotFound.into());
         }
-        let mut above = lock(&self.above);
-        above.files.remove(name);
-        above.removed.insert(name.to_owned());
+        let mut changes = lock(&self.changes);
+        changes.files.remove(name);
+        changes.removed.insert(name.to_owned());
         Ok(())
     }
 
@@ -135,28 +136,28 @@ impl Io for Overlay {
     }
 
     fn lock(&self, _name: &str) -> io::Result<Box<dyn Lock>> {
-        Ok(Box::new(Held))
+        Ok(Box::new(OverlayLock))
     }
 }
 
 /// A lock on the overlay: the overlay itself holds the real one.
 #[derive(Debug)]
-struct Held;
+struct OverlayLock;
 
-impl Lock for Held {}
+impl Lock for OverlayLock {}
 
 #[derive(Debug)]
 struct OverlayFile {
-    sheet: Arc<Mutex<Sheet>>,
+    contents: Arc<Mutex<OverlayPages>>,
 }
 
 impl File for OverlayFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        lock(&self.sheet).read(buffer, offset)
+        lock(&self.contents).read(buffer, offset)
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        lock(&self.sheet).write(bytes, offset)
+        lock(&self.contents).write(bytes, offset)
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -168,29 +169,29 @@ impl File for OverlayFile {
     }
 
     fn len(&self) -> io::Result<u64> {
-        Ok(lock(&self.sheet).len)
+        Ok(lock(&self.contents).len)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        let mut sheet = lock(&self.sheet);
-        assert!(len >= sheet.len, "log files are never truncated");
-        sheet.len = len;
+        let mut contents = lock(&self.contents);
+        assert!(len >= contents.len, "log files are never truncated");
+        contents.len = len;
         Ok(())
     }
 
     fn drop_cache(&self, range: Range<u64>) -> io::Result<()> {
         // The file below is read from the disk, not from what a dead process left in the cache.
-        lock(&self.sheet).base.as_ref().map_or(Ok(()), |file| file.drop_cache(range))
+        lock(&self.contents).base.as_ref().map_or(Ok(()), |file| file.drop_cache(range))
     }
 
     fn map(&self, range: Range<u64>) -> io::Result<Bytes> {
         let mut bytes = vec![0; to_usize(range.end.saturating_sub(range.start))];
-        lock(&self.sheet).read(&mut bytes, range.start)?;
+        lock(&self.contents).read(&mut bytes, range.start)?;
         Ok(bytes.into())
     }
 }
 
-impl Sheet {
+impl OverlayPages {
     fn read(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         let end = offset.saturating_add(len_u64(buffer.len()));
         if end > self.len {

@@ -114,7 +114,7 @@ pub(crate) struct Counts {
 
 /// The header fields that the encoder cannot know.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Place {
+pub(crate) struct HeaderFields {
     pub(crate) kind: BatchKind,
     pub(crate) seq: u64,
     pub(crate) durable_seq: u64,
@@ -165,7 +165,7 @@ pub(crate) enum Frame<'a> {
     },
     Faulty(FaultyRange),
     Settled,
-    /// A frame of a later version that is not needed to understand the rest.
+    /// A frame of a newer version that is not needed to understand the rest.
     Skipped,
 }
 
@@ -176,7 +176,7 @@ pub(crate) enum Fault {
     Checksum,
     /// The checksum is valid but the contents are not.
     Contents,
-    /// The checksum holds but a later version wrote it.
+    /// The checksum is valid but a newer version wrote it.
     Version,
 }
 
@@ -280,7 +280,7 @@ pub(crate) const fn frame_bytes(payload_bytes: usize) -> usize {
 }
 
 /// Size of a batch on disk, filler included, whose frames take `body_bytes`.
-#[expect(clippy::arithmetic_side_effects, reason = "bounded by a segment")]
+#[expect(clippy::arithmetic_side_effects, reason = "limited by the segment size")]
 pub(crate) const fn batch_bytes(body_bytes: usize) -> usize {
     (HEADER_BYTES + body_bytes).next_multiple_of(SECTOR_BYTES)
 }
@@ -316,17 +316,17 @@ impl Header {
     }
 
     /// Whether the body checksum is valid. `body` runs from the header's end to the end of the last sector.
-    pub(crate) fn body_holds(&self, body: &[u8], seed: Seed, offset: u64) -> bool {
+    pub(crate) fn body_is_valid(&self, body: &[u8], seed: Seed, offset: u64) -> bool {
         self.body_crc == seed.crc(body_offset(offset), &[body])
     }
 }
 
-/// Where the body of the batch at this offset begins.
+/// Offset of a batch's body.
 pub(crate) const fn body_offset(batch_offset: u64) -> u64 {
     batch_offset.saturating_add(HEADER_BYTES as u64)
 }
 
-/// Decode the fields of a header; none when a later version wrote it.
+/// Decodes the fields of a header; `None` if a newer version wrote it.
 fn decode_fields(covered: &[u8]) -> Option<Header> {
     let mut cursor = Cursor::new(covered);
     cursor.bytes(MAGIC.len())?;
@@ -386,8 +386,8 @@ impl Encoder {
         self.frame_count = 0;
     }
 
-    /// Add a frame to the batch at `batch_offset`; returns the frame's offset in the segment.
-    #[expect(clippy::arithmetic_side_effects, reason = "bounded by a segment")]
+    /// Adds a frame to the batch at `batch_offset`; returns the frame's offset in the segment.
+    #[expect(clippy::arithmetic_side_effects, reason = "limited by the segment size")]
     pub(crate) fn push(&mut self, record: &Record, seed: Seed, batch_offset: u64) -> u64 {
         let offset = batch_offset + len_u64(self.buffer.len());
         record.encode(&mut self.buffer, seed, offset);
@@ -395,8 +395,8 @@ impl Encoder {
         offset
     }
 
-    /// Finish the batch at `offset`; returns its bytes and its header's checksum.
-    pub(crate) fn finish(&mut self, place: Place, seed: Seed, offset: u64) -> (&[u8], u32) {
+    /// Finishes the batch at `offset`; returns its bytes and its header's checksum.
+    pub(crate) fn finish(&mut self, fields: HeaderFields, seed: Seed, offset: u64) -> (&[u8], u32) {
         let body_len = len_u32(self.buffer.len().saturating_sub(HEADER_BYTES));
         self.buffer.resize(self.buffer.len().next_multiple_of(SECTOR_BYTES), FILLER);
         let (head, body) = self.buffer.as_mut_slice().split_at_mut(HEADER_BYTES);
@@ -404,22 +404,22 @@ impl Encoder {
         let body_crc = seed.crc(body_offset(offset), &[body]);
         let zero_sectors = zero_sectors(body);
         put(head, 0, &MAGIC);
-        let flags = if place.end_in_doubt { END_IN_DOUBT } else { 0 };
-        put(head, 4, &[place.kind as u8, HEADER_WORDS]);
+        let flags = if fields.end_in_doubt { END_IN_DOUBT } else { 0 };
+        put(head, 4, &[fields.kind as u8, HEADER_WORDS]);
         put(head, 6, &flags.to_le_bytes());
-        put(head, 8, &place.seq.to_le_bytes());
-        put(head, 16, &place.durable_seq.to_le_bytes());
-        put(head, 24, &place.first_index.to_le_bytes());
-        put(head, 32, &place.last_term.to_le_bytes());
+        put(head, 8, &fields.seq.to_le_bytes());
+        put(head, 16, &fields.durable_seq.to_le_bytes());
+        put(head, 24, &fields.first_index.to_le_bytes());
+        put(head, 32, &fields.last_term.to_le_bytes());
         put(head, 40, &self.frame_count.to_le_bytes());
         put(head, 44, &body_len.to_le_bytes());
-        put(head, 48, &place.epoch.to_le_bytes());
-        put(head, 52, &place.previous_crc.to_le_bytes());
+        put(head, 48, &fields.epoch.to_le_bytes());
+        put(head, 52, &fields.previous_crc.to_le_bytes());
         put(head, 56, &body_crc.to_le_bytes());
         put(head, 60, &zero_sectors.to_le_bytes());
-        put(head, 64, &place.last_index.to_le_bytes());
-        put(head, 72, &place.counts.truncations.to_le_bytes());
-        put(head, 74, &place.counts.bindings.to_le_bytes());
+        put(head, 64, &fields.last_index.to_le_bytes());
+        put(head, 72, &fields.counts.truncations.to_le_bytes());
+        put(head, 74, &fields.counts.bindings.to_le_bytes());
         let header_crc =
             head.split_last_chunk::<4>().map_or(0, |(covered, _)| seed.crc(offset, &[covered]));
         put(head, 76, &header_crc.to_le_bytes());
@@ -447,7 +447,7 @@ pub(crate) struct Frames<'a> {
 }
 
 impl<'a> Frames<'a> {
-    /// Walk `body`, which has no filler, of the batch at `batch_offset`.
+    /// Walks `body`, which has no filler, of the batch at `batch_offset`.
     pub(crate) const fn new(body: &'a [u8], seed: Seed, batch_offset: u64) -> Self {
         Self { rest: body, offset: body_offset(batch_offset), seed }
     }
@@ -480,7 +480,7 @@ impl<'a> Iterator for Frames<'a> {
 pub(crate) struct Peeked {
     /// The entry's index, when the bytes look like an entry.
     pub(crate) entry_index: Option<u64>,
-    /// Where the next frame may begin.
+    /// Offset of the next possible frame.
     pub(crate) next_offset: u64,
 }
 
@@ -511,7 +511,7 @@ impl<'a> Frame<'a> {
         Some(frame_bytes(usize::try_from(Cursor::new(bytes).u32()?).ok()?))
     }
 
-    /// Decode the frame at the start of `bytes`, which lies at `offset` of its segment; returns it and its
+    /// Decodes the frame at the start of `bytes`, which lies at `offset` of its segment; returns it and its
     /// size.
     #[inline]
     pub(crate) fn decode(bytes: &'a [u8], seed: Seed, offset: u64) -> Result<(Self, usize), Fault> {
@@ -530,13 +530,15 @@ impl<'a> Frame<'a> {
         if checksum != checksum_of(subkind, &[content]) {
             return Err(Fault::Checksum);
         }
-        let frame = Self::decode_content((kind, subkind, checksum), content)?;
+        let frame = Self::decode_content(kind, subkind, checksum, content)?;
         Ok((frame, frame_bytes(len)))
     }
 
     #[inline]
     fn decode_content(
-        (kind, subkind, checksum): (u8, u8, u32),
+        kind: u8,
+        subkind: u8,
+        checksum: u32,
         content: &'a [u8],
     ) -> Result<Self, Fault> {
         let mut cursor = Cursor::new(content);

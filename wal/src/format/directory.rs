@@ -14,13 +14,13 @@ pub(crate) fn list(io: &dyn Io) -> Result<Vec<String>, Error> {
 /// Whether the directory has a log: a readable manifest, a vote file with a non-zero epoch, or a segment with a
 /// batch. Without a manifest, the log is damaged.
 pub(crate) fn holds_log(io: &dyn Io) -> Result<bool, Error> {
-    let is_said = |said: Result<bool, Error>| match said {
+    let or_newer = |contents: Result<bool, Error>| match contents {
         Err(Error::Version { .. }) => Ok(true),
-        said => said,
+        contents => contents,
     };
     let manifest = ManifestFile::open(io).map(|(_, manifest)| manifest.is_ok());
     let vote = || VoteFile::open(io).map(|(_, vote)| vote.is_ok_and(|vote| vote.epoch > 0));
-    if is_said(manifest)? || is_said(vote())? {
+    if or_newer(manifest)? || or_newer(vote())? {
         return Ok(true);
     }
     for id in list(io)?.iter().filter_map(|name| segment::id_of(name)) {

@@ -26,7 +26,7 @@ pub enum FooterState {
 }
 
 /// Returns the footer's state, and its summary if valid. `read` takes an offset and a length.
-pub(crate) fn look(
+pub(crate) fn validate(
     segment: &Segment,
     mut read: impl FnMut(u64, usize) -> Option<Vec<u8>>,
 ) -> (FooterState, Option<Summary>) {
@@ -49,7 +49,7 @@ fn summary(
     read: &mut impl FnMut(u64, usize) -> Option<Vec<u8>>,
 ) -> Option<Summary> {
     let index = read(area.data_end, trailer.index_len())?;
-    if !trailer.index_holds(&index, area) {
+    if !trailer.index_is_valid(&index, area) {
         return None;
     }
     let summary = read(trailer.summary_at(area), trailer.summary_len())?;

@@ -54,7 +54,7 @@ const _: () = assert!(SEGMENTS_MAX == 1850, "must match FORMAT.md");
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Manifest {
     pub(crate) identity: Identity,
-    /// How often the log has been opened.
+    /// Number of times that the log has been opened.
     pub(crate) epoch: u32,
     /// The manifest was rebuilt, so a segment may be missing, and the log does not yet record that uncertainty.
     pub(crate) is_rebuilt: bool,
@@ -88,8 +88,8 @@ impl ManifestFile {
     /// Opens the file, and returns it with its contents or the reason why they are unusable.
     pub(crate) fn open(io: &dyn Io) -> Result<(Self, Result<Manifest, Damage>), Error> {
         let (slots, body) = Slots::open(io, MANIFEST)?;
-        let said = body.and_then(|body| decode(&body).ok_or(Damage::Contents));
-        Ok((Self { slots }, said))
+        let contents = body.and_then(|body| decode(&body).ok_or(Damage::Contents));
+        Ok((Self { slots }, contents))
     }
 
     pub(crate) fn store(&mut self, io: &dyn Io, manifest: &Manifest) -> Result<(), Error> {

@@ -43,7 +43,7 @@ const IS_OVER: u32 = 2;
 pub(crate) struct Summary {
     pub(crate) first_seq: u64,
     pub(crate) last_seq: u64,
-    /// Where the last batch ends.
+    /// End offset of the last batch.
     pub(crate) end: u64,
     /// The first index that the segment writes or truncates.
     pub(crate) first_index: u64,
@@ -66,13 +66,13 @@ pub(crate) struct Summary {
 
 /// Footer data that the last batch header lacks, collected while a segment is written or scanned.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Gathered {
+pub(crate) struct FooterData {
     pub(crate) first_seq: u64,
     pub(crate) first_index: u64,
     /// Index and offset of each configuration; 0 and offset of other notes.
     notes: Vec<(u64, u32)>,
     /// The segment has records about corruption, so recovery always scans it.
-    pub(crate) tells_of_damage: bool,
+    pub(crate) records_damage: bool,
     /// The segment holds a checkpoint, so what comes next goes to a fresh one.
     pub(crate) is_over: bool,
 }
@@ -99,9 +99,9 @@ pub(crate) struct Trailer {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Area {
     pub(crate) seed: Seed,
-    /// Where the footer area begins.
+    /// Start of the footer area.
     pub(crate) data_end: u64,
-    /// Where the footer area ends, and the file with it.
+    /// End of the footer area and of the file.
     pub(crate) capacity: u64,
 }
 
@@ -116,7 +116,7 @@ pub(crate) struct Encoded {
     pub(crate) trailer: Trailer,
 }
 
-/// The footer's bytes; none when they do not fit.
+/// The footer's bytes; `None` if they do not fit.
 pub(crate) fn encode(summary: &Summary, index: &[Sparse], area: Area) -> Option<Encoded> {
     let mut index_bytes = Vec::with_capacity(index.len().saturating_mul(SPARSE_BYTES));
     for sparse in index {
@@ -178,11 +178,11 @@ fn encode_summary(summary: &Summary) -> Vec<u8> {
     bytes
 }
 
-impl Gathered {
+impl FooterData {
     /// A segment that begins with batch `first_seq`, in a log whose next entry is `next_index`.
     pub(crate) const fn begin(first_seq: u64, next_index: u64) -> Self {
         let notes = Vec::new();
-        Self { first_seq, first_index: next_index, notes, tells_of_damage: false, is_over: false }
+        Self { first_seq, first_index: next_index, notes, records_damage: false, is_over: false }
     }
 
     /// Records an entry at `offset`.
@@ -321,7 +321,7 @@ impl Trailer {
     }
 
     /// Whether `bytes` match the sparse index's length and checksum.
-    pub(crate) fn index_holds(&self, bytes: &[u8], area: Area) -> bool {
+    pub(crate) fn index_is_valid(&self, bytes: &[u8], area: Area) -> bool {
         bytes.len() == self.index_len() && area.seed.crc(area.data_end, &[bytes]) == self.index_crc
     }
 }

@@ -75,13 +75,13 @@ pub(crate) struct Segment {
     pub(crate) id: u64,
     /// Size of the file in bytes.
     pub(crate) capacity: u64,
-    /// Where batches end and the footer area begins.
+    /// End of the data area and start of the footer area.
     pub(crate) data_end: u64,
     pub(crate) seed: Seed,
     pub(crate) file: Box<dyn File>,
     pub(crate) path: PathBuf,
     /// Numbers of the chunks whose cached contents may differ from the disk.
-    doubted: Mutex<BTreeSet<u64>>,
+    unverified: Mutex<BTreeSet<u64>>,
     /// Set once the segment is sealed; holds its footer's trailer, if any.
     sealed: OnceLock<Option<Trailer>>,
     index: OnceLock<SparseIndex>,
@@ -116,7 +116,7 @@ pub(crate) fn make(
     }
     io.sync_dir().map_err(Error::io("sync the directory of", &path))?;
     let data_end = listed.capacity.saturating_sub(footer_bytes(listed.capacity));
-    Ok(Some(Segment::new(identity, listed, data_end, (file, path))))
+    Ok(Some(Segment::new(identity, listed, data_end, file, path)))
 }
 
 /// Opens a segment using only its own header; `None` if that is invalid.
@@ -135,11 +135,11 @@ pub(crate) fn open_unlisted(io: &dyn Io, id: u64) -> Result<Option<Segment>, Err
     if listed.id != id || size < listed.capacity {
         return Ok(None);
     }
-    Ok(Some(Segment::new(&identity, &listed, data_end, (file, path))))
+    Ok(Some(Segment::new(&identity, &listed, data_end, file, path)))
 }
 
-/// The identity that the header of this segment names; none when the header is not good.
-pub(crate) fn told_by_header(io: &dyn Io, id: u64) -> Result<Option<(Identity, Listed)>, Error> {
+/// The identity that the header of this segment names; `None` if the header is not good.
+pub(crate) fn read_header(io: &dyn Io, id: u64) -> Result<Option<(Identity, Listed)>, Error> {
     let name = name_of(id);
     let path = io.path(&name);
     let file = io.open(&name).map_err(Error::io("open", &path))?;
@@ -207,7 +207,8 @@ impl Segment {
         identity: &Identity,
         listed: &Listed,
         data_end: u64,
-        (file, path): (Box<dyn File>, PathBuf),
+        file: Box<dyn File>,
+        path: PathBuf,
     ) -> Self {
         Self {
             id: listed.id,
@@ -216,7 +217,7 @@ impl Segment {
             seed: seed_of(identity, listed),
             file,
             path,
-            doubted: Mutex::default(),
+            unverified: Mutex::default(),
             sealed: OnceLock::new(),
             index: OnceLock::new(),
             is_distrusted: AtomicBool::new(false),
@@ -242,7 +243,7 @@ impl Segment {
         let mut header = [0; HEADER_BYTES];
         file.read_at(&mut header, 0).map_err(Error::io("read", &path))?;
         match check_header(&header, identity, listed) {
-            Ok(data_end) => Ok(Self::new(identity, listed, data_end, (file, path))),
+            Ok(data_end) => Ok(Self::new(identity, listed, data_end, file, path)),
             Err(HeaderFault::Damage(damage)) => Err(damaged(0, damage)),
             Err(HeaderFault::Version(found)) => {
                 Err(Error::Version { path, found, supported: FORMAT_MAJOR })
@@ -260,7 +261,7 @@ impl Segment {
         let path = io.path(&name);
         let file = io.open(&name).map_err(Error::io("open", &path))?;
         let data_end = listed.capacity.saturating_sub(footer_bytes(listed.capacity));
-        Ok(Self::new(identity, listed, data_end, (file, path)))
+        Ok(Self::new(identity, listed, data_end, file, path))
     }
 
     /// Opens any file named like a segment, treating everything after the header as data.
@@ -271,7 +272,7 @@ impl Segment {
         let capacity = file.len().map_err(Error::io("read", &path))?;
         let identity = Identity { cluster: 0, node: 0, store: 0 };
         let listed = Listed { id, capacity, epoch: 0, first_seq: 0 };
-        Ok(Self::new(&identity, &listed, capacity, (file, path)))
+        Ok(Self::new(&identity, &listed, capacity, file, path))
     }
 
     /// Seals the segment, once writing has ended and its footer, if any, is durable. Later reads use a memory map.
@@ -283,21 +284,21 @@ impl Segment {
 
     /// Syncs a segment that a dead process may have written, and makes the first read of each part bypass the cache
     /// (F2, F3).
-    pub(crate) fn doubt(&mut self) -> Result<(), Error> {
+    pub(crate) fn distrust_cache(&mut self) -> Result<(), Error> {
         self.file.sync_data().map_err(Error::io("sync", &self.path))?;
-        self.doubted = Mutex::new((0..self.capacity.div_ceil(CACHED_BYTES)).collect());
+        self.unverified = Mutex::new((0..self.capacity.div_ceil(CACHED_BYTES)).collect());
         Ok(())
     }
 
     /// Drops the cached pages of this range that are still unverified.
-    pub(crate) fn ask_disk(&self, range: Range<u64>) -> Result<(), Error> {
-        let mut doubted = self.doubted.lock().unwrap_or_else(PoisonError::into_inner);
+    pub(crate) fn evict_unverified(&self, range: Range<u64>) -> Result<(), Error> {
+        let mut unverified = self.unverified.lock().unwrap_or_else(PoisonError::into_inner);
         let pieces = range.start / CACHED_BYTES..range.end.div_ceil(CACHED_BYTES);
-        if doubted.range(pieces.clone()).next().is_some() {
+        if unverified.range(pieces.clone()).next().is_some() {
             let start = pieces.start.saturating_mul(CACHED_BYTES);
             let dropped = self.file.drop_cache(start..pieces.end.saturating_mul(CACHED_BYTES));
             dropped.map_err(Error::io("drop the cache of", &self.path))?;
-            doubted.retain(|piece| !pieces.contains(piece));
+            unverified.retain(|piece| !pieces.contains(piece));
         }
         Ok(())
     }
@@ -307,7 +308,7 @@ impl Segment {
     }
 
     pub(crate) fn read(&self, offset: u64, len: usize) -> Result<Vec<u8>, Error> {
-        self.ask_disk(offset..offset.saturating_add(len_u64(len)))?;
+        self.evict_unverified(offset..offset.saturating_add(len_u64(len)))?;
         let mut bytes = vec![0; len];
         self.file.read_at(&mut bytes, offset).map_err(Error::io("read", &self.path))?;
         Ok(bytes)
@@ -317,7 +318,7 @@ impl Segment {
     pub(crate) fn bytes(&self, offset: u64, len: usize) -> Result<Bytes, Error> {
         let range = offset..offset.saturating_add(len_u64(len));
         if self.sealed.get().is_some() && !self.is_distrusted.load(Ordering::Relaxed) {
-            self.ask_disk(range.clone())?;
+            self.evict_unverified(range.clone())?;
             match self.file.map(range) {
                 Ok(bytes) => return Ok(bytes),
                 Err(_) => self.distrust(),

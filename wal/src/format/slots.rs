@@ -41,7 +41,7 @@ pub(crate) struct Kind {
 #[derive(Debug)]
 pub(crate) struct Slots {
     kind: Kind,
-    /// The open file; none when it is missing.
+    /// The open file; `None` if it is missing.
     file: Option<Box<dyn File>>,
     path: PathBuf,
     /// The slot with the newest state, which is written last.
@@ -51,7 +51,7 @@ pub(crate) struct Slots {
 }
 
 impl Slots {
-    /// Make the file, with `body` as its first state.
+    /// Makes the file, with `body` as its first state.
     pub(crate) fn create(io: &dyn Io, kind: Kind, body: &[u8]) -> Result<(), Error> {
         Self::absent(io, kind).store(io, body)
     }
@@ -87,7 +87,7 @@ impl Slots {
         Self { kind, file: None, path: io.path(kind.name), newest: 0, seq: 0 }
     }
 
-    /// Replace the state, durably in both slots.
+    /// Replaces the state, durably in both slots.
     pub(crate) fn store(&mut self, io: &dyn Io, body: &[u8]) -> Result<(), Error> {
         let Self { kind, path, newest, .. } = self;
         let file = match &mut self.file {
@@ -130,12 +130,12 @@ pub(crate) enum Slot {
     State(u64, Vec<u8>),
     /// Invalid or unreadable bytes.
     Bad,
-    /// A state of a later version.
+    /// A state of a newer version.
     Version(u16),
 }
 
 /// Reads both slots for inspection; `None` if the file is missing.
-pub(crate) fn look(io: &dyn Io, kind: Kind) -> Result<Option<[Slot; 2]>, Error> {
+pub(crate) fn read_both(io: &dyn Io, kind: Kind) -> Result<Option<[Slot; 2]>, Error> {
     let Some(file) = open(io, kind)? else { return Ok(None) };
     let path = io.path(kind.name);
     Ok(Some([read(&*file, kind, 0, &path)?, read(&*file, kind, 1, &path)?]))

@@ -20,7 +20,7 @@ use crate::{
         segment::{DATA_OFFSET, Segment},
         window::Window,
     },
-    reader::positions::Places,
+    reader::positions::FrameIndex,
 };
 
 /// Bytes read at a time to rebuild the index; a longer batch is read whole.
@@ -77,7 +77,7 @@ impl SparseIndex {
     pub(crate) fn load(trailer: &Trailer, segment: &Segment) -> Result<Self, Error> {
         let last_seq = trailer.last_seq();
         let found = segment.read(segment.data_end, trailer.index_len());
-        let Some(bytes) = found.ok().filter(|bytes| trailer.index_holds(bytes, segment.area()))
+        let Some(bytes) = found.ok().filter(|bytes| trailer.index_is_valid(bytes, segment.area()))
         else {
             let rebuilt = rebuild(segment, last_seq)?.into();
             return Ok(Self { blocks: Vec::new(), last_seq, rebuilt });
@@ -97,11 +97,11 @@ impl SparseIndex {
 
 impl<'a> Strides<'a> {
     /// The strides of a run in this segment.
-    pub(crate) fn of(segment: &'a Segment, places: &'a Places) -> Result<Self, Error> {
-        let sparse = match places {
-            Places::Dense(_) => Some(&[][..]),
-            Places::Sparse(sparse) => Some(sparse.as_slice()),
-            Places::Footer => segment.index()?.rebuilt.get().map(Vec::as_slice),
+    pub(crate) fn of(segment: &'a Segment, frame_index: &'a FrameIndex) -> Result<Self, Error> {
+        let sparse = match frame_index {
+            FrameIndex::Dense(_) => Some(&[][..]),
+            FrameIndex::Sparse(sparse) => Some(sparse.as_slice()),
+            FrameIndex::Footer => segment.index()?.rebuilt.get().map(Vec::as_slice),
         };
         Ok(Self { segment, sparse, number: usize::MAX, block: Bytes::new() })
     }
@@ -174,7 +174,7 @@ impl<'a> Strides<'a> {
     }
 }
 
-/// Rebuild the index from the batches that can be read; entries in others are found by searching for them.
+/// Rebuilds the index from the batches that can be read; entries in others are found by searching for them.
 fn rebuild(segment: &Segment, last_seq: u64) -> Result<Vec<Sparse>, Error> {
     let mut window = Window::of(segment);
     let mut rebuilt = Rebuilt::default();
@@ -206,7 +206,7 @@ fn rebuild(segment: &Segment, last_seq: u64) -> Result<Vec<Sparse>, Error> {
         let is_whole = frames().count() == to_usize(u64::from(header.frame_count));
         let body = offset.saturating_add(len_u64(HEADER_BYTES));
         if !is_whole && lost > 0 {
-            // Which of its own entries this batch truncated is not known, so none of them is listed.
+            // This batch may have truncated any of its own entries, so list none.
             rebuilt.due = 0;
             rebuilt.entry(header.first_index, header.last_term, next_offset);
             rebuilt.next = header.last_index.saturating_add(1);

@@ -49,8 +49,8 @@ impl VoteFile {
     /// Opens the file, and returns it with its contents or the reason why they are unusable.
     pub(crate) fn open(io: &dyn Io) -> Result<(Self, Result<VoteState, Damage>), Error> {
         let (slots, body) = Slots::open(io, VOTE)?;
-        let said = body.and_then(|body| decode(&body).ok_or(Damage::Contents));
-        Ok((Self { slots }, said))
+        let contents = body.and_then(|body| decode(&body).ok_or(Damage::Contents));
+        Ok((Self { slots }, contents))
     }
 
     pub(crate) fn store(&mut self, io: &dyn Io, state: &VoteState) -> Result<(), Error> {

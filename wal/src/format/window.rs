@@ -75,7 +75,7 @@ impl<'a> Window<'a> {
                 (self.start, self.bytes) = (start, bytes.into());
                 Ok(())
             }
-            Err(error) if error::is_of_disk(&error) => {
+            Err(error) if error::is_media_error(&error) => {
                 self.segment.distrust();
                 Err(self.segment.damaged(offset, Damage::Unreadable))
             }

@@ -9,7 +9,7 @@ use std::{
 
 use crate::{
     Damage, Error, FooterState, Found, Io, Log,
-    error::is_of_disk,
+    error::is_media_error,
     format::{
         batch::{BatchKind, Header, SECTOR_BYTES},
         codec::{len_u64, to_usize},
@@ -74,14 +74,14 @@ pub enum SegmentState {
 
 /// The footers that recovery rejected or contradicted.
 #[derive(Debug, Default)]
-pub(super) struct Judged {
+pub(super) struct FooterChecks {
     /// The segments whose footers were rejected; `None` if the log could not be opened.
     refused: Option<BTreeSet<u64>>,
     /// The expected footer contents, if every batch was read.
     expected: BTreeMap<u64, Summary>,
 }
 
-impl Judged {
+impl FooterChecks {
     /// Collects the results of a recovery that used the footers.
     pub(super) fn of(opened: Option<&Log>) -> Self {
         let refused = opened.map(|log| log.unsealed().map(|job| job.segment.id).collect());
@@ -112,13 +112,13 @@ pub(super) struct Views {
     pub(super) places: Vec<Found>,
 }
 
-/// Inspects all listed or existing segments: those in use in batch order, then the others. With `looks_on`, reads
+/// Inspects all listed or existing segments: those in use in batch order, then the others. With `locate_damage`, reads
 /// those in use completely to locate corruption.
 pub(super) fn view_all(
     io: &dyn Io,
     manifest: Option<&Manifest>,
-    judged: &Judged,
-    looks_on: bool,
+    checks: &FooterChecks,
+    locate_damage: bool,
 ) -> Result<Views, Error> {
     let names = io.list().map_err(Error::io("list", &io.path("")))?;
     let there: BTreeSet<u64> = names.iter().filter_map(|name| segment::id_of(name)).collect();
@@ -138,7 +138,7 @@ pub(super) fn view_all(
             continue;
         }
         let opened = match segment::open_unlisted(io, id) {
-            Err(Error::Io { path, source, .. }) if is_of_disk(&source) => {
+            Err(Error::Io { path, source, .. }) if is_media_error(&source) => {
                 all.places.push(Found { path, offset: 0, damage: Damage::Unreadable });
                 None
             }
@@ -162,7 +162,7 @@ pub(super) fn view_all(
     let mut nexts: Vec<Option<u64>> = used.keys().skip(1).map(|(seq, _)| Some(*seq)).collect();
     nexts.push(None);
     for (next, (view, segment)) in nexts.into_iter().zip(used.into_values()) {
-        if looks_on {
+        if locate_damage {
             let found = scrub::walk(&segment, next).into_iter();
             let path = &segment.path;
             all.places.extend(found.map(|(offset, damage)| Found {
@@ -172,7 +172,7 @@ pub(super) fn view_all(
             }));
         }
         all.views.push(match next {
-            Some(_) => sealed(view, &segment, judged),
+            Some(_) => sealed(view, &segment, checks),
             None => walk(SegmentView { state: SegmentState::Active, ..view }, &segment),
         });
     }
@@ -198,14 +198,14 @@ fn blank(id: u64, listed: Option<&Listed>, state: SegmentState) -> SegmentView {
     }
 }
 
-fn sealed(view: SegmentView, segment: &Segment, judged: &Judged) -> SegmentView {
-    let (mut footer, summary) = footer::look(segment, |at, len| segment.read(at, len).ok());
-    if footer == FooterState::Good && judged.contradicts(view.id, summary.as_ref()) {
+fn sealed(view: SegmentView, segment: &Segment, checks: &FooterChecks) -> SegmentView {
+    let (mut footer, summary) = footer::validate(segment, |at, len| segment.read(at, len).ok());
+    if footer == FooterState::Good && checks.contradicts(view.id, summary.as_ref()) {
         footer = FooterState::Bad;
     }
     let view = SegmentView { state: SegmentState::Sealed, footer: Some(footer), ..view };
     match summary {
-        Some(summary) if footer == FooterState::Good && judged.refused.is_some() => {
+        Some(summary) if footer == FooterState::Good && checks.refused.is_some() => {
             summed_up(view, &summary)
         }
         Some(_) | None => walk(view, segment),

@@ -63,7 +63,7 @@ impl Anchor {
         }
         let batch = segment.read(DATA_OFFSET, size).ok()?;
         let body = batch.get(HEADER_BYTES..)?;
-        if !header.body_holds(body, segment.seed, DATA_OFFSET) {
+        if !header.body_is_valid(body, segment.seed, DATA_OFFSET) {
             return None;
         }
         let mut anchor = Self {

@@ -14,7 +14,7 @@ use crate::{
 #[derive(Debug)]
 pub(super) struct Unlisted {
     /// The durable watermark from the manifest and vote file.
-    pub(super) ledger_seq: u64,
+    pub(super) metadata_seq: u64,
     /// Unused segments that contain data or cannot be opened.
     pub(super) set_aside: Vec<u64>,
 }
@@ -24,7 +24,7 @@ impl Log {
         self.voted = VoteState {
             identity: self.manifest.identity,
             hard_state: self.written.hard_state,
-            durable_seq: self.ledger_seq(),
+            durable_seq: self.metadata_seq(),
             bindings: len_u64(self.written.bindings.len()),
             epoch: self.manifest.epoch,
             purged_seq: self.manifest.anchor.seq,
@@ -34,8 +34,8 @@ impl Log {
 
     /// The durable watermark for the manifest and vote file. It is frozen until corruption is listed, so that it
     /// never covers a suspect batch.
-    pub(super) fn ledger_seq(&self) -> u64 {
-        self.unlisted.as_ref().map_or(self.durable_seq, |unlisted| unlisted.ledger_seq)
+    pub(super) fn metadata_seq(&self) -> u64 {
+        self.unlisted.as_ref().map_or(self.durable_seq, |unlisted| unlisted.metadata_seq)
     }
 
     /// Updates the manifest and vote file after a segment start has listed all faulty ranges.

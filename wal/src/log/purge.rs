@@ -14,7 +14,7 @@ use crate::{
     Error,
     format::manifest::{DROPPED, Listed, SET_ASIDE},
     log::anchor::Anchor,
-    recovery::seams::Seam,
+    recovery::boundaries::SegmentBoundary,
 };
 
 /// A candidate for the new start of the log.
@@ -52,12 +52,12 @@ impl Log {
             return None;
         }
         let used = self.shared.lock().used.clone();
-        let later = |seam: &&Seam| seam.index > self.written.terms.base.0;
-        self.written.seams.up_to(upto).take_while(later).find_map(|seam| {
-            let count = used.iter().position(|segment| segment.id == seam.segment)?;
+        let later = |boundary: &&SegmentBoundary| boundary.index > self.written.terms.base.0;
+        self.written.boundaries.up_to(upto).take_while(later).find_map(|boundary| {
+            let count = used.iter().position(|segment| segment.id == boundary.segment)?;
             let anchor = Anchor::before(used.get(count)?)?;
-            let fits = anchor.base.0 == seam.index;
-            fits.then_some(Beginning { anchor, count, segment: seam.segment })
+            let fits = anchor.base.0 == boundary.index;
+            fits.then_some(Beginning { anchor, count, segment: boundary.segment })
         })
     }
 
@@ -77,13 +77,13 @@ impl Log {
             dropped.push(listed.id);
         }
         self.manifest.anchor = anchor;
-        self.manifest.durable_seq = self.ledger_seq();
+        self.manifest.durable_seq = self.metadata_seq();
         self.manifest_file.store(&*self.io, &self.manifest)?;
         self.store_vote()?;
         self.unsealed.retain(|job| !dropped.contains(&job.segment.id));
         self.dropped.extend(dropped);
         self.written.terms.purge(base);
-        self.written.seams.purge(segment);
+        self.written.boundaries.purge(segment);
         self.shared.lock().purge(base, count);
         Ok(())
     }

@@ -12,8 +12,8 @@ use crate::{
     format::manifest::DROPPED,
     log::anchor::Anchor,
     reader::positions::Positions,
-    recovery::seams::Seams,
-    view::{Shared, View, ViewBounds},
+    recovery::boundaries::Boundaries,
+    view::{Shared, View, ViewLimits},
 };
 
 impl Log {
@@ -79,7 +79,7 @@ impl Log {
             bindings: self.written.bindings.clone(),
         };
         self.written.terms = anchor.terms();
-        self.written.seams = Seams::default();
+        self.written.boundaries = Boundaries::default();
         self.written.hard_state = hard_state;
         self.written.ticket = 0;
         // Discarding the entries also clears their corruption.
@@ -98,7 +98,7 @@ impl Log {
         (self.active, self.durable_ticket) = (None, 0);
         self.unsealed.clear();
         let (terms, positions) = (self.written.terms.clone(), Positions::default());
-        let view = View::new(ViewBounds::of(&self.options), terms, hard_state, positions);
+        let view = View::new(ViewLimits::of(&self.options), terms, hard_state, positions);
         self.shared = Arc::new(Shared::new(view));
         // The start of the new segment repeats what the manifest says.
         self.rotate(0)

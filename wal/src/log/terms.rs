@@ -29,7 +29,10 @@ impl Terms {
 
     /// Drops the entries up to `base`.
     pub(crate) fn purge(&mut self, base: (u64, u64)) {
-        assert!(self.base.0 <= base.0 && base.0 <= self.last.0, "the new base must lie between the old base and the last entry");
+        assert!(
+            self.base.0 <= base.0 && base.0 <= self.last.0,
+            "the new base must lie between the old base and the last entry"
+        );
         self.faulty.purge(base.0);
         let later = self.runs.partition_point(|run| run.0 <= base.0);
         self.runs.splice(..later, Self::after(base).runs);

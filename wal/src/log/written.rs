@@ -10,11 +10,11 @@ use crate::{
     format::{
         batch::{Counts, Record, batch_bytes, frame_bytes},
         payload::{FAULTY_BYTES, VOTE_BYTES},
-        seal::Gathered,
+        seal::FooterData,
         segment::START_BYTES_MAX,
     },
     log::terms::Terms,
-    recovery::{replay::Replay, seams::Seams},
+    recovery::{boundaries::Boundaries, replay::Replay},
     view::Pending,
 };
 
@@ -35,7 +35,7 @@ pub(super) struct Written {
     pub(super) epoch: u32,
     pub(super) ticket: u64,
     pub(super) terms: Terms,
-    pub(super) seams: Seams,
+    pub(super) boundaries: Boundaries,
     pub(super) hard_state: HardState,
     pub(super) bindings: BTreeMap<u64, u128>,
     /// Truncations so far, wrapping.
@@ -51,7 +51,7 @@ impl Written {
             epoch: replay.epoch,
             ticket: 0,
             terms: replay.terms.clone(),
-            seams: replay.seams.clone(),
+            boundaries: replay.boundaries.clone(),
             hard_state: replay.hard_state,
             bindings: replay.bindings.clone(),
             truncations: replay.truncations,
@@ -64,40 +64,40 @@ impl Written {
     }
 
     /// Applies a record written at `offset` in the active segment.
-    pub(super) fn apply(&mut self, record: &Record, offset: u64, gathered: &mut Gathered) {
+    pub(super) fn apply(&mut self, record: &Record, offset: u64, footer_data: &mut FooterData) {
         match record {
             Record::Entry(entry) => {
                 self.terms.push(entry.index, entry.term);
-                gathered.entry(entry.kind, entry.index, offset);
+                footer_data.entry(entry.kind, entry.index, offset);
             }
             Record::HardState(state) => self.hard_state = *state,
             Record::TruncateAfter(index) => {
                 self.truncations = self.truncations.wrapping_add(1);
                 self.terms.truncate_after(*index);
-                self.seams.truncate_after(*index);
-                gathered.truncate_after(*index);
+                self.boundaries.truncate_after(*index);
+                footer_data.truncate_after(*index);
             }
             Record::Bind { node, store } => {
                 if !self.bindings.contains_key(node) {
-                    gathered.note(offset);
+                    footer_data.note(offset);
                 }
                 self.bindings.entry(*node).or_insert(*store);
                 assert!(self.bindings.len() <= BINDINGS_MAX, "too many node bindings");
             }
             Record::Repaired(entry) => {
-                gathered.tells_of_damage = true;
+                footer_data.records_damage = true;
                 // The entry may have been purged while its repair was queued.
                 if entry.index > self.terms.base.0 {
                     self.terms.repair(entry.index, entry.term);
                 }
             }
             Record::Settled => {
-                gathered.tells_of_damage = true;
+                footer_data.records_damage = true;
                 self.terms.faulty.settle();
             }
             // Other ranges repeat what is known.
             Record::Faulty(range) => {
-                gathered.tells_of_damage = true;
+                footer_data.records_damage = true;
                 if range.kind == FaultyKind::EndUnknown {
                     self.terms.faulty.mark(*range);
                 }

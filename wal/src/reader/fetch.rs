@@ -22,7 +22,7 @@ use crate::{
         sparse::{Stride, Strides},
         window::Window,
     },
-    reader::positions::{Places, Run},
+    reader::positions::{FrameIndex, Run},
 };
 
 /// Minimum and maximum read-ahead in an unsealed segment.
@@ -69,13 +69,13 @@ impl Piece {
             window: Window::of(&self.run.segment),
             read_ahead: READ_AHEAD_BYTES,
         };
-        let mut strides = Strides::of(&self.run.segment, &self.run.places)?;
+        let mut strides = Strides::of(&self.run.segment, &self.run.frame_index)?;
         let mut stride: Option<Stride> = None;
         let mut next_offset = 0;
         for index in self.first..=self.last {
             // Do not read ahead beyond the budget.
             reading.read_ahead = (*budget).clamp(READ_AHEAD_BYTES, READ_BYTES_MAX);
-            let found = if let Places::Dense(offsets) = &self.run.places {
+            let found = if let FrameIndex::Dense(offsets) = &self.run.frame_index {
                 let at = to_usize(index.saturating_sub(self.run.first));
                 let offset = offsets.get(at).copied().map(u64::from);
                 let offset = offset.ok_or_else(|| self.run.segment.damaged(0, Damage::Entry))?;
@@ -213,7 +213,7 @@ impl Reading<'_> {
         Ok(None)
     }
 
-    /// Have the window cover `len` bytes from `offset`, as far as the segment has them.
+    /// Makes the window cover `len` bytes from `offset`, as far as the segment has them.
     fn cover(&mut self, offset: u64, len: usize) -> Result<(), Error> {
         self.window.cover(offset, len, self.read_ahead)
     }

@@ -22,12 +22,12 @@ pub(crate) struct Run {
     pub(crate) segment: Arc<Segment>,
     pub(crate) first: u64,
     pub(crate) last: u64,
-    pub(crate) places: Places,
+    pub(crate) frame_index: FrameIndex,
 }
 
 /// The index that locates a run's entries.
 #[derive(Clone, Debug)]
-pub(crate) enum Places {
+pub(crate) enum FrameIndex {
     /// The frame offset of entry `first + i`.
     Dense(Arc<Vec<u32>>),
     /// Offsets of some frames, including the first.
@@ -38,23 +38,23 @@ pub(crate) enum Places {
 
 impl Run {
     fn of_one(segment: &Arc<Segment>, index: u64, offset: u64) -> Self {
-        let places = Places::Dense(Arc::new(vec![to_u32(offset)]));
-        Self { segment: Arc::clone(segment), first: index, last: index, places }
+        let frame_index = FrameIndex::Dense(Arc::new(vec![to_u32(offset)]));
+        Self { segment: Arc::clone(segment), first: index, last: index, frame_index }
     }
 
     /// A subrange for a reader. Dense offsets are copied, so that the reader does not block appends.
     pub(crate) fn part(&self, first: u64, last: u64) -> Self {
-        let places = match &self.places {
-            Places::Dense(offsets) => {
+        let frame_index = match &self.frame_index {
+            FrameIndex::Dense(offsets) => {
                 let from = to_usize(first - self.first);
                 let count = to_usize(last - first + 1);
                 let offsets = offsets.iter().skip(from).take(count).copied();
-                Places::Dense(Arc::new(offsets.collect()))
+                FrameIndex::Dense(Arc::new(offsets.collect()))
             }
-            Places::Sparse(_) | Places::Footer => self.places.clone(),
+            FrameIndex::Sparse(_) | FrameIndex::Footer => self.frame_index.clone(),
         };
-        let first = if matches!(places, Places::Dense(_)) { first } else { self.first };
-        Self { segment: Arc::clone(&self.segment), first, last, places }
+        let first = if matches!(frame_index, FrameIndex::Dense(_)) { first } else { self.first };
+        Self { segment: Arc::clone(&self.segment), first, last, frame_index }
     }
 
     /// Whether both runs locate `index` at the same position.
@@ -63,13 +63,15 @@ impl Run {
             let at = to_usize(index.checked_sub(run.first)?);
             offsets.get(at).copied()
         };
-        let same_places = match (&self.places, &other.places) {
-            (Places::Dense(these), Places::Dense(those)) => at(self, these) == at(other, those),
-            (Places::Sparse(these), Places::Sparse(those)) => Arc::ptr_eq(these, those),
-            (Places::Footer, Places::Footer) => true,
-            (Places::Dense(_) | Places::Sparse(_) | Places::Footer, _) => false,
+        let same_index = match (&self.frame_index, &other.frame_index) {
+            (FrameIndex::Dense(these), FrameIndex::Dense(those)) => {
+                at(self, these) == at(other, those)
+            }
+            (FrameIndex::Sparse(these), FrameIndex::Sparse(those)) => Arc::ptr_eq(these, those),
+            (FrameIndex::Footer, FrameIndex::Footer) => true,
+            (FrameIndex::Dense(_) | FrameIndex::Sparse(_) | FrameIndex::Footer, _) => false,
         };
-        same_places && Arc::ptr_eq(&self.segment, &other.segment)
+        same_index && Arc::ptr_eq(&self.segment, &other.segment)
     }
 }
 
@@ -84,7 +86,7 @@ pub(crate) struct Positions {
     /// The latest position of each repaired entry, as a single-entry run.
     repaired: BTreeMap<u64, Run>,
     /// The next entry must start a new run.
-    is_cut: bool,
+    starts_new_run: bool,
 }
 
 impl Positions {
@@ -92,10 +94,10 @@ impl Positions {
     pub(crate) fn push(&mut self, segment: &Arc<Segment>, index: u64, offset: u64) {
         if let Some(run) = self.runs.last_mut() {
             assert!(index > run.last, "positions ascend");
-            if let Places::Dense(offsets) = &mut run.places
+            if let FrameIndex::Dense(offsets) = &mut run.frame_index
                 && Arc::ptr_eq(&run.segment, segment)
                 && index == run.last + 1
-                && !self.is_cut
+                && !self.starts_new_run
             {
                 let offsets = Arc::get_mut(offsets).expect("readers take a copy");
                 offsets.push(to_u32(offset));
@@ -104,13 +106,13 @@ impl Positions {
             }
         }
         self.push_run(Run::of_one(segment, index, offset));
-        self.is_cut = false;
+        self.starts_new_run = false;
     }
 
     /// Appends a run.
     pub(crate) fn push_run(&mut self, run: Run) {
         assert!(self.runs.last().is_none_or(|last| run.first > last.last), "positions ascend");
-        self.is_cut = true;
+        self.starts_new_run = true;
         if run.first <= run.last {
             self.runs.push(run);
         }
@@ -128,12 +130,12 @@ impl Positions {
         run.is_some_and(|run| run.first <= index && run.is_same(piece.run(), index))
     }
 
-    /// Forget every entry above `index`.
+    /// Drops every entry above `index`.
     pub(crate) fn truncate_after(&mut self, index: u64) {
         self.repaired.split_off(&index.saturating_add(1));
         // Start a new run even if no known entry was truncated: corruption may hide a valid frame, which a walk to
         // its replacement would find first.
-        self.is_cut = true;
+        self.starts_new_run = true;
         while self.runs.last().is_some_and(|run| run.first > index) {
             self.runs.pop();
         }
@@ -142,7 +144,7 @@ impl Positions {
         }
     }
 
-    /// Forget every entry up to `index`, the last one in its segment.
+    /// Drops every entry up to `index`, the last one in its segment.
     pub(crate) fn purge(&mut self, index: u64) {
         self.repaired = self.repaired.split_off(&index.saturating_add(1));
         self.runs.drain(..self.runs.partition_point(|run| run.last <= index));
@@ -156,10 +158,10 @@ impl Positions {
     }
 
     /// Replaces the index of this segment's runs.
-    pub(crate) fn replace(&mut self, segment: &Arc<Segment>, places: &Places) {
+    pub(crate) fn replace(&mut self, segment: &Arc<Segment>, frame_index: &FrameIndex) {
         for run in &mut self.runs {
             if Arc::ptr_eq(&run.segment, segment) {
-                run.places = places.clone();
+                run.frame_index = frame_index.clone();
             }
         }
     }
@@ -221,8 +223,8 @@ impl Positions {
 pub(crate) fn sparse_index(runs: &[Run], term_of: impl Fn(u64) -> u64) -> Vec<Sparse> {
     let mut index = Vec::new();
     for run in runs {
-        match &run.places {
-            Places::Dense(offsets) => {
+        match &run.frame_index {
+            FrameIndex::Dense(offsets) => {
                 let count = to_usize(run.last - run.first + 1);
                 let mut due = 0;
                 for (at, &offset) in (run.first..).zip(offsets.iter().take(count)) {
@@ -232,15 +234,18 @@ pub(crate) fn sparse_index(runs: &[Run], term_of: impl Fn(u64) -> u64) -> Vec<Sp
                     }
                 }
             }
-            Places::Sparse(sparse) => {
+            FrameIndex::Sparse(sparse) => {
                 let kept =
                     sparse.iter().filter(|sparse| (run.first..=run.last).contains(&sparse.index));
                 index.extend(kept.copied());
             }
             // A sealed segment's index is in its footer.
-            Places::Footer => {}
+            FrameIndex::Footer => {}
         }
     }
-    debug_assert!(index.is_sorted_by_key(|sparse| (sparse.index, sparse.offset)), "the sparse index must be sorted");
+    debug_assert!(
+        index.is_sorted_by_key(|sparse| (sparse.index, sparse.offset)),
+        "the sparse index must be sorted"
+    );
     index
 }

@@ -15,12 +15,12 @@ use crate::{
     format::{
         batch::{BatchKind, Counts, Fault, Frame, Frames, Header},
         codec::to_usize,
-        seal::{Gathered, Summary},
+        seal::{FooterData, Summary},
         segment::Segment,
     },
     log::{anchor::Anchor, terms::Terms},
     reader::positions::Positions,
-    recovery::seams::Seams,
+    recovery::boundaries::Boundaries,
     view::may_follow,
 };
 
@@ -32,6 +32,13 @@ pub(crate) struct Saved<'a> {
     pub(crate) segment: &'a Arc<Segment>,
 }
 
+/// The segment and offset of a batch.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BatchLocation<'a> {
+    pub(crate) segment: &'a Arc<Segment>,
+    pub(crate) offset: u64,
+}
+
 /// The state after the batches replayed so far.
 #[derive(Debug, Default)]
 pub(crate) struct Replay {
@@ -40,9 +47,9 @@ pub(crate) struct Replay {
     pub(crate) bindings: BTreeMap<u64, u128>,
     pub(crate) configs: Vec<Entry>,
     pub(crate) positions: Positions,
-    pub(crate) seams: Seams,
+    pub(crate) boundaries: Boundaries,
     /// Footer data collected for the current segment.
-    pub(crate) gathered: Gathered,
+    pub(crate) footer_data: FooterData,
     /// Truncations so far, wrapping.
     pub(crate) truncations: u16,
     /// The newest batch, 0 when there is none.
@@ -77,18 +84,18 @@ impl Replay {
     }
 
     /// Starts a new segment and returns the footer data of the previous one.
-    pub(crate) fn begin_segment(&mut self) -> Gathered {
+    pub(crate) fn begin_segment(&mut self) -> FooterData {
         let (seq, last) = (self.seq.saturating_add(1), self.terms.last.0);
-        std::mem::replace(&mut self.gathered, Gathered::begin(seq, last.saturating_add(1)))
+        std::mem::replace(&mut self.footer_data, FooterData::begin(seq, last.saturating_add(1)))
     }
 
     /// The footer summary of the current segment if it ended at `end`.
     pub(crate) fn summary(&self, end: u64) -> Option<Summary> {
         Some(Summary {
-            first_seq: self.gathered.first_seq,
+            first_seq: self.footer_data.first_seq,
             last_seq: self.seq,
             end,
-            first_index: self.gathered.first_index,
+            first_index: self.footer_data.first_index,
             last: self.terms.last,
             hard_state: self.hard_state,
             chain: self.chain,
@@ -97,9 +104,9 @@ impl Replay {
                 truncations: self.truncations,
                 bindings: u16::try_from(self.bindings.len()).ok()?,
             },
-            term_runs: self.terms.runs_from(self.gathered.first_index),
-            notes: self.gathered.offsets(),
-            is_over: self.gathered.is_over,
+            term_runs: self.terms.runs_from(self.footer_data.first_index),
+            notes: self.footer_data.offsets(),
+            is_over: self.footer_data.is_over,
         })
     }
 
@@ -118,8 +125,9 @@ impl Replay {
         header: &Header,
         header_crc: u32,
         body: &[u8],
-        (segment, offset): (&Arc<Segment>, u64),
+        location: BatchLocation<'_>,
     ) -> Result<(), Fault> {
+        let BatchLocation { segment, offset } = location;
         let frames = body.get(..to_usize(u64::from(header.body_len))).ok_or(Fault::Contents)?;
         let mut count: u32 = 0;
         if header.kind == BatchKind::SegmentStart && self.bindings_unsure {
@@ -142,7 +150,7 @@ impl Replay {
             && self.terms.learn_last(header.last_term)
             && self.truncations == header.counts.truncations
             && self.terms.faulty.is_end_in_doubt() == header.end_in_doubt;
-        if !holds || self.terms.faulty.is_beyond_bound() {
+        if !holds || self.terms.faulty.exceeds_limit() {
             return Err(Fault::Contents);
         }
         self.follow(header, header_crc).ok_or(Fault::Contents)
@@ -185,10 +193,10 @@ impl Replay {
         }
         (self.seq, self.chain) = (seq, header.previous_crc);
         self.in_gap = true;
-        self.gathered.tells_of_damage = true;
+        self.footer_data.records_damage = true;
         self.hard_state_unsure = true;
         self.bindings_unsure |= usize::from(header.counts.bindings) != self.bindings.len();
-        !self.terms.faulty.is_beyond_bound()
+        !self.terms.faulty.exceeds_limit()
     }
 
     /// Replays a batch with a valid header and a corrupt body, marking unsalvaged entries faulty with `kind`.
@@ -216,13 +224,13 @@ impl Replay {
             self.truncate_after(header.first_index.saturating_sub(1));
             self.truncations = header.counts.truncations;
         }
-        self.gathered.tells_of_damage = true;
+        self.footer_data.records_damage = true;
         self.save(header, kind, saved, truncates);
         self.hard_state_unsure |= lacks_records;
         if header.last_index < self.terms.last.0 || !self.lose_up_to(header, kind) {
             return false;
         }
-        self.follow(header, header_crc).is_some() && !self.terms.faulty.is_beyond_bound()
+        self.follow(header, header_crc).is_some() && !self.terms.faulty.exceeds_limit()
     }
 
     /// Takes the uncertain-end flag from the header, since lost records may have changed it.
@@ -253,7 +261,7 @@ impl Replay {
 
     /// The damage to report when the next batch cannot be applied.
     pub(crate) fn unbounded(&self) -> Damage {
-        if self.terms.faulty.is_beyond_bound() {
+        if self.terms.faulty.exceeds_limit() {
             Damage::TooMuch
         } else if self.in_gap {
             Damage::Unbounded
@@ -262,7 +270,7 @@ impl Replay {
         }
     }
 
-    /// Apply the frames that could be saved.
+    /// Applies the frames that could be saved.
     fn save(&mut self, header: &Header, kind: FaultyKind, saved: &Saved<'_>, truncates: bool) {
         for &(offset, frame) in &saved.frames {
             if let Frame::Entry { index, term, .. } = frame {
@@ -309,8 +317,8 @@ impl Replay {
     fn truncate_after(&mut self, index: u64) {
         self.terms.truncate_after(index);
         self.positions.truncate_after(index);
-        self.seams.truncate_after(index);
-        self.gathered.truncate_after(index);
+        self.boundaries.truncate_after(index);
+        self.footer_data.truncate_after(index);
         while self.configs.last().is_some_and(|config| config.index > index) {
             self.configs.pop();
         }
@@ -322,7 +330,7 @@ impl Replay {
         segment: &Arc<Segment>,
         offset: u64,
     ) -> Result<(), Fault> {
-        self.gathered.tells_of_damage |=
+        self.footer_data.records_damage |=
             matches!(frame, Frame::Repaired { .. } | Frame::Faulty(_) | Frame::Settled);
         match frame {
             Frame::Entry { index, term, kind, checksum, payload } => {
@@ -331,7 +339,7 @@ impl Replay {
                 }
                 self.terms.push(index, term);
                 self.positions.push(segment, index, offset);
-                self.gathered.entry(kind, index, offset);
+                self.footer_data.entry(kind, index, offset);
                 if kind == EntryKind::Config {
                     let payload = Bytes::copy_from_slice(payload);
                     self.configs.push(Entry { index, term, kind, checksum, payload });
@@ -355,7 +363,7 @@ impl Replay {
             Frame::Bind { .. } if self.bindings_unsure => {}
             Frame::Bind { node, store } => {
                 if !self.bindings.contains_key(&node) {
-                    self.gathered.note(offset);
+                    self.footer_data.note(offset);
                 }
                 self.bindings.entry(node).or_insert(store);
             }
@@ -383,7 +391,7 @@ impl Replay {
                     return Err(Fault::Contents);
                 }
                 self.terms.faulty.mark(range);
-                if self.terms.faulty.is_beyond_bound() {
+                if self.terms.faulty.exceeds_limit() {
                     return Err(Fault::Contents);
                 }
             }

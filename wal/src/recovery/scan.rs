@@ -18,11 +18,10 @@ use std::{
 };
 
 use super::{
-    Footers, Found,
-    fast::{Footer, Proof},
-    look::{Chunks, Look, damaged, newer_version},
-    used,
-    used::{Gathering, Used},
+    Footers, Found, TornRange,
+    from_footer::{Footer, Proof},
+    live_segments::{self, LiveSegment, LiveSegments},
+    sector_scan::{Chunks, ScanPosition, SectorScan, damaged, newer_version},
 };
 use crate::{
     FaultyKind,
@@ -35,9 +34,9 @@ use crate::{
         segment::{DATA_OFFSET, START_BYTES_MAX, Segment},
         vote::VOTE,
     },
-    log::upkeep::FooterJob,
+    log::maintenance::FooterJob,
     recovery::{
-        replay::{Replay, Saved},
+        replay::{BatchLocation, Replay, Saved},
         salvage::salvage,
         verdict,
         verdict::{Beyond, Evidence, HeaderSeen, Verdict},
@@ -46,14 +45,6 @@ use crate::{
 
 /// Maximum number of corrupt locations reported.
 const FOUND_MAX: usize = 64;
-
-/// Sectors to be zeroed.
-#[derive(Debug)]
-pub(super) struct Cut {
-    pub(super) segment: Arc<Segment>,
-    pub(super) from: u64,
-    pub(super) to: u64,
-}
 
 /// The start of the next segment in use.
 #[derive(Clone, Copy, Debug)]
@@ -68,7 +59,7 @@ pub(super) struct Scan<'a> {
     io: &'a dyn Io,
     manifest: &'a Manifest,
     /// The durable watermark from the manifest and vote file.
-    ledger_seq: u64,
+    metadata_seq: u64,
     pub(super) replay: Replay,
     pub(super) scanned_bytes: u64,
     segments: Vec<(Arc<Segment>, Listed)>,
@@ -86,7 +77,7 @@ pub(super) struct Scan<'a> {
     superseded: BTreeSet<u64>,
     /// Batches before the next good header are lost.
     gap: Option<FaultyKind>,
-    pub(super) cuts: Vec<Cut>,
+    pub(super) torn_ranges: Vec<TornRange>,
     pub(super) end_unknown: bool,
     pub(super) stopped: bool,
 }
@@ -95,12 +86,12 @@ impl<'a> Scan<'a> {
     pub(super) fn open(
         io: &'a dyn Io,
         manifest: &'a Manifest,
-        ledger_seq: u64,
+        metadata_seq: u64,
     ) -> Result<Self, Error> {
         let mut scan = Self {
             io,
             manifest,
-            ledger_seq,
+            metadata_seq,
             replay: Replay::after(&manifest.anchor),
             scanned_bytes: 0,
             segments: Vec::new(),
@@ -113,7 +104,7 @@ impl<'a> Scan<'a> {
             damaged: BTreeSet::new(),
             superseded: BTreeSet::new(),
             gap: None,
-            cuts: Vec::new(),
+            torn_ranges: Vec::new(),
             end_unknown: false,
             stopped: false,
         };
@@ -124,7 +115,7 @@ impl<'a> Scan<'a> {
             // Segments before the newest one known to be in use were synced and sealed. For the others, a dead
             // process may have left writes in the page cache (F2, F3).
             if listed.first_seq == 0 || Some(listed.first_seq) == newest_known {
-                segment.doubt()?;
+                segment.distrust_cache()?;
             }
             scan.segments.push((Arc::new(segment), *listed));
         }
@@ -144,9 +135,10 @@ impl<'a> Scan<'a> {
             if self.first_seqs.contains_key(&segment.id) {
                 continue;
             }
-            let is_cut = self.cuts.iter().any(|cut| cut.segment.id == segment.id);
+            let is_torn = self.torn_ranges.iter().any(|torn| torn.segment.id == segment.id);
             let is_over = self.superseded.contains(&segment.id);
-            if is_over || self.damaged.contains(&segment.id) || (is_cut && !self.found.is_empty()) {
+            if is_over || self.damaged.contains(&segment.id) || (is_torn && !self.found.is_empty())
+            {
                 set_aside.push(segment.id);
             } else {
                 ready.push(Arc::clone(segment));
@@ -200,7 +192,8 @@ impl<'a> Scan<'a> {
 
     /// Applies all batches in order, and classifies every position where another one could be.
     pub(super) fn walk(&mut self, footers: Footers) -> Result<(), Error> {
-        let Gathering { used, superseded } = used::gather(self.io, &self.segments, &self.lost)?;
+        let LiveSegments { used, superseded } =
+            live_segments::gather(self.io, &self.segments, &self.lost)?;
         self.superseded = superseded;
         let mut nexts = used.iter().skip(1);
         for (&seq, this) in &used {
@@ -213,32 +206,38 @@ impl<'a> Scan<'a> {
                 return Err(damaged(&this.path, DATA_OFFSET, Damage::OutOfSequence));
             }
             let Some(segment) = &this.segment else {
-                self.judge_nowhere(this.path.clone(), next.is_some())?;
+                self.classify_missing(this.path.clone(), next.is_some())?;
                 continue;
             };
             if seq > self.replay.seq + 1 && self.gap.is_none() {
                 // The segments between are not even listed.
-                self.judge_nowhere(self.io.path(MANIFEST.name), true)?;
+                self.classify_missing(self.io.path(MANIFEST.name), true)?;
             }
             if let Some(start) = this.start {
-                self.replay.seams.push(start.last_index, segment.id);
+                self.replay.boundaries.push(start.last_index, segment.id);
             }
             let (full, before) = (self.unsealed(), self.replay.seq);
             let footer = if footers == Footers::Used { self.by_footer(this, next) } else { None };
-            let gathered = if footer.is_some() { None } else { Some(self.replay.begin_segment()) };
+            let footer_data =
+                if footer.is_some() { None } else { Some(self.replay.begin_segment()) };
             let end = match footer {
                 Some(end) if next.is_none() => {
                     // A footer at the end of the log is trusted only if nothing follows.
                     let mut chunks = Chunks::new(segment);
-                    self.judge_end(segment, HeaderSeen::Zero, &mut chunks, (end, false))?;
+                    let position = ScanPosition { segment, offset: end, has_next: false };
+                    self.classify_end(HeaderSeen::Zero, &mut chunks, position)?;
                     end
                 }
                 Some(end) => self.walk_segment(segment, end, next)?,
                 None => self.walk_segment(segment, DATA_OFFSET, next)?,
             };
-            if self.cuts.iter().any(|cut| cut.segment.id == segment.id && cut.from == DATA_OFFSET) {
+            if self
+                .torn_ranges
+                .iter()
+                .any(|torn| torn.segment.id == segment.id && torn.from == DATA_OFFSET)
+            {
                 // The segment's start was never acknowledged, so the one before it is the last.
-                self.replay.gathered = gathered.unwrap_or_default();
+                self.replay.footer_data = footer_data.unwrap_or_default();
                 if let Some((segment, end)) = self.active.clone() {
                     self.walk_segment(&segment, end, None)?;
                 }
@@ -246,7 +245,7 @@ impl<'a> Scan<'a> {
             }
             if self.replay.seq == before && (self.gap.is_none() || next.is_none()) {
                 // This segment has no usable batch, so it cannot be the active one.
-                self.replay.gathered = gathered.unwrap_or_default();
+                self.replay.footer_data = footer_data.unwrap_or_default();
                 continue;
             }
             self.first_seqs.insert(segment.id, seq);
@@ -255,13 +254,13 @@ impl<'a> Scan<'a> {
             self.unsealed.extend(full);
         }
         if used.is_empty() {
-            self.judge_nowhere(self.io.path(MANIFEST.name), false)?;
+            self.classify_missing(self.io.path(MANIFEST.name), false)?;
         }
-        self.judge_unused()
+        self.classify_unused()
     }
 
     /// Applies a segment's footer instead of its batches, if it is valid. Returns their end offset.
-    fn by_footer(&mut self, this: &Used, next: Option<Next>) -> Option<u64> {
+    fn by_footer(&mut self, this: &LiveSegment, next: Option<Next>) -> Option<u64> {
         let (segment, start) = this.segment.as_ref().zip(this.start.as_ref())?;
         // Only the segment start repeats the bindings, so scan it if some were lost.
         if !this.is_start_whole || self.gap.is_some() || self.replay.bindings_unsure {
@@ -279,11 +278,12 @@ impl<'a> Scan<'a> {
         let (segment, end) = self.active.as_ref().filter(|_| !self.has_footer)?;
         let summary = self.replay.summary(*end)?;
         let runs = self.replay.positions.runs_in(segment);
-        let is_whole = !self.replay.gathered.tells_of_damage && self.replay.terms.faulty.is_empty();
+        let is_whole =
+            !self.replay.footer_data.records_damage && self.replay.terms.faulty.is_empty();
         Some(FooterJob { segment: Arc::clone(segment), summary, runs, is_whole })
     }
 
-    /// Apply the batches of one segment from `offset` on; returns where the next one would begin.
+    /// Applies the batches of one segment from `offset` on; returns where the next one would begin.
     fn walk_segment(
         &mut self,
         segment: &Arc<Segment>,
@@ -317,8 +317,9 @@ impl<'a> Scan<'a> {
         offset: u64,
         has_next: bool,
     ) -> Result<Option<u64>, Error> {
+        let position = ScanPosition { segment, offset, has_next };
         if offset + len_u64(SECTOR_BYTES) > segment.data_end {
-            return self.judge_end(segment, HeaderSeen::NoRoom, chunks, (offset, has_next));
+            return self.classify_end(HeaderSeen::NoSpace, chunks, position);
         }
         let sector = chunks.at(offset, SECTOR_BYTES)?;
         let header = match Header::decode(sector, segment.seed, offset) {
@@ -326,7 +327,7 @@ impl<'a> Scan<'a> {
             Err(Fault::Version) => return Err(newer_version(segment)),
             Err(Fault::Checksum | Fault::Contents) => {
                 let seen = if is_zero(sector) { HeaderSeen::Zero } else { HeaderSeen::Bad };
-                return self.judge_end(segment, seen, chunks, (offset, has_next));
+                return self.classify_end(seen, chunks, position);
             }
         };
         let header_crc = Header::crc_of(sector).unwrap_or_default();
@@ -341,40 +342,41 @@ impl<'a> Scan<'a> {
         self.gap = None;
         let starts = header.kind == BatchKind::SegmentStart;
         if !self.replay.admits(&header) || starts != (offset == DATA_OFFSET) {
-            return self.judge_end(segment, HeaderSeen::Strays, chunks, (offset, has_next));
+            return self.classify_end(HeaderSeen::Strays, chunks, position);
         }
-        self.batch(segment, chunks, (offset, has_next), (&header, header_crc))
+        self.batch(chunks, position, &header, header_crc)
     }
 
     /// Processes a batch whose header is in sequence.
     fn batch(
         &mut self,
-        segment: &Arc<Segment>,
         chunks: &mut Chunks<'_>,
-        (offset, has_next): (u64, bool),
-        (header, header_crc): (&Header, u32),
+        position: ScanPosition<'_>,
+        header: &Header,
+        header_crc: u32,
     ) -> Result<Option<u64>, Error> {
+        let ScanPosition { segment, offset, has_next } = position;
         let size = header.batch_bytes();
         let batch = chunks.at(offset, to_usize(size))?;
         let body = batch.get(HEADER_BYTES..).unwrap_or_default();
         let evidence = Evidence {
             header: HeaderSeen::Follows,
-            body_holds: header.body_holds(body, segment.seed, offset),
+            body_is_valid: header.body_is_valid(body, segment.seed, offset),
             sector_lost: zero_sectors(body) > header.zero_sectors,
             epoch_above: self.is_above(header.epoch),
             ..self.evidence(has_next)
         };
-        let (look, evidence) = if evidence.body_holds || has_next {
-            (Look::NOTHING, evidence)
+        let (sectors, evidence) = if evidence.body_is_valid || has_next {
+            (SectorScan::NOTHING, evidence)
         } else {
             let mut chunks = Chunks::new(segment);
             let next = self.replay.seq + 1;
-            let look = Look::at(&mut chunks, offset, segment.data_end, next)?;
+            let sectors = SectorScan::at(&mut chunks, offset, segment.data_end, next)?;
             self.scanned_bytes += chunks.read_bytes;
-            let epoch_above = evidence.epoch_above || self.is_above(look.epoch);
-            (look, Evidence { beyond: look.beyond, epoch_above, ..evidence })
+            let epoch_above = evidence.epoch_above || self.is_above(sectors.epoch);
+            (sectors, Evidence { beyond: sectors.beyond, epoch_above, ..evidence })
         };
-        let verdict = verdict::judge(&evidence);
+        let verdict = verdict::classify(&evidence);
         if verdict != Verdict::Whole && self.replay.may_lack_truncation(header) {
             // This batch is not applied, so no later check would notice a truncation in the lost ones.
             return Err(segment.damaged(offset, self.replay.unbounded()));
@@ -382,7 +384,8 @@ impl<'a> Scan<'a> {
         let kind = match verdict {
             Verdict::Whole => {
                 let damage = self.replay.unbounded();
-                let applied = self.replay.apply(header, header_crc, body, (segment, offset));
+                let applied =
+                    self.replay.apply(header, header_crc, body, BatchLocation { segment, offset });
                 applied.map_err(|fault| match fault {
                     Fault::Version => newer_version(segment),
                     Fault::Checksum | Fault::Contents => segment.damaged(offset, damage),
@@ -390,7 +393,7 @@ impl<'a> Scan<'a> {
                 return Ok(Some(offset + size));
             }
             Verdict::Torn => {
-                self.cut(segment, offset, look.end);
+                self.mark_torn(segment, offset, sectors.end);
                 return Ok(None);
             }
             Verdict::Corrupt => FaultyKind::Corrupt,
@@ -417,34 +420,36 @@ impl<'a> Scan<'a> {
     }
 
     /// Classifies a position that has no in-sequence header.
-    fn judge_end(
+    fn classify_end(
         &mut self,
-        segment: &Arc<Segment>,
         header: HeaderSeen,
         chunks: &mut Chunks<'_>,
-        (offset, has_next): (u64, bool),
+        position: ScanPosition<'_>,
     ) -> Result<Option<u64>, Error> {
+        let ScanPosition { segment, offset, has_next } = position;
         let evidence = Evidence { header, ..self.evidence(has_next) };
         // A clean-shutdown record is enough, unless other evidence indicates more batches.
-        let is_silent =
-            evidence.stopped && !self.manifest.is_rebuilt && !has_next && !evidence.ledger_knows;
+        let is_silent = evidence.stopped
+            && !self.manifest.is_rebuilt
+            && !has_next
+            && !evidence.durable_by_metadata;
         let is_gap = self.gap.is_some();
-        let look = if is_silent || header == HeaderSeen::NoRoom {
-            Look::NOTHING
+        let sectors = if is_silent || header == HeaderSeen::NoSpace {
+            SectorScan::NOTHING
         } else {
-            Look::at(chunks, offset, segment.data_end, self.replay.seq + 1)?
+            SectorScan::at(chunks, offset, segment.data_end, self.replay.seq + 1)?
         };
-        let header = if look.strays && !is_gap { HeaderSeen::Strays } else { header };
-        let beyond = look.beyond.max(evidence.beyond);
-        let epoch_above = evidence.epoch_above || self.is_above(look.epoch);
-        let kind = match verdict::judge(&Evidence { header, beyond, epoch_above, ..evidence }) {
+        let header = if sectors.strays && !is_gap { HeaderSeen::Strays } else { header };
+        let beyond = sectors.beyond.max(evidence.beyond);
+        let epoch_above = evidence.epoch_above || self.is_above(sectors.epoch);
+        let kind = match verdict::classify(&Evidence { header, beyond, epoch_above, ..evidence }) {
             Verdict::Stopped => {
                 self.stopped = true;
                 return Ok(None);
             }
             Verdict::CleanEnd => return Ok(None),
             Verdict::Torn => {
-                self.cut(segment, offset, look.end);
+                self.mark_torn(segment, offset, sectors.end);
                 return Ok(None);
             }
             // Batches after a lost and possibly unacknowledged one must not be kept without it.
@@ -456,9 +461,9 @@ impl<'a> Scan<'a> {
             Verdict::Refused(damage) => return Err(self.refused(segment, offset, damage)),
             Verdict::Corrupt | Verdict::Whole => FaultyKind::Corrupt,
         };
-        if let Some((_, next_seq)) = look.next_header
+        if let Some((_, next_seq)) = sectors.next_header
             && !has_next
-            && look.durable_seq.max(self.ledger_seq) < next_seq - 1
+            && sectors.durable_seq.max(self.metadata_seq) < next_seq - 1
         {
             // Not all of the batches lost before the next one were acknowledged, so that one was not either.
             self.note_damage(segment, offset, FaultyKind::EndUnknown);
@@ -467,13 +472,13 @@ impl<'a> Scan<'a> {
         }
         self.note_damage(segment, offset, kind);
         self.gap = self.gap.or(Some(kind));
-        Ok(look.next_header.map(|(offset, _)| offset))
+        Ok(sectors.next_header.map(|(offset, _)| offset))
     }
 
     /// Classifies a position whose file is missing or never existed.
-    fn judge_nowhere(&mut self, path: PathBuf, has_next: bool) -> Result<(), Error> {
-        let evidence = Evidence { header: HeaderSeen::NoRoom, ..self.evidence(has_next) };
-        match verdict::judge(&evidence) {
+    fn classify_missing(&mut self, path: PathBuf, has_next: bool) -> Result<(), Error> {
+        let evidence = Evidence { header: HeaderSeen::NoSpace, ..self.evidence(has_next) };
+        match verdict::classify(&evidence) {
             Verdict::Whole | Verdict::Stopped | Verdict::CleanEnd | Verdict::Torn => {}
             Verdict::Refused(damage) => return Err(damaged(&path, 0, damage)),
             Verdict::EndUnknown => {
@@ -489,15 +494,15 @@ impl<'a> Scan<'a> {
     }
 
     /// Classifies the start of each unused segment. The rest is written only after the start is durable.
-    fn judge_unused(&mut self) -> Result<(), Error> {
+    fn classify_unused(&mut self) -> Result<(), Error> {
         let is_rebuilt = self.manifest.is_rebuilt;
         if self.stopped && !is_rebuilt {
             return Ok(());
         }
         for (segment, _) in self.segments.clone() {
-            let is_cut = self.cuts.iter().any(|cut| cut.segment.id == segment.id);
+            let is_torn = self.torn_ranges.iter().any(|torn| torn.segment.id == segment.id);
             let is_over = self.superseded.contains(&segment.id);
-            if is_cut || is_over || self.first_seqs.contains_key(&segment.id) {
+            if is_torn || is_over || self.first_seqs.contains_key(&segment.id) {
                 continue;
             }
             // The list of segments set aside is lost with the manifest, and such a segment may hold something
@@ -507,16 +512,16 @@ impl<'a> Scan<'a> {
                 false => (Chunks::of_start(&segment), len_u64(START_BYTES_MAX)),
             };
             let to = segment.data_end.min(DATA_OFFSET + bytes);
-            let look = Look::at(&mut chunks, DATA_OFFSET, to, self.replay.seq + 1)?;
+            let sectors = SectorScan::at(&mut chunks, DATA_OFFSET, to, self.replay.seq + 1)?;
             let is_zero = is_zero(chunks.at(DATA_OFFSET, SECTOR_BYTES)?);
             self.scanned_bytes += chunks.read_bytes;
             let header = if is_zero { HeaderSeen::Zero } else { HeaderSeen::Bad };
-            let evidence = Evidence { header, beyond: look.beyond, ..self.evidence(false) };
-            match verdict::judge(&evidence) {
-                Verdict::CleanEnd | Verdict::Stopped if !is_rebuilt || look.end.is_none() => {}
-                Verdict::Torn => self.cut(&segment, DATA_OFFSET, look.end),
+            let evidence = Evidence { header, beyond: sectors.beyond, ..self.evidence(false) };
+            match verdict::classify(&evidence) {
+                Verdict::CleanEnd | Verdict::Stopped if !is_rebuilt || sectors.end.is_none() => {}
+                Verdict::Torn => self.mark_torn(&segment, DATA_OFFSET, sectors.end),
                 // The segment is unusable, but does not affect those in use.
-                Verdict::EndUnknown if is_zero && look.beyond == Beyond::Zeros => {}
+                Verdict::EndUnknown if is_zero && sectors.beyond == Beyond::Zeros => {}
                 Verdict::Refused(damage) => {
                     return Err(self.refused(&segment, DATA_OFFSET, damage));
                 }
@@ -538,12 +543,12 @@ impl<'a> Scan<'a> {
     fn evidence(&self, has_next: bool) -> Evidence {
         let stopped = self.replay.is_clean && self.replay.epoch == self.manifest.epoch;
         Evidence {
-            header: HeaderSeen::NoRoom,
-            body_holds: false,
+            header: HeaderSeen::NoSpace,
+            body_is_valid: false,
             sector_lost: false,
             // A later segment in use proves that this one was durable.
             beyond: if has_next { Beyond::Durable } else { Beyond::Zeros },
-            ledger_knows: self.ledger_seq > self.replay.seq,
+            durable_by_metadata: self.metadata_seq > self.replay.seq,
             stopped,
             epoch_above: self.is_above(self.replay.epoch),
             rebuilt: self.manifest.is_rebuilt,
@@ -565,7 +570,7 @@ impl<'a> Scan<'a> {
         let damage = match kind {
             FaultyKind::Corrupt => Damage::Acknowledged,
             FaultyKind::Suspect => Damage::Suspect,
-            FaultyKind::EndUnknown if self.ledger_seq > self.replay.seq => Damage::LostTail,
+            FaultyKind::EndUnknown if self.metadata_seq > self.replay.seq => Damage::LostTail,
             FaultyKind::EndUnknown if self.manifest.is_rebuilt => Damage::Unlisting,
             FaultyKind::EndUnknown => Damage::Suspect,
         };
@@ -573,9 +578,9 @@ impl<'a> Scan<'a> {
         self.note(segment.path.clone(), offset, damage);
     }
 
-    fn cut(&mut self, segment: &Arc<Segment>, from: u64, to: Option<u64>) {
+    fn mark_torn(&mut self, segment: &Arc<Segment>, from: u64, to: Option<u64>) {
         let to = to.unwrap_or(from);
-        self.cuts.push(Cut { segment: Arc::clone(segment), from, to });
+        self.torn_ranges.push(TornRange { segment: Arc::clone(segment), from, to });
     }
 
     fn refused(&self, segment: &Segment, offset: u64, damage: Damage) -> Error {

@@ -28,8 +28,8 @@ pub(crate) enum HeaderSeen {
     Bad,
     /// Zeros.
     Zero,
-    /// The segment has no room for one.
-    NoRoom,
+    /// The segment has no space for one.
+    NoSpace,
 }
 
 /// The data after the position, in this segment and later ones.
@@ -50,12 +50,12 @@ pub(crate) enum Beyond {
 pub(crate) struct Evidence {
     pub(crate) header: HeaderSeen,
     /// Whether the body's checksum is valid. Meaningful only after an in-sequence header.
-    pub(crate) body_holds: bool,
+    pub(crate) body_is_valid: bool,
     /// Whether the body has more zero sectors than were written. Meaningful only after an in-sequence header.
     pub(crate) sector_lost: bool,
     pub(crate) beyond: Beyond,
     /// The watermark in the manifest or vote file covers this batch.
-    pub(crate) ledger_knows: bool,
+    pub(crate) durable_by_metadata: bool,
     /// The previous batch records a clean shutdown in the newest epoch of the manifest, or of the vote file if the
     /// manifest is lost.
     pub(crate) stopped: bool,
@@ -89,20 +89,20 @@ pub(crate) enum Verdict {
 }
 
 /// Classifies the evidence.
-pub(crate) fn judge(evidence: &Evidence) -> Verdict {
-    let Evidence { header, body_holds, sector_lost, beyond, .. } = *evidence;
+pub(crate) fn classify(evidence: &Evidence) -> Verdict {
+    let Evidence { header, body_is_valid, sector_lost, beyond, .. } = *evidence;
     if evidence.epoch_above {
         return Verdict::Refused(Damage::Stale);
     }
     if header == HeaderSeen::Strays {
         return Verdict::Refused(Damage::OutOfSequence);
     }
-    if header == HeaderSeen::Follows && body_holds {
+    if header == HeaderSeen::Follows && body_is_valid {
         return Verdict::Whole;
     }
     let has_later = matches!(beyond, Beyond::Batch | Beyond::Durable);
     let is_bounded = header == HeaderSeen::Follows || has_later;
-    let was_acknowledged = beyond == Beyond::Durable || evidence.ledger_knows;
+    let was_acknowledged = beyond == Beyond::Durable || evidence.durable_by_metadata;
     if was_acknowledged {
         return if is_bounded { Verdict::Corrupt } else { Verdict::EndUnknown };
     }
@@ -114,10 +114,10 @@ pub(crate) fn judge(evidence: &Evidence) -> Verdict {
     // Absence of evidence is inconclusive if the manifest or a segment is lost.
     if !evidence.rebuilt && !evidence.missing {
         match header {
-            HeaderSeen::Zero | HeaderSeen::NoRoom if nothing_follows => return Verdict::CleanEnd,
+            HeaderSeen::Zero | HeaderSeen::NoSpace if nothing_follows => return Verdict::CleanEnd,
             HeaderSeen::Zero => return Verdict::Torn,
             HeaderSeen::Follows if sector_lost => return Verdict::Torn,
-            HeaderSeen::Follows | HeaderSeen::Strays | HeaderSeen::Bad | HeaderSeen::NoRoom => {}
+            HeaderSeen::Follows | HeaderSeen::Strays | HeaderSeen::Bad | HeaderSeen::NoSpace => {}
         }
     }
     if is_bounded { Verdict::Suspect } else { Verdict::EndUnknown }

@@ -81,9 +81,9 @@ fn corrupt_chunk_is_reported_and_repairable() {
     let bytes = state(2 * CHUNK_BYTES + 9, 7);
     let id = checkpoint(&archive, 10, &bytes);
     let path = file(dir.path(), "checkpoint-");
-    let mut rotten = fs::read(&path).unwrap();
-    rotten[4096 + 256 * 1024 + 99] ^= 1;
-    fs::write(&path, rotten).unwrap();
+    let mut corrupted = fs::read(&path).unwrap();
+    corrupted[4096 + 256 * 1024 + 99] ^= 1;
+    fs::write(&path, corrupted).unwrap();
     let chunk = CHUNK_BYTES as u64;
     assert_eq!(
         archive.read_checkpoint(&id, chunk - 1, 9).unwrap().unwrap(),

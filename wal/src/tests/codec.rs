@@ -6,8 +6,8 @@ use proptest::{collection::vec, prelude::*};
 use crate::{
     Entry, EntryKind, FaultyKind, FaultyRange, HardState, Vote,
     format::batch::{
-        BatchKind, Counts, Encoder, Fault, Frame, Frames, HEADER_BYTES, Header, Place, Record,
-        SECTOR_BYTES, Seed, batch_bytes, is_zero, zero_sectors,
+        BatchKind, Counts, Encoder, Fault, Frame, Frames, HEADER_BYTES, Header, HeaderFields,
+        Record, SECTOR_BYTES, Seed, batch_bytes, is_zero, zero_sectors,
     },
 };
 
@@ -48,9 +48,9 @@ fn record() -> impl Strategy<Value = Record> {
     ]
 }
 
-fn place() -> impl Strategy<Value = Place> {
+fn fields() -> impl Strategy<Value = HeaderFields> {
     (any::<[u64; 5]>(), any::<[u32; 2]>(), any::<[u16; 2]>()).prop_map(|(long, short, counts)| {
-        Place {
+        HeaderFields {
             kind: BatchKind::Data,
             seq: long[0] / 2,
             durable_seq: long[1],
@@ -65,11 +65,11 @@ fn place() -> impl Strategy<Value = Place> {
     })
 }
 
-fn encode(records: &[Record], place: Place) -> (Vec<u8>, Vec<u64>) {
+fn encode(records: &[Record], fields: HeaderFields) -> (Vec<u8>, Vec<u64>) {
     let mut encoder = Encoder::default();
     encoder.begin();
     let offsets = records.iter().map(|record| encoder.push(record, SEED, AT)).collect();
-    (encoder.finish(place, SEED, AT).0.to_vec(), offsets)
+    (encoder.finish(fields, SEED, AT).0.to_vec(), offsets)
 }
 
 /// Decodes a whole batch as recovery does.
@@ -77,7 +77,7 @@ fn decode(bytes: &[u8]) -> Result<(Header, Vec<(u64, Record)>), Fault> {
     let header = Header::decode(bytes, SEED, AT)?;
     let size = usize::try_from(header.batch_bytes()).unwrap();
     let body = bytes.get(HEADER_BYTES..size).ok_or(Fault::Checksum)?;
-    if !header.body_holds(body, SEED, AT) {
+    if !header.body_is_valid(body, SEED, AT) {
         return Err(Fault::Checksum);
     }
     let frames = &body[..usize::try_from(header.body_len).unwrap()];
@@ -101,19 +101,19 @@ fn decode(bytes: &[u8]) -> Result<(Header, Vec<(u64, Record)>), Fault> {
 
 proptest! {
     #[test]
-    fn batch_round_trips(records in vec(record(), 0..12), place in place()) {
-        let (bytes, offsets) = encode(&records, place);
+    fn batch_round_trips(records in vec(record(), 0..12), fields in fields()) {
+        let (bytes, offsets) = encode(&records, fields);
         prop_assert_eq!(bytes.len() % SECTOR_BYTES, 0);
         let body: usize = records.iter().map(Record::frame_bytes).sum();
         prop_assert_eq!(bytes.len(), batch_bytes(body));
         let (header, found) = decode(&bytes).unwrap();
-        prop_assert_eq!(header.seq, place.seq);
-        prop_assert_eq!(header.durable_seq, place.durable_seq);
-        prop_assert_eq!(header.first_index, place.first_index);
-        prop_assert_eq!((header.last_index, header.last_term), (place.last_index, place.last_term));
-        prop_assert_eq!((header.epoch, header.previous_crc), (place.epoch, place.previous_crc));
+        prop_assert_eq!(header.seq, fields.seq);
+        prop_assert_eq!(header.durable_seq, fields.durable_seq);
+        prop_assert_eq!(header.first_index, fields.first_index);
+        prop_assert_eq!((header.last_index, header.last_term), (fields.last_index, fields.last_term));
+        prop_assert_eq!((header.epoch, header.previous_crc), (fields.epoch, fields.previous_crc));
         prop_assert_eq!(usize::try_from(header.frame_count).unwrap(), records.len());
-        prop_assert_eq!(header.counts, place.counts);
+        prop_assert_eq!(header.counts, fields.counts);
         let zeros = bytes.chunks(SECTOR_BYTES).filter(|sector| is_zero(sector)).count();
         prop_assert_eq!(usize::try_from(header.zero_sectors).unwrap(), zeros);
         prop_assert_eq!(zero_sectors(&bytes[HEADER_BYTES..]), header.zero_sectors);
@@ -121,16 +121,16 @@ proptest! {
     }
 
     #[test]
-    fn truncated_batch_is_rejected(records in vec(record(), 1..4), place in place()) {
-        let (bytes, _) = encode(&records, place);
+    fn truncated_batch_is_rejected(records in vec(record(), 1..4), fields in fields()) {
+        let (bytes, _) = encode(&records, fields);
         for len in 0..bytes.len() {
             prop_assert_eq!(decode(&bytes[..len]), Err(Fault::Checksum));
         }
     }
 
     #[test]
-    fn batch_with_flipped_bit_is_rejected(records in vec(record(), 1..3), place in place(), bit in 0..8) {
-        let (mut bytes, _) = encode(&records, place);
+    fn batch_with_flipped_bit_is_rejected(records in vec(record(), 1..3), fields in fields(), bit in 0..8) {
+        let (mut bytes, _) = encode(&records, fields);
         for at in 0..bytes.len() {
             bytes[at] ^= 1u8 << bit;
             prop_assert_eq!(decode(&bytes), Err(Fault::Checksum));
@@ -139,8 +139,8 @@ proptest! {
     }
 
     #[test]
-    fn lost_sector_is_detected(records in vec(record(), 1..6), place in place()) {
-        let (bytes, _) = encode(&records, place);
+    fn lost_sector_is_detected(records in vec(record(), 1..6), fields in fields()) {
+        let (bytes, _) = encode(&records, fields);
         let (header, _) = decode(&bytes).unwrap();
         for sector in 1..bytes.len() / SECTOR_BYTES {
             let mut torn = bytes.clone();
@@ -153,8 +153,8 @@ proptest! {
     }
 
     #[test]
-    fn misplaced_batch_is_rejected(records in vec(record(), 1..4), place in place(), moved in 1..9u64) {
-        let (bytes, offsets) = encode(&records, place);
+    fn misplaced_batch_is_rejected(records in vec(record(), 1..4), fields in fields(), moved in 1..9u64) {
+        let (bytes, offsets) = encode(&records, fields);
         let at = AT + moved * 512;
         prop_assert_eq!(Header::decode(&bytes, SEED, at), Err(Fault::Checksum));
         prop_assert_eq!(Header::decode(&bytes, Seed(SEED.0 ^ 1), AT), Err(Fault::Checksum));

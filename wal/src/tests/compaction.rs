@@ -7,7 +7,7 @@ use proptest::{collection::vec, prelude::any, prop_assert_eq, proptest};
 
 use super::{IDENTITY, archive::file, fresh, io, small};
 use crate::{
-    Archive, Entry, EntryKind, Error, IndexSet, Log, Op, Options, Reader, RottenPart, Sieve,
+    Archive, Entry, EntryKind, Error, IndexSet, Log, Op, Options, Reader, RetainFilter, RottenPart,
 };
 
 /// Entries from a few bytes to several blocks, each with bytes that no other has.
@@ -29,12 +29,12 @@ fn append(log: &mut Log, ticket: &mut u64, upto: u64) {
     log.sync().unwrap();
 }
 
-fn sieve(live: &BTreeSet<u64>, upto: u64, erases: bool) -> Sieve {
-    Sieve { live: Arc::new(live.iter().copied().collect()), live_at: upto, upto, erases }
+fn sieve(live: &BTreeSet<u64>, upto: u64, erases: bool) -> RetainFilter {
+    RetainFilter { live: Arc::new(live.iter().copied().collect()), live_at: upto, upto, erases }
 }
 
 /// Compacts to completion in small steps and returns the lost entries.
-fn compact(archive: &Archive, reader: &Reader, sieve: Sieve) -> IndexSet {
+fn compact(archive: &Archive, reader: &Reader, sieve: RetainFilter) -> IndexSet {
     let mut compaction = archive.compact(reader, sieve);
     while compaction.step(5000).unwrap() {}
     compaction.lost().clone()
@@ -183,15 +183,15 @@ fn lost_entries_are_reported_and_repairable() {
         }
         assert!(lost.len() <= 2 + (to - from) / 40, "{from}: {lost:?}");
         // Deleting something else meanwhile changes nothing of that.
-        let told = compact(&archive, &log.reader(), sieve(&live, 300, true));
-        assert_eq!(told, lost.iter().copied().collect());
+        let reported = compact(&archive, &log.reader(), sieve(&live, 300, true));
+        assert_eq!(reported, lost.iter().copied().collect());
         for &index in &lost {
             archive.entry(index).unwrap_err();
             assert!(archive.put_back(message(index)));
             assert_eq!(archive.entry(index).unwrap(), Some(message(index)));
         }
-        let told = compact(&archive, &log.reader(), sieve(&live, 300, true));
-        assert_eq!(told, IndexSet::default());
+        let reported = compact(&archive, &log.reader(), sieve(&live, 300, true));
+        assert_eq!(reported, IndexSet::default());
         expect(&open(), &live, 300, false);
     }
 }

@@ -8,7 +8,7 @@ use tempfile::{TempDir, tempdir};
 use super::{IDENTITY, entry, io, small};
 use crate::{
     Entry, EntryKind, HardState, Log, Op, Overlay, Recovery, TailVerdict, Vote, recovery,
-    recovery::{Footers, Ledger, Recovered},
+    recovery::{Footers, Metadata, Recovered},
 };
 
 /// One step of a history. Numbers are taken modulo what makes sense.
@@ -152,13 +152,13 @@ fn contents(dir: &Path, footers: Footers) -> (Recovery, Vec<Entry>) {
 /// The internal state that the next batch depends on.
 fn state(dir: &Path, footers: Footers) -> String {
     let overlay = Overlay::over(io(dir)).unwrap();
-    let (_, _, ledger) = Ledger::open(&overlay).unwrap();
-    let recovered = recovery::recover(&overlay, &ledger, footers).unwrap();
+    let (_, _, metadata) = Metadata::open(&overlay).unwrap();
+    let recovered = recovery::recover(&overlay, &metadata, footers).unwrap();
     let Recovered { replay, tail, active, first_seqs, .. } = recovered;
     let (seq, chain, epoch, counts) = (replay.seq, replay.chain, replay.epoch, replay.truncations);
     let end = active.map(|(segment, end)| (segment.id, end));
-    let gathered = replay.gathered;
-    format!("{seq} {chain} {epoch} {counts} {tail:?} {end:?} {first_seqs:?} {gathered:?}")
+    let footer_data = replay.footer_data;
+    format!("{seq} {chain} {epoch} {counts} {tail:?} {end:?} {first_seqs:?} {footer_data:?}")
 }
 
 proptest! {
@@ -179,7 +179,7 @@ proptest! {
     }
 }
 
-/// A log of several segments, stopped in order.
+/// A log of several segments, shut down cleanly.
 fn stopped() -> TempDir {
     let dir = tempdir().unwrap();
     Log::create(&io(dir.path()), IDENTITY, &small()).unwrap();
@@ -218,9 +218,9 @@ fn corrupt_footer_is_ignored() {
         let bytes = fs::read(&path).unwrap();
         // The sparse index, the summary, the trailer.
         for at in [56 * 1024 + 40, bytes.len() - 80, bytes.len() - 20] {
-            let mut rotten = bytes.clone();
-            rotten[at] ^= 4;
-            fs::write(&path, &rotten).unwrap();
+            let mut corrupted = bytes.clone();
+            corrupted[at] ^= 4;
+            fs::write(&path, &corrupted).unwrap();
             let recovery = compare(dir.path());
             assert_eq!(recovery.last, whole.last, "segment {number}, byte {at}");
         }
@@ -239,9 +239,9 @@ fn entries_around_corruption_in_sealed_segment_are_readable() {
     drop(log);
     let mut lost = 0;
     for at in (4096 + 512..40 * 1024).step_by(1021) {
-        let mut rotten = bytes.clone();
-        rotten[at] ^= 0x80;
-        fs::write(&path, &rotten).unwrap();
+        let mut corrupted = bytes.clone();
+        corrupted[at] ^= 0x80;
+        fs::write(&path, &corrupted).unwrap();
         let overlay = Arc::new(Overlay::over(io(dir.path())).unwrap());
         let (log, _) = Log::open_with(overlay, small(), Footers::Used).unwrap();
         let mut bad = 0;

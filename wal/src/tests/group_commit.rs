@@ -15,22 +15,22 @@ fn every_ticket_becomes_durable_in_order() {
     let tell = move |result: Result<u64, _>| sender.send(result.unwrap()).unwrap();
     let writer = Writer::spawn(log, Box::new(tell)).unwrap();
     let reader = writer.reader();
-    let (mut told, mut calls) = (0, 0);
+    let (mut reported, mut calls) = (0, 0);
     for ticket in 1..=2000 {
         let mut op = append(ticket..=ticket, 1, 128);
         while let Err(Busy(back)) = writer.submit(ticket, op) {
             op = back;
             let newest = receiver.recv().unwrap();
-            assert!(newest > told);
-            told = newest;
+            assert!(newest > reported);
+            reported = newest;
             calls += 1;
         }
         assert_eq!(reader.bounds(), (1, ticket), "readers see it at once");
     }
-    while told < 2000 {
+    while reported < 2000 {
         let newest = receiver.recv().unwrap();
-        assert!(newest > told);
-        told = newest;
+        assert!(newest > reported);
+        reported = newest;
         calls += 1;
     }
     assert!(calls < 2000, "some shared a sync");
@@ -48,11 +48,11 @@ fn queue_is_limited_in_bytes() {
     // The writer blocks in `on_durable` until released.
     let (entered, enter) = sync_channel(16);
     let (go, gone) = sync_channel::<()>(16);
-    let hold = move |_| {
+    let pin = move |_| {
         entered.send(()).unwrap();
         gone.recv().unwrap_or(());
     };
-    let writer = Writer::spawn(log, Box::new(hold)).unwrap();
+    let writer = Writer::spawn(log, Box::new(pin)).unwrap();
     writer.submit(1, append(1..=1, 1, 16)).unwrap();
     enter.recv().unwrap();
     // Four frames of 1024 bytes fill the queue.

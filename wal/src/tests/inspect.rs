@@ -27,7 +27,7 @@ fn used(closed: bool) -> TempDir {
     dir
 }
 
-fn look(dir: &Path) -> Result<Inspection, Error> {
+fn inspect_dir(dir: &Path) -> Result<Inspection, Error> {
     let io: Arc<dyn Io> = Arc::new(RealIo::read_only(dir).unwrap());
     inspect(&io)
 }
@@ -48,7 +48,7 @@ fn flip(path: &Path, offset: usize) {
 fn inspection_reports_everything_and_changes_nothing() {
     let dir = used(true);
     let before = bytes_of(dir.path());
-    let found = look(dir.path()).unwrap();
+    let found = inspect_dir(dir.path()).unwrap();
     assert!(bytes_of(dir.path()) == before, "inspection changed a file");
     assert_eq!(found.identity, Some(IDENTITY));
     assert_eq!(found.epoch, Some(1));
@@ -87,9 +87,9 @@ fn inspection_reports_everything_and_changes_nothing() {
 fn a_log_in_use_is_left_alone() {
     let dir = used(true);
     let (log, _) = Log::open(io(dir.path()), small()).unwrap();
-    assert!(matches!(look(dir.path()), Err(Error::Locked { .. })));
+    assert!(matches!(inspect_dir(dir.path()), Err(Error::Locked { .. })));
     drop(log);
-    look(dir.path()).unwrap();
+    inspect_dir(dir.path()).unwrap();
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn footer_state_is_reported_and_verified_against_batches() {
         let sealed = |segment: &&SegmentView| segment.state == SegmentState::Sealed;
         found.segments.iter().filter(sealed).map(|segment| segment.footer.unwrap()).collect()
     };
-    let whole = look(dir.path()).unwrap();
+    let whole = inspect_dir(dir.path()).unwrap();
     let count = footers(&whole).len();
     assert_eq!(footers(&whole), vec![FooterState::Good; count]);
     let verified = verify(&(Arc::new(RealIo::read_only(dir.path()).unwrap()) as Arc<dyn Io>));
@@ -116,11 +116,11 @@ fn footer_state_is_reported_and_verified_against_batches() {
     let end = bytes.len();
     bytes[end - area..].fill(0);
     fs::write(dir.path().join(&second.name), bytes).unwrap();
-    let found = look(dir.path()).unwrap();
+    let found = inspect_dir(dir.path()).unwrap();
     assert_eq!(footers(&found)[..2], [FooterState::Bad, FooterState::None]);
     assert_eq!(found.contents.unwrap().last, (200, 3), "nothing is lost with it");
-    let told = |segment: &SegmentView| SegmentView { footer: None, ..segment.clone() };
-    let [before, now] = [&whole.segments, &found.segments].map(|all| all.iter().map(told));
+    let reported = |segment: &SegmentView| SegmentView { footer: None, ..segment.clone() };
+    let [before, now] = [&whole.segments, &found.segments].map(|all| all.iter().map(reported));
     assert!(before.eq(now), "headers give the same result");
 }
 
@@ -128,7 +128,7 @@ fn footer_state_is_reported_and_verified_against_batches() {
 fn missing_log_is_reported_and_directory_is_unchanged() {
     let dir = tempdir().unwrap();
     fs::write(dir.path().join("genesis.toml"), "mine").unwrap();
-    assert!(matches!(look(dir.path()), Err(Error::Missing { .. })));
+    assert!(matches!(inspect_dir(dir.path()), Err(Error::Missing { .. })));
     assert_eq!(bytes_of(dir.path()).len(), 1);
     let nowhere = RealIo::read_only(dir.path().join("nowhere"));
     assert_eq!(nowhere.unwrap_err().kind(), ErrorKind::NotFound);
@@ -140,12 +140,12 @@ fn missing_log_is_reported_and_directory_is_unchanged() {
 #[test]
 fn corruption_is_reported_with_its_location() {
     let dir = used(false);
-    let whole = look(dir.path()).unwrap();
+    let whole = inspect_dir(dir.path()).unwrap();
     assert_eq!(whole.contents.unwrap().tail, TailVerdict::CleanEnd);
     let second = &whole.segments[1];
     // In the body of the second batch of the second segment.
     flip(&dir.path().join(&second.name), 4096 + 512 + 200);
-    assert!(look(dir.path()).unwrap().contents.is_ok(), "opening does not read all of it");
+    assert!(inspect_dir(dir.path()).unwrap().contents.is_ok(), "opening does not read all of it");
     let found = verify(&(Arc::new(RealIo::read_only(dir.path()).unwrap()) as Arc<dyn Io>)).unwrap();
     assert_eq!(found.segments, whole.segments, "headers are as they were");
     let contents = found.contents.unwrap();
@@ -162,7 +162,7 @@ fn corruption_is_reported_with_its_location() {
 #[test]
 fn missing_unlisted_and_unreadable_files_are_distinguished() {
     let dir = used(true);
-    let whole = look(dir.path()).unwrap();
+    let whole = inspect_dir(dir.path()).unwrap();
     let [first, second, .., active, spare] = &whole.segments[..] else { panic!("too few") };
     fs::remove_file(dir.path().join(&first.name)).unwrap();
     flip(&dir.path().join(&second.name), 20);
@@ -171,7 +171,7 @@ fn missing_unlisted_and_unreadable_files_are_distinguished() {
     fs::write(dir.path().join("seg-00000000000000000100.wal"), "short").unwrap();
     flip(&dir.path().join("MANIFEST"), 70);
     fs::remove_file(dir.path().join("VOTE")).unwrap();
-    let found = look(dir.path()).unwrap();
+    let found = inspect_dir(dir.path()).unwrap();
     let contents = found.contents.unwrap();
     assert!(!contents.is_whole());
     let [Found { path, damage: Damage::FileMissing, .. }] = &contents.rebuilt[..] else {

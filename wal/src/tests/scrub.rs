@@ -104,7 +104,7 @@ fn intact_log_is_scrubbed_in_steps_without_findings() {
     assert!(small_steps.len() > case.sealed.len());
     assert_eq!(pass(&mut scrub, u64::MAX).len(), 1, "a step ends with the pass");
 
-    // What is sealed since belongs to the next pass.
+    // Newly sealed segments belong to the next pass.
     case.append(10);
     let more: u64 = pass(&mut scrub, u64::MAX).iter().map(|step| step.read_bytes).sum();
     assert!(more > read);

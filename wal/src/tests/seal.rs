@@ -59,7 +59,7 @@ fn decode(bytes: &[u8], area: Area) -> Option<(Summary, Vec<Sparse>)> {
     let at = usize::try_from(trailer.summary_at(area) - area.data_end).unwrap();
     let summary = Summary::decode(bytes.get(at..at + trailer.summary_len())?, &trailer, area)?;
     let index = bytes.get(..trailer.index_len())?;
-    if !trailer.index_holds(index, area) {
+    if !trailer.index_is_valid(index, area) {
         return None;
     }
     Some((summary, (0..sparse_count(index)).map(|at| sparse_at(index, at).unwrap()).collect()))
@@ -116,11 +116,11 @@ proptest! {
 #[test]
 fn a_footer_fills_its_area_at_most() {
     let sparse = Sparse { index: 1, term: 1, offset: 1 };
-    let room = 8192 - 64 - 104;
-    let fits = area_bytes(&Summary::default(), &vec![sparse; room / 24]);
-    assert_eq!(decode(&fits.unwrap(), AREA).unwrap().1.len(), room / 24);
-    let runs = Summary { term_runs: vec![(1, 1); room / 16], ..Summary::default() };
+    let free_bytes = 8192 - 64 - 104;
+    let fits = area_bytes(&Summary::default(), &vec![sparse; free_bytes / 24]);
+    assert_eq!(decode(&fits.unwrap(), AREA).unwrap().1.len(), free_bytes / 24);
+    let runs = Summary { term_runs: vec![(1, 1); free_bytes / 16], ..Summary::default() };
     assert_eq!(decode(&area_bytes(&runs, &[]).unwrap(), AREA), Some((runs.clone(), vec![])));
-    assert!(encode(&Summary::default(), &vec![sparse; room / 24 + 1], AREA).is_none());
+    assert!(encode(&Summary::default(), &vec![sparse; free_bytes / 24 + 1], AREA).is_none());
     assert!(encode(&runs, &[sparse], AREA).is_none());
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use super::{IDENTITY, fresh, io, small};
-use crate::{Archive, Entry, EntryKind, Log, Op, Reader, Sieve};
+use crate::{Archive, Entry, EntryKind, Log, Op, Reader, RetainFilter};
 
 fn message(index: u64) -> Entry {
     let payload = vec![u8::try_from(index % 251).unwrap(); 700 + usize::try_from(index).unwrap()];
@@ -27,7 +27,7 @@ fn append(log: &mut Log, upto: u64) {
 
 fn compact(archive: &Archive, reader: &Reader, live: &BTreeSet<u64>, upto: u64) {
     let live = Arc::new(live.iter().copied().collect());
-    let sieve = Sieve { live, live_at: upto, upto, erases: true };
+    let sieve = RetainFilter { live, live_at: upto, upto, erases: true };
     let mut compaction = archive.compact(reader, sieve);
     while compaction.step(20_000).unwrap() {}
 }

@@ -4,7 +4,7 @@ use std::{path::Path, sync::Arc};
 
 use super::{IDENTITY, append, entry, fresh, io, small};
 use crate::{
-    Archive, CHUNK_BYTES, CheckpointId, Identity, IndexSet, Log, Options, RottenPart, Sieve,
+    Archive, CHUNK_BYTES, CheckpointId, Identity, IndexSet, Log, Options, RetainFilter, RottenPart,
 };
 
 const LAST: u64 = 400;
@@ -28,7 +28,7 @@ fn live() -> Arc<IndexSet> {
 }
 
 fn compact(archive: &Archive, log: &Log, upto: u64) {
-    let sieve = Sieve { live: live(), live_at: upto, upto, erases: false };
+    let sieve = RetainFilter { live: live(), live_at: upto, upto, erases: false };
     let mut compaction = archive.compact(&log.reader(), sieve);
     while compaction.step(100_000).unwrap() {}
     assert_eq!(*compaction.lost(), IndexSet::default());

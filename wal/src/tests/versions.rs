@@ -70,7 +70,7 @@ fn edit_slots(path: &Path, slot_bytes: usize, change: impl Fn(&mut [u8])) {
     });
 }
 
-/// Changes the batch and its frame, and makes all three checksums hold.
+/// Changes the batch and its frame, and makes all three checksums are valid.
 fn edit_batch(dir: &Path, change: impl FnOnce(&mut [u8])) {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(&IDENTITY.cluster.to_le_bytes());

@@ -18,7 +18,7 @@ use super::{IDENTITY, append, reopen, small, watched::Watched};
 use crate::{Busy, EntryKind, Error, Io, Log, NotAppended, Options, Writer};
 
 /// Long enough for any machine; a lost wakeup hangs forever.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A log in this directory with one entry, so that its segment is begun.
 fn begun(io: &Arc<Watched>, options: &Options) -> Log {
@@ -56,7 +56,7 @@ fn on_threads<T: Send + 'static>(
         });
     }
     drop((send, work));
-    (0..count).map(|_| results.recv_timeout(PATIENCE).expect("a waiter hangs")).collect()
+    (0..count).map(|_| results.recv_timeout(TIMEOUT).expect("a waiter hangs")).collect()
 }
 
 #[test]
@@ -65,8 +65,8 @@ fn an_append_returns_when_it_is_durable_and_after_one_flush() {
     let io = Watched::new(dir.path(), || Ok(true));
     let options = one_segment();
     let log = begun(&io, &options);
-    let told = Arc::new(AtomicU64::new(0));
-    let tell = Arc::clone(&told);
+    let reported = Arc::new(AtomicU64::new(0));
+    let tell = Arc::clone(&reported);
     let on_durable = move |durable: Result<u64, Error>| {
         tell.store(durable.unwrap(), Ordering::Relaxed);
     };
@@ -77,12 +77,12 @@ fn an_append_returns_when_it_is_durable_and_after_one_flush() {
         let last = writer.append(1, EntryKind::Command, &payloads).unwrap();
         assert_eq!(last, 1 + 2 * number);
         assert_eq!(io.syncs() - before, number, "one flush each");
-        assert_eq!(told.load(Ordering::Relaxed), 1 + number);
+        assert_eq!(reported.load(Ordering::Relaxed), 1 + number);
     }
     // Asynchronous submits share the same rounds.
     writer.submit(52, append(102..=102, 1, 16)).unwrap();
     writer.append(1, EntryKind::NoOp, &[]).unwrap();
-    assert_eq!(told.load(Ordering::Relaxed), 53);
+    assert_eq!(reported.load(Ordering::Relaxed), 53);
     writer.stop().unwrap();
     let (_log, recovery) = reopen(dir.path(), &options);
     assert_eq!(recovery.last, (102, 1));
@@ -128,7 +128,7 @@ fn failed_flush_is_reported_to_every_waiter() {
         let is_good = count.fetch_add(1, Ordering::Relaxed) < GOOD_SYNCS;
         if is_good { Ok(false) } else { Err(io::Error::from_raw_os_error(5)) }
     });
-    let (tell, told) = sync_channel(8);
+    let (tell, reported) = sync_channel(8);
     let on_durable = move |durable: Result<u64, Error>| {
         if let Err(error) = durable {
             tell.send(error.to_string()).unwrap();
@@ -154,14 +154,14 @@ fn failed_flush_is_reported_to_every_waiter() {
     assert!(matches!(after, Err(NotAppended::Failed(Error::Io { .. }))), "{after:?}");
     assert_eq!(writer.submit(99, append(99..=99, 1, 1)), Err(Busy(append(99..=99, 1, 1))));
     assert!(matches!(Arc::into_inner(writer).unwrap().stop(), Err(Error::Io { .. })));
-    assert_eq!(told.iter().count(), 1, "the owner is notified once");
+    assert_eq!(reported.iter().count(), 1, "the owner is notified once");
     assert_eq!(io.syncs(), GOOD_SYNCS + 1, "nothing is tried again (F1)");
 }
 
 #[test]
 fn append_to_full_queue_is_rejected() {
     let dir = tempdir().unwrap();
-    let (held, hold) = sync_channel(0);
+    let (held, pin) = sync_channel(0);
     let (go, gone) = sync_channel::<()>(0);
     let gone = std::sync::Mutex::new(gone);
     let is_holding = Arc::new(AtomicU64::new(0));
@@ -188,7 +188,7 @@ fn append_to_full_queue_is_rejected() {
             sender.send(result).unwrap();
         });
         if number == 0 {
-            hold.recv_timeout(PATIENCE).unwrap();
+            pin.recv_timeout(TIMEOUT).unwrap();
         }
     }
     while writer.queued_bytes() < 4096 {
@@ -199,7 +199,7 @@ fn append_to_full_queue_is_rejected() {
     is_holding.store(0, Ordering::Relaxed);
     drop(go);
     let mut indexes: Vec<u64> =
-        (0..5).map(|_| results.recv_timeout(PATIENCE).unwrap().unwrap()).collect();
+        (0..5).map(|_| results.recv_timeout(TIMEOUT).unwrap().unwrap()).collect();
     indexes.sort_unstable();
     assert_eq!(indexes, [2, 3, 4, 5, 6]);
     writer.append(1, EntryKind::Command, &[Bytes::new()]).unwrap();

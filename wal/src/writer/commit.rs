@@ -26,7 +26,7 @@ use rustix::{io::Errno, thread::futex};
 
 use crate::{
     Error, Log, OnDurable,
-    log::upkeep::{Done, Job},
+    log::maintenance::{Done, Job},
     view::{Shared, View},
 };
 
@@ -82,15 +82,15 @@ struct Engine {
     /// The log, until it is closed.
     log: Option<Log>,
     on_durable: OnDurable,
-    told: u64,
+    notified: u64,
     jobs: SyncSender<Job>,
 }
 
 impl Commit {
     pub(crate) fn new(log: Log, on_durable: OnDurable, jobs: SyncSender<Job>) -> Self {
         let shared = Arc::clone(log.shared());
-        let mut engine = Engine { log: Some(log), on_durable, told: 0, jobs };
-        engine.ask_for_upkeep();
+        let mut engine = Engine { log: Some(log), on_durable, notified: 0, jobs };
+        engine.schedule_maintenance();
         Self { shared, engine: Mutex::new(Some(engine)), gate: Gate::default() }
     }
 
@@ -163,8 +163,8 @@ impl Commit {
         let log = engine.log.as_mut().expect("the log is open until shutdown");
         log.write()?;
         let durable = log.sync()?;
-        if durable > engine.told {
-            engine.told = durable;
+        if durable > engine.notified {
+            engine.notified = durable;
             self.gate.durable.store(durable, Ordering::Release);
             (engine.on_durable)(Ok(durable));
         }
@@ -176,7 +176,7 @@ impl Commit {
             // The caller may no longer wait for the answer.
             kept.send(first).unwrap_or_default();
         }
-        engine.ask_for_upkeep();
+        engine.schedule_maintenance();
         Ok(())
     }
 
@@ -215,7 +215,7 @@ impl Commit {
 }
 
 impl Engine {
-    fn ask_for_upkeep(&mut self) {
+    fn schedule_maintenance(&mut self) {
         if let Some(job) = self.log.as_mut().and_then(Log::next_job) {
             // Only one job runs at a time, so the channel has capacity. If the thread has ended, the job is not
             // needed.
@@ -226,7 +226,7 @@ impl Engine {
 
 impl fmt::Debug for Engine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Engine").field("told", &self.told).finish_non_exhaustive()
+        f.debug_struct("Engine").field("notified", &self.notified).finish_non_exhaustive()
     }
 }
 
@@ -277,7 +277,7 @@ impl Gate {
         if round.is_multiple_of(2) { even } else { odd }
     }
 
-    /// Wait until `ticket`, which is of this round, is durable. False when the round failed.
+    /// Waits until `ticket`, which is of this round, is durable. False when the round failed.
     fn wait(&self, round: u32, ticket: u64) -> bool {
         let end = self.end_of(round);
         loop {

@@ -36,7 +36,7 @@ impl Crashes {
         Ok(())
     }
 
-    /// Run the tests whose names have `filter` in them, with this mutant or none, until one fails.
+    /// Runs the tests whose names have `filter` in them, with this mutant or none, until one fails.
     pub(super) fn run(&self, mutant: &str, filter: &str) -> Verdict {
         let mut tests = Command::new(&self.program)
             .arg(filter)

@@ -27,7 +27,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "watermark",
         removed: "the durable watermark in every batch",
         caught: Crashes("wal_sectors"),
-        changes: &[("wal", "&«place.durable_seq».to_le_bytes()", "0")],
+        changes: &[("wal", "&«fields.durable_seq».to_le_bytes()", "0")],
     },
     Mutant {
         trap: None,
@@ -108,7 +108,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "cut",
         removed: "the zeroing of a torn end",
         caught: Crashes("wal_crash"),
-        changes: &[("wal", "cut.apply()?;", "")],
+        changes: &[("wal", "torn.apply()?;", "")],
     },
     Mutant {
         trap: None,
@@ -131,7 +131,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Crashes("wal_protocol"),
         changes: &[(
             "wal",
-            "«self.file.sync_data().map_err(Error::io(\"sync\", &self.path))?;» self.doubted =",
+            "«self.file.sync_data().map_err(Error::io(\"sync\", &self.path))?;» self.unverified =",
             "",
         )],
     },
@@ -198,7 +198,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "doubt-without-vote-file",
         removed: "the refusal to recover a vote from a log with an uncertain tail",
         caught: Crashes("wal_slots"),
-        changes: &[("wal", "may_lack_vote || !scan.cuts.is_empty()", "false")],
+        changes: &[("wal", "may_lack_vote || !scan.torn_ranges.is_empty()", "false")],
     },
     Mutant {
         trap: None,
@@ -255,7 +255,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "seams",
         removed: "the tracking of segments that share entries",
         caught: Crashes("wal_purge"),
-        changes: &[("wal", "self.seams.truncate_after(*index);", "")],
+        changes: &[("wal", "self.boundaries.truncate_after(*index);", "")],
     },
     Mutant {
         trap: None,
@@ -338,9 +338,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Crashes("archive"),
         changes: &[(
             "wal",
-            "page.slots.store(io, &listing.encode())?;",
-            "for name in page.listing.names().difference(&listing.names()) { drop(io.remove(name)); } \
-             page.slots.store(io, &listing.encode())?;",
+            "state.slots.store(io, &listing.encode())?;",
+            "for name in state.listing.names().difference(&listing.names()) { drop(io.remove(name)); } \
+             state.slots.store(io, &listing.encode())?;",
         )],
     },
     Mutant {

@@ -5,7 +5,7 @@
 use super::*;
 use crate::{
     Entry, EntryKind,
-    format::batch::{BatchKind, Counts, Encoder, HEADER_BYTES, Place, Record},
+    format::batch::{BatchKind, Counts, Encoder, HEADER_BYTES, HeaderFields, Record},
 };
 
 const SEED: Seed = Seed(7);
@@ -18,7 +18,7 @@ fn body(count: u64, fill: u8) -> Vec<u8> {
         let entry = Entry::new(index, 1, EntryKind::Command, payload);
         encoder.push(&Record::Entry(entry), SEED, 4096);
     }
-    let place = Place {
+    let fields = HeaderFields {
         kind: BatchKind::Data,
         seq: 1,
         durable_seq: 0,
@@ -30,7 +30,7 @@ fn body(count: u64, fill: u8) -> Vec<u8> {
         counts: Counts::default(),
         end_in_doubt: false,
     };
-    let (bytes, _) = encoder.finish(place, SEED, 4096);
+    let (bytes, _) = encoder.finish(fields, SEED, 4096);
     bytes[HEADER_BYTES..].to_vec()
 }
 

@@ -1,12 +1,12 @@
 //! Checks the classification against an independent table, and against properties of any valid table.
 
-use super::{Beyond, Evidence, HeaderSeen, Verdict, judge};
+use super::{Beyond, Evidence, HeaderSeen, Verdict, classify};
 use crate::error::Damage;
 
 /// One letter each for what every column may be, `*` for anything:
 ///
 /// ```text
-/// header  F follows, S strays, B bad, Z zero, N no room      body   + holds
+/// header  F follows, S strays, B bad, Z zero, N no space      body   + holds
 /// lost    + more zero sectors than were written              ledger + manifest or vote knows it
 /// beyond  0 zeros, r remains, b later batch, d knows it durable
 /// ```
@@ -44,7 +44,7 @@ const HEADERS: [HeaderSeen; 5] = [
     HeaderSeen::Strays,
     HeaderSeen::Bad,
     HeaderSeen::Zero,
-    HeaderSeen::NoRoom,
+    HeaderSeen::NoSpace,
 ];
 const BEYONDS: [Beyond; 4] = [Beyond::Zeros, Beyond::Remains, Beyond::Batch, Beyond::Durable];
 
@@ -57,10 +57,10 @@ fn all() -> Vec<Evidence> {
                 let bit = |n: u32| bits & (1 << n) != 0;
                 all.push(Evidence {
                     header,
-                    body_holds: bit(0),
+                    body_is_valid: bit(0),
                     sector_lost: bit(1),
                     beyond,
-                    ledger_knows: bit(2),
+                    durable_by_metadata: bit(2),
                     stopped: bit(3),
                     epoch_above: bit(4),
                     rebuilt: bit(5),
@@ -80,7 +80,7 @@ fn letters(evidence: &Evidence) -> [char; 9] {
         HeaderSeen::Strays => 'S',
         HeaderSeen::Bad => 'B',
         HeaderSeen::Zero => 'Z',
-        HeaderSeen::NoRoom => 'N',
+        HeaderSeen::NoSpace => 'N',
     };
     let beyond = match evidence.beyond {
         Beyond::Zeros => '0',
@@ -91,10 +91,10 @@ fn letters(evidence: &Evidence) -> [char; 9] {
     let sign = |holds: bool| if holds { '+' } else { '-' };
     [
         header,
-        sign(evidence.body_holds),
+        sign(evidence.body_is_valid),
         sign(evidence.sector_lost),
         beyond,
-        sign(evidence.ledger_knows),
+        sign(evidence.durable_by_metadata),
         sign(evidence.stopped),
         sign(evidence.epoch_above),
         sign(evidence.rebuilt),
@@ -129,7 +129,7 @@ fn every_evidence_matches_the_table() {
         };
         let fitting: Vec<_> = rows.iter().filter(fits).collect();
         assert_eq!(fitting.len(), 1, "{evidence:?} fits {fitting:?}");
-        assert_eq!(judge(&evidence), verdict_named(fitting[0][9]), "{evidence:?}");
+        assert_eq!(classify(&evidence), verdict_named(fitting[0][9]), "{evidence:?}");
     }
 }
 
@@ -137,8 +137,8 @@ fn every_evidence_matches_the_table() {
 #[test]
 fn acknowledged_batch_is_never_torn_or_the_end() {
     for evidence in all() {
-        if evidence.beyond == Beyond::Durable || evidence.ledger_knows {
-            let verdict = judge(&evidence);
+        if evidence.beyond == Beyond::Durable || evidence.durable_by_metadata {
+            let verdict = classify(&evidence);
             assert!(
                 !matches!(verdict, Verdict::Stopped | Verdict::CleanEnd | Verdict::Torn),
                 "{evidence:?} is called {verdict:?}"
@@ -150,11 +150,11 @@ fn acknowledged_batch_is_never_torn_or_the_end() {
 /// F16: only a sector that never reached the disk proves that a batch was unacknowledged.
 #[test]
 fn truncation_requires_a_lost_sector() {
-    for evidence in all().into_iter().filter(|evidence| judge(evidence) == Verdict::Torn) {
+    for evidence in all().into_iter().filter(|evidence| classify(evidence) == Verdict::Torn) {
         let sector_lost = match evidence.header {
             HeaderSeen::Zero => evidence.beyond != Beyond::Zeros,
             HeaderSeen::Follows => evidence.sector_lost,
-            HeaderSeen::Strays | HeaderSeen::Bad | HeaderSeen::NoRoom => false,
+            HeaderSeen::Strays | HeaderSeen::Bad | HeaderSeen::NoSpace => false,
         };
         assert!(sector_lost, "{evidence:?}");
         assert!(!evidence.rebuilt && !evidence.missing, "{evidence:?}");
@@ -165,7 +165,7 @@ fn truncation_requires_a_lost_sector() {
 #[test]
 fn unexplained_data_is_never_the_end() {
     for evidence in all() {
-        match judge(&evidence) {
+        match classify(&evidence) {
             Verdict::CleanEnd => assert_eq!(evidence.beyond, Beyond::Zeros),
             Verdict::Stopped => assert!(evidence.stopped),
             Verdict::Whole
@@ -197,19 +197,19 @@ fn trust(verdict: Verdict) -> u8 {
 fn more_damage_never_gives_a_more_trusting_verdict() {
     for less in all() {
         let damages = [
-            Evidence { body_holds: false, ..less },
+            Evidence { body_is_valid: false, ..less },
             Evidence { sector_lost: false, ..less },
-            Evidence { ledger_knows: true, ..less },
+            Evidence { durable_by_metadata: true, ..less },
             Evidence { stopped: false, ..less },
             Evidence { epoch_above: true, ..less },
             Evidence { rebuilt: true, ..less },
             Evidence { missing: true, ..less },
         ];
         // A header may be corrupted too, whether or not it was written.
-        let rots = matches!(less.header, HeaderSeen::Follows | HeaderSeen::Zero);
-        let rotten = rots.then_some(Evidence { header: HeaderSeen::Bad, ..less });
-        for more in damages.into_iter().chain(rotten) {
-            let (before, after) = (judge(&less), judge(&more));
+        let is_corruptible = matches!(less.header, HeaderSeen::Follows | HeaderSeen::Zero);
+        let corrupted = is_corruptible.then_some(Evidence { header: HeaderSeen::Bad, ..less });
+        for more in damages.into_iter().chain(corrupted) {
+            let (before, after) = (classify(&less), classify(&more));
             // Without its header, a damaged batch has no known extent. If a clean shutdown precedes it, that header
             // was the only evidence against the shutdown, and the manifest overrides it.
             let lost_witness = more.header != less.header && after == Verdict::Stopped;

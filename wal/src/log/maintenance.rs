@@ -18,7 +18,7 @@ use crate::{
         segment,
         segment::Segment,
     },
-    reader::positions::{Places, Run, sparse_index},
+    reader::positions::{FrameIndex, Run, sparse_index},
 };
 
 /// A maintenance job, which any thread may run.
@@ -155,20 +155,20 @@ impl Log {
     /// The first of the full segments is sealed, if it was not dropped meanwhile.
     pub(super) fn seal(&mut self, id: u64, sealed: Sealed) {
         let Some(job) = self.unsealed.pop_front_if(|job| job.segment.id == id) else { return };
-        let (trailer, places) = match sealed {
-            Sealed::Footer(trailer) => (Some(trailer), Places::Footer),
-            Sealed::Memory(index) => (None, Places::Sparse(Arc::new(index))),
+        let (trailer, frame_index) = match sealed {
+            Sealed::Footer(trailer) => (Some(trailer), FrameIndex::Footer),
+            Sealed::Memory(index) => (None, FrameIndex::Sparse(Arc::new(index))),
         };
         job.segment.seal(trailer);
-        self.shared.lock().positions.replace(&job.segment, &places);
+        self.shared.lock().positions.replace(&job.segment, &frame_index);
     }
 
     /// Builds the footer job for the active segment.
     pub(super) fn footer_job(&self, active: &Active) -> FooterJob {
         let written = &self.written;
-        let first_index = active.gathered.first_index;
+        let first_index = active.footer_data.first_index;
         let summary = Summary {
-            first_seq: active.gathered.first_seq,
+            first_seq: active.footer_data.first_seq,
             last_seq: written.seq,
             end: active.end,
             first_index,
@@ -178,11 +178,11 @@ impl Log {
             epoch: written.epoch,
             counts: written.counts(),
             term_runs: written.terms.runs_from(first_index),
-            notes: active.gathered.offsets(),
-            is_over: active.gathered.is_over,
+            notes: active.footer_data.offsets(),
+            is_over: active.footer_data.is_over,
         };
         let runs = self.shared.lock().positions.runs_in(&active.segment);
-        let is_whole = !active.gathered.tells_of_damage && written.terms.faulty.is_empty();
+        let is_whole = !active.footer_data.records_damage && written.terms.faulty.is_empty();
         FooterJob { segment: Arc::clone(&active.segment), summary, runs, is_whole }
     }
 
@@ -202,7 +202,7 @@ impl Log {
     pub(super) fn enlist(&mut self, listed: Listed, made: Option<Segment>) -> Result<(), Error> {
         let segment = made.expect("only background spares are cancelled");
         self.manifest.segments.push(listed);
-        self.manifest.durable_seq = self.ledger_seq();
+        self.manifest.durable_seq = self.metadata_seq();
         self.manifest_file.store(&*self.io, &self.manifest)?;
         self.ready.push_back(Arc::new(segment));
         self.shared.lock().spares = self.ready.len();
@@ -249,7 +249,7 @@ impl FooterJob {
         Ok(sealed)
     }
 
-    /// Write the footer without syncing it.
+    /// Writes the footer without syncing it.
     pub(crate) fn write(&self) -> Result<Sealed, Error> {
         let Self { segment, summary, runs, is_whole } = self;
         let index = sparse_index(runs, |index| summary.term_of(index));

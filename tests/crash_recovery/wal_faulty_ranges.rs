@@ -116,7 +116,7 @@ fn range_found_at_the_limit_waits_for_a_free_slot() {
     }
     assert_eq!(reader.faulty().len(), FAULTY_RANGES_MAX);
     assert!(matches!(reader.entry(last), Err(Error::Damaged { .. })), "no more can be listed");
-    // Up to where the repair has no room.
+    // Up to where the repair has no space.
     let (mut ticket, mut index) = (0, recovery.last.0);
     let segments = reader.stats().segments;
     let mut left = None;

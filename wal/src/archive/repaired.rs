@@ -11,7 +11,7 @@ use crate::{Entry, format::codec::len_u64, reader::fetch::entry_bytes};
 
 /// The entries, in memory.
 #[derive(Debug, Default)]
-pub(super) struct PutBack {
+pub(super) struct RepairBuffer {
     waiting: Mutex<Waiting>,
 }
 
@@ -21,7 +21,7 @@ struct Waiting {
     bytes: u64,
 }
 
-impl PutBack {
+impl RepairBuffer {
     /// Buffers an entry. Returns false if it is corrupt or the buffer is full.
     pub(super) fn insert(&self, entry: Entry, bytes_max: u64) -> bool {
         let mut waiting = self.lock();
@@ -44,7 +44,7 @@ impl PutBack {
         self.lock().entries.range(first..).next().map(|(&index, _)| index)
     }
 
-    /// Forget entries that are in a file by now, or dead.
+    /// Drops entries that are in a file by now, or dead.
     pub(super) fn forget(&self, first: u64, last: u64) {
         let mut waiting = self.lock();
         waiting.entries.retain(|index, _| !(first..=last).contains(index));

@@ -20,7 +20,7 @@ use std::{
 use super::{
     checkpoint::Checkpoint,
     history::HistoryFile,
-    listing::{ARCHIVE, FILES_MAX, Kept, Listing, number_in},
+    manifest::{ARCHIVE, ArchiveManifest, CheckpointMeta, FILES_MAX, number_in},
     output::Output,
 };
 use crate::{
@@ -33,21 +33,21 @@ use crate::{
 
 /// The set of open files. All changes to it go through this type.
 #[derive(Debug)]
-pub(super) struct Book {
+pub(super) struct FileSet {
     io: Arc<dyn Io>,
     identity: Identity,
     next_number: AtomicU64,
     /// Locked while `ARCHIVE` is written.
-    page: Mutex<Page>,
+    state: Mutex<ManifestState>,
     /// Locked for a moment only, so that readers never wait for a write.
     files: Mutex<Arc<Files>>,
 }
 
 /// The `ARCHIVE` file and its contents.
 #[derive(Debug)]
-struct Page {
+struct ManifestState {
     slots: Slots,
-    listing: Listing,
+    listing: ArchiveManifest,
     /// Writing `ARCHIVE` failed, so its contents are unknown.
     is_poisoned: bool,
 }
@@ -63,7 +63,7 @@ pub(super) struct Files {
     pub(super) live_at: u64,
 }
 
-impl Book {
+impl FileSet {
     /// Opens or creates the archive in this directory.
     pub(super) fn open(io: Arc<dyn Io>, identity: Identity) -> Result<Self, Error> {
         let path = io.path(ARCHIVE.name);
@@ -72,11 +72,11 @@ impl Book {
         let newest = names.iter().filter_map(|name| number_in(name)).max();
         let (mut slots, body) = Slots::open(&*io, ARCHIVE)?;
         let listing = match body {
-            Ok(body) => Listing::decode(&body).ok_or_else(|| damaged(Damage::Contents))?,
+            Ok(body) => ArchiveManifest::decode(&body).ok_or_else(|| damaged(Damage::Contents))?,
             Err(damage) if newest.is_some() => return Err(damaged(damage)),
             // `ARCHIVE` was never made, or a crash came before it was whole.
             Err(_) => {
-                let empty = Listing::empty(identity);
+                let empty = ArchiveManifest::empty(identity);
                 slots.store(&*io, &empty.encode())?;
                 empty
             }
@@ -92,11 +92,11 @@ impl Book {
         }
         let next_number = newest.unwrap_or(0).saturating_add(1).max(listing.next_number).into();
         let files = Mutex::new(Arc::new(Files::open(&*io, &listing, &Files::default())?));
-        let page = Mutex::new(Page { slots, listing, is_poisoned: false });
-        Ok(Self { io, identity, next_number, page, files })
+        let state = Mutex::new(ManifestState { slots, listing, is_poisoned: false });
+        Ok(Self { io, identity, next_number, state, files })
     }
 
-    /// Remove every file of the archive.
+    /// Removes every file of the archive.
     pub(super) fn remove(io: &dyn Io) -> Result<(), Error> {
         let names = directory::list(io)?;
         let is_ours = |name: &&String| number_in(name).is_some();
@@ -113,14 +113,14 @@ impl Book {
     pub(super) fn change(
         &self,
         made: Option<&mut Output>,
-        edit: impl FnOnce(&mut Listing) -> bool,
+        edit: impl FnOnce(&mut ArchiveManifest) -> bool,
     ) -> Result<bool, Error> {
         let io = &*self.io;
-        let mut page = self.page();
-        if page.is_poisoned {
+        let mut state = self.state();
+        if state.is_poisoned {
             return Err(Error::Poisoned);
         }
-        let mut listing = page.listing.clone();
+        let mut listing = state.listing.clone();
         if !edit(&mut listing) {
             return Ok(false);
         }
@@ -133,28 +133,28 @@ impl Book {
             made.keep();
         }
         // Until the write succeeds, either state may be on disk.
-        page.is_poisoned = true;
-        page.slots.store(io, &listing.encode())?;
-        page.is_poisoned = false;
-        let before = mem::replace(&mut page.listing, listing);
+        state.is_poisoned = true;
+        state.slots.store(io, &listing.encode())?;
+        state.is_poisoned = false;
+        let before = mem::replace(&mut state.listing, listing);
         *self.lock_files() = Arc::new(files);
-        for name in before.names().difference(&page.listing.names()) {
-            // A file that cannot be removed now is removed by the next opening.
+        for name in before.names().difference(&state.listing.names()) {
+            // A file that cannot be removed now is removed by the next recovery.
             drop(io.remove(name));
         }
         Ok(true)
     }
 
-    pub(super) fn is_staged(&self, kept: &Kept) -> bool {
-        self.page().listing.staged.contains(kept)
+    pub(super) fn is_staged(&self, meta: &CheckpointMeta) -> bool {
+        self.state().listing.staged.contains(meta)
     }
 
-    pub(super) fn listing(&self) -> Listing {
-        self.page().listing.clone()
+    pub(super) fn listing(&self) -> ArchiveManifest {
+        self.state().listing.clone()
     }
 
-    fn page(&self) -> MutexGuard<'_, Page> {
-        self.page.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, ManifestState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn files(&self) -> Arc<Files> {
@@ -181,18 +181,18 @@ impl Book {
 
 impl Files {
     /// Opens the listed files, reusing those already open.
-    fn open(io: &dyn Io, listing: &Listing, opened: &Self) -> Result<Self, Error> {
-        let known = opened.checkpoints.iter().map(|file| (file.kept.number, file));
+    fn open(io: &dyn Io, listing: &ArchiveManifest, opened: &Self) -> Result<Self, Error> {
+        let known = opened.checkpoints.iter().map(|file| (file.meta.number, file));
         let known: BTreeMap<_, _> = known.collect();
-        let checkpoints = listing.checkpoints.iter().map(|&kept| match known.get(&kept.number) {
+        let checkpoints = listing.checkpoints.iter().map(|&meta| match known.get(&meta.number) {
             Some(&file) => Ok(Arc::clone(file)),
-            None => Checkpoint::open(io, kept).map(Arc::new),
+            None => Checkpoint::open(io, meta).map(Arc::new),
         });
-        let known = opened.history.iter().map(|file| (file.sifted.number, file));
+        let known = opened.history.iter().map(|file| (file.meta.number, file));
         let known: BTreeMap<_, _> = known.collect();
-        let history = listing.history.iter().map(|&sifted| match known.get(&sifted.number) {
+        let history = listing.history.iter().map(|&meta| match known.get(&meta.number) {
             Some(&file) => Ok(Arc::clone(file)),
-            None => HistoryFile::open(io, &listing.identity, sifted).map(Arc::new),
+            None => HistoryFile::open(io, &listing.identity, meta).map(Arc::new),
         });
         Ok(Self {
             checkpoints: checkpoints.collect::<Result<_, _>>()?,
@@ -213,8 +213,8 @@ impl Files {
         while after < upto.min(self.upto) {
             let next = after.saturating_add(1);
             let Some(file) = self.history_of(next) else { break };
-            let stretch = file.around(next)?;
-            let found = stretch.entries.into_iter();
+            let span = file.around(next)?;
+            let found = span.entries.into_iter();
             for entry in found.filter(|entry| (next..=upto).contains(&entry.index)) {
                 let size = entry_bytes(&entry);
                 if size > budget && !entries.is_empty() {
@@ -223,10 +223,10 @@ impl Files {
                 budget = budget.saturating_sub(size);
                 entries.push(entry);
             }
-            match stretch.damage {
+            match span.damage {
                 Some(damage) if entries.is_empty() => return Err(damage),
                 Some(_) => break,
-                None => after = stretch.last,
+                None => after = span.last,
             }
         }
         Ok(entries)
@@ -234,6 +234,6 @@ impl Files {
 
     /// The file that covers this index.
     pub(super) fn history_of(&self, index: u64) -> Option<&Arc<HistoryFile>> {
-        self.history.get(self.history.partition_point(|file| file.sifted.last < index))
+        self.history.get(self.history.partition_point(|file| file.meta.last < index))
     }
 }

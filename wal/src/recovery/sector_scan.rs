@@ -1,6 +1,6 @@
 //! Scans the non-zero sectors of a segment, reading in large chunks.
 
-use std::path::Path;
+use std::{path::Path, sync::Arc};
 
 use crate::{
     error::{Damage, Error},
@@ -16,9 +16,18 @@ use crate::{
 /// Read size.
 const CHUNK_BYTES: usize = 1024 * 1024;
 
+/// An offset at which a batch is expected.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ScanPosition<'a> {
+    pub(super) segment: &'a Arc<Segment>,
+    pub(super) offset: u64,
+    /// Whether a later segment is in use.
+    pub(super) has_next: bool,
+}
+
 /// The result of scanning past the offset where a batch was expected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Look {
+pub(super) struct SectorScan {
     pub(super) beyond: Beyond,
     /// Offset and sequence number of the next valid header.
     pub(super) next_header: Option<(u64, u64)>,
@@ -32,7 +41,7 @@ pub(super) struct Look {
     pub(super) end: Option<u64>,
 }
 
-impl Look {
+impl SectorScan {
     pub(super) const NOTHING: Self = Self {
         beyond: Beyond::Zeros,
         next_header: None,
@@ -42,35 +51,35 @@ impl Look {
         end: None,
     };
 
-    /// Scans from `place`, where batch `seq` was expected, up to `to`.
+    /// Scans from `expected_at`, where batch `seq` was expected, up to `to`.
     pub(super) fn at(
         chunks: &mut Chunks<'_>,
-        place: u64,
+        expected_at: u64,
         to: u64,
         seq: u64,
     ) -> Result<Self, Error> {
-        let mut look = Self::NOTHING;
+        let mut sectors = Self::NOTHING;
         let seed = chunks.segment.seed;
-        visit_sectors(chunks, place, to, &mut |offset, sector| {
-            look.end = Some(offset + len_u64(SECTOR_BYTES));
-            if offset == place {
+        visit_sectors(chunks, expected_at, to, &mut |offset, sector| {
+            sectors.end = Some(offset + len_u64(SECTOR_BYTES));
+            if offset == expected_at {
                 return;
             }
             let beyond = match Header::decode(sector, seed, offset) {
                 Ok(header) => {
-                    look.next_header = look.next_header.or(Some((offset, header.seq)));
-                    look.durable_seq = look.durable_seq.max(header.durable_seq);
-                    look.epoch = look.epoch.max(header.epoch);
+                    sectors.next_header = sectors.next_header.or(Some((offset, header.seq)));
+                    sectors.durable_seq = sectors.durable_seq.max(header.durable_seq);
+                    sectors.epoch = sectors.epoch.max(header.epoch);
                     // Each batch takes a sector at least.
-                    let batches_max = (offset - place) / len_u64(SECTOR_BYTES);
-                    look.strays |= header.seq <= seq || header.seq - seq > batches_max;
+                    let batches_max = (offset - expected_at) / len_u64(SECTOR_BYTES);
+                    sectors.strays |= header.seq <= seq || header.seq - seq > batches_max;
                     if header.durable_seq >= seq { Beyond::Durable } else { Beyond::Batch }
                 }
                 Err(_) => Beyond::Remains,
             };
-            look.beyond = look.beyond.max(beyond);
+            sectors.beyond = sectors.beyond.max(beyond);
         })?;
-        Ok(look)
+        Ok(sectors)
     }
 }
 
@@ -78,17 +87,17 @@ impl Look {
 pub(super) fn batch_in(segment: &Segment) -> Result<Option<u64>, Error> {
     let mut chunks = Chunks::of_start(segment);
     let end = chunks.end;
-    if Look::at(&mut chunks, DATA_OFFSET, end, 0)?.end.is_none() {
+    if SectorScan::at(&mut chunks, DATA_OFFSET, end, 0)?.end.is_none() {
         return Ok(None);
     }
     let mut chunks = Chunks::new(segment);
-    let look = Look::at(&mut chunks, DATA_OFFSET, segment.data_end, 0)?;
-    let Some((offset, _)) = look.next_header else { return Ok(None) };
+    let sectors = SectorScan::at(&mut chunks, DATA_OFFSET, segment.data_end, 0)?;
+    let Some((offset, _)) = sectors.next_header else { return Ok(None) };
     let header = Header::decode(chunks.at(offset, SECTOR_BYTES)?, segment.seed, offset);
     Ok(header.ok().map(|header| header.seq).filter(|seq| *seq > 1))
 }
 
-/// Call `visit` for each sector of `from..to` that is not zero.
+/// Calls `visit` for each sector of `from..to` that is not zero.
 pub(super) fn visit_sectors(
     chunks: &mut Chunks<'_>,
     from: u64,
@@ -138,7 +147,7 @@ impl<'a> Chunks<'a> {
         if offset < self.start || end > self.start + len_u64(self.bytes.len()) {
             let wanted = len_u64(len.max(CHUNK_BYTES)).min(self.end - offset);
             // Request the whole range at once: a second request would discard the kernel's read-ahead.
-            self.segment.ask_disk(offset..self.end)?;
+            self.segment.evict_unverified(offset..self.end)?;
             self.bytes = self.segment.read(offset, to_usize(wanted))?;
             self.start = offset;
             self.read_bytes += wanted;

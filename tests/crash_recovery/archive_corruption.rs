@@ -2,7 +2,7 @@
 //! repair from other nodes works.
 
 use tests::sim::disk::SimDisk;
-use wal::{Archive, CHUNK_BYTES, Error, IndexSet, Log, Sieve};
+use wal::{Archive, CHUNK_BYTES, Error, IndexSet, Log, RetainFilter};
 
 use crate::{
     archive_crash::{compact, entry, filled, id, live_at, state},
@@ -16,8 +16,8 @@ fn open(disk: &SimDisk) -> Archive {
     Archive::open(disk.io(), IDENTITY, &small()).unwrap()
 }
 
-fn sieve() -> Sieve {
-    Sieve { live: live_at(200), live_at: 200, upto: UPTO, erases: false }
+fn sieve() -> RetainFilter {
+    RetainFilter { live: live_at(200), live_at: 200, upto: UPTO, erases: false }
 }
 
 fn archived() -> SimDisk {
@@ -61,9 +61,9 @@ fn lost(archive: &Archive, what: &str) -> (IndexSet, Vec<u64>) {
 }
 
 /// A named way of damaging a sector.
-type Strike = (&'static str, fn(&SimDisk, &str, u64));
-const STRIKES: [Strike; 5] = [
-    ("rotten", |disk, name, sector| disk.corrupt(name, sector * 512 + sector * 37 % 512, 4)),
+type SectorFault = (&'static str, fn(&SimDisk, &str, u64));
+const SECTOR_FAULTS: [SectorFault; 5] = [
+    ("corrupt", |disk, name, sector| disk.corrupt(name, sector * 512 + sector * 37 % 512, 4)),
     ("zeroed", |disk, name, sector| disk.zero_sector(name, sector)),
     ("unreadable", |disk, name, sector| disk.spoil_sector(name, sector)),
     ("of another place", |disk, name, sector| disk.misdirect((name, sector + 1), (name, sector))),
@@ -77,12 +77,12 @@ fn bad_sector_loses_only_its_data_until_repaired() {
     let names = whole.names().into_iter();
     let names =
         names.filter(|name| name.contains("-0") && !name.starts_with("seg") || name == "ARCHIVE");
-    let (mut mended, mut harmless) = (0, 0);
+    let (mut repaired, mut harmless) = (0, 0);
     for name in names {
         for sector in whole.used_sectors(&name) {
-            for (damage, strike) in STRIKES {
+            for (damage, inject) in SECTOR_FAULTS {
                 let disk = whole.fork(sector);
-                strike(&disk, &name, sector);
+                inject(&disk, &name, sector);
                 let what = format!("sector {sector} of {name} {damage}");
                 let archive = open(&disk);
                 let (entries, checkpoints) = lost(&archive, &what);
@@ -100,13 +100,13 @@ fn bad_sector_loses_only_its_data_until_repaired() {
                 }
                 compact(&archive, &log.reader(), sieve()).unwrap();
                 let is_harmless = entries == IndexSet::default() && checkpoints.is_empty();
-                (mended, harmless) =
-                    (mended + u32::from(!is_harmless), harmless + u32::from(is_harmless));
+                (repaired, harmless) =
+                    (repaired + u32::from(!is_harmless), harmless + u32::from(is_harmless));
                 for archive in [&archive, &open(&disk)] {
                     assert_eq!(lost(archive, &what), (IndexSet::default(), Vec::new()), "{what}");
                 }
             }
         }
     }
-    assert!(mended > 200 && harmless > 20, "{mended}, {harmless}");
+    assert!(repaired > 200 && harmless > 20, "{repaired}, {harmless}");
 }

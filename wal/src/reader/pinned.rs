@@ -10,7 +10,7 @@ use crate::{
 
 /// The unread part of a pinned range of the log.
 #[derive(Debug)]
-pub(crate) struct Held {
+pub(crate) struct Pinned {
     /// The last index that was read or skipped.
     after: u64,
     parts: VecDeque<Part>,
@@ -27,7 +27,7 @@ impl Reader {
     ///
     /// # Errors
     /// [`Error::Faulty`] if one is corrupt. Also fails if the log is poisoned.
-    pub(crate) fn hold(&self, after: u64, last: u64) -> Result<Held, Error> {
+    pub(crate) fn pin(&self, after: u64, last: u64) -> Result<Pinned, Error> {
         let view = self.shared().lock();
         if view.poisoned {
             return Err(Error::Poisoned);
@@ -42,11 +42,11 @@ impl Reader {
             parts.extend(on_disk.into_iter().map(Part::OnDisk));
             parts.push_back(Part::InMemory(in_memory.into_iter()));
         }
-        Ok(Held { after, parts })
+        Ok(Pinned { after, parts })
     }
 }
 
-impl Held {
+impl Pinned {
     /// The last entry before the next one.
     pub(crate) const fn after(&self) -> u64 {
         self.after

@@ -48,7 +48,7 @@ fn log(dir: &Path) -> Log {
 }
 
 /// The image offset of the middle of an entry's payload.
-fn place_of(image: &Path, index: u64) -> u64 {
+fn offset_of(image: &Path, index: u64) -> u64 {
     let payload = entry(index).payload;
     let wanted = &payload[PAYLOAD_BYTES / 2..][..32];
     let bytes = fs::read(image).unwrap();
@@ -68,7 +68,7 @@ fn scrub_finds_corruption_hidden_by_the_cache() {
     assert!(entries.iter().cloned().eq((1..=ENTRIES).map(entry)));
 
     let index = ENTRIES / 3;
-    let place = place_of(&disk.image(), index);
+    let place = offset_of(&disk.image(), index);
     let medium = File::options().read(true).write(true).open(disk.image()).unwrap();
     let mut byte = [0];
     medium.read_exact_at(&mut byte, place).unwrap();

@@ -65,7 +65,7 @@ pub struct CheckpointId {
 
 /// The contents of `ARCHIVE`.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Listing {
+pub(crate) struct ArchiveManifest {
     pub(super) identity: Identity,
     /// The number for the next file.
     pub(super) next_number: u64,
@@ -74,25 +74,25 @@ pub(crate) struct Listing {
     /// The checkpoint that the history was last filtered by. An entry that is live there but in no file is lost.
     pub(super) live_at: u64,
     /// Newest first.
-    pub(super) checkpoints: Vec<Kept>,
+    pub(super) checkpoints: Vec<CheckpointMeta>,
     /// Ascending.
-    pub(super) history: Vec<Sifted>,
+    pub(super) history: Vec<HistoryMeta>,
     /// The checkpoint being received from other nodes, if any.
-    pub(super) staged: Vec<Kept>,
+    pub(super) staged: Vec<CheckpointMeta>,
     /// The history that belongs to the staged checkpoint, from the entry after `upto` on.
-    pub(super) staged_history: Vec<Sifted>,
+    pub(super) staged_history: Vec<HistoryMeta>,
 }
 
 /// A checkpoint and the number of its file.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Kept {
+pub(super) struct CheckpointMeta {
     pub(super) number: u64,
     pub(super) id: CheckpointId,
 }
 
 /// Metadata of a history file. It holds the live entries after the previous file's range, up to `last`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Sifted {
+pub(super) struct HistoryMeta {
     pub(super) number: u64,
     /// The last index covered, whether or not that entry is stored.
     pub(super) last: u64,
@@ -104,7 +104,7 @@ pub(super) struct Sifted {
     pub(super) bytes: u64,
 }
 
-impl Listing {
+impl ArchiveManifest {
     pub(super) const fn empty(identity: Identity) -> Self {
         Self {
             identity,
@@ -123,7 +123,7 @@ impl Listing {
         let checkpoints = self.checkpoints.iter().chain(&self.staged);
         let history = self.history.iter().chain(&self.staged_history);
         let history = history.map(|file| history_name(file.number));
-        checkpoints.map(|kept| checkpoint_name(kept.number)).chain(history).collect()
+        checkpoints.map(|meta| checkpoint_name(meta.number)).chain(history).collect()
     }
 
     /// Whether the history is in order and the staged history follows it.
@@ -146,10 +146,12 @@ impl Listing {
         for len in [checkpoints.len(), history.len(), staged.len(), staged_history.len()] {
             bytes.extend_from_slice(&len_u32(len).to_le_bytes());
         }
-        let items =
-            checkpoints.iter().map(Kept::numbers).chain(history.iter().map(Sifted::numbers));
-        let staged = staged.iter().map(Kept::numbers);
-        let items = items.chain(staged).chain(staged_history.iter().map(Sifted::numbers));
+        let items = checkpoints
+            .iter()
+            .map(CheckpointMeta::numbers)
+            .chain(history.iter().map(HistoryMeta::numbers));
+        let staged = staged.iter().map(CheckpointMeta::numbers);
+        let items = items.chain(staged).chain(staged_history.iter().map(HistoryMeta::numbers));
         for number in items.flatten() {
             bytes.extend_from_slice(&number.to_le_bytes());
         }
@@ -162,10 +164,10 @@ impl Listing {
         let (next_number, upto, live_at) = (cursor.u64()?, cursor.u64()?, cursor.u64()?);
         let counts = [cursor.u32()?, cursor.u32()?, cursor.u32()?, cursor.u32()?];
         let [checkpoints, history, staged, staged_history] = counts;
-        let checkpoints = Kept::list(&mut cursor, checkpoints)?;
-        let history = Sifted::list(&mut cursor, history)?;
-        let staged = Kept::list(&mut cursor, staged)?;
-        let staged_history = Sifted::list(&mut cursor, staged_history)?;
+        let checkpoints = CheckpointMeta::list(&mut cursor, checkpoints)?;
+        let history = HistoryMeta::list(&mut cursor, history)?;
+        let staged = CheckpointMeta::list(&mut cursor, staged)?;
+        let staged_history = HistoryMeta::list(&mut cursor, staged_history)?;
         let lists = Self {
             identity,
             next_number,
@@ -180,7 +182,7 @@ impl Listing {
     }
 }
 
-impl Kept {
+impl CheckpointMeta {
     fn numbers(&self) -> [u64; 5] {
         let CheckpointId { index, term, bytes, checksum } = self.id;
         [self.number, index, term, bytes, u64::from(checksum)]
@@ -195,7 +197,7 @@ impl Kept {
     }
 }
 
-impl Sifted {
+impl HistoryMeta {
     const fn numbers(&self) -> [u64; 5] {
         [self.number, self.last, self.entries, self.frames_end, self.bytes]
     }
@@ -223,29 +225,29 @@ mod tests {
     #[test]
     fn round_trips_with_maximum_file_count() {
         let id = |index| CheckpointId { index, term: 3, bytes: 1 << 40, checksum: u32::MAX };
-        let kept = |number| Kept { number, id: id(number * 100) };
-        let file = |number| Sifted {
+        let meta = |number| CheckpointMeta { number, id: id(number * 100) };
+        let file = |number| HistoryMeta {
             number,
             last: number * 10,
             entries: 9,
             frames_end: 8192,
             bytes: 12288,
         };
-        let listing = Listing {
+        let listing = ArchiveManifest {
             identity: Identity { cluster: 1 << 100, node: 2, store: 3 },
             next_number: 10_000,
             upto: 6000,
             live_at: 7000,
-            checkpoints: vec![kept(2), kept(1)],
+            checkpoints: vec![meta(2), meta(1)],
             history: (1..=600).map(file).collect(),
-            staged: vec![kept(7)],
+            staged: vec![meta(7)],
             staged_history: (604..=FILES_MAX as u64).map(file).collect(),
         };
         assert_eq!(listing.names().len(), FILES_MAX);
         let bytes = listing.encode();
         assert!(bytes.len() <= body_bytes_max(ARCHIVE));
         assert!(bytes.len() + ITEM_BYTES > body_bytes_max(ARCHIVE));
-        assert_eq!(Listing::decode(&bytes), Some(listing));
-        assert_eq!(Listing::decode(bytes.split_last().unwrap().1), None);
+        assert_eq!(ArchiveManifest::decode(&bytes), Some(listing));
+        assert_eq!(ArchiveManifest::decode(bytes.split_last().unwrap().1), None);
     }
 }

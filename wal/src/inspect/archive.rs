@@ -33,13 +33,13 @@ pub(super) fn view(
         }
         opened => opened?,
     };
-    let mut rotten = Vec::new();
+    let mut corruptions = Vec::new();
     if depth == Depth::EveryByte {
         let mut scrub = archive.scrub();
-        while scrub.step(&mut rotten)? > 0 {}
+        while scrub.step(&mut corruptions)? > 0 {}
     }
-    let found = rotten.into_iter().filter_map(|rot| {
-        let Error::Rotten { path, offset, damage } = rot.error else { return None };
+    let found = corruptions.into_iter().filter_map(|corruption| {
+        let Error::Rotten { path, offset, damage } = corruption.error else { return None };
         Some(Found { path, offset, damage })
     });
     Ok(ArchiveView {

@@ -20,10 +20,10 @@ use crate::{
             BatchKind, FRAME_HEADER_BYTES, Frame, HEADER_BYTES, Header, SECTOR_BYTES, is_zero,
         },
         codec::{len_u64, to_usize},
-        seal::{Gathered, Sparse, Summary, TRAILER_BYTES, Trailer, sparse_at, sparse_count},
+        seal::{FooterData, Sparse, Summary, TRAILER_BYTES, Trailer, sparse_at, sparse_count},
         segment::{DATA_OFFSET, START_BYTES_MAX, Segment},
     },
-    reader::positions::{Places, Run},
+    reader::positions::{FrameIndex, Run},
     recovery::replay::Replay,
     view::may_follow,
 };
@@ -47,7 +47,7 @@ pub(super) enum Proof<'a> {
 pub(super) struct Footer {
     summary: Summary,
     notes: Vec<(u32, Note)>,
-    places: Places,
+    frame_index: FrameIndex,
     trailer: Trailer,
 }
 
@@ -70,7 +70,7 @@ pub(super) fn is_start_whole(
     }
     let batch = if size > sector.len() { segment.read(DATA_OFFSET, size)? } else { sector };
     let body = batch.get(HEADER_BYTES..).unwrap_or_default();
-    Ok(header.body_holds(body, segment.seed, DATA_OFFSET))
+    Ok(header.body_is_valid(body, segment.seed, DATA_OFFSET))
 }
 
 impl Footer {
@@ -97,13 +97,13 @@ impl Footer {
         if !replay.admits(start) || start.seq != summary.first_seq || !follows(&summary, replay) {
             return None;
         }
-        let places = match proof {
+        let frame_index = match proof {
             Proof::Next(next) => {
                 let follows = summary.last_seq.checked_add(1) == Some(next.seq)
                     && next.previous_crc == summary.chain
                     && next.durable_seq <= summary.last_seq
                     && next.epoch >= summary.epoch;
-                follows.then_some(Places::Footer)?
+                follows.then_some(FrameIndex::Footer)?
             }
             Proof::Stopped(epoch) => {
                 let stopped = summary.epoch == epoch
@@ -111,31 +111,31 @@ impl Footer {
                     && nothing_follows(segment, &summary);
                 // The last segment will be written to again, so it is not mapped, and its index is read now.
                 let index = stopped.then(|| sparse_index(segment, &trailer))??;
-                Places::Sparse(Arc::new(index))
+                FrameIndex::Sparse(Arc::new(index))
             }
         };
         let notes = summary.notes.iter();
         let notes = notes.map(|&offset| Some((offset, note(segment, &summary, offset)?)));
         let notes: Vec<_> = notes.collect::<Option<_>>()?;
-        Some(Self { summary, notes, places, trailer })
+        Some(Self { summary, notes, frame_index, trailer })
     }
 
     /// Applies the footer instead of the segment's batches, and returns their end offset. On a mismatch, returns
     /// `None` and leaves `replay` unchanged.
     pub(super) fn apply(self, replay: &mut Replay, segment: &Arc<Segment>) -> Option<u64> {
-        let Self { summary, notes, places, trailer } = self;
+        let Self { summary, notes, frame_index, trailer } = self;
         let mut bindings = replay.bindings.clone();
-        let mut gathered = Gathered::begin(summary.first_seq, summary.first_index);
-        gathered.is_over = summary.is_over;
+        let mut footer_data = FooterData::begin(summary.first_seq, summary.first_index);
+        footer_data.is_over = summary.is_over;
         let mut configs = Vec::new();
         for (offset, note) in notes {
             match note {
                 Note::Config(entry) => {
-                    gathered.entry(EntryKind::Config, entry.index, u64::from(offset));
+                    footer_data.entry(EntryKind::Config, entry.index, u64::from(offset));
                     configs.push(entry);
                 }
                 Note::Bind { node, store } => {
-                    gathered.note(u64::from(offset));
+                    footer_data.note(u64::from(offset));
                     bindings.entry(node).or_insert(store);
                 }
             }
@@ -158,13 +158,13 @@ impl Footer {
         replay.configs.retain(|config| config.index <= below);
         replay.configs.extend(configs);
         replay.positions.truncate_after(below);
-        replay.seams.truncate_after(below);
-        let is_full = matches!(places, Places::Footer);
+        replay.boundaries.truncate_after(below);
+        let is_full = matches!(frame_index, FrameIndex::Footer);
         let (first, last) = (summary.first_index, summary.last.0);
-        replay.positions.push_run(Run { segment: Arc::clone(segment), first, last, places });
+        replay.positions.push_run(Run { segment: Arc::clone(segment), first, last, frame_index });
         (replay.seq, replay.chain) = (summary.last_seq, summary.chain);
         (replay.epoch, replay.is_clean) = (summary.epoch, !is_full);
-        replay.gathered = gathered;
+        replay.footer_data = footer_data;
         if is_full {
             segment.seal(Some(trailer));
         }
@@ -210,7 +210,11 @@ fn ends_clean(segment: &Segment, summary: &Summary) -> bool {
         && (header.last_index, header.last_term) == summary.last
         && header.counts == summary.counts
         && Header::crc_of(&sector) == Some(summary.chain)
-        && header.body_holds(sector.get(HEADER_BYTES..).unwrap_or_default(), segment.seed, offset)
+        && header.body_is_valid(
+            sector.get(HEADER_BYTES..).unwrap_or_default(),
+            segment.seed,
+            offset,
+        )
 }
 
 /// Whether no batch follows the `CLEAN` one. One may if the manifest is stale.
@@ -222,13 +226,13 @@ fn nothing_follows(segment: &Segment, summary: &Summary) -> bool {
 
 fn sparse_index(segment: &Segment, trailer: &Trailer) -> Option<Vec<Sparse>> {
     let bytes = segment.read(segment.data_end, trailer.index_len()).ok()?;
-    if !trailer.index_holds(&bytes, segment.area()) {
+    if !trailer.index_is_valid(&bytes, segment.area()) {
         return None;
     }
     (0..sparse_count(&bytes)).map(|number| sparse_at(&bytes, number)).collect()
 }
 
-/// The frame at this offset, which the summary lists; none when it is not of a kind to be listed.
+/// The frame at this offset, which the summary lists; `None` if it is not of a kind to be listed.
 fn note(segment: &Segment, summary: &Summary, offset: u32) -> Option<Note> {
     let at = u64::from(offset);
     let left = to_usize(summary.end.min(segment.data_end).checked_sub(at)?);

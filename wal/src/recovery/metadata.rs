@@ -11,7 +11,7 @@
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-use super::look::damaged;
+use super::sector_scan::damaged;
 use crate::{
     HardState, Io,
     error::{Damage, Error},
@@ -26,7 +26,7 @@ use crate::{
 
 /// The contents of both metadata files.
 #[derive(Debug)]
-pub(crate) struct Ledger {
+pub(crate) struct Metadata {
     pub(crate) manifest: Manifest,
     pub(crate) vote: VoteState,
     /// The reason why the file is unusable, if it is.
@@ -34,8 +34,8 @@ pub(crate) struct Ledger {
     pub(super) vote_damage: Option<Damage>,
 }
 
-impl Ledger {
-    /// Open both files.
+impl Metadata {
+    /// Opens both files.
     pub(crate) fn open(io: &dyn Io) -> Result<(ManifestFile, VoteFile, Self), Error> {
         let (manifest_file, manifest) = ManifestFile::open(io)?;
         let (vote_file, vote) = VoteFile::open(io)?;
@@ -96,7 +96,7 @@ fn rebuild(io: &dyn Io, vote: &VoteState) -> Result<Manifest, Error> {
     let mut anchor = Anchor::default();
     for id in list(io)?.iter().filter_map(|name| segment::id_of(name)) {
         next_segment = next_segment.max(id.saturating_add(1));
-        let Some((identity, mut listed)) = segment::told_by_header(io, id)? else { continue };
+        let Some((identity, mut listed)) = segment::read_header(io, id)? else { continue };
         if (identity, listed.id) != (vote.identity, id) {
             return Err(damaged(&io.path(&segment::name_of(id)), 0, Damage::Misplaced));
         }
@@ -127,6 +127,6 @@ fn rebuild(io: &dyn Io, vote: &VoteState) -> Result<Manifest, Error> {
 /// Reads the anchor from a segment's first batch.
 fn before(io: &dyn Io, id: u64) -> Result<Option<Anchor>, Error> {
     let Some(mut segment) = segment::open_unlisted(io, id)? else { return Ok(None) };
-    segment.doubt()?;
+    segment.distrust_cache()?;
     Ok(Anchor::before(&segment))
 }

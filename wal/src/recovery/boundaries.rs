@@ -5,7 +5,7 @@
 
 /// The start of a segment.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Seam {
+pub(crate) struct SegmentBoundary {
     /// The last entry before the segment.
     pub(crate) index: u64,
     /// The number of the segment.
@@ -14,31 +14,31 @@ pub(crate) struct Seam {
 
 /// All boundaries of a log, ascending.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Seams {
-    seams: Vec<Seam>,
+pub(crate) struct Boundaries {
+    boundaries: Vec<SegmentBoundary>,
 }
 
-impl Seams {
+impl Boundaries {
     pub(crate) fn push(&mut self, index: u64, segment: u64) {
         self.truncate_after(index);
-        self.seams.push(Seam { index, segment });
+        self.boundaries.push(SegmentBoundary { index, segment });
     }
 
     /// Entries above `index` are no longer in the log.
     pub(crate) fn truncate_after(&mut self, index: u64) {
-        while self.seams.last().is_some_and(|seam| seam.index > index) {
-            self.seams.pop();
+        while self.boundaries.last().is_some_and(|boundary| boundary.index > index) {
+            self.boundaries.pop();
         }
     }
 
     /// The boundaries at or below `index`, descending.
-    pub(crate) fn up_to(&self, index: u64) -> impl Iterator<Item = &Seam> {
-        self.seams.iter().rev().skip_while(move |seam| seam.index > index)
+    pub(crate) fn up_to(&self, index: u64) -> impl Iterator<Item = &SegmentBoundary> {
+        self.boundaries.iter().rev().skip_while(move |boundary| boundary.index > index)
     }
 
     /// The log begins with this segment now.
     pub(crate) fn purge(&mut self, segment: u64) {
-        let first = self.seams.iter().position(|seam| seam.segment == segment);
-        self.seams.drain(..first.unwrap_or_default());
+        let first = self.boundaries.iter().position(|boundary| boundary.segment == segment);
+        self.boundaries.drain(..first.unwrap_or_default());
     }
 }

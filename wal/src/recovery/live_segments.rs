@@ -12,8 +12,8 @@ use std::{
 };
 
 use super::{
-    fast,
-    look::{batch_in, damaged, newer_version},
+    from_footer,
+    sector_scan::{batch_in, damaged, newer_version},
 };
 use crate::{
     disk::io::Io,
@@ -27,9 +27,9 @@ use crate::{
 
 /// A segment that is in use.
 #[derive(Debug)]
-pub(super) struct Used {
+pub(super) struct LiveSegment {
     id: u64,
-    /// The open segment; none when it cannot be opened.
+    /// The open segment; `None` if it cannot be opened.
     pub(super) segment: Option<Arc<Segment>>,
     pub(super) path: PathBuf,
     /// The header of the segment's first batch, if that can be read.
@@ -40,9 +40,9 @@ pub(super) struct Used {
 
 /// All segments in use.
 #[derive(Debug, Default)]
-pub(super) struct Gathering {
+pub(super) struct LiveSegments {
     /// The segments by their first batches.
-    pub(super) used: BTreeMap<u64, Used>,
+    pub(super) used: BTreeMap<u64, LiveSegment>,
     /// Segments that were replaced by another.
     pub(super) superseded: BTreeSet<u64>,
 }
@@ -52,8 +52,8 @@ pub(super) fn gather(
     io: &dyn Io,
     segments: &[(Arc<Segment>, Listed)],
     lost: &[(Listed, PathBuf)],
-) -> Result<Gathering, Error> {
-    let mut all = Gathering::default();
+) -> Result<LiveSegments, Error> {
+    let mut all = LiveSegments::default();
     for (segment, listed) in segments {
         let first_seq = listed.first_seq;
         let bytes = segment.read(DATA_OFFSET, SECTOR_BYTES)?;
@@ -69,10 +69,10 @@ pub(super) fn gather(
                 },
             };
         let is_start_whole = match &start {
-            Some(header) => fast::is_start_whole(segment, header, bytes)?,
+            Some(header) => from_footer::is_start_whole(segment, header, bytes)?,
             None => false,
         };
-        let this = Used {
+        let this = LiveSegment {
             id: segment.id,
             segment: Some(Arc::clone(segment)),
             path: segment.path.clone(),
@@ -86,7 +86,8 @@ pub(super) fn gather(
     }
     for (listed, path) in lost.iter().filter(|(listed, _)| listed.first_seq > 0) {
         let path = path.clone();
-        let this = Used { id: listed.id, segment: None, path, start: None, is_start_whole: false };
+        let this =
+            LiveSegment { id: listed.id, segment: None, path, start: None, is_start_whole: false };
         if !all.take(listed.first_seq, this) {
             return Err(damaged(&io.path(MANIFEST.name), 0, Damage::OutOfSequence));
         }
@@ -94,9 +95,9 @@ pub(super) fn gather(
     Ok(all)
 }
 
-impl Gathering {
+impl LiveSegments {
     /// Adds a segment. Returns false on an unresolvable conflict over the first batch.
-    fn take(&mut self, seq: u64, this: Used) -> bool {
+    fn take(&mut self, seq: u64, this: LiveSegment) -> bool {
         let mut place = match self.used.entry(seq) {
             Entry::Vacant(place) => {
                 place.insert(this);
@@ -104,7 +105,7 @@ impl Gathering {
             }
             Entry::Occupied(place) => place,
         };
-        let epoch = |used: &Used| used.start.map(|start| start.epoch);
+        let epoch = |used: &LiveSegment| used.start.map(|start| start.epoch);
         let is_later = epoch(&this) > epoch(place.get());
         let older = if is_later { place.insert(this) } else { this };
         let is_plain = place.get().is_start_whole && epoch(place.get()) > epoch(&older);
