@@ -13,7 +13,7 @@ use wal::{
 
 use crate::wal_model::{IDENTITY, small};
 
-/// The log ends here; what lies beyond comes from other nodes.
+/// The last local index; later entries come from other nodes.
 const LAST: u64 = 300;
 const TRANSFERRED: u64 = 400;
 /// Crash outcomes: all are tried up to the first number; otherwise the second number is sampled.
@@ -260,7 +260,7 @@ fn every_call_may_fail_once() {
             let disk = full.fork(n);
             let (log, _) = Log::open(disk.io(), small()).unwrap();
             let archive = Archive::open(disk.io(), IDENTITY, &small()).unwrap();
-            disk.inject(call, n, fault);
+            disk.strike(call, n, fault);
             let (done, end) = go_on(&archive, &log, 0);
             if disk.has_planned() {
                 end.unwrap();

@@ -24,7 +24,7 @@ fn acknowledged_survives_any_crash() {
 
 /// Runs one process lifetime: open, work, then stop or crash.
 fn live_once(disk: &SimDisk, options: &Options, model: &mut Model, random: &mut Random) {
-    // Opening may be cut short too, several times.
+    // Recovery may be interrupted too, several times.
     let (mut log, recovery) = loop {
         if random.below(2) == 0 {
             disk.cut_power_after(random.below(60));

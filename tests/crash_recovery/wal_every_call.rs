@@ -14,7 +14,7 @@ fn options() -> Options {
 fn live(disk: &SimDisk, model: &mut Model, seed: u64) -> Result<(), Error> {
     let mut random = Random(seed);
     for life in 0..2 {
-        // A spare that a crash left half-made: opening removes it.
+        // An incomplete spare left by a crash, which recovery removes.
         drop(disk.io().create("seg-00000000000000000099.wal"));
         let (mut log, recovery) = open(disk, &options())?;
         model.recover(Contents::try_of(&log, &recovery)?);
@@ -66,7 +66,7 @@ fn every_call_of_every_kind_may_fail_once() {
         let mut failed = 0;
         for n in 0.. {
             let (disk, mut model) = (SimDisk::new(n), Model::new());
-            disk.inject(call, n, Fault::Eio);
+            disk.strike(call, n, Fault::Eio);
             let lived = live(&disk, &mut model, 3);
             if disk.has_planned() {
                 lived.unwrap();
@@ -85,7 +85,7 @@ fn every_write_and_every_new_file_may_find_the_disk_full() {
     for call in [Call::Write, Call::Create] {
         for n in 0.. {
             let (disk, mut model) = (SimDisk::new(n), Model::new());
-            disk.inject(call, n, Fault::Full);
+            disk.strike(call, n, Fault::Full);
             let lived = live(&disk, &mut model, 4);
             if disk.has_planned() {
                 lived.unwrap();

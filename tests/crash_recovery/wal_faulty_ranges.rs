@@ -109,7 +109,7 @@ fn range_found_at_the_limit_waits_for_a_free_slot() {
         }
     }
     let (mut log, recovery) = open(&disk, &small()).unwrap();
-    assert!(recovery.is_whole(), "the footers stand for all: {recovery:?}");
+    assert!(recovery.is_whole(), "all segments are recovered from footers: {recovery:?}");
     let reader = log.reader();
     for index in (1..last).step_by(2) {
         assert!(matches!(reader.entry(index), Err(Error::Faulty { .. })), "entry {index}");

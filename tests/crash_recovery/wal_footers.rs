@@ -100,7 +100,7 @@ fn footer_of_interrupted_shutdown_is_ignored() {
             log.write().unwrap();
         }
         log.sync().unwrap();
-        // The last batch, the sparse index, the summary: the power goes before they are synced.
+        // The last batch, the sparse index, the summary: the power fails before they are synced.
         disk.cut_power_after(3);
         log.close().unwrap_err();
         disk.crash();

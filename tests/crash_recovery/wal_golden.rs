@@ -87,7 +87,7 @@ fn stopped() -> SimDisk {
     disk
 }
 
-/// The log of `stopped`, opened again and cut short in the middle of a write: the last batch has lost a sector.
+/// The log of `stopped`, reopened and crashed in the middle of a write: the last batch has lost a sector.
 fn torn() -> SimDisk {
     let disk = stopped();
     let (mut log, _) = open(&disk).unwrap();
@@ -228,7 +228,7 @@ pub(crate) fn golden(name: &str) -> SimDisk {
     load(&fs::read_to_string(path_of(name)).unwrap())
 }
 
-/// Golden bytes of format v1: the encoder writes what it wrote when they were made.
+/// Golden bytes of format v1: the encoder's output must not change.
 #[test]
 fn encoder_writes_the_golden_bytes() {
     for (name, make) in MADE {

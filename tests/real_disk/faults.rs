@@ -38,7 +38,7 @@ fn a_failed_call_ends_the_process_and_a_restart_loses_nothing() {
         ("pwrite64", "ENOSPC"),
         ("pread64", "EIO"),
     ] {
-        // The loader reads the program's libraries with it.
+        // The dynamic loader also uses this syscall.
         let before = if call == "pread64" { 16 } else { 0 };
         let dir = tempfile::tempdir().unwrap();
         let mut log = Log { dir: &dir.path().join("log"), contents: Contents::default() };

@@ -1,4 +1,4 @@
-//! One entry of the log, and the checksum that travels with it.
+//! A log entry and its end-to-end checksum.
 
 use bytes::Bytes;
 

@@ -83,7 +83,7 @@ pub enum Error {
     /// There is no log.
     #[error("no log at {path}")]
     Missing {
-        /// The file that is not there.
+        /// The missing file.
         path: PathBuf,
     },
     /// Written by a newer version.

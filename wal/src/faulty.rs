@@ -135,7 +135,7 @@ impl Faulty {
         self.ranges.len() + usize::from(self.end.is_some()) > FAULTY_RANGES_MAX
     }
 
-    /// The range that this index lies in.
+    /// The range that contains this index.
     #[must_use]
     pub fn get(&self, index: u64) -> Option<&FaultyRange> {
         self.next_from(index).filter(|range| range.contains(index))

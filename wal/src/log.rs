@@ -73,7 +73,7 @@ pub struct Log {
     unsealed: VecDeque<Arc<FooterJob>>,
     /// The numbers of dropped segments whose files are to be removed.
     dropped: VecDeque<u64>,
-    /// A job is being done on another thread.
+    /// A job is running on another thread.
     job_is_out: bool,
     /// Set to cancel the creation of a spare.
     cancel: Arc<AtomicBool>,
@@ -89,7 +89,7 @@ pub struct Log {
     /// Reused buffers: the records of the current batch, and their frame offsets.
     taken: VecDeque<Pending>,
     offsets: Vec<u64>,
-    /// Held as long as the log is open or a job is being done for it.
+    /// Held as long as the log is open or one of its jobs is running.
     lock: Arc<dyn Lock>,
 }
 
@@ -193,7 +193,7 @@ impl Log {
     ) -> Result<(Self, Recovery), Error> {
         options.check()?;
         let lock = take_lock(&*io)?;
-        // A process that died while making the log may not have synced the names (F2, F3, F7).
+        // A process that died while creating the log may not have synced the directory (F2, F3, F7).
         io.sync_dir().map_err(Error::io("sync", &io.path("")))?;
         let (manifest_file, vote_file, metadata) = Metadata::open(&*io)?;
         let orphans = recovery::orphans(&*io, &metadata.manifest)?;

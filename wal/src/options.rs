@@ -31,7 +31,7 @@ pub struct Options {
     /// Largest payload of an entry in bytes; at least 1, and it must fit a small segment: about 40 KiB
     /// less than that, less its footer area (1/128 and 4 KiB). Default 512 KiB.
     pub entry_bytes_max: usize,
-    /// Entries and records put into one batch, in bytes, at most; one entry may exceed it. From 4 KiB to
+    /// Maximum bytes of entries and records in one batch; one entry may exceed it. From 4 KiB to
     /// 64 MiB. Default 4 MiB.
     pub batch_bytes_max: usize,
     /// Queued bytes above which the writer returns `Busy`. An empty queue always accepts one operation. At least 4

@@ -140,7 +140,7 @@ pub(crate) struct Recovered {
     pub(crate) replay: Replay,
     pub(crate) tail: TailVerdict,
     pub(crate) scanned_bytes: u64,
-    /// The segment that was written last and where its next batch goes; none in a fresh log.
+    /// The active segment and the offset of its next batch; `None` in a new log.
     pub(crate) active: Option<(Arc<Segment>, u64)>,
     /// Segments in use, in the order of their batches.
     pub(crate) used: Vec<Arc<Segment>>,

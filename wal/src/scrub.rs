@@ -346,7 +346,7 @@ impl Position {
     }
 }
 
-/// The entries of a batch, without those that were saved of it.
+/// The entries of a batch, except the salvaged ones.
 fn lost(header: &Header, saved: &[(u64, Frame<'_>)]) -> Vec<(u64, u64)> {
     let (mut next, last) = (header.first_index, header.last_index);
     let mut lost = Vec::new();

@@ -1,4 +1,4 @@
-//! Tests of the whole engine on a real directory; what needs a disk that crashes is in the `tests`
+//! Tests of the whole engine on a real directory; those that need a crashing disk are in the `tests`
 //! package.
 
 mod archive;

@@ -87,7 +87,7 @@ impl Protocol {
         // The cache shows the manifest that was being written.
         let listed = dead.writing.as_ref().unwrap_or(&dead.listed).clone();
         let doubtful = |(name, known): (&String, &Known)| {
-            // Nothing is ever read from a segment that was never listed, but whether it is empty.
+            // An unlisted segment is read only to check that it is empty.
             let is_used = !is_segment(name) || listed.contains(name);
             let is_doubtful = is_used && (known.is_dirty || known.is_in_doubt(0..known.len));
             (name.clone(), Known { is_doubtful, ..Known::default() })

@@ -45,7 +45,7 @@ pub(super) struct Checkpoint {
     input: Input,
 }
 
-/// Writes a checkpoint. Dropped before [`CheckpointWriter::finish`], it leaves nothing.
+/// Writes a checkpoint. Dropping it before [`CheckpointWriter::finish`] removes the file.
 #[derive(Debug)]
 pub struct CheckpointWriter {
     archive: Archive,

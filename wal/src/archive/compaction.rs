@@ -34,7 +34,7 @@ pub struct RetainFilter {
     pub live: Arc<IndexSet>,
     /// The index of that checkpoint. A filter older than [`Archive::live_at`] has no effect.
     pub live_at: u64,
-    /// The last entry that becomes history.
+    /// The last index to move to the history.
     pub upto: u64,
     /// Whether to rewrite every file that has a dead entry, and not only those where it saves enough space.
     pub erases: bool,
@@ -136,7 +136,7 @@ impl Compaction {
             }
             let is_last = left.peek().is_none();
             let mut upto = taken.last().map_or(self.done, |file| file.meta.last);
-            // A long file is not joined with what comes from the log.
+            // Do not merge log entries into a large file.
             let takes_log = self.takes_log(&files) && is_last && bytes <= bytes_max / 2;
             if takes_log {
                 upto = self.filter.upto;

@@ -74,7 +74,7 @@ impl FileSet {
         let listing = match body {
             Ok(body) => ArchiveManifest::decode(&body).ok_or_else(|| damaged(Damage::Contents))?,
             Err(damage) if newest.is_some() => return Err(damaged(damage)),
-            // `ARCHIVE` was never made, or a crash came before it was whole.
+            // `ARCHIVE` was never created, or a crash interrupted its creation.
             Err(_) => {
                 let empty = ArchiveManifest::empty(identity);
                 slots.store(&*io, &empty.encode())?;
@@ -87,7 +87,7 @@ impl FileSet {
         let listed = listing.names();
         for name in names.iter().filter(|name| number_in(name).is_some() && !listed.contains(*name))
         {
-            // A crash left this file half-made, or no longer needed.
+            // A crash left this file incomplete or obsolete.
             io.remove(name).map_err(Error::io("remove", &io.path(name)))?;
         }
         let next_number = newest.unwrap_or(0).saturating_add(1).max(listing.next_number).into();

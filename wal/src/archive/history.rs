@@ -51,7 +51,7 @@ pub(super) struct HistoryFile {
     input: Input,
     seed: Seed,
     blocks: Vec<Block>,
-    /// Something in this file is damaged, so the next compaction should write it again.
+    /// The file is corrupt, so the next compaction should rewrite it.
     needs_rewrite: AtomicBool,
 }
 

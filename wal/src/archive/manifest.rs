@@ -69,7 +69,7 @@ pub(crate) struct ArchiveManifest {
     pub(super) identity: Identity,
     /// The number for the next file.
     pub(super) next_number: u64,
-    /// The last entry that is history.
+    /// The last index covered by the history.
     pub(super) upto: u64,
     /// The checkpoint that the history was last filtered by. An entry that is live there but in no file is lost.
     pub(super) live_at: u64,

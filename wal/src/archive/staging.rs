@@ -110,7 +110,7 @@ impl Staging {
         Ok(())
     }
 
-    /// As [`Archive::read_checkpoint`], once the checkpoint is whole; before, nothing.
+    /// As [`Archive::read_checkpoint`], but empty until the checkpoint is complete.
     ///
     /// # Errors
     /// As there.

@@ -106,14 +106,14 @@ pub trait Lock: fmt::Debug + Send + Sync {}
 #[derive(Debug)]
 pub struct RealIo {
     dir: PathBuf,
-    /// Files are opened for reading alone, and nothing is made or removed.
+    /// Files are opened read-only, and none is created or removed.
     read_only: bool,
     /// Direct I/O is disabled for writes.
     buffered: bool,
 }
 
 impl RealIo {
-    /// The directory `dir`, which is made if it is missing (its parent must be there).
+    /// Opens the directory `dir`, creating it if needed. Its parent must exist.
     ///
     /// # Errors
     /// If it cannot be made or is no directory.
@@ -245,7 +245,7 @@ struct RealFile {
     map: OnceLock<Mapped>,
 }
 
-/// A file in memory, whole.
+/// A memory map of a whole file.
 #[derive(Debug)]
 struct Mapped {
     map: Arc<Mmap>,
@@ -383,7 +383,7 @@ impl File for RealFile {
     }
 
     fn drop_cache(&self, range: Range<u64>) -> io::Result<()> {
-        // A cached piece that the range covers only in part would stay, so the range is widened to whole ones.
+        // Widen the range to whole folios: a partly covered one would stay cached.
         let start = range.start / CACHED_BYTES * CACHED_BYTES;
         let end = range.end.checked_next_multiple_of(CACHED_BYTES);
         // No length means: up to the end of the file.

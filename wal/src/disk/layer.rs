@@ -13,7 +13,7 @@ use crate::{File, Io, Lock};
 pub trait IoLayer: fmt::Debug + Send + Sync {
     /// The wrapped directory.
     fn below(&self) -> &dyn Io;
-    /// Wraps a file of the directory when it is made or opened; by default it stays as it is.
+    /// Wraps a file of the directory when it is created or opened. The default returns it unchanged.
     fn file(&self, name: &str, below: Box<dyn File>) -> Box<dyn File> {
         let _ = name;
         below

@@ -43,7 +43,7 @@ pub struct Overlay {
 /// Changes relative to the underlying directory.
 #[derive(Debug, Default)]
 struct Changes {
-    /// The files opened or made, by name.
+    /// The files opened or created, by name.
     files: BTreeMap<String, Arc<Mutex<OverlayPages>>>,
     removed: BTreeSet<String>,
     bytes: Arc<AtomicUsize>,

@@ -41,7 +41,7 @@ const MAGIC: [u8; 4] = *b"WBAT";
 const HEADER_WORDS: u8 = 10;
 /// Exclusive limit on batch sequence numbers, so that they cannot overflow.
 pub(crate) const SEQ_END: u64 = 1 << 63;
-/// The one flag of a batch.
+/// The only batch flag.
 const END_IN_DOUBT: u16 = 1;
 /// Pads the last sector. Non-zero, so that a lost sector is detectable.
 const FILLER: u8 = 0xA5;
@@ -99,7 +99,7 @@ pub(crate) struct Header {
     /// Number of all-zero sectors after the first. Finding more means that a write was lost.
     pub(crate) zero_sectors: u32,
     pub(crate) counts: Counts,
-    /// After this batch the end is in doubt: see [`FaultyKind`](crate::FaultyKind).
+    /// After this batch the end of the log is uncertain: see [`FaultyKind`](crate::FaultyKind).
     pub(crate) end_in_doubt: bool,
 }
 
@@ -108,7 +108,7 @@ pub(crate) struct Header {
 pub(crate) struct Counts {
     /// Truncations in the log so far, wrapping.
     pub(crate) truncations: u16,
-    /// Nodes bound so far.
+    /// Number of bindings so far.
     pub(crate) bindings: u16,
 }
 

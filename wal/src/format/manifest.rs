@@ -42,7 +42,7 @@ pub(crate) struct Listed {
     pub(crate) id: u64,
     /// Size of the file in bytes.
     pub(crate) capacity: u64,
-    /// The epoch in which it was made.
+    /// The epoch in which it was created.
     pub(crate) epoch: u32,
     /// Its first batch; 0 as long as it is not known to be in use.
     pub(crate) first_seq: u64,

@@ -60,7 +60,7 @@ pub(crate) struct Summary {
     /// Ascending offsets of the frames that recovery must read: current configuration entries, and non-entry
     /// records not in this summary.
     pub(crate) notes: Vec<u32>,
-    /// The segment holds a checkpoint, so what comes next goes to a fresh one.
+    /// The segment holds a checkpoint, so the next batch starts a new segment.
     pub(crate) is_over: bool,
 }
 
@@ -73,7 +73,7 @@ pub(crate) struct FooterData {
     notes: Vec<(u64, u32)>,
     /// The segment has records about corruption, so recovery always scans it.
     pub(crate) records_damage: bool,
-    /// The segment holds a checkpoint, so what comes next goes to a fresh one.
+    /// The segment holds a checkpoint, so the next batch starts a new segment.
     pub(crate) is_over: bool,
 }
 
@@ -216,7 +216,7 @@ impl FooterData {
 }
 
 impl Summary {
-    /// The term of an entry that lies in the segment.
+    /// The term of an entry in the segment.
     pub(crate) fn term_of(&self, index: u64) -> u64 {
         let runs_up_to = self.term_runs.partition_point(|run| run.0 <= index);
         runs_up_to.checked_sub(1).and_then(|run| self.term_runs.get(run)).map_or(0, |run| run.1)

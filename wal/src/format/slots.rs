@@ -95,7 +95,7 @@ impl Slots {
             none => none.insert(make(io, *kind, path)?),
         };
         let seq = self.seq.saturating_add(1);
-        // The older slot goes first: until it is synced, the other one holds the state before.
+        // Write the older slot first: until it is synced, the other holds the previous state.
         for slot in [*newest ^ 1, *newest] {
             file.write_at(&encode(*kind, slot, seq, body), offset_of(*kind, slot))
                 .map_err(Error::io("write", path))?;

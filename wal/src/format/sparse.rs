@@ -54,7 +54,7 @@ pub(crate) struct Stride {
     number: usize,
     pub(crate) from: u64,
     pub(crate) to: u64,
-    /// The first entry that lies beyond.
+    /// The first index after this stride.
     pub(crate) next_index: u64,
 }
 
@@ -106,7 +106,7 @@ impl<'a> Strides<'a> {
         Ok(Self { segment, sparse, number: usize::MAX, block: Bytes::new() })
     }
 
-    /// The stride in which an entry lies.
+    /// The stride that contains an entry.
     pub(crate) fn find(&mut self, index: u64) -> Result<Option<Stride>, Error> {
         if let Ok(stride) = self.number_of(index).and_then(|number| self.stride(number)) {
             return Ok(stride);
@@ -234,7 +234,7 @@ fn rebuild(segment: &Segment, last_seq: u64) -> Result<Vec<Sparse>, Error> {
         // Entries that cannot be read count too.
         rebuilt.next = header.last_index.saturating_add(1);
     }
-    // The last batches may be lost, and with them what they truncated: then no index is better than a wrong one.
+    // If the last batches are lost, their truncations are unknown: prefer an empty index to a wrong one.
     Ok(if known.0 == last_seq { rebuilt.index } else { Vec::new() })
 }
 

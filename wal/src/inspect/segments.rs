@@ -44,7 +44,7 @@ pub struct SegmentView {
     pub used_bytes: u64,
     /// The segment's footer, when it is sealed.
     pub footer: Option<FooterState>,
-    /// The epoch in which the segment was made.
+    /// The epoch in which the segment was created.
     pub epoch: u32,
     /// The segment's first and last batch.
     pub batches: Option<(u64, u64)>,

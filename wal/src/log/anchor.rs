@@ -26,7 +26,7 @@ use crate::{
 /// Sequence 8, chain 4, epoch 4, truncations 2, zero 2, flags 4, base 16, term 8, vote 24, count 4, zero 4.
 const FIXED_BYTES: usize = 80;
 const BINDING_BYTES: usize = 24;
-/// The most bytes that an anchor takes in the manifest.
+/// Maximum size of an anchor in the manifest.
 pub(crate) const ANCHOR_BYTES_MAX: usize =
     FIXED_BYTES.saturating_add(BINDING_BYTES.saturating_mul(BINDINGS_MAX));
 /// Exclusive limit on the base index, so that later indexes cannot overflow.

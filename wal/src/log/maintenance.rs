@@ -146,13 +146,13 @@ impl Log {
         Some(RemovalJob { io: Arc::clone(&self.io), id, lock: Arc::clone(&self.lock) })
     }
 
-    /// The manifest forgets the removed segment when it is next written.
+    /// Unlists a removed segment; the manifest's next write persists this.
     fn removed(&mut self, id: u64) {
         self.dropped.retain(|dropped| *dropped != id);
         self.manifest.segments.retain(|listed| listed.id != id);
     }
 
-    /// The first of the full segments is sealed, if it was not dropped meanwhile.
+    /// Seals the oldest full segment, unless it was purged meanwhile.
     pub(super) fn seal(&mut self, id: u64, sealed: Sealed) {
         let Some(job) = self.unsealed.pop_front_if(|job| job.segment.id == id) else { return };
         let (trailer, frame_index) = match sealed {

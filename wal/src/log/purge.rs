@@ -37,7 +37,7 @@ impl Log {
     pub fn purge(&mut self, upto: u64) -> Result<u64, Error> {
         self.guarded(|log| {
             if log.unlisted.is_some() && upto > log.written.terms.base.0 && !log.ready.is_empty() {
-                // Damage must be listed in the log before anything of it is dropped: a new segment does that.
+                // Corruption must be recorded before a purge; starting a new segment does that.
                 log.rotate(0)?;
             }
             if let Some(beginning) = log.beginning_up_to(upto) {
@@ -67,7 +67,7 @@ impl Log {
         let Beginning { anchor, count, segment } = beginning;
         let base = anchor.base;
         let is_before = |listed: &Listed| match listed.first_seq {
-            // A segment that was set aside goes with those that were in use at the time.
+            // A set-aside segment is purged with those that were in use at the time.
             SET_ASIDE => listed.id < segment,
             first_seq => (1..=anchor.seq).contains(&first_seq),
         };

@@ -100,7 +100,7 @@ impl Log {
         let (terms, positions) = (self.written.terms.clone(), Positions::default());
         let view = View::new(ViewLimits::of(&self.options), terms, hard_state, positions);
         self.shared = Arc::new(Shared::new(view));
-        // The start of the new segment repeats what the manifest says.
+        // The start of the new segment repeats the manifest's anchor.
         self.rotate(0)
     }
 }

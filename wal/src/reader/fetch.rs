@@ -109,7 +109,7 @@ impl Piece {
     }
 }
 
-/// A stride and where it begins.
+/// Pairs a stride with its start offset.
 fn beginning(stride: Option<Stride>) -> (Option<Stride>, u64) {
     (stride, stride.map_or(0, |stride| stride.from))
 }

@@ -28,7 +28,7 @@ use crate::{
     view::may_follow,
 };
 
-/// Bytes read from the end of a segment: almost always the whole footer but for the sparse index.
+/// Bytes read from the end of a segment: usually enough for the summary and trailer.
 const TAIL_BYTES: usize = 4096;
 /// Bytes read for a frame; usually enough for all of it.
 const FRAME_BYTES: usize = 1024;
@@ -36,7 +36,7 @@ const FRAME_BYTES: usize = 1024;
 /// Evidence that a footer describes the segment's batches.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Proof<'a> {
-    /// The next segment begins with this batch, which is whole.
+    /// The next segment begins with this batch, which is intact.
     Next(&'a Header),
     /// The segment is the last one, and ends with a `CLEAN` batch of this epoch, the manifest's.
     Stopped(u32),

@@ -34,7 +34,7 @@ pub(super) struct LiveSegment {
     pub(super) path: PathBuf,
     /// The header of the segment's first batch, if that can be read.
     pub(super) start: Option<Header>,
-    /// The whole first batch can be read.
+    /// The first batch is intact.
     pub(super) is_start_whole: bool,
 }
 

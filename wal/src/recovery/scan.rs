@@ -465,7 +465,7 @@ impl<'a> Scan<'a> {
             && !has_next
             && sectors.durable_seq.max(self.metadata_seq) < next_seq - 1
         {
-            // Not all of the batches lost before the next one were acknowledged, so that one was not either.
+            // Some lost batches were unacknowledged, so the batch after them was too.
             self.note_damage(segment, offset, FaultyKind::EndUnknown);
             self.doubt_end();
             return Ok(None);

@@ -157,7 +157,7 @@ impl<'a> Chunks<'a> {
     }
 }
 
-/// Damage that is not within the data of a segment.
+/// The error for corruption outside a segment's data.
 pub(super) fn damaged(path: &Path, offset: u64, damage: Damage) -> Error {
     Error::Damaged { path: path.to_path_buf(), offset, damage }
 }

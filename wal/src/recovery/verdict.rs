@@ -20,9 +20,9 @@ use crate::error::Damage;
 /// The state of the expected batch header.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum HeaderSeen {
-    /// A good header that follows the batch before.
+    /// A valid header that is in sequence.
     Follows,
-    /// A good header that does not follow.
+    /// A valid header that is out of sequence.
     Strays,
     /// An invalid header.
     Bad,
@@ -61,7 +61,7 @@ pub(crate) struct Evidence {
     pub(crate) stopped: bool,
     /// A batch has a higher epoch than the manifest.
     pub(crate) epoch_above: bool,
-    /// The manifest was rebuilt: it cannot tell whether a segment is missing.
+    /// The manifest was rebuilt: a segment may be missing unnoticed.
     pub(crate) rebuilt: bool,
     /// A listed segment that may have held this batch or a later one cannot be read.
     pub(crate) missing: bool,

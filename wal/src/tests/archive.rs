@@ -99,7 +99,7 @@ fn corrupt_chunk_is_reported_and_repairable() {
     assert!(!archive.put_back_chunk(&id, chunk + 1, good).unwrap());
     assert!(archive.put_back_chunk(&id, chunk, good).unwrap());
     assert!(read_all(&archive, &id) == bytes);
-    // The whole file is gone: it comes back a chunk at a time.
+    // A missing file is restored chunk by chunk.
     drop(archive);
     fs::remove_file(&path).unwrap();
     let archive = open(dir.path());

@@ -62,7 +62,7 @@ fn remains(bytes: &[u8], last: u64) -> BTreeSet<u64> {
     (1..=last).filter(|&index| words.contains(&message(index).payload[..16])).collect()
 }
 
-/// Every entry up to `upto` is there if it is live, alone and in a list; with others only where `may_have`.
+/// Asserts that all live entries up to `upto` are readable, singly and in bulk, and others only if `may_have`.
 fn expect(archive: &Archive, live: &BTreeSet<u64>, upto: u64, may_have_more: bool) {
     for index in 1..=upto + 1 {
         let found = archive.entry(index).unwrap();
@@ -135,7 +135,7 @@ fn compaction_reclaims_space_and_merges_small_files() {
     let files = || files().filter(|path| path.to_str().unwrap().contains("history-")).count();
     let bound = |live: &BTreeSet<u64>| 2 * size(live) / (64 * 1024) + 1;
     assert!(files() <= bound(&live), "{} files", files());
-    // Half of it goes, and then nearly all.
+    // Delete half of the entries, then nearly all.
     for every in [2, 50] {
         live.retain(|index| index.is_multiple_of(every));
         compact(&archive, &log.reader(), sieve(&live, 3000, false));
@@ -182,7 +182,7 @@ fn lost_entries_are_reported_and_repairable() {
             }
         }
         assert!(lost.len() <= 2 + (to - from) / 40, "{from}: {lost:?}");
-        // Deleting something else meanwhile changes nothing of that.
+        // Deleting other entries meanwhile has no effect on this.
         let reported = compact(&archive, &log.reader(), sieve(&live, 300, true));
         assert_eq!(reported, lost.iter().copied().collect());
         for &index in &lost {

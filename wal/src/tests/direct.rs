@@ -48,7 +48,7 @@ fn direct_and_buffered_writes_produce_the_same_bytes() {
 #[test]
 fn direct_writes_are_immediately_readable() {
     let dir = tempdir().unwrap();
-    // Nothing is kept in memory: every read asks the file.
+    // Nothing is kept in memory: every read goes to the file.
     let options = Options { tail_cache_bytes: 0, ..small() };
     let mut log = open(dir.path(), false, &options);
     let reader = log.reader();

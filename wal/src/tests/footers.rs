@@ -11,7 +11,7 @@ use crate::{
     recovery::{Footers, Metadata, Recovered},
 };
 
-/// One step of a history. Numbers are taken modulo what makes sense.
+/// One step of a history. Numbers are reduced modulo their valid range.
 #[derive(Clone, Debug)]
 enum Step {
     Append {
@@ -125,7 +125,7 @@ impl History {
     }
 }
 
-/// Opens both ways, changing nothing, and reads all of it in both. Returns what the footers gave.
+/// Recovers with and without footers, read-only, and compares. Returns the result with footers.
 fn compare(dir: &Path) -> Recovery {
     assert_eq!(state(dir, Footers::Used), state(dir, Footers::Ignored));
     let (recovery, entries) = contents(dir, Footers::Used);

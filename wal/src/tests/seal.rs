@@ -101,7 +101,7 @@ proptest! {
     #[test]
     fn no_bytes_make_decoding_a_footer_panic(mut bytes in vec(any::<u8>(), 64..2000)) {
         prop_assert_eq!(Trailer::decode(&bytes, AREA), None);
-        // With a checksum that holds, too.
+        // Also with a valid checksum.
         let end = bytes.len();
         bytes[end - 64..end - 52].copy_from_slice(b"HFWALSEL\x01\0\0\0");
         let crc = AREA.seed.crc(AREA.capacity - 64, &[&bytes[end - 64..end - 4]]);

@@ -64,7 +64,7 @@ impl Tasks {
 pub(crate) enum End {
     /// Flush the queue and close the log.
     Stop,
-    /// Leave everything as it is.
+    /// Exit without flushing the queue.
     Abandon,
 }
 
@@ -194,7 +194,7 @@ impl Commit {
     }
 
     fn engine(&self) -> MutexGuard<'_, Option<Engine>> {
-        // After a panic the log is poisoned, and all that is left is to drop it.
+        // After a panic the log is poisoned, and can only be dropped.
         self.engine.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

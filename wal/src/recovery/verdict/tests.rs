@@ -3,12 +3,12 @@
 use super::{Beyond, Evidence, HeaderSeen, Verdict, classify};
 use crate::error::Damage;
 
-/// One letter each for what every column may be, `*` for anything:
+/// One letter per column value, or `*` for any:
 ///
 /// ```text
 /// header  F follows, S strays, B bad, Z zero, N no space      body   + holds
-/// lost    + more zero sectors than were written              ledger + manifest or vote knows it
-/// beyond  0 zeros, r remains, b later batch, d knows it durable
+/// lost    + more zero sectors than were written              metadata + the watermark covers it
+/// beyond  0 zeros, r remains, b later batch, d marks it durable
 /// ```
 ///
 /// Every combination fits exactly one row.
