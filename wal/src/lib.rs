@@ -32,11 +32,13 @@ mod scrub;
 mod disk;
 mod format;
 
-// Former names, kept for compatibility.
+/// The former name of [`Corruption`].
+pub use archive::Corruption as Rot;
+/// The former name of [`RetainFilter`].
+pub use archive::RetainFilter as Sieve;
 pub use archive::{
-    Archive, ArchiveScrub, CHUNK_BYTES, CheckpointId, CheckpointWriter, Compaction,
-    Corruption as Rot, Corruption, IndexSet, RetainFilter, RetainFilter as Sieve, RottenPart,
-    Snapshot, Staging,
+    Archive, ArchiveScrub, CHUNK_BYTES, CheckpointId, CheckpointWriter, Compaction, Corruption,
+    IndexSet, RetainFilter, RottenPart, Snapshot, Staging,
 };
 pub use disk::{
     io::{File, Io, Lock, RealIo},

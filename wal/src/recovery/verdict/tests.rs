@@ -7,7 +7,7 @@ use crate::error::Damage;
 ///
 /// ```text
 /// header  F follows, S strays, B bad, Z zero, N no space      body   + holds
-/// lost    + more zero sectors than were written              metadata + the watermark covers it
+/// lost    + more zero sectors than were written              ledger + the metadata watermark covers it
 /// beyond  0 zeros, r remains, b later batch, d marks it durable
 /// ```
 ///
