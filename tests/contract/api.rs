@@ -1,6 +1,6 @@
-//! The HTTP API and the frames of its WebSocket, as `GET /v1/openapi.json` describes them.
+//! Contract of the HTTP API and its WebSocket frames, from `GET /v1/openapi.json`.
 //!
-//! Names of schemas are no part of the contract: what they stand for is told at every route.
+//! Schema names are not part of the contract: schemas are expanded at every route.
 
 use std::collections::BTreeMap;
 
@@ -8,27 +8,27 @@ use serde_json::Value;
 
 use crate::fact::{Facts, Meaning};
 
-/// A type on the wire.
+/// An expanded JSON schema.
 #[derive(Clone, Debug, Default)]
 struct Shape {
     meaning: Meaning,
-    /// Values that are told apart by programs: roles, codes.
+    /// Enum values, such as roles and error codes.
     values: Vec<String>,
     /// Fields by name, items as `[]`, variants as `<type>`.
     parts: BTreeMap<String, Self>,
 }
 
-/// Everything that the description says.
+/// Extracts all facts from the OpenAPI document.
 pub(crate) fn facts(document: &Value) -> Facts {
     let mut facts = Facts::new();
     let known = &document["components"]["schemas"];
     for (frame, word) in [("Hello", "takes"), ("ClientFrame", "takes"), ("ServerFrame", "gives")] {
-        shape(document, &known[frame]).tell(&format!("{word} frame"), &mut facts);
+        shape(document, &known[frame]).record(&format!("{word} frame"), &mut facts);
     }
-    // Refusals have one shape on all routes: it is recorded once.
-    shape(document, &known["ErrorBody"]).tell("gives refusal", &mut facts);
+    // Errors have the same shape on all routes, so it is recorded once.
+    shape(document, &known["ErrorBody"]).record("gives refusal", &mut facts);
     let statuses = known["ErrorObject"]["properties"]["code"]["x-statuses"].as_object();
-    for (code, status) in statuses.expect("every code says its status") {
+    for (code, status) in statuses.expect("every code declares its status") {
         facts.insert(format!("is status of {code}"), Meaning::of(status.to_string()));
     }
     for (path, item) in document["paths"].as_object().unwrap() {
@@ -46,15 +46,15 @@ fn route_facts(document: &Value, route: &str, operation: &Value, facts: &mut Fac
         let parameter = resolved(document, parameter);
         let word = |key: &str| parameter[key].as_str().unwrap().to_owned();
         let mut shape = shape(document, &parameter["schema"]);
-        shape.meaning.is_sure = parameter["required"] == true;
-        shape.tell(&format!("takes {route} {}:{}", word("in"), word("name")), facts);
+        shape.meaning.is_required = parameter["required"] == true;
+        shape.record(&format!("takes {route} {}:{}", word("in"), word("name")), facts);
     }
     let body = &operation["requestBody"];
     for (kind, content) in body["content"].as_object().into_iter().flatten() {
         let mut shape = shape(document, &content["schema"]);
-        shape.meaning.is_sure = body["required"] == true;
+        shape.meaning.is_required = body["required"] == true;
         facts.insert(format!("takes {route} {kind}"), Meaning::of("body"));
-        shape.tell(&format!("takes {route} body"), facts);
+        shape.record(&format!("takes {route} body"), facts);
     }
     for (status, answer) in operation["responses"].as_object().unwrap() {
         let place = format!("gives {route} {status}");
@@ -67,14 +67,14 @@ fn route_facts(document: &Value, route: &str, operation: &Value, facts: &mut Fac
             facts.insert(format!("{place} header:{name}"), Meaning::of("header"));
         }
         for (kind, content) in answer["content"].as_object().into_iter().flatten() {
-            shape(document, &content["schema"]).tell(&format!("{place} {kind}"), facts);
+            shape(document, &content["schema"]).record(&format!("{place} {kind}"), facts);
         }
     }
 }
 
 fn resolved<'a>(document: &'a Value, value: &'a Value) -> &'a Value {
     let pointer = value["$ref"].as_str().and_then(|reference| reference.strip_prefix('#'));
-    pointer.map_or(value, |pointer| document.pointer(pointer).expect("a reference leads somewhere"))
+    pointer.map_or(value, |pointer| document.pointer(pointer).expect("the reference resolves"))
 }
 
 fn shape(document: &Value, schema: &Value) -> Shape {
@@ -90,7 +90,7 @@ fn shape(document: &Value, schema: &Value) -> Shape {
     shape.values = list("enum").map(Value::to_string).collect();
     for (name, field) in schema["properties"].as_object().into_iter().flatten() {
         let mut part = self::shape(document, field);
-        part.meaning.is_sure = list("required").any(|needed| needed == name.as_str());
+        part.meaning.is_required = list("required").any(|needed| needed == name.as_str());
         shape.parts.insert(format!(".{name}"), part);
     }
     for (key, name) in [("items", "[]"), ("additionalProperties", ".*")] {
@@ -118,14 +118,14 @@ fn shape(document: &Value, schema: &Value) -> Shape {
 }
 
 impl Shape {
-    /// `<message>`, for an object that says with its `type` what it is.
+    /// The variant name, such as `<message>`, of an object that is tagged by `type`.
     fn tag(&self) -> Option<String> {
-        let of = self.parts.get(".type").filter(|of| of.meaning.is_sure)?;
+        let of = self.parts.get(".type").filter(|of| of.meaning.is_required)?;
         let [value] = &of.values[..] else { return None };
         Some(format!("<{}>", value.trim_matches('"')))
     }
 
-    /// It is both.
+    /// Intersection, for `allOf`.
     fn and(&mut self, other: Self) {
         self.meaning.kinds.extend(other.meaning.kinds);
         self.meaning.least = self.meaning.least.or(other.meaning.least);
@@ -135,15 +135,15 @@ impl Shape {
         self.parts.extend(other.parts);
     }
 
-    /// It is one of the two. What only one has is not sure, unless the other is no object at all.
+    /// Union. A field that only one side has becomes optional, unless the other side is not an object.
     fn or(&mut self, mut other: Self) {
         if !self.parts.is_empty() && !other.parts.is_empty() {
             for (name, part) in &mut self.parts {
-                part.meaning.is_sure &=
-                    other.parts.get(name).is_some_and(|part| part.meaning.is_sure);
+                part.meaning.is_required &=
+                    other.parts.get(name).is_some_and(|part| part.meaning.is_required);
             }
             for (name, part) in &mut other.parts {
-                part.meaning.is_sure &= self.parts.contains_key(name);
+                part.meaning.is_required &= self.parts.contains_key(name);
             }
         }
         for (name, part) in std::mem::take(&mut other.parts) {
@@ -155,13 +155,13 @@ impl Shape {
         self.and(other);
     }
 
-    fn tell(&self, place: &str, facts: &mut Facts) {
+    fn record(&self, place: &str, facts: &mut Facts) {
         let mut meaning = self.meaning.clone();
         if meaning.kinds.is_empty() {
             meaning.kinds.insert("anything".to_owned());
         }
         if place.starts_with("gives") {
-            // How long a name may be is for those who choose it.
+            // Length and range limits apply only to inputs.
             (meaning.least, meaning.most) = (None, None);
         }
         facts.insert(place.to_owned(), meaning);
@@ -169,7 +169,7 @@ impl Shape {
             facts.insert(format!("{place} = {value}"), Meaning::of("value"));
         }
         for (name, part) in &self.parts {
-            part.tell(&format!("{place}{name}"), facts);
+            part.record(&format!("{place}{name}"), facts);
         }
     }
 }

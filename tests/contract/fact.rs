@@ -1,28 +1,28 @@
-//! One fact about the outside as a line of text, and whether a build still keeps it.
+//! The text format of contract facts, and the compatibility rules.
 //!
 //! ```text
-//! takes POST /v1/messages body.text: string, needed     what a program may or must say
-//! gives POST /v1/messages 201.seq: number, always       what it is told
-//! is exit chatctl whoami, logged out: 1 unauthenticated what stays to the letter
+//! takes POST /v1/messages body.text: string, needed     an input, optional or required
+//! gives POST /v1/messages 201.seq: number, always       an output
+//! is exit chatctl whoami, logged out: 1 unauthenticated a value that must match exactly
 //! ```
 //!
-//! Adding is free: what is told may grow, what is taken may be wider. What a program of today could not
-//! know of, it cannot be asked for.
+//! Outputs may gain fields and inputs may accept more. A new input must not be required, since existing clients
+//! cannot know about it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// By their place: `takes POST /v1/messages body.text`.
+/// Facts by key, such as `takes POST /v1/messages body.text`.
 pub(crate) type Facts = BTreeMap<String, Meaning>;
 
-/// What stands behind the place.
+/// The value of a fact.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Meaning {
-    /// `string`, `number`, `null`, or whatever else stays to the letter.
+    /// `string`, `number`, `null`, or an exact value.
     pub(crate) kinds: BTreeSet<String>,
-    /// What is taken has to be there; what is given is always there.
-    pub(crate) is_sure: bool,
+    /// Whether an input is required, or an output always present.
+    pub(crate) is_required: bool,
     pub(crate) default: Option<String>,
-    /// Bounds of a number, or of a text's length.
+    /// Limits of a number, or of a string's length.
     pub(crate) least: Option<f64>,
     pub(crate) most: Option<f64>,
 }
@@ -33,12 +33,12 @@ impl Meaning {
     }
 }
 
-/// The text of a contract.
+/// Serializes a contract.
 pub(crate) fn written(facts: &Facts) -> String {
     let line = |(place, meaning): (&String, &Meaning)| {
         let kinds: Vec<&str> = meaning.kinds.iter().map(String::as_str).collect();
         let mut line = format!("{place}: {}", kinds.join(" or "));
-        if meaning.is_sure {
+        if meaning.is_required {
             line.push_str(if place.starts_with("takes") { ", needed" } else { ", always" });
         }
         let bounds = [("least", meaning.least), ("most", meaning.most)];
@@ -53,13 +53,13 @@ pub(crate) fn written(facts: &Facts) -> String {
     facts.iter().map(line).collect()
 }
 
-/// The contract in a text.
+/// Parses a contract.
 pub(crate) fn read(text: &str) -> Facts {
     text.lines().filter(|line| !line.starts_with('#')).map(fact).collect()
 }
 
 fn fact(line: &str) -> (String, Meaning) {
-    let (place, rest) = line.split_once(": ").unwrap_or_else(|| panic!("no fact: {line}"));
+    let (place, rest) = line.split_once(": ").unwrap_or_else(|| panic!("invalid fact: {line}"));
     if place.starts_with("is ") {
         return (place.to_owned(), Meaning::of(rest));
     }
@@ -72,7 +72,7 @@ fn fact(line: &str) -> (String, Meaning) {
     let mut kinds = rest;
     while let Some((before, word)) = kinds.rsplit_once(", ") {
         match word.split_once(' ') {
-            None if matches!(word, "needed" | "always") => meaning.is_sure = true,
+            None if matches!(word, "needed" | "always") => meaning.is_required = true,
             Some(("least", bound)) => meaning.least = Some(bound.parse().unwrap()),
             Some(("most", bound)) => meaning.most = Some(bound.parse().unwrap()),
             None | Some(_) => break,
@@ -83,51 +83,51 @@ fn fact(line: &str) -> (String, Meaning) {
     (place.to_owned(), meaning)
 }
 
-/// What programs written against `old` would stumble over.
+/// Lists the changes that would break clients written against `old`.
 pub(crate) fn broken(old: &Facts, new: &Facts) -> Vec<String> {
     let mut broken = Vec::new();
     for (place, was) in old {
         let problem = match new.get(place) {
-            None => Some("is gone".to_owned()),
+            None => Some("was removed".to_owned()),
             Some(is) if place.starts_with("takes") => takes_less(was, is),
             Some(is) if place.starts_with("gives") => gives_else(was, is),
             Some(is) => (is != was).then(|| format!("was {:?} and is {:?}", was.kinds, is.kinds)),
         };
         broken.extend(problem.map(|problem| format!("{place}: {problem}")));
     }
-    // Needed within something that is new, or itself there before, it was judged above.
-    let asked = new.iter().filter(|(place, is)| place.starts_with("takes") && is.is_sure);
+    // Finds new required inputs. Those inside a new parent are harmless, and existing ones were checked above.
+    let asked = new.iter().filter(|(place, is)| place.starts_with("takes") && is.is_required);
     let asked =
         asked.filter(|(place, _)| !old.contains_key(*place) && old.contains_key(whole(place)));
-    broken.extend(asked.map(|(place, _)| format!("{place}: is needed, and nobody knew of it")));
+    broken.extend(asked.map(|(place, _)| format!("{place}: is new and required")));
     broken
 }
 
-/// What a thing is part of: `takes POST /v1/messages body` of `takes POST /v1/messages body.text`.
+/// The parent key: `takes POST /v1/messages body` for `takes POST /v1/messages body.text`.
 fn whole(place: &str) -> &str {
     place.rsplit_once(['.', ' ']).map_or("", |(whole, _)| whole)
 }
 
 fn takes_less(was: &Meaning, is: &Meaning) -> Option<String> {
-    // A whole number is a number.
+    // Every integer is a number.
     let takes =
         |kind: &String| is.kinds.contains(kind) || kind == "integer" && is.kinds.contains("number");
     if let Some(kind) = was.kinds.iter().find(|kind| !takes(kind)) {
-        return Some(format!("takes no {kind} any more"));
+        return Some(format!("no longer accepts {kind}"));
     }
-    if is.is_sure && !was.is_sure {
-        return Some("is needed now".to_owned());
+    if is.is_required && !was.is_required {
+        return Some("is now required".to_owned());
     }
     if was.default.is_some() && is.default != was.default {
-        return Some(format!("without it {:?} was meant, and now {:?}", was.default, is.default));
+        return Some(format!("default changed from {:?} to {:?}", was.default, is.default));
     }
     let is_narrower = is.least.is_some_and(|least| was.least.is_none_or(|was| least > was))
         || is.most.is_some_and(|most| was.most.is_none_or(|was| most < was));
-    is_narrower.then(|| format!("was {:?} to {:?}, and is less", was.least, was.most))
+    is_narrower.then(|| format!("range narrowed from {:?} to {:?}", was.least, was.most))
 }
 
 fn gives_else(was: &Meaning, is: &Meaning) -> Option<String> {
-    // It never was anything: what it is now is an addition.
+    // It was always null, so any type is an addition.
     if was.kinds.iter().eq(["null"]) {
         return None;
     }
@@ -137,11 +137,11 @@ fn gives_else(was: &Meaning, is: &Meaning) -> Option<String> {
     if let Some(kind) = is.kinds.iter().find(|kind| !known(kind)) {
         return Some(format!("may be {kind} now"));
     }
-    (was.is_sure && !is.is_sure).then(|| "may be missing now".to_owned())
+    (was.is_required && !is.is_required).then(|| "may be missing now".to_owned())
 }
 
 #[test]
-fn a_contract_is_read_as_it_was_written() {
+fn a_contract_round_trips() {
     let text = "\
 gives POST /v1/messages 201.seq: integer, always
 is wal Log::open: (Arc<dyn Io>, Options) -> Result<(Self, Recovery), Error>
@@ -152,7 +152,7 @@ takes chatctl send --timeout: value, default 10s
 }
 
 #[test]
-fn whatever_breaks_a_program_is_found_and_nothing_else() {
+fn only_breaking_changes_are_reported() {
     let old = "\
 gives a.seq: integer, always
 gives a.note: string
@@ -165,24 +165,28 @@ takes a body.limit: integer, least 1, most 200, default 50";
         broken(&read(old), &read(&old.replace(from, to)))
     };
     for (from, to, problem) in [
-        ("gives a.note: string\n", "", "gives a.note: is gone"),
-        ("takes a body.to: string, needed\n", "", "takes a body.to: is gone"),
+        ("gives a.note: string\n", "", "gives a.note: was removed"),
+        ("takes a body.to: string, needed\n", "", "takes a body.to: was removed"),
         ("integer, always", "integer", "gives a.seq: may be missing now"),
         ("integer, always", "string, always", "gives a.seq: may be string now"),
         ("note: string", "note: null or string", "gives a.note: may be null now"),
         ("1 refused", "2 refused", "is exit: was {\"1 refused\"} and is {\"2 refused\"}"),
-        ("to: string", "to: integer", "takes a body.to: takes no string any more"),
-        ("limit: integer", "limit: integer, needed", "takes a body.limit: is needed now"),
-        ("most 200", "most 100", "takes a body.limit: was Some(1.0) to Some(200.0), and is less"),
+        ("to: string", "to: integer", "takes a body.to: no longer accepts string"),
+        ("limit: integer", "limit: integer, needed", "takes a body.limit: is now required"),
+        (
+            "most 200",
+            "most 100",
+            "takes a body.limit: range narrowed from Some(1.0) to Some(200.0)",
+        ),
         (
             "default 50",
             "default 20",
-            "takes a body.limit: without it Some(\"50\") was meant, and now Some(\"20\")",
+            "takes a body.limit: default changed from Some(\"50\") to Some(\"20\")",
         ),
         (
             "takes a body: object",
             "takes a body: object\ntakes a body.key: string, needed",
-            "takes a body.key: is needed, and nobody knew of it",
+            "takes a body.key: is new and required",
         ),
     ] {
         assert_eq!(after(from, to), [problem], "{from} -> {to}");

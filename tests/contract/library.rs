@@ -1,23 +1,30 @@
-//! What `wal` and the client library in `chatctl` offer to programs: functions with their types, fields,
-//! variants. Read from the sources, which `cargo xfmt` has brought into one form.
+//! Contract of the public API of `wal` and the client library: function signatures, fields and variants. Parsed
+//! from the sources, as formatted by `cargo xfmt`.
 //!
-//! How a parameter is called is no part of the contract, nor is the file in which a thing stands.
+//! Parameter names and file locations are not part of the contract. A type that `lib.rs` exports with
+//! `pub use path::New as Old;` is recorded under its old name.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::Path,
+};
 
 use crate::fact::{Facts, Meaning};
 
-/// What the crate in this folder offers.
-pub(crate) fn facts(name: &str, folder: &Path) -> Facts {
-    let exported = exported(&fs::read_to_string(folder.join("lib.rs")).unwrap());
-    let (mut facts, mut folders) = (Facts::new(), vec![folder.to_owned()]);
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).unwrap() {
+/// Extracts the public API of the crate in this directory.
+pub(crate) fn facts(name: &str, dir: &Path) -> Facts {
+    let root = fs::read_to_string(dir.join("lib.rs")).unwrap();
+    let (exported, aliases) = (exported(&root), aliases(&root));
+    let (mut facts, mut dirs) = (Facts::new(), vec![dir.to_owned()]);
+    while let Some(dir) = dirs.pop() {
+        for entry in fs::read_dir(dir).unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
-                folders.push(path);
+                dirs.push(path);
             } else if path.extension().is_some_and(|kind| kind == "rs") {
-                describe(name, &fs::read_to_string(path).unwrap(), &exported, &mut facts);
+                let source = with_old_names(&fs::read_to_string(path).unwrap(), &aliases);
+                describe(name, &source, &exported, &mut facts);
             }
         }
     }
@@ -31,9 +38,32 @@ fn exported(text: &str) -> BTreeSet<String> {
     names.map(str::to_owned).collect()
 }
 
+/// Maps each renamed type to its old name, from `pub use path::New as Old;`.
+fn aliases(text: &str) -> BTreeMap<String, String> {
+    let uses = text.split("pub use ").skip(1).filter_map(|rest| rest.split(';').next());
+    let items = uses.flat_map(|list| list.split([',', '{', '}']));
+    let pairs = items.filter_map(|item| {
+        let (path, old) = item.split_once(" as ")?;
+        Some((path.rsplit("::").next()?.trim().to_owned(), old.trim().to_owned()))
+    });
+    pairs.collect()
+}
+
+/// Replaces every whole-word occurrence of a renamed type by its old name.
+fn with_old_names(source: &str, aliases: &BTreeMap<String, String>) -> String {
+    let is_separator = |c: char| !c.is_alphanumeric() && c != '_';
+    let mut result = String::with_capacity(source.len());
+    for token in source.split_inclusive(is_separator) {
+        let (word, separator) = token.split_at(token.trim_end_matches(is_separator).len());
+        result.push_str(aliases.get(word).map_or(word, String::as_str));
+        result.push_str(separator);
+    }
+    result
+}
+
 fn describe(name: &str, text: &str, exported: &BTreeSet<String>, facts: &mut Facts) {
     let mut lines = text.lines().peekable();
-    // What the next lines belong to, and whether it is a trait or an enum: all in it is public.
+    // The type that owns the following lines, and whether all its members are public (a trait or enum).
     let mut of: Option<(String, bool)> = None;
     let mut variant: Option<String> = None;
     while let Some(line) = lines.next() {
@@ -92,7 +122,7 @@ fn owner(line: &str) -> Option<(String, bool)> {
         name.map(str::to_owned)
     };
     if let Some(rest) = line.strip_prefix("impl") {
-        // Behind the parameters; what a trait asks for is the trait's.
+        // Skip the generic parameters. Trait implementations add no API of their own.
         let rest = if rest.starts_with('<') { rest.split_once("> ")?.1 } else { rest.trim_start() };
         return first(rest).filter(|_| !rest.contains(" for ")).map(|name| (name, false));
     }
@@ -105,7 +135,7 @@ fn owner(line: &str) -> Option<(String, bool)> {
     }
 }
 
-/// A head that may go over several lines, up to its body.
+/// Joins a declaration that may span several lines, up to its body.
 fn item<'a>(first: &str, lines: &mut impl Iterator<Item = &'a str>) -> String {
     let mut item = first.to_owned();
     while !item.ends_with(['{', ';', '}']) {
@@ -149,7 +179,7 @@ fn signature(item: &str) -> String {
 }
 
 #[test]
-fn a_source_is_understood() {
+fn parses_public_items_from_source() {
     const SOURCE: &str = "\
 /// A log.
 pub struct Log {
@@ -209,6 +239,36 @@ is wal Log.bytes: u64
 is wal Log::open: (Arc<dyn Io>, Box<dyn Fn(u64) -> bool>) -> Result<(Self, u8), Error>
 is wal Log::read: async <T: Into<u64>>(&self, T) -> u64
 is wal verify: (&Path) -> bool
+"
+    );
+}
+
+#[test]
+fn renamed_types_are_recorded_under_their_old_names() {
+    const ROOT: &str = "\
+pub use log::{Filter, Log, Summary};
+pub use log::Filter as Sieve;
+pub use log::{Summary as Backed};
+";
+    const SOURCE: &str = "\
+pub struct Filter {
+    pub summary: Option<Summary>,
+    pub kind: FilterKind,
+}
+
+impl Log {
+    pub fn compact(&self, filter: Filter) -> Vec<Summary> {
+    }
+}
+";
+    let mut facts = Facts::new();
+    describe("wal", &with_old_names(SOURCE, &aliases(ROOT)), &exported(ROOT), &mut facts);
+    assert_eq!(
+        crate::fact::written(&facts),
+        "\
+is wal Log::compact: (&self, Sieve) -> Vec<Backed>
+is wal Sieve.kind: FilterKind
+is wal Sieve.summary: Option<Backed>
 "
     );
 }

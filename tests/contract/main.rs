@@ -1,27 +1,27 @@
-//! The outside as programs know it: whatever they use today works in every later release.
+//! Backward compatibility tests: whatever clients and scripts use today must work in every later release.
 //!
-//! The texts beside this file hold it, each made from what a release offered. A test compares them with
-//! what today's build offers, and fails when something is gone or means something else. Adding needs no
-//! edit. At a release `HOLDFAST_CONTRACT=add cargo test -p tests --test contract` puts down what is new;
-//! it takes nothing away. Whoever corrects a wrong result mends its line by hand.
+//! The `.txt` files in this directory record what past releases offered. Each test compares one with the current
+//! build, and fails if something was removed or changed. Additions need no edit. At a release,
+//! `HOLDFAST_CONTRACT=add cargo test -p tests --test contract` records what is new and removes nothing. A
+//! deliberate bug fix edits its line by hand.
 //!
-//! - `fact`: what a line means, and what breaks it
+//! - `fact`: the line format and the compatibility rules
 //! - `api`: routes, fields, codes, frames
-//! - `words`: commands and flags
-//! - `both`: what a node answers, read by the client library
+//! - `cli`: commands and flags
+//! - `json_roundtrip`: node responses, parsed by the client library
 //! - `settings`: the keys of `node.toml`
-//! - `seen`: JSON, exit codes and metrics, seen on a real node, with all keys of `chatctl.toml`
-//! - `library`: the functions of `wal` and of the client library
+//! - `output`: JSON, exit codes and metrics of a real node, using all keys of `chatctl.toml`
+//! - `library`: the public API of `wal` and the client library
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
 mod api;
-mod both;
+mod cli;
 mod fact;
+mod json_roundtrip;
 mod library;
-mod seen;
+mod output;
 mod settings;
-mod words;
 
 use std::{
     env, fs,
@@ -32,7 +32,7 @@ use tests::cluster::{Cluster, Programs};
 
 use self::fact::Facts;
 
-/// The programs, built together with these tests.
+/// The binaries, built together with these tests.
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_victim") };
 /// The command line client.
 const CHATCTL: &str = env!("CARGO_BIN_EXE_talker");
@@ -41,14 +41,14 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
-/// Nothing that stands in the text `name` is missing, and nothing means something else.
+/// Asserts that no fact in the contract file `name` was removed or changed.
 #[track_caller]
-fn keeps(name: &str, offered: &Facts) {
+fn assert_compatible(name: &str, offered: &Facts) {
     let path = root().join("tests/contract").join(name);
     let text = fs::read_to_string(&path).unwrap_or_default();
     let mut contract = fact::read(&text);
     let broken = fact::broken(&contract, offered);
-    assert!(broken.is_empty(), "programs of today stumble over:\n{}", broken.join("\n"));
+    assert!(broken.is_empty(), "breaking changes:\n{}", broken.join("\n"));
     if env::var_os("HOLDFAST_CONTRACT").is_some_and(|wish| wish == "add") {
         // Nothing is broken, so each offered fact is at least as strong as the recorded one.
         contract.extend(offered.clone());
@@ -58,33 +58,34 @@ fn keeps(name: &str, offered: &Facts) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_route_field_frame_and_code_is_there() {
+async fn the_http_api_is_compatible() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let answer = cluster.http().get(format!("{}/v1/openapi.json", cluster.url(1))).send().await;
-    keeps("api.txt", &api::facts(&answer.unwrap().json().await.unwrap()));
+    assert_compatible("api.txt", &api::facts(&answer.unwrap().json().await.unwrap()));
 }
 
 #[test]
-fn every_command_and_flag_is_there() {
-    let mut offered = words::facts("chatctl", CHATCTL);
-    offered.extend(words::facts("node", PROGRAMS.node));
-    keeps("words.txt", &offered);
+fn commands_and_flags_are_compatible() {
+    let contract = fact::read(include_str!("words.txt"));
+    let mut offered = cli::facts("chatctl", CHATCTL, &contract);
+    offered.extend(cli::facts("node", PROGRAMS.node, &contract));
+    assert_compatible("words.txt", &offered);
 }
 
 #[test]
-fn every_key_of_a_node_is_there() {
+fn node_settings_are_compatible() {
     let example = fs::read_to_string(root().join("bin/node/node.example.toml")).unwrap();
-    keeps("settings.txt", &settings::facts(&example));
+    assert_compatible("settings.txt", &settings::facts(&example));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_programs_hear_is_as_it_was() {
-    keeps("seen.txt", &seen::facts().await);
+async fn json_output_exit_codes_and_metrics_are_compatible() {
+    assert_compatible("seen.txt", &output::facts().await);
 }
 
 #[test]
-fn every_public_function_is_there() {
+fn the_library_api_is_compatible() {
     let mut offered = library::facts("wal", &root().join("wal/src"));
     offered.extend(library::facts("chatctl", &root().join("bin/chatctl/src")));
-    keeps("library.txt", &offered);
+    assert_compatible("library.txt", &offered);
 }

@@ -1,8 +1,9 @@
-//! The keys of `node.toml`, as the example tells them: a test of `node` holds it to the code.
+//! Contract of the keys of `node.toml`, from the example file. A test in `node` checks the example against the
+//! code.
 
 use crate::fact::{Facts, Meaning};
 
-/// Every key with its default and its bounds.
+/// Extracts every key with its default and range.
 pub(crate) fn facts(example: &str) -> Facts {
     let mut facts = Facts::new();
     let (mut table, mut comment) = ("", String::new());
@@ -19,11 +20,11 @@ pub(crate) fn facts(example: &str) -> Facts {
         } else if let Some((key, value)) = line.split_once(" = ") {
             let mut meaning = Meaning::of(kind(value));
             match comment.split_once("default ") {
-                Some((_, told)) => {
+                Some((_, annotation)) => {
                     meaning.default = Some(value.to_owned());
-                    (meaning.least, meaning.most) = bounds(told);
+                    (meaning.least, meaning.most) = bounds(annotation);
                 }
-                None => meaning.is_sure = true,
+                None => meaning.is_required = true,
             }
             facts.insert(format!("takes node.toml {table}.{key}"), meaning);
             comment.clear();
@@ -46,15 +47,15 @@ fn kind(value: &str) -> &'static str {
     }
 }
 
-/// Of `50, 5 to 5000`.
-fn bounds(told: &str) -> (Option<f64>, Option<f64>) {
-    let bounds = told.split_once(", ").and_then(|(_, bounds)| bounds.split_once(" to "));
+/// Parses the range in `50, 5 to 5000`.
+fn bounds(annotation: &str) -> (Option<f64>, Option<f64>) {
+    let bounds = annotation.split_once(", ").and_then(|(_, bounds)| bounds.split_once(" to "));
     let Some((least, most)) = bounds else { return (None, None) };
     (least.parse().ok(), most.split(' ').next().and_then(|most| most.parse().ok()))
 }
 
 #[test]
-fn an_example_is_understood() {
+fn parses_an_example_configuration() {
     let example = "\
 # A node.
 

@@ -1,14 +1,14 @@
-//! The command line, to the letter of the documented contract.
+//! Command-line arguments.
 //!
-//! A flag beats the environment, which beats the file, which beats the default. No secret but the one-time
-//! invite is ever an argument. The subcommands of an area stand with what carries them out, in `command`.
+//! Precedence: flag, environment, configuration file, default. Single-use tokens are the only secrets passed as
+//! arguments. Groups of subcommands are defined next to their implementation, in `command`.
 
 mod account;
 mod bench;
 mod message;
-mod mistake;
 mod parse;
 mod search;
+mod usage_error;
 
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 
@@ -18,42 +18,43 @@ pub(crate) use self::{
     account::{NewPasswordArgs, PasswordArgs},
     bench::{BenchArgs, BenchCommand},
     message::{EmojiCommand, FileCommand, ReadArgs, SendArgs},
-    mistake::hint,
-    parse::{ChannelName, KeepTime, Name, duration, long_time, size},
+    parse::{ChannelName, Name, RetentionPeriod, duration, long_time, size},
     search::SearchArgs,
+    usage_error::hint,
 };
 use crate::{
     Consistency, Endpoint, Target,
-    command::{AccountCommand, AdminCommand, ChannelCommand, ClusterCommand, TalkCommand},
+    command::{AccountCommand, AdminCommand, ChannelCommand, ClusterCommand, MessageActionCommand},
 };
 
 const AFTER_HELP: &str = "\
 Examples:
-  chatctl register alice
-  chatctl send @bob 'hello'
-  chatctl send '#general' 'quote the # in a shell'
-  chatctl follow
-  HOLDFAST_PROFILE=bob chatctl login bob      # a second user beside the first
+ chatctl register alice
+ chatctl send @bob 'hello'
+ chatctl send '#general' 'quote the # in a shell'
+ chatctl follow
+ HOLDFAST_PROFILE=bob chatctl login bob      # log in as a second user
 
-A profile is a name of its own for a login: two profiles are two users. It may also stand in the
-configuration with endpoints of its own.
+Each profile has its own session, so you can be logged in as several users at once.
+The configuration file can also give a profile its own endpoints.
 
-Exit codes: 0 done, 1 refused, 2 wrong usage, 3 nothing was done, 4 damage found,
-            5 outcome unknown (retry with the same --request-id)";
+Exit codes: 0 success, 1 rejected, 2 usage error, 3 unavailable (nothing was done),
+4 corruption found, 5 outcome unknown (retry with the same --request-id)";
 
 const BACKUP_HELP: &str = "\
 Example:
-  chatctl backup friday.backup
-  chatctl backup texts.backup --without-files
-  node restore friday.backup --dir chat --nodes a.example.org,b.example.org,c.example.org
+ chatctl backup friday.backup
+ chatctl backup messages.backup --without-files
+ node restore friday.backup --dir chat --nodes a.example.org,b.example.org,c.example.org
 
-It holds accounts, channels, messages, files and settings as they are when it begins, checked as it comes. Keep it
-where only you can read it: texts are in clear, passwords as hashes. What is deleted later stays in it.";
+The backup is a snapshot of accounts, channels, messages, attachments and settings, verified as it
+downloads. Keep it private: it contains plaintext messages and password hashes. Anything deleted
+later remains in the backup.";
 
-/// Every help: what it does, how it is written, an example, and then the options.
+/// Help template: description, usage, examples, then options.
 const HELP: &str = "{about-with-newline}\n{usage-heading} {usage}{after-help}\n\n{all-args}";
 
-/// The description of the command line.
+/// Builds the clap command.
 pub(crate) fn command() -> clap::Command {
     fn example_first(command: clap::Command) -> clap::Command {
         command.help_template(HELP).mut_subcommands(example_first)
@@ -61,15 +62,15 @@ pub(crate) fn command() -> clap::Command {
     example_first(Cli::command())
 }
 
-/// The words of the command line, understood.
+/// Parses the command line.
 pub(crate) fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     let mut command = command();
     let matches = command.try_get_matches_from_mut(words).or_else(|wrong| {
-        if !mistake::has_dashed_text(words) {
+        if !usage_error::has_dashed_text(words) {
             return Err(wrong);
         }
-        // What else is wrong is told of the line as it is usually read.
-        mistake::with_dashed_texts(self::command())
+        // If the lenient parse fails too, report the original error.
+        usage_error::with_dashed_texts(self::command())
             .try_get_matches_from(words)
             .map_err(|_same| wrong)
     })?;
@@ -86,14 +87,14 @@ pub(crate) struct Cli {
     pub(crate) command: Command,
 }
 
-/// Flags that every command understands.
+/// Flags that every command accepts.
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct Global {
-    /// Address of a node; repeat it for more nodes
+    /// URL of a node; repeat for several nodes
     #[arg(long, global = true, value_name = "URL")]
     pub(crate) endpoint: Vec<Endpoint>,
-    /// Which login and endpoints to use
+    /// Profile that selects the session and endpoints
     #[arg(long, global = true, value_name = "NAME", env = "HOLDFAST_PROFILE")]
     pub(crate) profile: Option<String>,
     /// Configuration file
@@ -102,13 +103,13 @@ pub(crate) struct Global {
     /// CA certificate (PEM) of the cluster
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) ca: Option<PathBuf>,
-    /// text for people, json for scripts (one object per line)
+    /// Output format; json prints one object per line
     #[arg(short, long, global = true, value_name = "FORMAT", default_value = "text")]
     pub(crate) output: Format,
-    /// How long a request may take over all nodes; more than 10s outlasts an outage too
+    /// Request timeout, including retries; above 10s, requests also wait out an outage
     #[arg(long, global = true, value_name = "TIME", default_value = "10s", value_parser = duration)]
     pub(crate) timeout: Duration,
-    /// How fresh reads must be: linearizable, session (what this login saw) or stale
+    /// Read consistency: linearizable, session (never older than this session has seen) or stale
     #[arg(
         long,
         global = true,
@@ -117,18 +118,18 @@ pub(crate) struct Global {
         hide_possible_values = true
     )]
     pub(crate) read: Consistency,
-    /// Never ask anything
+    /// Never prompt for input
     #[arg(long, global = true)]
     pub(crate) no_input: bool,
-    /// No colours
+    /// Disable colored output
     #[arg(long, global = true)]
     pub(crate) no_color: bool,
-    /// Say nothing but errors, and what was asked for
+    /// Print only results and errors
     #[arg(short, long, global = true)]
     pub(crate) quiet: bool,
 }
 
-/// How results are written.
+/// Output format.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(crate) enum Format {
     Text,
@@ -137,13 +138,13 @@ pub(crate) enum Format {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Make an account and log in
+    /// Create an account and log in
     #[command(
         after_help = "Example:\n  chatctl register alice\n  chatctl register root --invite TOKEN   # the owner's one-time token"
     )]
     Register {
         name: Name,
-        /// An invitation's link or token, or the owner's one-time token
+        /// Invite link or token, or the owner's one-time token
         #[arg(long, value_name = "TOKEN")]
         invite: Option<String>,
         #[command(flatten)]
@@ -158,59 +159,59 @@ pub(crate) enum Command {
         #[command(flatten)]
         password: PasswordArgs,
     },
-    /// Set a new password by the link that an admin gave you, and log in
+    /// Set a new password with a reset link from an admin, and log in
     #[command(
         after_help = "Example:\n  chatctl reset-password 'https://chat.example.org/#reset=TOKEN'"
     )]
     ResetPassword {
-        /// The link, or the token in it; it works once
+        /// Single-use reset link, or its token
         link: String,
         #[command(flatten)]
         password: PasswordArgs,
     },
-    /// End the session
+    /// Log out
     #[command(after_help = "Example:\n  chatctl logout")]
     Logout,
-    /// Show the own account
+    /// Show your account
     #[command(after_help = "Example:\n  chatctl whoami -o json")]
     Whoami,
-    /// Change the own password; every other login ends
+    /// Change your password and log out your other sessions
     #[command(
         after_help = "Example:\n  chatctl passwd\n  printf '%s\\n%s\\n' \"$OLD\" \"$NEW\" | chatctl passwd --password-stdin"
     )]
     Passwd(NewPasswordArgs),
-    /// List accounts, by wildcard
+    /// List users
     #[command(after_help = "Example:\n  chatctl users 'al*' --limit 20")]
     Users {
-        /// Wildcard: * is any text, ? any character
+        /// Username pattern: * matches any text, ? any one character
         glob: Option<String>,
-        /// At most so many
+        /// Maximum number of users
         #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u64).range(1..))]
         limit: u64,
-        /// Continue after this name
+        /// Start after this username
         #[arg(long, value_name = "NAME")]
         after: Option<Name>,
     },
     /// Send a message
     #[command(after_help = message::SEND_HELP)]
     Send(SendArgs),
-    /// Read a conversation, or everything unread
+    /// Read a conversation, or all unread messages
     #[command(
         after_help = "Example:\n  chatctl read\n  chatctl read @bob --limit 20\n  chatctl read '#general' --unread --mark\n  chatctl read '#general' --thread 4711"
     )]
     Read(ReadArgs),
-    /// Show messages live, until Ctrl-C
+    /// Show new messages as they arrive, until Ctrl-C
     #[command(
         after_help = "Example:\n  chatctl follow\n  chatctl follow '#general' @bob\n  chatctl follow --since 4711 -o json"
     )]
     Follow {
         /// Only these conversations: @user, '#channel'
         to: Vec<Target>,
-        /// Start after this message id; 0 is the beginning
+        /// Start after this message id; 0 starts at the beginning
         #[arg(long, value_name = "ID")]
         since: Option<u64>,
     },
-    /// Find messages by their texts
+    /// Search messages
     #[command(after_help = search::SEARCH_HELP)]
     Search(SearchArgs),
     /// List conversations with unread and mention counts
@@ -221,39 +222,39 @@ pub(crate) enum Command {
     Mark {
         /// @user or '#channel'
         to: Target,
-        /// Only up to this place in the conversation; all of it otherwise
+        /// Mark only up to this sequence number, instead of the whole conversation
         #[arg(long, value_name = "SEQ")]
         upto: Option<u64>,
     },
-    /// Count a message and all after it as not read
+    /// Mark a message and all later ones as unread
     #[command(after_help = "Example:\n  chatctl unread 4711")]
     Unread {
-        /// The message
+        /// Message id
         id: u64,
     },
-    /// Change the text of an own message
+    /// Edit one of your messages
     #[command(after_help = "Example:\n  chatctl edit 4711 'what I meant to say'")]
     Edit {
-        /// The message
+        /// Message id
         id: u64,
-        /// Its new text
+        /// New message text
         text: String,
     },
-    /// Delete messages: own ones for everyone, received ones for you
+    /// Delete messages: your own for everyone, other people's only for you
     #[command(
         after_help = "Example:\n  chatctl delete 4711\n  chatctl delete 4711 4712 4713\n  chatctl delete 4711 --everyone"
     )]
     Delete {
-        /// Received ones for everyone too: for who runs the channel
+        /// Delete other people's messages for everyone (channel moderators only)
         #[arg(long)]
         everyone: bool,
-        /// The messages
+        /// Message ids
         #[arg(required = true, value_name = "ID")]
         ids: Vec<u64>,
     },
     #[command(flatten)]
-    Talk(TalkCommand),
-    /// List the team's own emoji, add one, or remove one
+    MessageAction(MessageActionCommand),
+    /// List, add or remove custom emoji
     #[command(
         after_help = "Example:\n  chatctl emoji\n  chatctl emoji add ship ship.gif\n  chatctl react 4711 :ship:"
     )]
@@ -261,86 +262,86 @@ pub(crate) enum Command {
         #[command(subcommand)]
         command: Option<EmojiCommand>,
     },
-    /// Read the files of messages
+    /// Download attachments
     #[command(subcommand, after_help = "Example:\n  chatctl file get 4711")]
     File(FileCommand),
-    /// List channels, by wildcard
+    /// List channels
     #[command(after_help = "Example:\n  chatctl channels 'team-*' --limit 20")]
     Channels {
-        /// Wildcard: * is any text, ? any character
+        /// Channel name pattern: * matches any text, ? any one character
         glob: Option<String>,
-        /// At most so many
+        /// Maximum number of channels
         #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u64).range(1..))]
         limit: u64,
-        /// Continue after this name
+        /// Start after this channel name
         #[arg(long, value_name = "NAME")]
         after: Option<ChannelName>,
     },
-    /// See where you are logged in, say how you are called, delete the account
+    /// Manage your sessions, display name and avatar, or delete your account
     #[command(
         subcommand,
         after_help = "Example:\n  chatctl account sessions\n  chatctl account delete"
     )]
     Account(AccountCommand),
-    /// Invite people, say who may do what, and what holds for the whole cluster: for owners and admins
+    /// Manage invites, users, roles and settings (owners and admins only)
     #[command(
         subcommand,
         after_help = "Example:\n  chatctl admin invite --uses 20 --channel general\n  chatctl admin settings"
     )]
     Admin(AdminCommand),
-    /// Write everything that the cluster has into one file: for owners
+    /// Back up the whole cluster to one file (owners only)
     #[command(after_help = BACKUP_HELP)]
     Backup {
-        /// Where to; what is there is replaced once the backup is whole
+        /// Output file; an existing file is replaced only once the backup is complete
         file: PathBuf,
-        /// Leave the files out: their messages say then that they are gone
+        /// Omit attachments; after a restore, their messages show them as unavailable
         #[arg(long)]
         without_files: bool,
     },
-    /// Talk to several people at once: prints the channel that they have by themselves
+    /// Open a group DM and print its channel name
     #[command(
         after_help = "Example:\n  chatctl group @bob @carol\n  chatctl send \"$(chatctl group @bob @carol)\" 'lunch?'"
     )]
     Group {
-        /// The others
+        /// The other participants
         #[arg(required = true)]
         users: Vec<Name>,
     },
-    /// Make, join, leave and run channels
+    /// Create, join, leave and moderate channels
     #[command(
         subcommand,
         after_help = "Example:\n  chatctl channel create general\n  chatctl channel join general"
     )]
     Channel(ChannelCommand),
-    /// Look at the cluster, and say who is in it and who leads it
+    /// Show cluster status, and manage membership and leadership
     #[command(subcommand, after_help = "Example:\n  chatctl cluster status --watch")]
     Cluster(ClusterCommand),
-    /// Find out why it does not work: names, ports, TLS, clocks, versions, login, quorum
-    #[command(
-        after_help = "Example:\n  chatctl doctor\n  chatctl doctor -o json --endpoint https://chat1.example.org:7411\n\nExit code 0 when nothing fails, 3 when no node is reachable, 1 otherwise."
-    )]
+    /// Diagnose problems with DNS, ports, TLS, clocks, versions, login and quorum
+    #[command(after_help = "Example:\n  chatctl doctor\n  chatctl doctor -o json --endpoint \
+         https://chat1.example.org:7411\n\nExit codes: 0 no check failed, 3 no node is reachable, 1 any other \
+         failure.")]
     Doctor,
-    /// Measure what the cluster does under load
+    /// Benchmark the cluster
     #[command(subcommand, after_help = "Example:\n  chatctl bench send --duration 10s")]
     Bench(BenchCommand),
     #[command(flatten)]
     Docs(DocsCommand),
 }
 
-/// What only describes the program: it needs no configuration and no node.
+/// Commands that need neither a configuration nor a node.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DocsCommand {
-    /// Print what a shell needs to complete commands
+    /// Print a shell completion script
     #[command(
         after_help = "Example:\n  chatctl completions bash > ~/.local/share/bash-completion/completions/chatctl\n  chatctl completions fish > ~/.config/fish/completions/chatctl.fish"
     )]
     Completions { shell: clap_complete::Shell },
-    /// Print the manual page, or write one page per command into a directory
+    /// Print the man page, or write one man page per command to a directory
     #[command(
         after_help = "Example:\n  chatctl man | man -l -\n  chatctl man ~/.local/share/man/man1"
     )]
     Man {
-        /// Where to write the pages
+        /// Output directory
         dir: Option<PathBuf>,
     },
 }
@@ -360,7 +361,7 @@ mod tests {
             let help = command.render_long_help().to_string();
             let example = help.split_once("Example").map_or("", |(_, example)| example);
             assert!(example.contains("chatctl "), "{} has no example", command.get_name());
-            // Only `help` itself is not ours.
+            // clap generates `help`, so it has no example.
             let ours = command.get_subcommands_mut().filter(|below| below.get_name() != "help");
             ours.into_iter().for_each(check);
         }
@@ -368,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_exclude_what_belongs_to_one_message() {
+    fn lines_conflicts_with_single_message_arguments() {
         let parse = |more: &[&str]| {
             let words = ["chatctl", "send", "#a", "--lines"];
             Cli::try_parse_from(words.iter().chain(more)).is_ok()

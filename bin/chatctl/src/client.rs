@@ -4,25 +4,25 @@
 
 mod account;
 mod admin;
+mod avatar_emoji;
 mod backup;
 mod call;
 mod cluster;
-mod dial;
+pub(crate) mod connect_error;
 mod download;
 mod endpoint;
-mod face;
-pub(crate) mod fault;
 mod file;
 mod follow;
 mod line_ids;
 mod load;
 mod message;
-mod node;
+mod message_actions;
+mod probe;
 mod request_id;
+mod resolver;
 mod search;
 mod socket;
 mod stream;
-mod talk;
 mod team;
 mod tls;
 mod window;
@@ -46,38 +46,38 @@ pub(crate) use self::{
     admin::given,
     cluster::BodyDigest,
     endpoint::ENDPOINTS_MAX,
-    stream::{Line, StreamEnd},
+    stream::{Line, StreamEnd, StreamStart},
 };
 pub use self::{
-    backup::{Backed, Check},
+    backup::{BackupSummary, BackupVerifier},
     download::Download,
     endpoint::Endpoint,
     file::FileBytes,
     follow::Follow,
     load::{Ended, Load, LoadEvent},
-    node::{Probe, ProbeAnswer},
+    probe::{Probe, ProbeAnswer},
     stream::{Stop, StreamSummary},
 };
 use self::{
-    call::{Answer, Body, Call, Key},
-    dial::Names,
+    call::{Body, Call, IdempotencyKey, Response},
     endpoint::Endpoints,
     request_id::RequestIds,
+    resolver::Resolver,
 };
 use crate::{
     ClientError,
-    types::{Channel, Conversation, Page, Signed, Target, User},
+    types::{Channel, Conversation, LoginResponse, Page, Target, User},
 };
 
-/// Most items that a node gives in one answer.
+/// Maximum page size of the API.
 pub(crate) const PAGE_ITEMS_MAX: u64 = chat::limits::PAGE_MAX as u64;
-/// How long a TCP connection may take to come up.
+/// TCP connect timeout.
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
-/// The first and the longest pause between two rounds.
-const PAUSE_MIN: Duration = Duration::from_millis(20);
-const PAUSE_MAX: Duration = Duration::from_millis(250);
+/// Minimum and maximum backoff between retry rounds.
+const BACKOFF_MIN: Duration = Duration::from_millis(20);
+const BACKOFF_MAX: Duration = Duration::from_millis(250);
 
-/// How fresh reads are.
+/// Read consistency level.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, clap::ValueEnum)]
 pub enum Consistency {
     /// Everything that was acknowledged to anyone before the read.
@@ -85,27 +85,27 @@ pub enum Consistency {
     Linearizable,
     /// At least what this session wrote or saw.
     Session,
-    /// What the asked node has.
+    /// The local state of the responding node.
     Stale,
 }
 
-/// What a [`Client`] is made of.
+/// Configuration of a [`Client`].
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The nodes; any one of them will do.
+    /// The nodes' URLs. Any one node can serve every request.
     pub endpoints: Vec<Endpoint>,
-    /// The CA certificates (PEM) to accept; the system's without it.
+    /// Trusted CA certificates (PEM). Defaults to the system's.
     pub ca: Option<PathBuf>,
     /// The bearer token of an earlier login.
     pub token: Option<String>,
-    /// How long one request may take over all attempts, and a stream without an acknowledgement.
+    /// Timeout of a request, including retries. For a stream, the longest wait for an acknowledgement.
     pub timeout: Duration,
-    /// How fresh reads are.
+    /// Read consistency level.
     pub read: Consistency,
 }
 
 impl Options {
-    /// Defaults for these nodes: no token, ten seconds, linearizable.
+    /// Returns the defaults for these nodes: no token, a 10 s timeout and linearizable reads.
     #[must_use]
     pub fn new(endpoints: Vec<Endpoint>) -> Self {
         Self {
@@ -121,26 +121,26 @@ impl Options {
 /// A message to send.
 #[derive(Clone, Debug)]
 pub struct Outgoing {
-    /// Where to.
+    /// The recipient.
     pub to: Target,
-    /// What.
+    /// The message body.
     pub text: String,
     /// The id of the message that it replies to.
     pub reply_to: Option<u64>,
-    /// The request that must have been decided before it.
+    /// A request that must be accepted or rejected before this one.
     pub after_request: Option<Uuid>,
-    /// The request id; a new one is made without it.
+    /// The request id. Generated if `None`.
     pub request_id: Option<Uuid>,
 }
 
-/// Which part of a conversation.
+/// A range of messages in a conversation.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct HistoryQuery {
     /// Older than this `seq`.
     pub before: Option<u64>,
     /// Newer than this `seq`.
     pub after: Option<u64>,
-    /// At most so many.
+    /// Maximum number of messages.
     pub limit: Option<u64>,
 }
 
@@ -153,7 +153,7 @@ pub struct Client {
 #[derive(Debug)]
 struct Inner {
     endpoints: Endpoints,
-    names: Names,
+    resolver: Resolver,
     http: reqwest::Client,
     tls: Arc<rustls::ClientConfig>,
     token: Mutex<Option<String>>,
@@ -161,31 +161,31 @@ struct Inner {
     index: AtomicU64,
     timeout: Duration,
     read: Consistency,
-    /// Give up as soon as a node says that somebody must start another one first.
-    hasty: AtomicBool,
+    /// Fail as soon as a node reports an outage that lasts until an operator starts another node.
+    fail_fast: AtomicBool,
 }
 
 impl Inner {
-    fn is_hasty(&self) -> bool {
-        self.hasty.load(Ordering::Relaxed)
+    fn fails_fast(&self) -> bool {
+        self.fail_fast.load(Ordering::Relaxed)
     }
 }
 
 impl Client {
-    /// Makes a client; nothing is sent yet.
+    /// Creates a client without connecting.
     ///
     /// # Errors
-    /// When there is no endpoint, or the CA file cannot be used.
+    /// Fails if there is no endpoint or the CA file is unusable.
     pub fn new(options: Options) -> Result<Self, ClientError> {
         let endpoints = Endpoints::new(options.endpoints.clone())?;
-        let names = Names::of(&endpoints, BTreeMap::new());
-        Self::with_names(options, endpoints, names)
+        let resolver = Resolver::of(&endpoints, BTreeMap::new());
+        Self::with_resolver(options, endpoints, resolver)
     }
 
-    fn with_names(
+    fn with_resolver(
         options: Options,
         endpoints: Endpoints,
-        names: Names,
+        resolver: Resolver,
     ) -> Result<Self, ClientError> {
         let tls = tls::config(options.ca.as_deref(), endpoints.any_tls())?;
         let http = reqwest::Client::builder()
@@ -193,16 +193,16 @@ impl Client {
             .connect_timeout(CONNECT_LIMIT)
             .redirect(reqwest::redirect::Policy::none())
             .no_proxy()
-            .dns_resolver(names.clone())
+            .dns_resolver(resolver.clone())
             .tcp_nodelay(true)
             .user_agent(concat!("chatctl/", env!("CARGO_PKG_VERSION")))
             .build()
             .map_err(|error| {
-                ClientError::usage(format!("the HTTP client cannot be set up: {error}"))
+                ClientError::usage(format!("cannot create the HTTP client: {error}"))
             })?;
         let inner = Inner {
             endpoints,
-            names,
+            resolver,
             http,
             tls,
             token: Mutex::new(options.token),
@@ -210,17 +210,17 @@ impl Client {
             index: AtomicU64::new(0),
             timeout: options.timeout,
             read: options.read,
-            hasty: AtomicBool::new(false),
+            fail_fast: AtomicBool::new(false),
         };
         Ok(Self { inner: Arc::new(inner) })
     }
 
-    /// From now on a request does not wait for somebody to start a node without which chat is down.
-    pub(crate) fn make_hasty(&self) {
-        self.inner.hasty.store(true, Ordering::Relaxed);
+    /// Makes later requests fail fast during an outage that needs an operator.
+    pub(crate) fn enable_fail_fast(&self) {
+        self.inner.fail_fast.store(true, Ordering::Relaxed);
     }
 
-    /// Makes an account and signs in; the owner's token, or an invite, goes into `invite`.
+    /// Creates an account and logs in. `invite` is an invite token or the owner's token.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -229,7 +229,7 @@ impl Client {
         name: &str,
         password: &str,
         invite: Option<&str>,
-    ) -> Result<Signed, ClientError> {
+    ) -> Result<LoginResponse, ClientError> {
         let mut body = json!({"name": name, "password": password});
         if let Some(invite) = invite {
             body["invite"] = invite.into();
@@ -237,28 +237,32 @@ impl Client {
         self.sign_in("register", body).await
     }
 
-    /// Signs in; from then on every request carries the token.
+    /// Logs in. Later requests carry the session token.
     ///
     /// # Errors
     /// See [`ClientError`].
-    pub async fn login(&self, name: &str, password: &str) -> Result<Signed, ClientError> {
+    pub async fn login(&self, name: &str, password: &str) -> Result<LoginResponse, ClientError> {
         self.sign_in("login", json!({"name": name, "password": password})).await
     }
 
-    pub(crate) async fn sign_in(&self, what: &str, body: Value) -> Result<Signed, ClientError> {
-        // What was seen before may be of another cluster.
+    pub(crate) async fn sign_in(
+        &self,
+        what: &str,
+        body: Value,
+    ) -> Result<LoginResponse, ClientError> {
+        // The index seen so far may belong to another cluster.
         self.inner.index.store(0, Ordering::Relaxed);
         let call = Call {
             method: Method::POST,
             path: vec![what],
             query: Vec::new(),
             body: Some(Body::Json(body)),
-            key: Key::Fresh,
+            key: IdempotencyKey::Fresh,
             anonymous: true,
         };
-        let signed: Signed = self.call(&call).await?.json()?;
-        self.set_token(Some(signed.token.clone()));
-        Ok(signed)
+        let response: LoginResponse = self.call(&call).await?.json()?;
+        self.set_token(Some(response.token.clone()));
+        Ok(response)
     }
 
     /// Ends the session.
@@ -266,12 +270,12 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn logout(&self) -> Result<(), ClientError> {
-        self.write(Method::POST, vec!["logout"], None, Key::Fresh).await?;
+        self.write(Method::POST, vec!["logout"], None, IdempotencyKey::Fresh).await?;
         self.set_token(None);
         Ok(())
     }
 
-    /// Accounts by wildcard, by name; `after` is exclusive.
+    /// Lists users that match a glob, sorted by name; `after` is exclusive.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -284,7 +288,7 @@ impl Client {
         self.get(vec!["users"], page_query(glob, after, limit)).await
     }
 
-    /// Channels by wildcard, by name; `after` is exclusive.
+    /// Lists channels that match a glob, sorted by name; `after` is exclusive.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -297,7 +301,7 @@ impl Client {
         self.get(vec!["channels"], page_query(glob, after, limit)).await
     }
 
-    /// Makes a channel; its creator is a member.
+    /// Creates a channel and joins it.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -311,15 +315,16 @@ impl Client {
         if let Some(topic) = topic {
             body["topic"] = topic.into();
         }
-        self.write(Method::POST, vec!["channels"], Some(body), Key::Fresh).await?.json()
+        self.write(Method::POST, vec!["channels"], Some(body), IdempotencyKey::Fresh).await?.json()
     }
 
-    /// Joins a channel; joining twice is no error.
+    /// Joins a channel. Idempotent.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn join(&self, channel: &str) -> Result<(), ClientError> {
-        self.write(Method::POST, vec!["channels", channel, "join"], None, Key::Fresh).await?;
+        self.write(Method::POST, vec!["channels", channel, "join"], None, IdempotencyKey::Fresh)
+            .await?;
         Ok(())
     }
 
@@ -328,7 +333,8 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn leave(&self, channel: &str) -> Result<(), ClientError> {
-        self.write(Method::POST, vec!["channels", channel, "leave"], None, Key::Fresh).await?;
+        self.write(Method::POST, vec!["channels", channel, "leave"], None, IdempotencyKey::Fresh)
+            .await?;
         Ok(())
     }
 
@@ -338,7 +344,7 @@ impl Client {
     /// See [`ClientError`].
     pub async fn invite(&self, channel: &str, user: &str) -> Result<(), ClientError> {
         let (path, body) = (vec!["channels", channel, "invites"], json!({"user": user}));
-        self.write(Method::POST, path, Some(body), Key::Fresh).await?;
+        self.write(Method::POST, path, Some(body), IdempotencyKey::Fresh).await?;
         Ok(())
     }
 
@@ -354,7 +360,7 @@ impl Client {
         self.get(vec!["channels", channel, "members"], page_query(None, after, None)).await
     }
 
-    /// Conversations with their unread counts, latest first; `after` is the `next` of the page before.
+    /// Lists conversations with unread counts, latest first; `after` is the previous page's `next`.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -365,7 +371,7 @@ impl Client {
         self.get(vec!["conversations"], page_query(None, after, None)).await
     }
 
-    /// A new request id, timed by the nodes' clock as far as it is known.
+    /// Generates a request id, using the cluster's clock if its offset is known.
     #[must_use]
     pub fn request_id(&self) -> Uuid {
         self.inner.ids.next()
@@ -377,18 +383,18 @@ impl Client {
         self.inner.token.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The greatest log index that any answer told.
+    /// The highest log index in any response so far.
     #[must_use]
     pub fn index(&self) -> u64 {
         self.inner.index.load(Ordering::Relaxed)
     }
 
-    /// Session reads are to see at least this log index.
+    /// Makes session reads reflect at least this log index.
     pub fn saw(&self, index: u64) {
         self.inner.index.fetch_max(index, Ordering::Relaxed);
     }
 
-    /// The node that answered last.
+    /// The node that responded last.
     #[must_use]
     pub fn preferred(&self) -> &Endpoint {
         self.inner.endpoints.preferred()
@@ -404,7 +410,8 @@ impl Client {
         query: Vec<(&'static str, String)>,
     ) -> Result<T, ClientError> {
         let method = Method::GET;
-        let call = Call { method, path, query, body: None, key: Key::Read, anonymous: false };
+        let call =
+            Call { method, path, query, body: None, key: IdempotencyKey::Read, anonymous: false };
         self.call(&call).await?.json()
     }
 
@@ -413,8 +420,8 @@ impl Client {
         method: Method,
         path: Vec<&str>,
         body: Option<Value>,
-        key: Key,
-    ) -> Result<Answer, ClientError> {
+        key: IdempotencyKey,
+    ) -> Result<Response, ClientError> {
         let body = body.map(Body::Json);
         let call = Call { method, path, query: Vec::new(), body, key, anonymous: false };
         self.call(&call).await
@@ -434,9 +441,9 @@ fn page_query(
         .collect()
 }
 
-/// A growing pause with jitter, so that clients do not come back in step.
-fn pause(round: u32) -> Duration {
-    let longest = PAUSE_MAX.min(PAUSE_MIN * 2_u32.pow(round.min(8)));
+/// Exponential backoff with jitter, so that clients do not retry in lockstep.
+fn backoff(round: u32) -> Duration {
+    let longest = BACKOFF_MAX.min(BACKOFF_MIN * 2_u32.pow(round.min(8)));
     let half_ms = u64::try_from(longest.as_millis() / 2).unwrap_or_default();
     let random = RandomState::new().hash_one(round);
     Duration::from_millis(half_ms + random % (half_ms + 1))

@@ -1,37 +1,37 @@
-//! The program: from the command line to an exit code.
+//! Entry point of the CLI: parses arguments, dispatches the command and returns the exit code.
 
 mod account;
 mod admin;
 mod app;
+mod avatar_emoji;
 mod backup;
 mod bench;
 mod channel;
 mod cluster;
-mod deletion;
+mod delete_account;
 mod docs;
 mod doctor;
-mod face;
 pub(crate) mod file;
 mod follow;
 mod lines;
 mod mark;
 mod membership;
 mod message;
+mod message_actions;
 mod password;
 mod read;
 mod search;
 mod send;
 mod settings;
-mod talk;
 mod team;
 mod verify;
 
 use std::{ffi::OsString, process::ExitCode};
 
-use self::app::{App, Cut};
+use self::app::{App, Pagination};
 pub(crate) use self::{
     account::AccountCommand, admin::AdminCommand, channel::ChannelCommand, cluster::ClusterCommand,
-    talk::TalkCommand,
+    message_actions::MessageActionCommand,
 };
 use crate::{
     ClientError,
@@ -49,7 +49,7 @@ fn run(args: impl IntoIterator<Item = OsString>) -> u8 {
     let args: Vec<OsString> = args.into_iter().collect();
     let cli = match args::parse(&args) {
         Ok(cli) => cli,
-        // Help and version are no errors; a closed pipe while printing them is none either.
+        // Help and version output are not errors, even if the pipe is closed.
         Err(shown) if !shown.use_stderr() => {
             drop(shown.print());
             return 0;
@@ -58,7 +58,7 @@ fn run(args: impl IntoIterator<Item = OsString>) -> u8 {
             let message = wrong.render().to_string();
             let message = message.trim().trim_start_matches("error: ").to_owned();
             let hint = args::hint(&wrong).map_or(String::new(), |hint| format!("{hint}; "));
-            let hint = format!("{hint}chatctl --help shows what there is");
+            let hint = format!("{hint}see chatctl --help");
             let error = ClientError::usage_hint(message, hint);
             output::error_object(&error);
             return 2;
@@ -76,7 +76,7 @@ fn run(args: impl IntoIterator<Item = OsString>) -> u8 {
     let result = match runtime {
         Ok(runtime) => {
             let result = runtime.block_on(perform(cli, output.clone()));
-            // A reader of stdin may still wait for a line that nobody wants any more.
+            // A thread may still be blocked reading stdin.
             runtime.shutdown_background();
             result
         }
@@ -92,7 +92,7 @@ fn run(args: impl IntoIterator<Item = OsString>) -> u8 {
     }
 }
 
-/// Whether the command line asks for JSON, though it is not understood as a whole.
+/// Whether an unparsable command line requests JSON output.
 fn asks_for_json(args: &[OsString]) -> bool {
     let words: Vec<_> = args.iter().map(|word| word.to_string_lossy()).collect();
     words.iter().any(|word| matches!(word.as_ref(), "-ojson" | "-o=json" | "--output=json"))
@@ -112,7 +112,7 @@ async fn perform(cli: Cli, output: Output) -> Result<(), ClientError> {
     );
     let result = dispatch(&mut app, cli.command).await;
     let result = if signs_in { result } else { result.map_err(|error| app.explain(error)) };
-    // What the client learnt is kept even when the command failed; failing to keep it is the lesser trouble.
+    // Save the session even if the command failed; the command's error takes precedence.
     let kept = app.keep();
     result.and(kept)
 }
@@ -128,8 +128,8 @@ async fn dispatch(app: &mut App, command: Command) -> Result<(), ClientError> {
         Command::Whoami => account::whoami(app).await,
         Command::Passwd(args) => account::passwd(app, &args).await,
         Command::Users { glob, limit, after } => {
-            let cut = Cut { limit, after: after.map(|name| name.0) };
-            account::users(app, glob.as_deref(), cut).await
+            let pagination = Pagination { limit, after: after.map(|name| name.0) };
+            account::users(app, glob.as_deref(), pagination).await
         }
         Command::Send(args) if args.lines => lines::send_lines(app, &args).await,
         Command::Send(args) => send::send(app, args).await,
@@ -140,13 +140,13 @@ async fn dispatch(app: &mut App, command: Command) -> Result<(), ClientError> {
         Command::Mark { to, upto } => mark::mark(app, &to, upto).await,
         Command::Edit { id, text } => message::edit(app, id, &text).await,
         Command::Delete { ids, everyone } => message::delete(app, &ids, everyone).await,
-        Command::Unread { id } => talk::unread(app, id).await,
-        Command::Talk(command) => talk::perform(app, command).await,
-        Command::Emoji { command } => face::emoji(app, command).await,
+        Command::Unread { id } => message_actions::unread(app, id).await,
+        Command::MessageAction(command) => message_actions::perform(app, command).await,
+        Command::Emoji { command } => avatar_emoji::emoji(app, command).await,
         Command::File(FileCommand::Get { id, path }) => file::get(app, id, path.as_deref()).await,
         Command::Channels { glob, limit, after } => {
-            let cut = Cut { limit, after: after.map(|name| name.0) };
-            channel::list(app, glob.as_deref(), cut).await
+            let pagination = Pagination { limit, after: after.map(|name| name.0) };
+            channel::list(app, glob.as_deref(), pagination).await
         }
         Command::Account(command) => account::perform(app, command).await,
         Command::Admin(command) => admin::perform(app, command).await,

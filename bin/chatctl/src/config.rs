@@ -1,4 +1,4 @@
-//! The configuration file and the environment, resolved to what a command works with.
+//! Resolves the configuration from flags, the environment and the configuration file.
 //!
 //! ```toml
 //! endpoints = ["https://chat1.example.org:7411", "https://chat2.example.org:7411"]
@@ -8,8 +8,8 @@
 //! password_command = "pass show chat"
 //! ```
 //!
-//! A profile inherits what it does not set; one that the file does not name is the top level under a login
-//! of its own. Without any endpoint the five nodes of `node dev` on this machine are meant.
+//! A profile inherits unset keys from the top level. A profile that is not in the file inherits everything, but has
+//! its own session. The default endpoints are the five local nodes of `node dev`.
 
 use std::{
     collections::BTreeMap,
@@ -24,19 +24,19 @@ use crate::{ClientError, Endpoint, args::Global};
 
 const DEFAULT_PROFILE: &str = "default";
 const ALLOWED: &str =
-    "allowed are endpoints, ca, password_command, and the same under [profiles.NAME]";
+    "valid keys are endpoints, ca and password_command, at the top level or under [profiles.NAME]";
 const PROFILE_BYTES_MAX: usize = 64;
 /// The client ports of the five nodes of `node dev`.
 const DEV_PORTS: [u16; 5] = [7411, 7421, 7431, 7441, 7451];
 
-/// What a command works with.
+/// The resolved configuration.
 #[derive(Debug)]
 pub(crate) struct Config {
     pub(crate) profile: String,
     pub(crate) endpoints: Vec<Endpoint>,
-    /// Whether the endpoints were given for this very run, so that none may be added.
+    /// Whether the endpoints come from a flag or the environment, so that none may be added.
     pub(crate) exactly: bool,
-    /// Whether nobody named an endpoint, and those of `node dev` are tried.
+    /// Whether no endpoint is configured and those of `node dev` are used.
     pub(crate) guessed: bool,
     pub(crate) ca: Option<PathBuf>,
     pub(crate) password_command: Option<String>,
@@ -108,8 +108,8 @@ fn resolve(
             }
         }
     };
-    let beside = |path: PathBuf| match file.and_then(Path::parent) {
-        Some(folder) => folder.join(path),
+    let resolve_path = |path: PathBuf| match file.and_then(Path::parent) {
+        Some(dir) => dir.join(path),
         None => path,
     };
     Ok(Config {
@@ -117,7 +117,7 @@ fn resolve(
         endpoints,
         exactly,
         guessed,
-        ca: global.ca.clone().or_else(|| own.ca.or(raw.ca).map(beside)),
+        ca: global.ca.clone().or_else(|| own.ca.or(raw.ca).map(resolve_path)),
         password_command: own.password_command.or(raw.password_command),
     })
 }
@@ -128,7 +128,7 @@ fn checked_profile(name: &str) -> Result<String, ClientError> {
         return Ok(name.to_owned());
     }
     Err(ClientError::usage_hint(
-        format!("{name:?} is not a profile name"),
+        format!("{name:?} is not a valid profile name"),
         format!("use 1 to {PROFILE_BYTES_MAX} letters, digits, . _ - and no leading dot"),
     ))
 }
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn flag_beats_environment_beats_file_beats_default() {
+    fn precedence_is_flag_environment_file_default() {
         let all = config(&["--endpoint", "https://f:1"], FILE, Some("https://e:1")).unwrap();
         assert_eq!((endpoints(&all), all.exactly), (vec!["https://f:1".to_owned()], true));
         let environment = config(&[], FILE, Some("https://e:1,https://e:2")).unwrap();
@@ -233,9 +233,9 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_key_is_refused_with_file_and_line() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("chatctl.toml");
+    fn an_unknown_key_is_rejected_with_file_and_line() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("chatctl.toml");
         std::fs::write(&path, "endpoints = []\nendpoint = 1\n").unwrap();
         let error = read(&path, true).unwrap_err();
         let text = error.to_string();
@@ -245,9 +245,9 @@ mod tests {
     }
 
     #[test]
-    fn a_file_from_any_editor_is_read_or_its_odd_sign_is_named() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("chatctl.toml");
+    fn editor_quirks_are_accepted_or_diagnosed() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("chatctl.toml");
         let read = |bytes: &[u8]| {
             std::fs::write(&path, bytes).unwrap();
             read(&path, true)
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_do_not_go_over_plain_http_but_to_loopback() {
+    fn plain_http_is_allowed_only_for_loopback() {
         for fine in ["http://127.0.0.1:1", "http://[::1]:1", "http://localhost:1", "https://x"] {
             assert!(fine.parse::<Endpoint>().is_ok(), "{fine}");
         }

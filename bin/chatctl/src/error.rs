@@ -1,104 +1,103 @@
-//! How a request can fail, and the exit code that says so.
+//! Client errors and their exit codes.
 //!
-//! The three outcomes that a script must tell apart never blur: refused (a node decided), unavailable
-//! (nothing was done) and unknown (it may have been done). A check that was done and found something wrong
-//! is a [`Finding`].
+//! Three outcomes are always kept distinct for scripts: rejected (a node decided), unavailable (nothing was done)
+//! and unknown (it may have been done). A check that ran and found a problem is a [`Finding`].
 
 use uuid::Uuid;
 
-use crate::client::fault;
+use crate::client::connect_error;
 
-/// Why a request did not succeed.
+/// The error type of all client operations.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// A node understood the request and refused it.
+    /// A node rejected the request.
     #[error("{message}")]
     Refused {
-        /// The HTTP status; 0 for a refusal that came in a WebSocket frame.
+        /// The HTTP status; 0 for a rejection in a WebSocket frame.
         status: u16,
         /// The stable code.
         code: String,
-        /// What happened.
+        /// The error message.
         message: String,
-        /// What to do about it.
+        /// The suggested fix.
         hint: Option<String>,
     },
     /// No node was reached, or none had a quorum: nothing was done.
     #[error("nothing was done: {detail}")]
     Unavailable {
-        /// What each node said or failed with.
+        /// Each node's response or failure.
         detail: String,
     },
-    /// It was sent and no answer came: it may or may not have been done.
+    /// The request was sent but got no response, so it may have taken effect.
     #[error("the outcome is unknown: {detail}")]
     Unknown {
-        /// The id to ask again under; for a stream, the id of the whole stream.
+        /// The id to retry with; for a stream, the stream id.
         request_id: Uuid,
-        /// What each node said or failed with.
+        /// Each node's response or failure.
         detail: String,
     },
-    /// Wrong usage or configuration, found before anything was sent.
+    /// Invalid usage or configuration, detected before anything was sent.
     #[error("{message}")]
     Usage {
-        /// What is wrong, and where.
+        /// The error message.
         message: String,
-        /// What to do about it.
+        /// The suggested fix.
         hint: Option<String>,
     },
-    /// A node answered with something this version does not understand.
-    #[error("{endpoint} answered with something that is not understood: {detail}")]
+    /// A node sent a response that this version cannot parse.
+    #[error("invalid response from {endpoint}: {detail}")]
     Protocol {
-        /// Which node.
+        /// The node's endpoint.
         endpoint: String,
-        /// What was wrong with the answer.
+        /// The parse error.
         detail: String,
     },
-    /// The command was done, and what it found is not as it should be.
+    /// The command ran and found a problem.
     #[error("{message}")]
     Found {
-        /// What kind of thing was found.
+        /// The kind of problem.
         finding: Finding,
-        /// What was found, and where.
+        /// The error message.
         message: String,
-        /// What to do about it.
+        /// The suggested fix.
         hint: Option<String>,
     },
-    /// A stream of messages ended before its input did, and can go on.
+    /// A message stream was interrupted and can be resumed.
     #[error("{message}")]
     Interrupted {
-        /// What happened, and to which line.
+        /// The error message, with the line number.
         message: String,
-        /// How to go on.
+        /// Instructions for resuming.
         hint: String,
-        /// The stream's id, under which the same input goes on.
+        /// The stream id to resume with.
         request_id: Uuid,
-        /// What ended it.
+        /// The underlying error.
         cause: Box<Self>,
     },
     /// Reading input or writing output failed on this machine.
     #[error("{action}: {source}")]
     Io {
-        /// What was being done, and to what.
+        /// The operation and its target.
         action: String,
-        /// The system's reason.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
 }
 
-/// What a command can find that is not as it should be.
+/// The kind of problem that a command found.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Finding {
-    /// Something is wrong with the cluster, or the way to it.
+    /// The cluster or the connection to it is unhealthy.
     Unhealthy,
-    /// Some of what was asked for was refused.
+    /// Some of the requests were rejected.
     PartlyRefused,
-    /// Of some of what was asked for it is not known whether it was done.
+    /// Some of the requests have an unknown outcome.
     Undecided,
     /// Not everything could be compared.
     Incomplete,
     /// Nodes that must hold the same data do not.
     Damaged,
-    /// No node leads: chat is down.
+    /// There is no leader, so chat is down.
     NoQuorum,
 }
 
@@ -108,12 +107,12 @@ impl ClientError {
         Self::Usage { message: message.into(), hint: None }
     }
 
-    /// A usage error that says what to do instead.
+    /// A usage error with a hint.
     pub(crate) fn usage_hint(message: impl Into<String>, hint: impl Into<String>) -> Self {
         Self::Usage { message: message.into(), hint: Some(hint.into()) }
     }
 
-    /// The refusal that a node gives to a request without a token.
+    /// The error that a node returns for a request without a token.
     pub(crate) fn not_logged_in(hint: String) -> Self {
         Self::Refused {
             status: 401,
@@ -145,7 +144,7 @@ impl ClientError {
         }
     }
 
-    /// What to do about it, when there is something to say.
+    /// The suggested fix, if there is one.
     #[must_use]
     pub fn hint(&self) -> Option<String> {
         match self {
@@ -153,9 +152,9 @@ impl ClientError {
                 hint.clone()
             }
             Self::Interrupted { hint, .. } => Some(hint.clone()),
-            Self::Unavailable { detail } => Some(fault::hint(detail).to_owned()),
+            Self::Unavailable { detail } => Some(connect_error::hint(detail).to_owned()),
             Self::Unknown { request_id, .. } => Some(format!(
-                "look whether it was done; `send` may be repeated with --request-id {request_id}"
+                "check whether it took effect; `send` can be retried safely with --request-id {request_id}"
             )),
             Self::Protocol { .. } => {
                 Some("compare `chatctl --version` with the version of the nodes".to_owned())
@@ -164,7 +163,7 @@ impl ClientError {
         }
     }
 
-    /// The exit code of the program.
+    /// The process exit code for this error.
     #[must_use]
     pub fn exit_code(&self) -> u8 {
         match self {

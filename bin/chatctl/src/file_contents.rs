@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_that_changes_is_read_again_and_then_refused() {
+    fn a_changing_file_is_reread_and_then_rejected() {
         let file = tempfile::tempfile().unwrap();
         let read_with_changes = |changes| {
             let mut attempts = 0;

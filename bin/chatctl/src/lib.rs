@@ -1,15 +1,17 @@
-//! The client of Holdfast: a library, and the `chatctl` program on top of it.
+//! The Holdfast client library and the `chatctl` CLI built on it.
 //!
-//! [`Client`] holds the list of nodes and moves on by itself when one dies.
-//! What always holds:
-//! - every write carries one request id, made before the first attempt and kept over all of them, so a
-//!   write takes effect at most once however often it is sent;
-//! - "nothing was done" ([`ClientError::Unavailable`]) is only said when no attempt can have taken effect;
-//!   otherwise the outcome is unknown ([`ClientError::Unknown`]) and may be asked for under the same id;
-//! - a pipelined stream ([`Client::stream_send`]) is acknowledged in the order in which it was given, and
-//!   goes on under its id after an early end ([`Client::stream_resume`]);
-//! - a subscription ([`Client::follow`]) neither repeats nor skips an event over reconnects;
-//! - a password or token goes over TLS, or over loopback, and nowhere else.
+//! [`Client`] holds the list of nodes and fails over automatically.
+//!
+//! Invariants:
+//! - Every write keeps one request id across all attempts, so it takes effect at most once.
+//! - [`ClientError::Unavailable`] ("nothing was done") is returned only if no attempt can have taken effect.
+//!   Otherwise the error is [`ClientError::Unknown`], and the write can be retried with the same id.
+//! - A pipelined stream ([`Client::stream_send`]) is acknowledged in input order, and can be resumed with its id
+//!   ([`Client::stream_resume`]).
+//! - A subscription ([`Client::follow`]) neither repeats nor skips an event across reconnects.
+//! - Passwords and tokens are sent only over TLS or loopback.
+//!
+//! `Backed`, `Check` and `Signed` are former names, kept as aliases for compatibility.
 
 mod client;
 mod error;
@@ -23,13 +25,15 @@ mod output;
 mod session;
 
 pub use client::{
-    Backed, Check, Client, Consistency, Download, Ended, Endpoint, FileBytes, Follow, HistoryQuery,
-    Load, LoadEvent, Options, Outgoing, Probe, ProbeAnswer, Stop, StreamSummary,
+    BackupSummary as Backed, BackupSummary, BackupVerifier, BackupVerifier as Check, Client,
+    Consistency, Download, Ended, Endpoint, FileBytes, Follow, HistoryQuery, Load, LoadEvent,
+    Options, Outgoing, Probe, ProbeAnswer, Stop, StreamSummary,
 };
 pub use command::main;
 pub use error::{ClientError, Finding};
 pub use types::{
     Attachment, Audited, Channel, ClusterStatus, Conversation, Event, EventKind, FailureBody,
-    Found, History, Invitation, Login, Me, Message, NodeStatus, Page, Person, Registration,
-    ResetLink, SearchQuery, Settings, Signed, StateHash, Target, TeamEmoji, Usage, User,
+    Found, History, Invitation, Login, LoginResponse, LoginResponse as Signed, Me, Message,
+    NodeStatus, Page, Person, Registration, ResetLink, SearchQuery, Settings, StateHash, Target,
+    TeamEmoji, Usage, User,
 };

@@ -1,7 +1,6 @@
-//! What reaches the terminal: data on stdout, messages on stderr, text or JSON.
+//! Terminal output, as text or JSON: data on stdout, diagnostics on stderr.
 //!
-//! Every piece of text that others wrote passes [`visible`] before it is shown, or is spelled out as JSON
-//! does it. A closed pipe is no error: whoever read has seen enough.
+//! All untrusted text is escaped, by [`visible`] or as JSON. A closed pipe is not an error.
 
 use std::io::{self, IsTerminal, Write};
 
@@ -15,7 +14,7 @@ use crate::{
     command::file::listed,
 };
 
-/// The two streams of one run, and how to write on them.
+/// Output settings of one invocation.
 #[derive(Clone, Debug)]
 pub(crate) struct Output {
     pub(crate) format: Format,
@@ -39,17 +38,17 @@ impl Output {
         self.format == Format::Json
     }
 
-    /// Whether somebody looks at the data as it comes.
+    /// Whether stdout is a terminal.
     pub(crate) fn is_terminal(&self) -> bool {
         io::stdout().is_terminal()
     }
 
-    /// Whether somebody would see a progress bar.
+    /// Whether to show progress bars.
     pub(crate) fn shows_progress(&self) -> bool {
         !self.quiet && io::stderr().is_terminal()
     }
 
-    /// One item of data: the object as a line of JSON, or the text.
+    /// Prints one result, as a JSON line or as text.
     pub(crate) fn item<T: Serialize>(&self, item: &T, text: &str) -> Result<(), ClientError> {
         match self.format {
             Format::Text => self.line(text),
@@ -57,37 +56,37 @@ impl Output {
         }
     }
 
-    /// Confirms what was done: the object as a line of JSON, or the text.
+    /// Prints a confirmation, as a JSON line or as text.
     pub(crate) fn done<T: Serialize>(&self, item: &T, text: &str) -> Result<(), ClientError> {
         if self.confirms() { self.item(item, text) } else { Ok(()) }
     }
 
-    /// Whether to confirm that all is well: not with `--quiet`, unless JSON is asked for.
+    /// Whether to print confirmations. `--quiet` suppresses them, except in JSON.
     pub(crate) fn confirms(&self) -> bool {
         !self.quiet || self.is_json()
     }
 
-    /// One line of data.
+    /// Prints one line to stdout.
     pub(crate) fn line(&self, text: &str) -> Result<(), ClientError> {
         let mut out = io::stdout().lock();
         writeln!(out, "{text}").and_then(|()| out.flush()).map_err(stdout_error)
     }
 
-    /// A message to whoever runs the program.
+    /// Prints a note to stderr, unless `--quiet` is set.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
-            // Nobody is left to tell when stderr is closed.
+            // A closed stderr cannot be reported anywhere.
             drop(writeln!(io::stderr().lock(), "{text}"));
         }
     }
 
-    /// An error, with its code and what to do about it.
+    /// Prints an error with its code and hint.
     pub(crate) fn error(&self, error: &ClientError) {
         let text = if self.is_json() { error_json(error) } else { error_text(error) };
         drop(writeln!(io::stderr().lock(), "{text}"));
     }
 
-    /// A message as one line; further lines of its text are indented, so that none can pose as a message.
+    /// Prints a message. Continuation lines are indented, so that they cannot spoof another message.
     pub(crate) fn message(&self, message: &Message) -> Result<(), ClientError> {
         let text = if self.is_json() { String::new() } else { self.message_text(message) };
         self.item(message, &text)
@@ -105,7 +104,7 @@ impl Output {
                 let notes = self.dim(&notes(message));
                 format!("{head} {conversation} {author}: {text}{edited}{notes}")
             }
-            // The author's place has no colon here, so that no text can pose as this line.
+            // No colon follows the author, so that a message body cannot spoof this line.
             _ if message.author.is_empty() => {
                 format!("{head} {conversation} {}", self.dim("(deleted)"))
             }
@@ -113,7 +112,7 @@ impl Output {
         }
     }
 
-    /// A time of the wire in the local zone, to the second.
+    /// Formats an API timestamp in the local time zone, to the second.
     pub(crate) fn time(&self, rfc3339: &str) -> String {
         match rfc3339.parse::<Timestamp>() {
             Ok(time) => time.to_zoned(self.zone.clone()).strftime("%Y-%m-%d %H:%M:%S").to_string(),
@@ -138,7 +137,7 @@ impl Output {
     }
 }
 
-/// Each emoji with how many reacted with it, the files, how many answers there are, and whether it is pinned.
+/// Formats a message's reactions, attachments, reply count and pin.
 fn notes(message: &Message) -> String {
     let reactions = message.reactions.iter();
     let mut notes: String = reactions
@@ -146,23 +145,23 @@ fn notes(message: &Message) -> String {
         .collect();
     notes.push_str(&listed(&message.files));
     if message.files_gone > 0 {
-        notes.push_str(&format!(" [{} files kept for their time and gone]", message.files_gone));
+        notes.push_str(&format!(" [expired files: {}]", message.files_gone));
     }
     match message.replies {
         0 => {}
-        1 => notes.push_str(" (1 answer)"),
-        many => notes.push_str(&format!(" ({many} answers)")),
+        1 => notes.push_str(" (1 reply)"),
+        many => notes.push_str(&format!(" ({many} replies)")),
     }
     notes.push_str(if message.pinned { " (pinned)" } else { "" });
     notes
 }
 
-/// An error as an object, before it is known how to write anything else.
+/// Prints an error as JSON, before an [`Output`] exists.
 pub(crate) fn error_object(error: &ClientError) {
     drop(writeln!(io::stderr().lock(), "{}", error_json(error)));
 }
 
-/// A table without lines, flush left.
+/// Renders a borderless, left-aligned table.
 pub(crate) fn columns(table: &Table) -> String {
     let text = table.trim_fmt();
     let lines: Vec<&str> =
@@ -170,7 +169,7 @@ pub(crate) fn columns(table: &Table) -> String {
     lines.join("\n")
 }
 
-/// Whether an error only says that nobody reads stdout any more.
+/// Whether the error is a broken pipe.
 pub(crate) fn is_closed_pipe(error: &ClientError) -> bool {
     matches!(error, ClientError::Io { source, .. } if source.kind() == io::ErrorKind::BrokenPipe)
 }
@@ -197,9 +196,9 @@ fn error_json(error: &ClientError) -> String {
     visible_json(&serde_json::json!({ "error": body }).to_string())
 }
 
-/// What to do about a command line that is not understood.
+/// Prints the hint for a usage error.
 pub(crate) fn hint(hint: &str) {
-    // A closed stderr leaves nobody to tell.
+    // A closed stderr cannot be reported anywhere.
     drop(writeln!(io::stderr(), "hint: {}", visible_line(hint)));
 }
 
@@ -216,10 +215,10 @@ fn error_text(error: &ClientError) -> String {
     text
 }
 
-/// The text with every character spelled out that a terminal would obey, or an eye would not see.
+/// Escapes control characters and invisible characters.
 ///
-/// Newline and tab stay. Joiners stay where scripts and emoji need them: after a character beyond ASCII.
-/// So do the tags that make a flag that of a region.
+/// Keeps newlines and tabs, joiners after a non-ASCII character (which scripts and emoji need), and the tags of
+/// regional flags.
 pub(crate) fn visible(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     let mut before = ' ';
@@ -245,8 +244,8 @@ pub(crate) fn visible(text: &str) -> String {
     shown
 }
 
-/// How many tags follow the flag that the text begins with, as those of England, Scotland and Wales
-/// have them: a region's code of 3 to 6 letters and digits, and its end. Other tags are hidden words.
+/// Counts the tag characters of a leading regional flag, such as Scotland's: a code of 3 to 6 letters or digits,
+/// plus a terminator. Other tags could hide text.
 fn flag_tags(text: &str) -> usize {
     let Some(rest) = text.strip_prefix('\u{1f3f4}') else { return 0 };
     let is_code = |c: &char| matches!(c, '\u{e0030}'..='\u{e0039}' | '\u{e0061}'..='\u{e007a}');
@@ -255,12 +254,12 @@ fn flag_tags(text: &str) -> usize {
     if is_whole { code + 1 } else { 0 }
 }
 
-/// The text for one line: like [`visible`], with newline and tab spelled out as well.
+/// Like [`visible`], but also escapes newlines and tabs.
 pub(crate) fn visible_line(text: &str) -> String {
     visible(text).replace('\n', "\\n").replace('\t', "\\t")
 }
 
-/// JSON with the same characters spelled out as JSON does it: the same value to whoever parses it.
+/// Escapes the same characters in JSON, without changing its value.
 fn visible_json(json: &str) -> String {
     let mut shown = String::with_capacity(json.len());
     for c in json.chars() {
@@ -296,7 +295,7 @@ mod tests {
     const SCOTLAND: &str = "\u{1f3f4}\u{e0067}\u{e0062}\u{e0073}\u{e0063}\u{e0074}\u{e007f}!";
 
     #[test]
-    fn no_control_sequence_gets_through() {
+    fn control_sequences_are_escaped() {
         for (given, shown) in [
             ("plain, äöü 漢字 👍🏽", "plain, äöü 漢字 👍🏽"),
             ("two\nlines\tand a tab", "two\nlines\tand a tab"),
@@ -317,7 +316,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_hidden_is_left_in_what_is_shown(text in tricky()) {
+        fn escaped_text_has_no_invisible_characters(text in tricky()) {
             let shown = visible(&text);
             let mut before = ' ';
             for c in shown.chars() {
@@ -331,13 +330,13 @@ mod tests {
         }
 
         #[test]
-        fn plain_text_is_shown_as_it_is(text in "[ -~äöüß漢字]*") {
+        fn plain_text_is_unchanged(text in "[ -~äöüß漢字]*") {
             prop_assert_eq!(visible(&text), text.as_str());
             prop_assert_eq!(visible_line(&text), text.as_str());
         }
 
         #[test]
-        fn no_part_of_a_message_can_pose_as_another(text in tricky(), name in tricky()) {
+        fn no_message_field_can_spoof_another_line(text in tricky(), name in tricky()) {
             let output = Output::new(&Cli::try_parse_from(["chatctl", "whoami", "--no-color"]).unwrap().global);
             let message: Message = serde_json::from_value(serde_json::json!({
                 "id": "7", "conversation": name, "seq": 1, "author": name,
@@ -359,7 +358,7 @@ mod tests {
         }
     }
 
-    /// Text that is rich in what a terminal obeys or an eye does not see.
+    /// Generates text with many control and invisible characters.
     fn tricky() -> impl Strategy<Value = String> {
         let hidden = prop::sample::select(vec![
             '\x1b',
@@ -392,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn json_is_spelled_out_and_says_the_same() {
+    fn json_escaping_preserves_the_value() {
         let text = "a\x1b[2J\u{9b}\x7f\u{202e}\u{e0041}\u{1f469}\u{200d}\u{1f4bb}\n\t\"\\";
         let shown = json(&text).unwrap();
         let escaped =
@@ -405,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_of_text_cannot_pose_as_a_message() {
+    fn a_continuation_line_cannot_spoof_a_message() {
         let words = ["chatctl", "whoami", "--no-color"];
         let output = Output::new(&Cli::try_parse_from(words).unwrap().global);
         let message: Message = serde_json::from_str(
@@ -418,19 +417,19 @@ mod tests {
     }
 
     #[test]
-    fn a_deleted_message_stands_under_its_author() {
+    fn a_deleted_message_shows_its_author() {
         let words = ["chatctl", "whoami", "--no-color"];
         let output = Output::new(&Cli::try_parse_from(words).unwrap().global);
         let place = r##""id":"7","conversation":"#general","seq":1,"deleted":true,"text":null"##;
         let time = r#""time":"2026-01-31T12:00:00.123456Z""#;
-        for (told, shown, json) in [
+        for (fields, shown, json) in [
             (format!(r#","author":"bob",{time}"#), "#general bob (deleted)", r#""author":"bob""#),
-            // A message of an account that is gone.
+            // A message of a deleted account.
             (format!(",{time}"), "#general (deleted)", time),
-            // A deleted message as a node of 0.1.0 tells it.
+            // A deleted message as a 0.1.0 node returns it.
             (String::new(), "7 #general (deleted)", r#""seq":1,"deleted":true"#),
         ] {
-            let message: Message = serde_json::from_str(&format!("{{{place}{told}}}")).unwrap();
+            let message: Message = serde_json::from_str(&format!("{{{place}{fields}}}")).unwrap();
             let text = output.message_text(&message);
             assert!(text.ends_with(shown) && text.starts_with("7 "), "{text}");
             let object = super::json(&message).unwrap();

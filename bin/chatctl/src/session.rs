@@ -1,7 +1,7 @@
-//! A login that is kept between two runs: the token, the user, and the nodes that it belongs to.
+//! The stored session: token, user and the cluster's endpoints.
 //!
-//! One file per profile under `$XDG_STATE_HOME/holdfast`, readable by its owner only. A token is only ever
-//! sent to nodes of the cluster that issued it: those it was obtained from, and those they named.
+//! Each profile has one file under `$XDG_STATE_HOME/holdfast`, readable only by its owner. A token is sent only to
+//! the cluster that issued it: the endpoints used to log in, and the nodes that they listed.
 
 use std::{
     fs,
@@ -14,14 +14,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClientError, Endpoint, config};
 
-/// What is kept between runs.
+/// A session that persists between invocations.
 #[derive(Clone, Default, Deserialize, PartialEq, Serialize)]
 pub(crate) struct Session {
     pub(crate) user: String,
     pub(crate) token: String,
     #[serde(default)]
     pub(crate) expires: Option<String>,
-    /// The nodes of the cluster, the one that answered last first.
+    /// The cluster's endpoints, with the one that responded last first.
     #[serde(default)]
     pub(crate) endpoints: Vec<String>,
     /// The log index that session reads must have seen.
@@ -29,7 +29,7 @@ pub(crate) struct Session {
     pub(crate) index: u64,
 }
 
-/// Where the session of one profile is kept.
+/// The session file of one profile.
 #[derive(Debug)]
 pub(crate) struct Store {
     path: PathBuf,
@@ -44,18 +44,21 @@ impl Session {
 
 impl Store {
     pub(crate) fn new(profile: &str) -> Result<Self, ClientError> {
-        let folder = config::xdg("XDG_STATE_HOME", ".local/state").ok_or_else(|| {
-            ClientError::usage_hint("no place for the login", "set HOME or XDG_STATE_HOME")
+        let dir = config::xdg("XDG_STATE_HOME", ".local/state").ok_or_else(|| {
+            ClientError::usage_hint(
+                "cannot determine where to store the session",
+                "set HOME or XDG_STATE_HOME",
+            )
         })?;
-        Ok(Self { path: folder.join("holdfast").join(format!("{profile}.json")) })
+        Ok(Self { path: dir.join("holdfast").join(format!("{profile}.json")) })
     }
 
-    /// The session, or none when nobody is logged in.
+    /// Loads the session, or `None` if no user is logged in.
     pub(crate) fn load(&self) -> Result<Option<Session>, ClientError> {
         match fs::read(&self.path) {
             Ok(bytes) => serde_json::from_slice(&bytes).map(Some).map_err(|error| {
                 ClientError::usage_hint(
-                    format!("login file {}: {error}", self.path.display()),
+                    format!("session file {}: {error}", self.path.display()),
                     "remove it and log in again",
                 )
             }),
@@ -64,15 +67,15 @@ impl Store {
         }
     }
 
-    /// Replaces the session in one step.
+    /// Replaces the session atomically.
     pub(crate) fn save(&self, session: &Session) -> Result<(), ClientError> {
         self.replace(session).map_err(|error| self.wrong(error))
     }
 
     fn replace(&self, session: &Session) -> io::Result<()> {
-        let folder = self.path.parent().unwrap_or_else(|| Path::new("."));
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-        // Another run may replace the session at the same time, so each writes a file of its own and renames it.
+        let dir = self.path.parent().unwrap_or_else(|| Path::new("."));
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
+        // Another process may save concurrently, so each writes its own temporary file and renames it.
         let fresh = self.path.with_extension(format!("{}.new", std::process::id()));
         let mut file = fs::OpenOptions::new()
             .write(true)
@@ -85,7 +88,7 @@ impl Store {
         fs::rename(&fresh, &self.path)
     }
 
-    /// Forgets the session.
+    /// Deletes the session file.
     pub(crate) fn remove(&self) -> Result<(), ClientError> {
         match fs::remove_file(&self.path) {
             Ok(()) => Ok(()),
@@ -95,7 +98,7 @@ impl Store {
     }
 
     fn wrong(&self, source: io::Error) -> ClientError {
-        ClientError::Io { action: format!("login file {}", self.path.display()), source }
+        ClientError::Io { action: format!("session file {}", self.path.display()), source }
     }
 }
 
@@ -106,9 +109,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_login_is_kept_for_its_owner_only() {
-        let folder = tempfile::tempdir().unwrap();
-        let store = Store { path: folder.path().join("holdfast").join("default.json") };
+    fn the_session_file_is_private() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store { path: dir.path().join("holdfast").join("default.json") };
         assert!(store.load().unwrap().is_none());
         let session = Session { user: "alice".to_owned(), index: 7, ..Session::default() };
         store.save(&session).unwrap();
@@ -123,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_stays_with_its_cluster() {
+    fn a_token_belongs_only_to_its_cluster() {
         let endpoints = vec!["http://127.0.0.1:1".to_owned(), "https://a:1".to_owned()];
         let session = Session { endpoints, ..Session::default() };
         let at = |url: &str| vec![url.parse::<Endpoint>().unwrap()];

@@ -1,7 +1,6 @@
-//! What goes over the wire, as types: the JSON of the nodes' HTTP API and WebSocket.
+//! The JSON types of the HTTP API and the WebSocket.
 //!
-//! Unknown fields of an answer are ignored, or kept where they are shown again, so that an older client
-//! reads a newer node.
+//! Unknown response fields are ignored, or preserved for display, so that an older client works with a newer node.
 
 mod file;
 mod search;
@@ -18,10 +17,10 @@ pub use self::{
     search::{Found, SearchQuery},
     team::{Audited, Invitation, Person, ResetLink, TeamEmoji, Usage},
 };
-pub(crate) use self::{file::FileRoom, team::Preferences};
+pub(crate) use self::{file::FileQuota, team::Preferences};
 use crate::ClientError;
 
-/// Where a message goes: another user or a channel.
+/// A message's recipient: a user or a channel.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Target {
     /// A direct conversation with this user, written `@name`.
@@ -68,18 +67,19 @@ impl FromStr for Target {
     }
 }
 
-/// A name with its case folded.
+/// Validates a name and converts it to lowercase.
 pub(crate) fn checked_name(name: &str) -> Result<String, ClientError> {
     chat::limits::name(name).map_err(|_invalid| {
         let place = chat::plain::not_of_name(name).map_or(String::new(), |it| format!(": {it}"));
         ClientError::usage_hint(
-            format!("{name:?} is not a name{place}"),
-            "a name is 1 to 32 of a-z 0-9 . _ - and starts with a letter or digit",
+            format!("{name:?} is not a valid name{place}"),
+            "a name is 1 to 32 letters (a-z), digits, dots, underscores or hyphens, and starts with a letter \
+             or digit",
         )
     })
 }
 
-/// Log indexes travel as decimal text; a plain number is understood too.
+/// Log indexes are encoded as decimal strings; plain numbers are accepted too.
 pub(crate) mod decimal {
     use super::{Deserialize, Deserializer, Serializer};
 
@@ -140,36 +140,36 @@ impl fmt::Display for Registration {
     }
 }
 
-/// What holds for the whole cluster.
+/// Cluster-wide settings.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Settings {
     /// The rule for registering new accounts.
     pub registration: Registration,
-    /// Seconds after which the text of a deleted message is gone from all files, at the latest.
+    /// Deadline in seconds for erasing a deleted message's body from all files.
     pub erase_within: u64,
 }
 
 /// A message as its reader sees it.
 #[derive(Clone, Debug, Deserialize, PartialEq)]
 pub struct Message {
-    /// Its log index: unique and rising over the whole cluster.
+    /// Its log index: unique and increasing across the cluster.
     #[serde(deserialize_with = "decimal::deserialize")]
     pub id: u64,
-    /// `#channel`, or `@user` for the other one of a direct conversation.
+    /// `#channel`, or `@user` for the other participant of a direct conversation.
     pub conversation: String,
-    /// Its gapless place in the conversation.
+    /// Its gapless sequence number in the conversation.
     pub seq: u64,
-    /// The author's name, `deleted user` when that account is gone; empty when both are deleted. Nodes of 0.1.0
-    /// tell it of no deleted message.
+    /// The author's username, or `deleted user`. Empty if both the account and the message are deleted. 0.1.0 nodes
+    /// omit it for deleted messages.
     #[serde(default)]
     pub author: String,
-    /// What people call the author, if that is something else.
+    /// The author's display name, if set.
     #[serde(default)]
     pub author_name: Option<String>,
-    /// When, RFC 3339 with microseconds; nodes of 0.1.0 tell it of no deleted message.
+    /// The timestamp, in RFC 3339 with microseconds. 0.1.0 nodes omit it for deleted messages.
     #[serde(default)]
     pub time: String,
-    /// What; none when deleted.
+    /// The message body; `None` if deleted.
     #[serde(default)]
     pub text: Option<String>,
     /// Whether the text was changed after it was sent.
@@ -181,28 +181,28 @@ pub struct Message {
     /// The message it replies to.
     #[serde(default, deserialize_with = "decimal::option::deserialize")]
     pub reply_to: Option<u64>,
-    /// The reactions, each with the users who gave it.
+    /// The reactions, each with the users who added it.
     #[serde(default)]
     pub reactions: BTreeMap<String, Vec<String>>,
-    /// The names of the people it is for; `all` is everybody.
+    /// The mentioned usernames; `all` means everyone.
     #[serde(default)]
     pub mentions: Vec<String>,
-    /// How many messages answer it, and answers of it.
+    /// The number of direct and indirect replies.
     #[serde(default)]
     pub replies: u64,
-    /// The place of the message that began the thread which it is in.
+    /// The sequence number of its thread's root message.
     #[serde(default)]
     pub thread: Option<u64>,
     /// Whether it is pinned to its conversation.
     #[serde(default)]
     pub pinned: bool,
-    /// What it brings along.
+    /// The attachments.
     #[serde(default)]
     pub files: Vec<Attachment>,
-    /// So many of its files were kept for their time and are gone.
+    /// The number of expired attachments.
     #[serde(default)]
     pub files_gone: u64,
-    /// The id under which it was sent; only in the answer to a send.
+    /// The request id; present only in the response to a send.
     #[serde(default)]
     pub request_id: Option<Uuid>,
 }
@@ -214,9 +214,9 @@ impl Serialize for Message {
         out.serialize_field("conversation", &self.conversation)?;
         out.serialize_field("seq", &self.seq)?;
         if self.deleted {
-            for (key, told) in [("author", &self.author), ("time", &self.time)] {
-                if !told.is_empty() {
-                    out.serialize_field(key, told)?;
+            for (key, value) in [("author", &self.author), ("time", &self.time)] {
+                if !value.is_empty() {
+                    out.serialize_field(key, value)?;
                 }
             }
             out.serialize_field("deleted", &true)?;
@@ -273,14 +273,14 @@ pub struct User {
     pub deleted: bool,
 }
 
-/// The answer to a registration or a login. Its `Debug` form hides the token.
+/// The response to a registration or login. Its `Debug` output hides the token.
 #[derive(Clone, Deserialize, PartialEq)]
-pub struct Signed {
-    /// The user who is signed in.
+pub struct LoginResponse {
+    /// The logged-in user.
     pub user: User,
     /// The bearer token.
     pub token: String,
-    /// When the session ends.
+    /// The session's expiry time.
     #[serde(default)]
     pub expires: Option<String>,
     /// Unread messages at login.
@@ -288,9 +288,9 @@ pub struct Signed {
     pub unread: Option<u64>,
 }
 
-impl fmt::Debug for Signed {
+impl fmt::Debug for LoginResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Signed")
+        f.debug_struct("LoginResponse")
             .field("user", &self.user)
             .field("expires", &self.expires)
             .field("unread", &self.unread)
@@ -298,7 +298,7 @@ impl fmt::Debug for Signed {
     }
 }
 
-/// The own account.
+/// The current user's account.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Me {
     /// The name.
@@ -308,24 +308,24 @@ pub struct Me {
     /// Unread messages.
     #[serde(default)]
     pub unread: u64,
-    /// What else the node tells.
+    /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
 
-/// Where the own account is logged in.
+/// A session of the current user.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Login {
     /// Its id.
     #[serde(deserialize_with = "decimal::deserialize", serialize_with = "decimal::serialize")]
     pub id: u64,
-    /// When it began.
+    /// The login time.
     #[serde(default)]
     pub opened: String,
-    /// When it ends by itself.
+    /// The expiry time.
     #[serde(default)]
     pub expires: String,
-    /// Whether it is the one that asks.
+    /// Whether this is the requesting session.
     #[serde(default)]
     pub current: bool,
 }
@@ -335,7 +335,7 @@ pub struct Login {
 pub struct Page<T> {
     /// The items of this page.
     pub items: Vec<T>,
-    /// Where the next page starts (give it as `after`), or none at the end.
+    /// The cursor of the next page (pass it as `after`), or `None` at the end.
     #[serde(default)]
     pub next: Option<String>,
 }
@@ -345,13 +345,13 @@ pub struct Page<T> {
 pub struct Channel {
     /// The name, without `#`.
     pub name: String,
-    /// Whether it is seen by its members only.
+    /// Whether only its members can see it.
     #[serde(default)]
     pub private: bool,
-    /// What it is about.
+    /// The topic.
     #[serde(default)]
     pub topic: Option<String>,
-    /// What else the node tells.
+    /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
@@ -361,7 +361,7 @@ pub struct Channel {
 pub struct Conversation {
     /// `#channel` or `@user`.
     pub conversation: String,
-    /// Unread messages of others.
+    /// Unread messages from other users.
     #[serde(default)]
     pub unread: u64,
     /// Unread messages that mention the reader.
@@ -373,12 +373,12 @@ pub struct Conversation {
     /// The `seq` up to which it was read.
     #[serde(default)]
     pub read_upto: u64,
-    /// What else the node tells: its id, and the people of a group.
+    /// Additional fields, such as its id and the participants of a group DM.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
 
-/// A piece of a conversation, ascending by `seq`.
+/// A page of a conversation, in ascending `seq` order.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct History {
     /// The messages.
@@ -411,21 +411,21 @@ pub struct ClusterStatus {
     /// `majority`, `pair`, `armed`, `fenced` or `solo`.
     #[serde(default)]
     pub mode: String,
-    /// What every node is known to understand; none from a node that does not tell.
+    /// The feature level that all nodes support; `None` if the node does not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub level: Option<u16>,
-    /// The maximal sets of voters whose loss at once is survived now.
+    /// The maximal sets of voters whose simultaneous failure is currently tolerated.
     #[serde(default)]
     pub survives: Vec<Vec<u64>>,
     /// Every node of the config.
     #[serde(default)]
     pub nodes: Vec<NodeStatus>,
-    /// What else the node tells.
+    /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
 
-/// One node of [`ClusterStatus`]. What is unknown about an unreachable node is none.
+/// One node of [`ClusterStatus`]. Fields may be `None` for an unreachable node.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct NodeStatus {
     /// Its id.
@@ -433,13 +433,13 @@ pub struct NodeStatus {
     /// `leader`, `follower`, `candidate`, `learner` or `absent`.
     #[serde(default)]
     pub role: String,
-    /// Whether the answering node hears it.
+    /// Whether the responding node can reach it.
     #[serde(default)]
     pub reachable: bool,
     /// Its commit index.
     #[serde(default)]
     pub commit: Option<u64>,
-    /// The last entry its state holds.
+    /// The last index applied to its state.
     #[serde(default)]
     pub applied: Option<u64>,
     /// The last entry on its disk.
@@ -448,13 +448,13 @@ pub struct NodeStatus {
     /// Entries behind the leader.
     #[serde(default)]
     pub lag: Option<u64>,
-    /// Its program version.
+    /// Its software version.
     #[serde(default)]
     pub version: Option<String>,
     /// The public address of its API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client: Option<String>,
-    /// What else the node tells.
+    /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
@@ -464,46 +464,46 @@ pub struct NodeStatus {
 pub struct StateHash {
     /// The index.
     pub index: u64,
-    /// The running hash of the state behind it, in hex.
+    /// The running hash of the state as of that index, in hex.
     pub hash: String,
 }
 
-/// The `error` object of a refusal.
+/// The `error` object of an error response.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub struct FailureBody {
     /// The stable code.
     pub code: String,
-    /// What happened.
+    /// The error message.
     #[serde(default)]
     pub message: String,
-    /// What to do about it.
+    /// The suggested fix.
     #[serde(default)]
     pub hint: Option<String>,
 }
 
 impl FailureBody {
-    /// The refusal as a [`ClientError`]; status 0 when it came in a frame.
+    /// Converts to a [`ClientError`]; the status is 0 for a WebSocket frame.
     pub(crate) fn refusal(self, status: u16) -> ClientError {
         let message = if self.message.is_empty() { self.code.clone() } else { self.message };
         ClientError::Refused { status, code: self.code, message, hint: self.hint }
     }
 }
 
-/// What a frame of the WebSocket is about.
+/// The type of a WebSocket frame.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
 #[serde(rename_all = "lowercase")]
 pub enum EventKind {
-    /// The subscription stands; the cursor is where it starts.
+    /// The subscription is established, starting at the cursor.
     Ready,
     /// A new message.
     Message,
-    /// A message was changed.
+    /// A message was edited.
     Edited,
     /// A message was deleted.
     Deleted,
-    /// A reaction came or went.
+    /// A reaction was added or removed.
     Reaction,
-    /// A read mark moved.
+    /// A read marker moved.
     Read,
     /// A membership changed.
     Member,
@@ -519,9 +519,9 @@ pub enum EventKind {
     Sent,
     /// A send failed.
     Failed,
-    /// The node refuses to go on.
+    /// The node is closing the connection with an error.
     Error,
-    /// Something that this version does not know.
+    /// A frame type that this version does not know.
     #[serde(other)]
     Other,
 }
@@ -529,31 +529,31 @@ pub enum EventKind {
 /// One frame from a node.
 #[derive(Clone, Debug, Deserialize, PartialEq)]
 pub struct Event {
-    /// What it is about.
+    /// The frame type.
     #[serde(rename = "type")]
     pub kind: EventKind,
-    /// Where a later subscription continues after it.
+    /// The cursor from which a subscription resumes after this event.
     #[serde(default, deserialize_with = "decimal::option::deserialize")]
     pub cursor: Option<u64>,
-    /// The message that it is about.
+    /// The affected message.
     #[serde(default)]
     pub message: Option<Message>,
-    /// Of `account`: whose.
+    /// For `account`: the username.
     #[serde(default)]
     pub user: Option<String>,
-    /// Of `account`: whether its messages were erased.
+    /// For `account`: whether its messages were erased.
     #[serde(default)]
     pub erased: bool,
-    /// Of `sent` and `failed`: which send.
+    /// For `sent` and `failed`: the send's request id.
     #[serde(default)]
     pub request_id: Option<Uuid>,
-    /// Of `failed` and `error`: why.
+    /// For `failed` and `error`: the reason.
     #[serde(default)]
     pub error: Option<FailureBody>,
-    /// Of `failed`: whether to send it again under the same id.
+    /// For `failed`: whether to retry with the same id.
     #[serde(default)]
     pub retry: bool,
-    /// What else the node tells.
+    /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }

@@ -1,4 +1,4 @@
-//! How the commands about the own account take a password.
+//! Password arguments of the account commands.
 
 use clap::Args;
 
@@ -9,10 +9,10 @@ pub(crate) struct PasswordArgs {
     pub(crate) password_stdin: bool,
 }
 
-/// A new password beside the present one.
+/// Arguments for changing a password.
 #[derive(Args, Debug)]
 pub(crate) struct NewPasswordArgs {
-    /// Read the present password from the first line of stdin, the new one from the second
+    /// Read the current password from the first line of stdin and the new one from the second
     #[arg(long)]
     pub(crate) password_stdin: bool,
 }

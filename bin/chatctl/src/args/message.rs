@@ -1,4 +1,4 @@
-//! What the commands about messages take.
+//! Arguments of the message commands.
 
 use std::path::PathBuf;
 
@@ -9,30 +9,30 @@ use crate::Target;
 
 pub(crate) const SEND_HELP: &str = "\
 Examples:
-  chatctl send @bob 'hello'
-  chatctl send '#general' 'quote the # in a shell'
-  git log -1 | chatctl send @bob                        # stdin is the message
-  chatctl send '#general' 'the harbour' --file a.png --file plan.pdf
-  tail -f app.log | chatctl send '#logs' --lines        # one message per line, in order
-  chatctl send @bob 'again' --request-id 01946e4c-…     # after an unknown outcome
-  chatctl send '#logs' --lines --request-id 01946e4c-… < app.log    # goes on where it ended early
+ chatctl send @bob 'hello'
+ chatctl send '#general' 'quote the # in a shell'
+ git log -1 | chatctl send @bob                        # stdin is the message
+ chatctl send '#general' 'the harbour' --file a.png --file plan.pdf
+ tail -f app.log | chatctl send '#logs' --lines        # one message per line, in order
+ chatctl send @bob 'again' --request-id 01946e4c-…     # retry after an unknown outcome
+ chatctl send '#logs' --lines --request-id 01946e4c-… < app.log    # resume a stream
 
-Lines that end early, for whatever reason, go on under the stream's id, which is told at the start and
-at the end: with the same input nothing is sent twice and nothing is left out.";
+--lines prints a stream id when it starts and when it is interrupted. To resume, pass that id as
+--request-id with the same input: no line is sent twice or skipped.";
 
 #[derive(Args, Debug)]
 pub(crate) struct SendArgs {
     /// @user or '#channel'
     pub(crate) to: Target,
-    /// The message; stdin without it
+    /// Message text; read from stdin if omitted
     pub(crate) text: Option<String>,
-    /// Send this file along, 10 at most; the text may be left out then
+    /// Attach a file (up to 10); the message text is then optional
     #[arg(long = "file", value_name = "PATH", conflicts_with = "lines")]
     pub(crate) files: Vec<PathBuf>,
-    /// Every line of stdin is a message; empty lines are left out
+    /// Send each non-empty line of stdin as a message
     #[arg(long, conflicts_with_all = ["text", "reply_to"])]
     pub(crate) lines: bool,
-    /// Retry an earlier send under its id; with --lines, go on with an earlier stream
+    /// Retry an earlier send with its request id; with --lines, resume an earlier stream
     #[arg(long, value_name = "UUID")]
     pub(crate) request_id: Option<Uuid>,
     /// Reply to the message with this id
@@ -42,56 +42,56 @@ pub(crate) struct SendArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum FileCommand {
-    /// Download a file of a message
+    /// Download an attachment
     #[command(
         after_help = "Example:\n  chatctl file get 4711\n  chatctl file get 4711 plan.pdf\n  chatctl file get 4711 - | less"
     )]
     Get {
-        /// The file, as its message names it
+        /// File id, as shown with the message
         id: u64,
-        /// Where to; without it the file's own name, in this folder; - is stdout
+        /// Output path, or - for stdout; defaults to the file's name in the current directory
         path: Option<PathBuf>,
     },
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum EmojiCommand {
-    /// Add one, or give another picture to one that you added
+    /// Add a custom emoji, or replace the image of one that you added
     #[command(after_help = "Example:\n  chatctl emoji add ship ship.gif")]
     Add {
-        /// What it is called: messages and reactions have it as :NAME:
+        /// Emoji name, used as :NAME: in messages and reactions
         name: String,
-        /// A png, jpeg, gif, webp or avif of at most 60 KiB
+        /// PNG, JPEG, GIF, WebP or AVIF image of at most 60 KB
         file: PathBuf,
     },
-    /// Remove one that you added; admins remove any
+    /// Remove a custom emoji that you added; admins can remove any
     #[command(after_help = "Example:\n  chatctl emoji remove ship")]
     Remove {
-        /// What it is called
+        /// Emoji name
         name: String,
     },
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct ReadArgs {
-    /// @user or '#channel'; without it everything unread
+    /// @user or '#channel'; if omitted, shows all unread messages
     pub(crate) to: Option<Target>,
-    /// Only what is unread
+    /// Show only unread messages
     #[arg(long)]
     pub(crate) unread: bool,
-    /// At most so many (50 of a conversation; all that is unread)
+    /// Maximum number of messages; defaults to 50, or to no limit for unread messages
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) limit: Option<u64>,
-    /// Older than this place in the conversation
+    /// Show messages before this sequence number
     #[arg(long, value_name = "SEQ", requires = "to", conflicts_with = "unread")]
     pub(crate) before: Option<u64>,
-    /// Newer than this place in the conversation
+    /// Show messages after this sequence number
     #[arg(long, value_name = "SEQ", requires = "to", conflicts_with_all = ["before", "unread"])]
     pub(crate) after: Option<u64>,
-    /// Only the thread that the message with this id is in
+    /// Show only the thread that contains this message
     #[arg(long, value_name = "ID", requires = "to", conflicts_with_all = ["unread", "mark"])]
     pub(crate) thread: Option<u64>,
-    /// Mark as read what was shown
+    /// Mark the messages shown as read
     #[arg(long)]
     pub(crate) mark: bool,
 }

@@ -1,4 +1,4 @@
-//! Words of the command line that are more than text: names and times.
+//! Value parsers for names, durations and sizes.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::{ClientError, types::checked_name};
 
 const TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 
-/// A user name; a leading `@` is allowed.
+/// A username; a leading `@` is allowed.
 #[derive(Clone, Debug)]
 pub(crate) struct Name(pub(crate) String);
 
@@ -33,17 +33,17 @@ impl std::str::FromStr for ChannelName {
     }
 }
 
-/// A time such as `500ms`, `10s` or `2m`.
+/// Parses a duration such as `500ms`, `10s` or `2m`.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let allowed = || format!("{text:?} is not a time from 1ms to 1h, such as 500ms, 10s or 2m");
+    let allowed = || format!("{text:?} is not a duration from 1ms to 1h, such as 500ms, 10s or 2m");
     let span: jiff::SignedDuration = text.parse().map_err(|_unclear| allowed())?;
     let time = Duration::try_from(span).map_err(|_negative| allowed())?;
     if time.is_zero() || time > TIMEOUT_MAX { Err(allowed()) } else { Ok(time) }
 }
 
-/// A time of whole seconds, such as `90s`, `12h` or `7d`.
+/// Parses a duration such as `90s`, `12h` or `7d` into whole seconds.
 pub(crate) fn long_time(text: &str) -> Result<u64, String> {
-    let wrong = || format!("{text:?} is not a time in whole seconds, such as 90s, 12h or 7d");
+    let wrong = || format!("{text:?} is not a duration in whole seconds, such as 90s, 12h or 7d");
     let span: jiff::Span = text.parse().map_err(|_unclear| wrong())?;
     let time = span.to_duration(jiff::SpanRelativeTo::days_are_24_hours());
     let time = time.map_err(|_months| wrong())?;
@@ -51,7 +51,7 @@ pub(crate) fn long_time(text: &str) -> Result<u64, String> {
     whole.and_then(|seconds| u64::try_from(seconds).ok()).ok_or_else(wrong)
 }
 
-/// A size such as `500KiB`, `25MiB` or `10GiB`; a number alone counts bytes.
+/// Parses a size such as `500KiB`, `25MiB` or `10GiB`; a bare number is in bytes.
 pub(crate) fn size(text: &str) -> Result<u64, String> {
     const UNITS: [(&str, u32); 4] = [("KiB", 10), ("MiB", 20), ("GiB", 30), ("", 0)];
     let wrong = || format!("{text:?} is not a size, such as 500KiB, 25MiB or 10GiB");
@@ -61,11 +61,11 @@ pub(crate) fn size(text: &str) -> Result<u64, String> {
     number.checked_mul(1 << shift).ok_or_else(wrong)
 }
 
-/// How long messages are kept: a time, `forever`, or `default`; as the API takes it.
+/// A retention period in the API's format: seconds, `forever` or `default`.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct KeepTime(pub(crate) String);
+pub(crate) struct RetentionPeriod(pub(crate) String);
 
-impl std::str::FromStr for KeepTime {
+impl std::str::FromStr for RetentionPeriod {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_have_a_unit_or_count_bytes() {
+    fn sizes_accept_binary_units_or_bytes() {
         let sizes = [("7", 7), ("500KiB", 500 << 10), ("25 MiB", 25 << 20), ("10GiB", 10 << 30)];
         for (text, bytes) in sizes {
             assert_eq!(size(text), Ok(bytes), "{text}");
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn times_have_bounds() {
+    fn durations_are_range_checked() {
         assert_eq!(duration("10s"), Ok(Duration::from_secs(10)));
         assert_eq!(duration("1h"), Ok(TIMEOUT_MAX));
         for wrong in ["", "0s", "-1s", "3601s", "ten"] {

@@ -1,4 +1,4 @@
-//! What `search` takes.
+//! Arguments of `chatctl search`.
 
 use clap::Args;
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
@@ -8,37 +8,37 @@ use crate::Target;
 
 pub(crate) const SEARCH_HELP: &str = "\
 Examples:
-  chatctl search lunch
-  chatctl search '\"next week\" from:alice in:#general'
-  chatctl search budget --in '#finance' --after 2026-01-31
+ chatctl search lunch
+ chatctl search '\"next week\" from:alice in:#general'
+ chatctl search budget --in '#finance' --after 2026-01-31
 
-It looks through your conversations and all public channels, newest first. A word finds those that begin with
-it, from four letters on also those that have it inside; words in double quotes must follow one another.";
+Searches your conversations and all public channels, newest first. A term matches the start of a
+word; a term of four or more letters also matches inside a word. Use double quotes for a phrase.";
 
 #[derive(Args, Debug)]
 pub(crate) struct SearchArgs {
-    /// Words; also from:USER, in:TO, before:DATE and after:DATE
+    /// Search terms, and the filters from:USER, in:TO, before:DATE and after:DATE
     #[arg(required_unless_present_any = ["to", "from", "before", "after"])]
     pub(crate) query: Vec<String>,
     /// Only in this conversation: @user or '#channel'
     #[arg(long = "in", value_name = "TO")]
     pub(crate) to: Option<Target>,
-    /// Only what this user wrote
+    /// Only messages from this user
     #[arg(long, value_name = "USER")]
     pub(crate) from: Option<Name>,
-    /// Only what was sent before this day, or moment
+    /// Only messages sent before this date or time
     #[arg(long, value_name = "DATE", value_parser = moment)]
     pub(crate) before: Option<String>,
-    /// Only what was sent on this day or later
+    /// Only messages sent on or after this date or time
     #[arg(long, value_name = "DATE", value_parser = moment)]
     pub(crate) after: Option<String>,
-    /// At most so many
+    /// Maximum number of results
     #[arg(long, value_name = "N", default_value = "20", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) limit: u64,
 }
 
 impl SearchArgs {
-    /// The words as the nodes take them: a day begins when it does here.
+    /// Returns the query to send, with dates converted to local midnight.
     pub(crate) fn text(&self) -> String {
         let text = self.query.join(" ");
         let words = text.split(' ').map(|word| {
@@ -53,17 +53,17 @@ impl SearchArgs {
     }
 }
 
-/// When a day begins here.
+/// Returns local midnight of a date.
 fn first_moment(day: &str) -> Option<Timestamp> {
     let day: Date = day.parse().ok().filter(|_| day.len() == "2026-01-31".len())?;
     Some(day.to_zoned(TimeZone::system()).ok()?.timestamp())
 }
 
-/// A day like `2026-01-31`, or a moment like `2026-01-31T12:00:00Z`, as the nodes take it.
+/// Parses a date like `2026-01-31` or a timestamp like `2026-01-31T12:00:00Z` into RFC 3339.
 fn moment(text: &str) -> Result<String, String> {
     let moment = first_moment(text).or_else(|| text.parse().ok());
     moment.map(|moment| moment.to_string()).ok_or_else(|| {
-        format!("{text:?} is no day like 2026-01-31, and no moment like 2026-01-31T12:00:00Z")
+        format!("{text:?} is not a date like 2026-01-31 or a time like 2026-01-31T12:00:00Z")
     })
 }
 
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_day_begins_when_it_does_here() {
+    fn dates_start_at_local_midnight() {
         let begins = first_moment("2026-01-31").unwrap();
         assert_eq!(moment("2026-01-31"), Ok(begins.to_string()));
         assert_eq!(moment("2026-01-31T12:00:00+01:00").as_deref(), Ok("2026-01-31T11:00:00Z"));

@@ -1,16 +1,16 @@
-//! The own account and its logins.
+//! The current user's account and sessions.
 
 use reqwest::Method;
 use serde_json::json;
 
-use super::{Client, call::Key};
+use super::{Client, call::IdempotencyKey};
 use crate::{
     ClientError,
     types::{Login, Me, Page},
 };
 
 impl Client {
-    /// The own account.
+    /// Returns the current user's account.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -18,7 +18,7 @@ impl Client {
         self.get(vec!["me"], Vec::new()).await
     }
 
-    /// Where the account is logged in.
+    /// Lists the account's sessions.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -27,27 +27,28 @@ impl Client {
         Ok(page.items)
     }
 
-    /// Ends one login of the account.
+    /// Revokes one of the account's sessions.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn end_login(&self, id: u64) -> Result<(), ClientError> {
         let id = id.to_string();
-        self.write(Method::DELETE, vec!["me", "sessions", &id], None, Key::Fresh).await?;
+        self.write(Method::DELETE, vec!["me", "sessions", &id], None, IdempotencyKey::Fresh)
+            .await?;
         Ok(())
     }
 
-    /// Changes the password; every other login ends.
+    /// Changes the password and revokes all other sessions.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn set_password(&self, present: &str, new: &str) -> Result<(), ClientError> {
         let body = Some(json!({"password": present, "new_password": new}));
-        self.write(Method::PUT, vec!["me", "password"], body, Key::Fresh).await?;
+        self.write(Method::PUT, vec!["me", "password"], body, IdempotencyKey::Fresh).await?;
         Ok(())
     }
 
-    /// Deletes the account, for good, and its messages too when they are to be erased.
+    /// Permanently deletes the account and, with `erase_messages`, its messages.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -57,7 +58,7 @@ impl Client {
         erase_messages: bool,
     ) -> Result<(), ClientError> {
         let body = Some(json!({"password": password, "erase_messages": erase_messages}));
-        self.write(Method::DELETE, vec!["me"], body, Key::Fresh).await?;
+        self.write(Method::DELETE, vec!["me"], body, IdempotencyKey::Fresh).await?;
         self.set_token(None);
         Ok(())
     }

@@ -1,10 +1,10 @@
-//! What owners and admins say for the whole cluster.
+//! Cluster-wide settings, for owners and admins.
 
 use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
-use super::{Client, call::Key};
+use super::{Client, call::IdempotencyKey};
 use crate::{
     ClientError,
     types::{Registration, Settings},
@@ -19,12 +19,12 @@ impl Client {
         self.settings_as().await
     }
 
-    /// The settings, for a reader of more than [`Settings`] has.
+    /// Returns the settings as `T`, which may have more fields than [`Settings`].
     pub(crate) async fn settings_as<T: DeserializeOwned>(&self) -> Result<T, ClientError> {
         self.get(vec!["admin", "settings"], Vec::new()).await
     }
 
-    /// Changes the settings that are given, and gives all of them.
+    /// Updates the given settings and returns all settings.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -37,17 +37,17 @@ impl Client {
         self.change_settings(given(change)).await
     }
 
-    /// Changes the settings of these keys, and gives all of them.
+    /// Updates the given keys and returns all settings.
     pub(crate) async fn change_settings<T: DeserializeOwned>(
         &self,
         change: Map<String, Value>,
     ) -> Result<T, ClientError> {
         let path = vec!["admin", "settings"];
-        self.write(Method::PATCH, path, Some(change.into()), Key::Fresh).await?.json()
+        self.write(Method::PATCH, path, Some(change.into()), IdempotencyKey::Fresh).await?.json()
     }
 }
 
-/// The keys of an object that have a value: a node refuses a key that it does not know, even as `null`.
+/// Drops the `null` values of an object: a node rejects unknown keys even if they are `null`.
 pub(crate) fn given(object: Value) -> Map<String, Value> {
     let Value::Object(mut keys) = object else { return Map::new() };
     keys.retain(|_, value| !value.is_null());

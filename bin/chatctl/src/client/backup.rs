@@ -1,18 +1,18 @@
-//! Taking a backup from a node.
+//! Backup download.
 
-mod check;
+mod verifier;
 
 use reqwest::Method;
 
-pub use self::check::{Backed, Check};
+pub use self::verifier::{BackupSummary, BackupVerifier};
 use super::{
     Client, Download,
-    call::{Call, Key},
+    call::{Call, IdempotencyKey},
 };
 use crate::ClientError;
 
 impl Client {
-    /// Have a node make a backup: the next ones are asked when one cannot.
+    /// Starts a backup download, failing over to other nodes.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -20,7 +20,7 @@ impl Client {
         self.backup_of(&[]).await
     }
 
-    /// Have a node make a backup without files: their messages then say that they are gone.
+    /// Starts a backup download without attachments. Restored messages show them as unavailable.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -34,17 +34,17 @@ impl Client {
             path: vec!["admin", "backup"],
             query: query.to_vec(),
             body: None,
-            key: Key::Read,
+            key: IdempotencyKey::Read,
             anonymous: false,
         };
         self.begin_reading(&call, 0).await
     }
 
-    /// Ask another node first the next time.
+    /// Makes the next request start with another node.
     pub fn pass_over_preferred(&self) {
         let endpoints = &self.inner.endpoints;
         if let Some(at) = endpoints.order().next() {
-            endpoints.pass_over(at);
+            endpoints.skip(at);
         }
     }
 }

@@ -1,11 +1,10 @@
-//! One request over all endpoints, until it is answered or time is up.
+//! Retry and failover: sends one request to each endpoint in turn until it gets a response or times out.
 //!
-//! - A write keeps its id over all attempts.
-//! - A node that is down is passed over at once, one that hangs after a short while that grows per round.
-//! - 503 means that this attempt did nothing: the next node is asked, and after a whole round there is a
-//!   short, jittered pause.
-//! - Once an attempt may have taken effect without an answer, only an answer under the same id ends in
-//!   anything but "unknown".
+//! Invariants:
+//! - A write keeps its request id across all attempts.
+//! - A node that is down is skipped immediately; one that hangs, after a timeout that grows each round.
+//! - 503 means that the attempt had no effect, so the next node is tried. Rounds are separated by jittered backoff.
+//! - Once an attempt may have taken effect, the outcome is unknown until a response for the same id arrives.
 
 use std::{error::Error as _, time::Duration};
 
@@ -16,44 +15,43 @@ use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
 use super::{
-    Client, Consistency,
-    fault::{self, Fault},
-    pause,
+    Client, Consistency, backoff,
+    connect_error::{self, ConnectError},
 };
 use crate::{ClientError, types::FailureBody};
 
-/// How long the first round waits for one node; doubled per round up to the maximum.
-pub(super) const TRY_MIN: Duration = Duration::from_millis(1_500);
-const TRY_MAX: Duration = Duration::from_secs(6);
-/// With less time left than this no further node is asked: a request cut off in the middle would have an unknown
-/// outcome, while so far nothing was done.
-const TRY_LEFT_MIN: Duration = Duration::from_millis(50);
-/// Time kept free for the answer's way back.
-const ANSWER_TIME: Duration = Duration::from_millis(300);
-/// Bytes of the largest answer that is read: 200 messages of 16 KiB, escaped, fit well.
-const ANSWER_BYTES_MAX: usize = 32 << 20;
+/// Per-attempt timeout in the first round; doubles each round up to the maximum.
+pub(super) const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_millis(1_500);
+const ATTEMPT_TIMEOUT_MAX: Duration = Duration::from_secs(6);
+/// No attempt starts with less time left than this: aborting it midway would turn "nothing was done" into an
+/// unknown outcome.
+const TIME_LEFT_MIN: Duration = Duration::from_millis(50);
+/// Time reserved for the response to reach the client.
+const RESPONSE_MARGIN: Duration = Duration::from_millis(300);
+/// Maximum response size. Easily fits 200 escaped messages of 16 KiB.
+const RESPONSE_BYTES_MAX: usize = 32 << 20;
 
-/// What to ask.
+/// An API request.
 #[derive(Debug)]
 pub(super) struct Call<'a> {
     pub(super) method: Method,
     pub(super) path: Vec<&'a str>,
     pub(super) query: Vec<(&'static str, String)>,
     pub(super) body: Option<Body>,
-    pub(super) key: Key,
+    pub(super) key: IdempotencyKey,
     pub(super) anonymous: bool,
 }
 
-/// What is sent along.
+/// A request body.
 #[derive(Debug)]
 pub(super) enum Body {
     Json(Value),
     Bytes { bytes: Vec<u8>, headers: Vec<(&'static str, String)> },
 }
 
-/// Under which request id.
+/// The idempotency key of a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Key {
+pub(super) enum IdempotencyKey {
     /// None: a read needs no id.
     Read,
     /// A new id.
@@ -62,95 +60,95 @@ pub(super) enum Key {
     Given(Uuid),
 }
 
-/// A positive answer.
+/// A successful response.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct Response {
     pub(super) body: Vec<u8>,
     pub(super) headers: header::HeaderMap,
     pub(super) request_id: Option<Uuid>,
     endpoint: String,
 }
 
-impl Answer {
+impl Response {
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, ClientError> {
-        serde_json::from_slice(&self.body).map_err(|error| self.misunderstood(error.to_string()))
+        serde_json::from_slice(&self.body).map_err(|error| self.protocol_error(error.to_string()))
     }
 
-    pub(super) fn misunderstood(&self, detail: String) -> ClientError {
+    pub(super) fn protocol_error(&self, detail: String) -> ClientError {
         ClientError::Protocol { endpoint: self.endpoint.clone(), detail }
     }
 }
 
-/// What one attempt came to.
-pub(super) enum Verdict {
-    Done(Answer),
+/// The outcome of one attempt.
+pub(super) enum AttemptOutcome {
+    Done(Response),
     Final(ClientError),
-    /// The node's clock and that of the id differ; the right one is known now.
-    Mistimed(ClientError),
-    Elsewhere {
+    /// The request id was rejected because of clock skew. The offset is now known.
+    ClockSkew(ClientError),
+    TryNext {
         reason: String,
-        /// Whether the attempt may have taken effect all the same.
+        /// Whether the attempt may still have taken effect.
         maybe: bool,
     },
-    Slower(Duration, ClientError),
+    RateLimited(Duration, ClientError),
 }
 
 impl Client {
-    /// Asks until there is an answer or time is up.
-    pub(super) async fn call(&self, call: &Call<'_>) -> Result<Answer, ClientError> {
+    /// Retries until there is a response or the timeout expires.
+    pub(super) async fn call(&self, call: &Call<'_>) -> Result<Response, ClientError> {
         let deadline = Instant::now() + self.inner.timeout;
         let mut key = match call.key {
-            Key::Read => None,
-            Key::Fresh => Some(self.inner.ids.next()),
-            Key::Given(id) => Some(id),
+            IdempotencyKey::Read => None,
+            IdempotencyKey::Fresh => Some(self.inner.ids.next()),
+            IdempotencyKey::Given(id) => Some(id),
         };
-        let mut reasons = Reasons::default();
-        let mut renewable = call.key == Key::Fresh;
+        let mut reasons = Failures::default();
+        let mut renewable = call.key == IdempotencyKey::Fresh;
         for round in 0_u32.. {
-            let mut wait = pause(round);
+            let mut wait = backoff(round);
             for at in self.inner.endpoints.order() {
                 let left = deadline.saturating_duration_since(Instant::now());
-                if left.is_zero() || (left < TRY_LEFT_MIN && !reasons.last.is_empty()) {
+                if left.is_zero() || (left < TIME_LEFT_MIN && !reasons.last.is_empty()) {
                     return Err(reasons.give_up(key));
                 }
-                let limit = left.min(try_max(round));
+                let limit = left.min(attempt_timeout(round));
                 match self.attempt(at, call, key, limit).await {
-                    Verdict::Done(answer) => {
+                    AttemptOutcome::Done(answer) => {
                         self.inner.endpoints.prefer(at);
                         return Ok(answer);
                     }
-                    Verdict::Mistimed(_) if renewable && !reasons.maybe => {
+                    AttemptOutcome::ClockSkew(_) if renewable && !reasons.maybe => {
                         renewable = false;
                         key = Some(self.inner.ids.next());
                         wait = Duration::ZERO;
                         break;
                     }
-                    // A request without a session is refused before its id is looked up, so the answer says
-                    // nothing about an earlier attempt.
-                    Verdict::Final(ClientError::Refused { status: 401, message, .. })
-                        if reasons.maybe =>
-                    {
+                    // Authentication fails before the request id is looked up, so a 401 does not reveal the outcome
+                    // of an earlier attempt.
+                    AttemptOutcome::Final(ClientError::Refused {
+                        status: 401, message, ..
+                    }) if reasons.maybe => {
                         let endpoint = self.inner.endpoints.get(at).to_string();
                         reasons.add(endpoint, message, true);
                         return Err(reasons.give_up(key));
                     }
-                    Verdict::Final(error) | Verdict::Mistimed(error) => {
+                    AttemptOutcome::Final(error) | AttemptOutcome::ClockSkew(error) => {
                         self.inner.endpoints.prefer(at);
                         return Err(error);
                     }
-                    Verdict::Slower(after, error) => {
+                    AttemptOutcome::RateLimited(after, error) => {
                         if after >= deadline.saturating_duration_since(Instant::now()) {
                             return Err(error);
                         }
                         wait = after;
                         break;
                     }
-                    Verdict::Elsewhere { reason, maybe } => {
+                    AttemptOutcome::TryNext { reason, maybe } => {
                         reasons.add(self.inner.endpoints.get(at).to_string(), reason, maybe);
                     }
                 }
             }
-            if reasons.are_lasting() || self.inner.is_hasty() && reasons.outage().is_some() {
+            if reasons.are_permanent() || self.inner.fails_fast() && reasons.outage().is_some() {
                 break;
             }
             sleep(wait.min(deadline.saturating_duration_since(Instant::now()))).await;
@@ -164,44 +162,46 @@ impl Client {
         call: &Call<'_>,
         key: Option<Uuid>,
         limit: Duration,
-    ) -> Verdict {
+    ) -> AttemptOutcome {
         let endpoint = self.inner.endpoints.get(at);
-        let request = self.request(at, call, key).header("holdfast-timeout-ms", patience_ms(limit));
+        let request =
+            self.request(at, call, key).header("holdfast-timeout-ms", server_timeout_ms(limit));
         let exchange = async {
             let response = request.send().await?;
             let (status, headers) = (response.status(), response.headers().clone());
             Ok::<_, reqwest::Error>((status, headers, read_body(response).await?))
         };
-        // A write that was sent and not answered properly may have taken effect.
+        // A write without a valid response may have taken effect.
         let write = key.is_some();
         let (status, headers, body) = match timeout(limit, exchange).await {
             Ok(Ok(parts)) => parts,
             Ok(Err(error)) => {
                 let reason = root_cause(&error);
                 // A server that speaks another protocol did not understand the request.
-                let maybe = write && !error.is_connect() && Fault::told(&reason).is_none();
-                return Verdict::Elsewhere { reason, maybe };
+                let maybe =
+                    write && !error.is_connect() && ConnectError::from_reason(&reason).is_none();
+                return AttemptOutcome::TryNext { reason, maybe };
             }
             Err(_elapsed) => {
-                let reason = format!("no answer within {limit:?}");
-                return Verdict::Elsewhere { reason, maybe: write };
+                let reason = format!("no response within {limit:?}");
+                return AttemptOutcome::TryNext { reason, maybe: write };
             }
         };
         self.learn(&headers);
         let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
         let Some(body) = body else {
-            return Verdict::Final(ClientError::Protocol {
+            return AttemptOutcome::Final(ClientError::Protocol {
                 endpoint: endpoint.to_string(),
-                detail: format!("more than {ANSWER_BYTES_MAX} bytes"),
+                detail: format!("more than {RESPONSE_BYTES_MAX} bytes"),
             });
         };
         if status.is_success() {
             let request_id = text("idempotency-key").and_then(|id| id.parse().ok()).or(key);
             let endpoint = endpoint.to_string();
-            return Verdict::Done(Answer { body, headers, request_id, endpoint });
+            return AttemptOutcome::Done(Response { body, headers, request_id, endpoint });
         }
         let retry_after = text("retry-after").and_then(|seconds| seconds.parse().ok());
-        judge(status, &body, retry_after.map(Duration::from_secs), write)
+        classify(status, &body, retry_after.map(Duration::from_secs), write)
     }
 
     pub(super) fn request(
@@ -211,14 +211,14 @@ impl Client {
         key: Option<Uuid>,
     ) -> reqwest::RequestBuilder {
         let mut query = call.query.clone();
-        // Settings, backups and the cluster's state are always those of the node that answers.
+        // Settings, backups and cluster status always come from the responding node.
         let is_choice = !matches!(call.path.first(), Some(&("admin" | "cluster")));
-        if call.key == Key::Read && is_choice && self.inner.read == Consistency::Stale {
+        if call.key == IdempotencyKey::Read && is_choice && self.inner.read == Consistency::Stale {
             query.push(("consistency", "stale".to_owned()));
         }
         let url = self.inner.endpoints.get(at).api(&call.path, &query);
         let mut request = self.inner.http.request(call.method.clone(), url);
-        if let (Key::Read, Consistency::Session) = (call.key, self.inner.read) {
+        if let (IdempotencyKey::Read, Consistency::Session) = (call.key, self.inner.read) {
             request = request.header("holdfast-min-index", self.index());
         }
         if let (false, Some(token)) = (call.anonymous, self.token()) {
@@ -239,7 +239,7 @@ impl Client {
         }
     }
 
-    /// Learns the node's clock and index from the headers of any answer.
+    /// Updates the clock offset and log index from response headers.
     pub(super) fn learn(&self, headers: &header::HeaderMap) {
         let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
         if let Some(time) = text("holdfast-time") {
@@ -251,23 +251,22 @@ impl Client {
     }
 }
 
-/// How long one node is waited for.
-pub(super) fn try_max(round: u32) -> Duration {
-    TRY_MAX.min(TRY_MIN * 2_u32.pow(round.min(2)))
+/// The per-attempt timeout in this round.
+pub(super) fn attempt_timeout(round: u32) -> Duration {
+    ATTEMPT_TIMEOUT_MAX.min(ATTEMPT_TIMEOUT_MIN * 2_u32.pow(round.min(2)))
 }
 
-/// How long the node may take: a little less than the client waits, so that the node can still say whether
-/// anything was done.
-pub(super) fn patience_ms(limit: Duration) -> u64 {
-    let spared = (limit / 4).min(ANSWER_TIME);
+/// The server-side timeout: slightly shorter than the client's, so that the node can still report the outcome.
+pub(super) fn server_timeout_ms(limit: Duration) -> u64 {
+    let spared = (limit / 4).min(RESPONSE_MARGIN);
     u64::try_from((limit - spared).as_millis()).unwrap_or(u64::MAX)
 }
 
-/// The body, or none when it is larger than any answer may be.
+/// Reads the body. Returns `None` if it exceeds the size limit.
 async fn read_body(mut response: reqwest::Response) -> Result<Option<Vec<u8>>, reqwest::Error> {
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await? {
-        if body.len() + chunk.len() > ANSWER_BYTES_MAX {
+        if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
             return Ok(None);
         }
         body.extend_from_slice(&chunk);
@@ -275,34 +274,35 @@ async fn read_body(mut response: reqwest::Response) -> Result<Option<Vec<u8>>, r
     Ok(Some(body))
 }
 
-/// What a negative answer means for the whole request.
-pub(super) fn judge(
+/// Classifies an error response as final or retryable.
+pub(super) fn classify(
     status: StatusCode,
     body: &[u8],
     retry_after: Option<Duration>,
     write: bool,
-) -> Verdict {
+) -> AttemptOutcome {
     let failure = failure(status, body);
     match status {
         StatusCode::SERVICE_UNAVAILABLE => {
-            Verdict::Elsewhere { reason: failure.message, maybe: false }
+            AttemptOutcome::TryNext { reason: failure.message, maybe: false }
         }
         StatusCode::GATEWAY_TIMEOUT | StatusCode::BAD_GATEWAY => {
-            Verdict::Elsewhere { reason: failure.message, maybe: write }
+            AttemptOutcome::TryNext { reason: failure.message, maybe: write }
         }
-        StatusCode::TOO_MANY_REQUESTS => {
-            Verdict::Slower(retry_after.unwrap_or(Duration::from_secs(1)), failure.refusal(429))
-        }
+        StatusCode::TOO_MANY_REQUESTS => AttemptOutcome::RateLimited(
+            retry_after.unwrap_or(Duration::from_secs(1)),
+            failure.refusal(429),
+        ),
         StatusCode::CONFLICT
             if matches!(failure.code.as_str(), "request_id_ahead" | "request_id_expired") =>
         {
-            Verdict::Mistimed(failure.refusal(409))
+            AttemptOutcome::ClockSkew(failure.refusal(409))
         }
-        _ => Verdict::Final(failure.refusal(status.as_u16())),
+        _ => AttemptOutcome::Final(failure.refusal(status.as_u16())),
     }
 }
 
-/// The error object of an answer, or one made of its status.
+/// Parses an error body, falling back to the HTTP status.
 pub(super) fn failure(status: StatusCode, body: &[u8]) -> FailureBody {
     #[derive(serde::Deserialize)]
     struct Wrapped {
@@ -318,22 +318,22 @@ pub(super) fn failure(status: StatusCode, body: &[u8]) -> FailureBody {
     }
 }
 
-/// The innermost reason: "connection refused" says more than "error sending request".
+/// The innermost cause: "connection refused" is more useful than "error sending request".
 pub(super) fn root_cause(error: &reqwest::Error) -> String {
     if error.source().is_none() && error.is_timeout() {
-        return "no answer".to_owned();
+        return "no response".to_owned();
     }
-    fault::in_words(error)
+    connect_error::describe(error)
 }
 
-/// Why each endpoint did not answer: the last reason of each, and whether anything may have been done.
+/// The last failure of each endpoint, and whether any attempt may have taken effect.
 #[derive(Debug, Default)]
-pub(super) struct Reasons {
+pub(super) struct Failures {
     last: Vec<(String, String)>,
     pub(super) maybe: bool,
 }
 
-impl Reasons {
+impl Failures {
     pub(super) fn add(&mut self, endpoint: String, reason: String, maybe: bool) {
         self.maybe |= maybe;
         match self.last.iter_mut().find(|(known, _)| *known == endpoint) {
@@ -342,18 +342,18 @@ impl Reasons {
         }
     }
 
-    /// Whether the reasons stay as they are, however long one waits.
-    pub(super) fn are_lasting(&self) -> bool {
+    /// Whether the failures are permanent, so that retrying is pointless.
+    pub(super) fn are_permanent(&self) -> bool {
         let reasons: Vec<&str> = self.last.iter().map(|(_, reason)| reason.as_str()).collect();
-        fault::is_lasting(&reasons)
+        connect_error::is_permanent(&reasons)
     }
 
-    /// Says that chat is down, and what would help, when no node says anything better.
+    /// Returns the outage message and its remedy, unless a node reported something more hopeful.
     pub(super) fn outage(&self) -> Option<&str> {
-        fault::outage(self.last.iter().map(|(_, reason)| reason.as_str()))
+        connect_error::outage(self.last.iter().map(|(_, reason)| reason.as_str()))
     }
 
-    /// The end of a request under this id that nobody answered.
+    /// Returns the error for a request that got no response.
     pub(super) fn give_up(&self, key: Option<Uuid>) -> ClientError {
         let detail = self.detail();
         match key {
@@ -364,7 +364,7 @@ impl Reasons {
 
     pub(super) fn detail(&self) -> String {
         if self.last.is_empty() {
-            return "time was up before any node was asked".to_owned();
+            return "timed out before any node was contacted".to_owned();
         }
         if let Some(outage) = self.outage() {
             return outage.to_owned();

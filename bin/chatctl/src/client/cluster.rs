@@ -1,16 +1,16 @@
-//! The cluster: its status, and who is in it.
+//! Cluster status and membership requests.
 
 use reqwest::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Client, call::Key};
+use super::{Client, call::IdempotencyKey};
 use crate::{
     ClientError,
     types::{ClusterStatus, decimal},
 };
 
-/// Where a change stands in the log.
+/// The log index of a change.
 #[derive(Deserialize)]
 struct Changed {
     #[serde(deserialize_with = "decimal::deserialize")]
@@ -41,7 +41,7 @@ impl Client {
         self.get(vec!["admin", "cluster", "bodies"], range).await
     }
 
-    /// The cluster as the answering node sees it.
+    /// Returns the cluster status as the responding node sees it.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -49,8 +49,7 @@ impl Client {
         self.get(vec!["cluster"], Vec::new()).await
     }
 
-    /// Admits a node, which becomes a voter by itself once it has caught up. Gives the log index of
-    /// the change.
+    /// Adds a node, which is promoted to voter once it has caught up. Returns the log index of the change.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -59,7 +58,7 @@ impl Client {
         self.change(Method::POST, &["nodes"], Some(body)).await
     }
 
-    /// Has a node leave for good. Gives the log index of the change.
+    /// Permanently removes a node. Returns the log index of the change.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -67,9 +66,8 @@ impl Client {
         self.change(Method::DELETE, &["nodes", &node.to_string()], None).await
     }
 
-    /// Takes a node whose disk is lost for a new one under its old number. With `disk`, as the status tells it,
-    /// the change counts as made already when the number has another disk by now. Gives the log index of the
-    /// change.
+    /// Re-admits a node that lost its disk, with the same id. If `disk` (from the status) is given and the node
+    /// already has a different one, the change counts as done. Returns the log index of the change.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -78,8 +76,7 @@ impl Client {
         self.change(Method::POST, &["nodes", &node.to_string(), "replace"], Some(body)).await
     }
 
-    /// Has the leader hand over, to this node or to the best there is. Gives the log index at which it
-    /// began to.
+    /// Transfers leadership to `to`, or to the best candidate. Returns the log index at which the transfer began.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -87,8 +84,8 @@ impl Client {
         self.change(Method::POST, &["transfer"], Some(json!({"to": to}))).await
     }
 
-    /// Sets what the cluster does by itself when nodes fall silent: the fields that `POST
-    /// /v1/admin/cluster/settings` takes. Gives the log index of the change.
+    /// Updates the failover settings, using the fields of `POST /v1/admin/cluster/settings`. Returns the log index
+    /// of the change.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -104,8 +101,8 @@ impl Client {
         self.get(vec!["admin", "cluster", "settings"], Vec::new()).await
     }
 
-    /// Has the answering node run its fence command against `node`. Returns the answering node's id and the
-    /// drill's number; the result appears in [`Client::cluster`]. Use [`Client::only`] to choose the node.
+    /// Runs the responding node's fence command against `node`. Returns the responding node's id and the drill
+    /// number; the result appears in [`Client::cluster`]. Use [`Client::only`] to choose the node.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -117,7 +114,8 @@ impl Client {
         }
         let node = node.to_string();
         let path = vec!["admin", "cluster", "nodes", &node, "fence"];
-        let started: Started = self.write(Method::POST, path, None, Key::Fresh).await?.json()?;
+        let started: Started =
+            self.write(Method::POST, path, None, IdempotencyKey::Fresh).await?.json()?;
         Ok((started.by, started.drill))
     }
 
@@ -128,10 +126,10 @@ impl Client {
     /// See [`ClientError`].
     pub async fn confirm_time(&self) -> Result<Value, ClientError> {
         let path = vec!["admin", "cluster", "confirm-time"];
-        self.write(Method::POST, path, None, Key::Fresh).await?.json()
+        self.write(Method::POST, path, None, IdempotencyKey::Fresh).await?.json()
     }
 
-    /// Has a node lead no more until it is started again, or undoes that.
+    /// Stops a node from becoming leader until it restarts, or undoes that.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -139,7 +137,7 @@ impl Client {
         let node = node.to_string();
         let path = vec!["admin", "cluster", "nodes", &node, "drain"];
         let method = if undo { Method::DELETE } else { Method::POST };
-        self.write(method, path, None, Key::Fresh).await?;
+        self.write(method, path, None, IdempotencyKey::Fresh).await?;
         Ok(())
     }
 
@@ -150,7 +148,8 @@ impl Client {
         body: Option<Value>,
     ) -> Result<u64, ClientError> {
         let path = ["admin", "cluster"].iter().chain(path).copied().collect();
-        let changed: Changed = self.write(method, path, body, Key::Fresh).await?.json()?;
+        let changed: Changed =
+            self.write(method, path, body, IdempotencyKey::Fresh).await?.json()?;
         Ok(changed.index)
     }
 }

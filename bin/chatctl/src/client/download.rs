@@ -1,4 +1,4 @@
-//! Answers that are read as they come: backups and files.
+//! Streamed responses: backups and attachments.
 
 use std::time::Duration;
 
@@ -6,16 +6,17 @@ use reqwest::StatusCode;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    Client,
-    call::{Call, Reasons, Verdict, judge, patience_ms, root_cause, try_max},
-    pause,
+    Client, backoff,
+    call::{
+        AttemptOutcome, Call, Failures, attempt_timeout, classify, root_cause, server_timeout_ms,
+    },
 };
 use crate::ClientError;
 
-/// A node that says nothing for so long is given up.
-const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// Idle timeout of a download.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// An answer on its way here.
+/// A download in progress.
 #[derive(Debug)]
 pub struct Download {
     pub(super) response: reqwest::Response,
@@ -23,33 +24,35 @@ pub struct Download {
 }
 
 impl Client {
-    /// Have a node begin its answer, from this byte on: the next ones are asked when one cannot.
+    /// Starts a download at byte `from`, failing over to other nodes.
     pub(super) async fn begin_reading(
         &self,
         call: &Call<'_>,
         from: u64,
     ) -> Result<Download, ClientError> {
         let deadline = Instant::now() + self.inner.timeout;
-        let mut reasons = Reasons::default();
+        let mut reasons = Failures::default();
         for round in 0_u32.. {
             for at in self.inner.endpoints.order() {
                 let left = deadline.saturating_duration_since(Instant::now());
                 if left.is_zero() {
                     return Err(reasons.give_up(None));
                 }
-                match self.begin_at(at, left.min(try_max(round)), (call, from)).await {
+                match self.begin_at(at, left.min(attempt_timeout(round)), call, from).await {
                     Ok(download) => {
                         self.inner.endpoints.prefer(at);
                         return Ok(download);
                     }
-                    Err(Verdict::Elsewhere { reason, .. }) => {
+                    Err(AttemptOutcome::TryNext { reason, .. }) => {
                         reasons.add(self.inner.endpoints.get(at).to_string(), reason, false);
                     }
-                    Err(Verdict::Final(error) | Verdict::Slower(_, error)) => return Err(error),
-                    Err(Verdict::Done(_) | Verdict::Mistimed(_)) => {}
+                    Err(AttemptOutcome::Final(error) | AttemptOutcome::RateLimited(_, error)) => {
+                        return Err(error);
+                    }
+                    Err(AttemptOutcome::Done(_) | AttemptOutcome::ClockSkew(_)) => {}
                 }
             }
-            sleep(pause(round).min(deadline.saturating_duration_since(Instant::now()))).await;
+            sleep(backoff(round).min(deadline.saturating_duration_since(Instant::now()))).await;
         }
         Err(reasons.give_up(None))
     }
@@ -58,11 +61,12 @@ impl Client {
         &self,
         at: usize,
         limit: Duration,
-        (call, from): (&Call<'_>, u64),
-    ) -> Result<Download, Verdict> {
-        let elsewhere = |reason| Verdict::Elsewhere { reason, maybe: false };
+        call: &Call<'_>,
+        from: u64,
+    ) -> Result<Download, AttemptOutcome> {
+        let elsewhere = |reason| AttemptOutcome::TryNext { reason, maybe: false };
         let mut request = self.request(at, call, None);
-        request = request.header("holdfast-timeout-ms", patience_ms(limit));
+        request = request.header("holdfast-timeout-ms", server_timeout_ms(limit));
         let mut wanted = StatusCode::OK;
         if from > 0 {
             request = request.header("range", format!("bytes={from}-"));
@@ -70,7 +74,7 @@ impl Client {
         }
         let asked = timeout(limit, request.send()).await;
         let response = asked
-            .map_err(|_elapsed| elsewhere(format!("no answer within {limit:?}")))?
+            .map_err(|_elapsed| elsewhere(format!("no response within {limit:?}")))?
             .map_err(|error| elsewhere(root_cause(&error)))?;
         self.learn(response.headers());
         let status = response.status();
@@ -79,7 +83,7 @@ impl Client {
             return Ok(Download { response, endpoint });
         }
         let body = response.bytes().await.unwrap_or_default();
-        Err(judge(status, &body, None, false))
+        Err(classify(status, &body, None, false))
     }
 }
 
@@ -90,13 +94,13 @@ impl Download {
         &self.endpoint
     }
 
-    /// The next bytes; none at the end.
+    /// Returns the next chunk, or `None` at the end.
     ///
     /// # Errors
-    /// Why no more come.
+    /// Fails if the connection breaks or stalls.
     pub async fn next(&mut self) -> Result<Option<impl AsRef<[u8]> + use<>>, String> {
-        let next = timeout(SILENCE_MAX, self.response.chunk()).await;
-        next.map_err(|_elapsed| format!("it said nothing for {SILENCE_MAX:?}"))?
+        let next = timeout(IDLE_TIMEOUT, self.response.chunk()).await;
+        next.map_err(|_elapsed| format!("no data received for {IDLE_TIMEOUT:?}"))?
             .map_err(|error| root_cause(&error))
     }
 }

@@ -1,7 +1,7 @@
-//! The addresses of the nodes, and the order in which they are tried.
+//! Node endpoints, and the order in which they are tried.
 //!
-//! Plain HTTP is accepted for loopback only: passwords and tokens travel in requests. The node that
-//! answered last is tried first.
+//! Plain HTTP is accepted only for loopback, because requests carry passwords and tokens. The node that responded
+//! last is tried first.
 
 use std::{
     fmt,
@@ -14,7 +14,7 @@ use reqwest::Url;
 
 use crate::ClientError;
 
-/// Most endpoints of one client; more are a mistake in the configuration.
+/// Maximum number of endpoints; more indicates a configuration error.
 pub(crate) const ENDPOINTS_MAX: usize = 64;
 
 /// The address of one node's API.
@@ -24,7 +24,7 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// Whether it speaks TLS.
+    /// Whether the endpoint uses TLS.
     pub(crate) fn is_tls(&self) -> bool {
         self.url.scheme() == "https"
     }
@@ -51,7 +51,7 @@ impl Endpoint {
         url
     }
 
-    /// The URL that says whether the node is ready.
+    /// The URL of the readiness probe.
     pub(crate) fn readiness(&self) -> Url {
         let mut url = self.url.clone();
         url.set_path("/readyz");
@@ -88,16 +88,18 @@ impl FromStr for Endpoint {
         }
         let url = Url::parse(text).map_err(|error| wrong(&error.to_string()))?;
         if url.path() != "/" || url.query().is_some() || url.fragment().is_some() {
-            return Err(wrong("a path is not part of an endpoint"));
+            return Err(wrong("must not contain a path"));
         }
         if !url.username().is_empty() || url.password().is_some() {
-            return Err(wrong("a name or password is not part of an endpoint"));
+            return Err(wrong("must not contain a username or password"));
         }
         match url.scheme() {
             "https" => Ok(Self { url }),
             "http" if is_loopback(&url) => Ok(Self { url }),
-            "http" => Err(wrong("plain http would send passwords in clear; only loopback may")),
-            _ => Err(wrong("the scheme is neither https nor http")),
+            "http" => Err(wrong(
+                "http would send passwords in plaintext, so it is only allowed for loopback addresses",
+            )),
+            _ => Err(wrong("the scheme must be https or http")),
         }
     }
 }
@@ -116,7 +118,7 @@ fn is_loopback(url: &Url) -> bool {
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
-/// All endpoints of one client, with the one that answered last.
+/// A client's endpoints, and the one that responded last.
 #[derive(Debug)]
 pub(crate) struct Endpoints {
     all: Vec<Endpoint>,
@@ -134,7 +136,7 @@ impl Endpoints {
         Ok(Self { all, preferred: AtomicUsize::new(0) })
     }
 
-    /// This endpoint and no other.
+    /// Creates a list with a single endpoint.
     pub(crate) fn one(endpoint: Endpoint) -> Self {
         Self { all: vec![endpoint], preferred: AtomicUsize::new(0) }
     }
@@ -154,9 +156,9 @@ impl Endpoints {
         self.preferred.store(at, Ordering::Relaxed);
     }
 
-    /// The next one becomes the preferred one, if `at` still is.
-    pub(crate) fn pass_over(&self, at: usize) {
-        // Two tasks that do this at the same time may skip one node: any other node will do.
+    /// Prefers the next endpoint, if `at` is still the preferred one.
+    pub(crate) fn skip(&self, at: usize) {
+        // Concurrent calls may skip a node, which is harmless.
         if self.preferred.load(Ordering::Relaxed) == at {
             self.prefer((at + 1) % self.all.len());
         }

@@ -1,6 +1,7 @@
-//! Files: brought to the cluster in pieces, through whichever node answers, and read back.
+//! Chunked uploads and downloads, with failover.
 //!
-//! What always holds: after a break a file goes on behind what has come, either way.
+//! Invariants:
+//! - An interrupted transfer resumes after the last byte received, in either direction.
 
 use std::fs::File;
 
@@ -12,35 +13,35 @@ use uuid::Uuid;
 
 use super::{
     Client, Download, Outgoing,
-    call::{Answer, Body, Call, Key},
+    call::{Body, Call, IdempotencyKey, Response},
     line_ids::LineIds,
 };
 use crate::{
     ClientError,
     file_contents::FileContents,
-    types::{Attachment, FileRoom, Message},
+    types::{Attachment, FileQuota, Message},
 };
 
-/// Bytes that go out at once, as many as whole entries of the log hold: a slow line brings them within one attempt.
-const PIECE_BYTES: usize = 4 * PIECE_BYTES_MAX;
-/// Chunks are halved down to this size while a proxy answers 413.
-const PIECE_BYTES_MIN: usize = PIECE_BYTES / 16;
-/// Pieces in a row that may fail before the upload is given up.
+/// Upload chunk size: a whole number of log entries, and small enough for one attempt on a slow link.
+const CHUNK_BYTES: usize = 4 * PIECE_BYTES_MAX;
+/// Chunks are halved down to this size while a proxy responds with 413.
+const CHUNK_BYTES_MIN: usize = CHUNK_BYTES / 16;
+/// Consecutive chunk failures tolerated before the upload fails.
 const FAILURES_MAX: usize = 5;
 
-/// A file on its way here.
+/// An attachment download in progress.
 #[derive(Debug)]
 pub struct FileBytes {
-    coming: Download,
-    /// What its sender called it, as far as the node says so.
+    download: Download,
+    /// The original file name, if the node sends it.
     pub name: Option<String>,
-    /// Bytes of all of it.
+    /// Total size in bytes.
     pub bytes: Option<u64>,
 }
 
 impl Client {
-    /// Brings a file to the cluster, where a message can take it along within a day. Under the same `request_id` it is
-    /// the same file, and goes on. `sent` hears how many bytes are there.
+    /// Uploads a file, which a message can attach within a day. Repeating the call with the same `request_id`
+    /// resumes the upload. `sent` receives the number of bytes uploaded so far.
     ///
     /// The file, which may be a pipe, is read into memory before the upload starts.
     ///
@@ -77,33 +78,33 @@ impl Client {
             path: vec!["files"],
             query: Vec::new(),
             body: Some(body),
-            key: Key::Given(request_id),
+            key: IdempotencyKey::Given(request_id),
             anonymous: false,
         };
-        // The node refuses a file that was too large to be read, and names the team's limit.
+        // If the file was too large to read, the node rejects it and reports the team's limit.
         let answer = self.call(&call).await?;
         let bytes = contents.bytes().ok_or_else(|| {
             ClientError::usage(format!("{name} is too large for this version of the client"))
         })?;
         let begun: Attachment = answer.json()?;
         let id = begun.id.to_string();
-        let (mut there, mut failures) = (offset(&answer).unwrap_or(0), 0);
-        let mut chunk_bytes = PIECE_BYTES;
-        while there < size {
-            let rest = &bytes[usize::try_from(there).unwrap_or(bytes.len())..];
+        let (mut uploaded, mut failures) = (offset(&answer).unwrap_or(0), 0);
+        let mut chunk_bytes = CHUNK_BYTES;
+        while uploaded < size {
+            let rest = &bytes[usize::try_from(uploaded).unwrap_or(bytes.len())..];
             let chunk = &rest[..chunk_bytes.min(rest.len())];
-            there = match self.piece(&id, there, chunk.to_vec()).await {
+            uploaded = match self.upload_chunk(&id, uploaded, chunk.to_vec()).await {
                 Ok(upto) => {
                     failures = 0;
                     upto
                 }
                 // A proxy limits the size of request bodies.
-                Err(ClientError::Refused { status: 413, .. }) if chunk.len() > PIECE_BYTES_MIN => {
-                    chunk_bytes = (chunk.len() / 2).max(PIECE_BYTES_MIN);
-                    there
+                Err(ClientError::Refused { status: 413, .. }) if chunk.len() > CHUNK_BYTES_MIN => {
+                    chunk_bytes = (chunk.len() / 2).max(CHUNK_BYTES_MIN);
+                    uploaded
                 }
                 Err(error) => {
-                    // Part of a piece whose answer was lost is there.
+                    // A chunk whose response was lost may have been stored in part.
                     let is_gap =
                         matches!(&error, ClientError::Refused { code, .. } if code == "file_gap");
                     let is_passing = is_gap || matches!(error, ClientError::Unknown { .. });
@@ -114,12 +115,12 @@ impl Client {
                     offset(&self.exchange(Method::HEAD, vec!["files", &id], None).await?)?
                 }
             };
-            sent(there);
+            sent(uploaded);
         }
         Ok(begun)
     }
 
-    async fn piece(&self, id: &str, from: u64, bytes: Vec<u8>) -> Result<u64, ClientError> {
+    async fn upload_chunk(&self, id: &str, from: u64, bytes: Vec<u8>) -> Result<u64, ClientError> {
         let headers = vec![
             ("upload-offset", from.to_string()),
             ("content-type", "application/offset+octet-stream".to_owned()),
@@ -133,19 +134,19 @@ impl Client {
         method: Method,
         path: Vec<&str>,
         body: Option<Body>,
-    ) -> Result<Answer, ClientError> {
-        let key = if method == Method::HEAD { Key::Read } else { Key::Fresh };
+    ) -> Result<Response, ClientError> {
+        let key = if method == Method::HEAD { IdempotencyKey::Read } else { IdempotencyKey::Fresh };
         self.call(&Call { method, path, query: Vec::new(), body, key, anonymous: false }).await
     }
 
-    /// The request id of the file with this number, from 1 on, of the message that is sent under `message`.
+    /// Derives the request id of attachment `number` (from 1) from its message's request id.
     #[must_use]
     pub fn file_request_id(message: Uuid, number: u64) -> Uuid {
-        // The first line's id is the message's own.
+        // The first derived id is the message's own.
         LineIds::new(message).of(number + 1)
     }
 
-    /// Sends a message with files that were [brought](Self::upload) to the cluster; its text may be empty.
+    /// Sends a message with [uploaded](Self::upload) attachments; its body may be empty.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -157,19 +158,19 @@ impl Client {
         self.post(message, files).await
     }
 
-    /// How much room files take, after these changes, if there are any.
-    pub(crate) async fn file_room(
+    /// Applies the changes, if any, and returns the attachment quota and usage.
+    pub(crate) async fn file_quota(
         &self,
         change: Map<String, Value>,
-    ) -> Result<FileRoom, ClientError> {
+    ) -> Result<FileQuota, ClientError> {
         let path = vec!["admin", "files"];
         if change.is_empty() {
             return self.get(path, Vec::new()).await;
         }
-        self.write(Method::PATCH, path, Some(change.into()), Key::Fresh).await?.json()
+        self.write(Method::PATCH, path, Some(change.into()), IdempotencyKey::Fresh).await?.json()
     }
 
-    /// Reads a file from this byte on.
+    /// Downloads a file, starting at byte `from`.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -180,29 +181,29 @@ impl Client {
             path: vec!["files", &id],
             query: Vec::new(),
             body: None,
-            key: Key::Read,
+            key: IdempotencyKey::Read,
             anonymous: false,
         };
-        let coming = self.begin_reading(&call, from).await?;
-        let headers = coming.response.headers();
+        let download = self.begin_reading(&call, from).await?;
+        let headers = download.response.headers();
         let name = headers.get(header::CONTENT_DISPOSITION).and_then(|value| value.to_str().ok());
         let name = name.and_then(file_name);
-        let bytes = coming.response.content_length().map(|left| from + left);
-        Ok(FileBytes { coming, name, bytes })
+        let bytes = download.response.content_length().map(|left| from + left);
+        Ok(FileBytes { download, name, bytes })
     }
 }
 
 impl FileBytes {
-    /// The next bytes; none at the end.
+    /// Returns the next chunk, or `None` at the end.
     ///
     /// # Errors
-    /// Why no more come.
+    /// Fails if the connection breaks or stalls.
     pub async fn next(&mut self) -> Result<Option<impl AsRef<[u8]> + use<>>, String> {
-        self.coming.next().await
+        self.download.next().await
     }
 }
 
-/// What the nodes are told of a file: the page keeps room for a picture whose size it knows.
+/// Builds the `Upload-Metadata` header. Image dimensions let the web client reserve space for the image.
 fn metadata(bytes: &[u8], (name, kind): (&str, &str)) -> String {
     let size = kind.starts_with("image/").then(|| imagesize::blob_size(bytes));
     let size = size.and_then(Result::ok).map(|size| (size.width, size.height));
@@ -214,14 +215,15 @@ fn metadata(bytes: &[u8], (name, kind): (&str, &str)) -> String {
     coded.collect::<Vec<_>>().join(",")
 }
 
-/// How much of a file is there.
-fn offset(answer: &Answer) -> Result<u64, ClientError> {
-    let told = answer.headers.get("upload-offset").and_then(|value| value.to_str().ok());
-    told.and_then(|value| value.parse().ok())
-        .ok_or_else(|| answer.misunderstood("no Upload-Offset".to_owned()))
+/// The number of bytes that the node has received.
+fn offset(answer: &Response) -> Result<u64, ClientError> {
+    let offset = answer.headers.get("upload-offset").and_then(|value| value.to_str().ok());
+    offset
+        .and_then(|value| value.parse().ok())
+        .ok_or_else(|| answer.protocol_error("no Upload-Offset".to_owned()))
 }
 
-/// The name in `attachment; filename*=UTF-8''a%20b`.
+/// Extracts the name from `attachment; filename*=UTF-8''a%20b`.
 fn file_name(disposition: &str) -> Option<String> {
     let (_, coded) = disposition.split_once("filename*=UTF-8''")?;
     let coded = coded.split(';').next()?.as_bytes();
@@ -241,17 +243,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_nodes_are_told_how_large_a_picture_is() {
-        let told = |bytes: &[u8], kind| metadata(bytes, ("a", kind));
+    fn upload_metadata_includes_image_dimensions() {
+        let encode = |bytes: &[u8], kind| metadata(bytes, ("a", kind));
         let picture = b"GIF89a\x05\x00\x03\x00\x00\x00\x00;";
-        let plain = told(b"no picture", "image/gif");
+        let plain = encode(b"no picture", "image/gif");
         assert_eq!(plain, "filename YQ==,filetype aW1hZ2UvZ2lm");
-        assert_eq!(told(picture, "image/gif"), format!("{plain},width NQ==,height Mw=="));
-        assert!(!told(picture, "text/plain").contains("width"));
+        assert_eq!(encode(picture, "image/gif"), format!("{plain},width NQ==,height Mw=="));
+        assert!(!encode(picture, "text/plain").contains("width"));
     }
 
     #[test]
-    fn a_name_is_read_as_it_was_given() {
+    fn file_names_are_percent_decoded() {
         let name = |coded: &str| file_name(&format!("attachment; filename*=UTF-8''{coded}"));
         assert_eq!(name("a%20b%C3%A4.txt").as_deref(), Some("a b\u{e4}.txt"));
         assert_eq!(name("100%").as_deref(), Some("100%"));

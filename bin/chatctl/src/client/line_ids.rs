@@ -1,20 +1,20 @@
-//! The request ids of a stream's lines: they follow from the stream's id and the line's number.
+//! Request ids for the lines of a stream, derived from the stream id and the line number.
 //!
-//! So a stream that is repeated with the same lines and id repeats the same requests, and nothing is done twice.
-//! The first line has the stream's id itself. The other lines have the millisecond after it, 42 bits that are a
-//! hash of the stream's id, and their number: they rise, and no other request lies between two of them.
+//! Repeating a stream with the same id and input therefore repeats the same requests, which makes it idempotent.
+//! The first line uses the stream id itself. Later ids consist of the following millisecond, a 42-bit hash of the
+//! stream id and the line number, so they increase and no other request id sorts between them.
 //!
-//! Some streams begin in the middle of their input: after a line that was refused, and after a day, when the
-//! cluster has forgotten the ids of before. The id of such a stream says so: it holds how many lines are done, and
-//! a hash that tells this from chance.
+//! A stream can start in the middle of its input: after a rejected line, or after a day, when the cluster has
+//! forgotten the earlier ids. Its id then encodes the number of completed lines, plus a hash that distinguishes it
+//! from a random id.
 
 use sha2::{Digest, Sha256};
 use uuid::Uuid;
 
-/// Most lines under one stream's id. A cluster takes fewer in the day for which ids are good.
+/// Maximum lines per stream id. A cluster cannot accept that many in the day for which ids are valid.
 pub(super) const LINES_MAX: u64 = u32::MAX as u64;
 const DONE_BITS: u32 = 40;
-/// What a version 7 UUID has beside its time, version and variant.
+/// Bits of a version 7 UUID other than its time, version and variant.
 const FREE_BITS: u32 = 74;
 
 /// The ids of one stream.
@@ -23,7 +23,7 @@ pub(super) struct LineIds {
     stream: Uuid,
     /// The id of line 0, which does not exist.
     base: u128,
-    /// How many lines of the input were done before the stream's first one.
+    /// Input lines completed before this stream's first line.
     pub(super) done_before: u64,
 }
 
@@ -38,7 +38,7 @@ impl LineIds {
         Self { stream, base, done_before }
     }
 
-    /// A stream at the time of `now` for an input of which the first `done` lines are done.
+    /// Creates a stream, timestamped like `now`, that skips the first `done` lines.
     pub(super) fn after(now: Uuid, done: u64) -> Self {
         if done == 0 {
             return Self::new(now);
@@ -71,7 +71,7 @@ fn free(id: u128) -> u128 {
     (id >> 64 & 0xfff) << 62 | id & ((1 << 62) - 1)
 }
 
-/// The bits above the number of done lines, in an id that holds such a number.
+/// The check bits that mark an id as encoding a number of completed lines.
 fn mark_of(time: u128, done: u128) -> u128 {
     hash(b"after", time << DONE_BITS | done) >> (DONE_BITS + 42 - FREE_BITS)
 }
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_rise_from_the_streams_own_and_keep_its_time() {
+    fn ids_increase_from_the_stream_id_and_keep_its_timestamp() {
         for stream in (0..1_000).map(|_| Uuid::now_v7()) {
             let ids = LineIds::new(stream);
             assert_eq!((ids.of(1), ids.done_before), (stream, 0));
@@ -101,15 +101,15 @@ mod tests {
     }
 
     #[test]
-    fn neighbours_share_no_line() {
-        // Some programs make ids of one millisecond by counting up.
+    fn adjacent_stream_ids_do_not_collide() {
+        // Some UUID generators count up within a millisecond.
         let first = Uuid::now_v7();
         let next = Uuid::from_u128(first.as_u128() + 1);
         assert_ne!(LineIds::new(first).of(2), LineIds::new(next).of(2));
     }
 
     #[test]
-    fn an_id_says_how_many_lines_are_done() {
+    fn an_id_encodes_the_number_of_completed_lines() {
         for done in [1, 2, 499, LINES_MAX, (1 << DONE_BITS) - 1] {
             let ids = LineIds::after(Uuid::now_v7(), done);
             assert_eq!(ids.done_before, done);

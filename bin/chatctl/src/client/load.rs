@@ -1,7 +1,7 @@
-//! Load: many connections, each with many sends under way, as fast as they are answered.
+//! Load generator: many connections, each with a window of pipelined sends.
 //!
-//! Every send is told twice: when it goes out, and when it ends as acknowledged, refused or unknown. A send
-//! whose connection is lost is unknown, and is not sent again: that is what a checker wants to see.
+//! Each send is reported twice: when it starts, and when it ends as acknowledged, rejected or unknown. A send whose
+//! connection is lost is reported as unknown and not retried, as a consistency checker needs.
 
 use std::{
     collections::BTreeMap,
@@ -18,73 +18,71 @@ use tokio::{
 use uuid::Uuid;
 
 use super::{
-    Client,
-    call::Reasons,
-    pause,
-    socket::{Broken, Socket},
+    Client, backoff,
+    call::Failures,
+    socket::{Socket, SocketError},
 };
 use crate::{
     ClientError,
     types::{Event, EventKind, Target},
 };
 
-/// Answers that one connection takes before the others have their turn.
-const ANSWERS_IN_TURN_MAX: u32 = 32;
+/// Responses that one connection handles before yielding to the others.
+const RESPONSES_PER_TURN: u32 = 32;
 
-/// How much load to put on the cluster, and where.
+/// Parameters of a load run.
 #[derive(Clone, Debug)]
 pub struct Load {
-    /// Where to.
+    /// The recipient.
     pub to: Target,
     /// Connections.
     pub clients: u32,
-    /// Sends under way on each.
+    /// Sends in flight per connection.
     pub in_flight: u32,
-    /// Bytes of each text.
+    /// Size of each message body in bytes.
     pub size_bytes: usize,
-    /// How long new sends go out.
+    /// Duration of the run.
     pub duration: Duration,
 }
 
-/// One step of one send.
+/// The start or end of one send.
 #[derive(Debug)]
 pub struct LoadEvent {
     /// The connection, counted from 0.
     pub client: u32,
-    /// The send.
+    /// The send's request id.
     pub request_id: Uuid,
-    /// How it ended, and how long after it went out; none when it goes out.
+    /// The outcome and latency, or `None` at the start.
     pub ended: Option<(Ended, Duration)>,
 }
 
-/// How a send ended.
+/// The outcome of a send.
 #[derive(Debug)]
 pub enum Ended {
     /// Acknowledged.
     Sent {
         /// The message's id.
         id: u64,
-        /// Its place in the conversation.
+        /// Its sequence number in the conversation.
         seq: u64,
     },
-    /// Refused: it is not in the log.
+    /// Rejected: it is not in the log.
     Refused {
         /// The stable code.
         code: String,
     },
     /// It may be in the log.
     Unknown {
-        /// Why that is not known.
+        /// The reason that the outcome is unknown.
         reason: String,
     },
 }
 
 impl Client {
-    /// Puts load on the cluster until the time is over or `stop` holds true; `observer` is told everything,
-    /// in the order in which it happens.
+    /// Generates load until the duration has passed or `stop` is true. `observer` receives every event in order.
     ///
     /// # Errors
-    /// A node refuses the client, or none is reached within the client's timeout at the beginning.
+    /// Fails if a node rejects the client, or if no node is reachable within the client's timeout at the start.
     pub async fn load(
         &self,
         load: &Load,
@@ -92,13 +90,13 @@ impl Client {
         observer: impl FnMut(&LoadEvent) + Send,
     ) -> Result<(), ClientError> {
         if !self.inner.ids.is_timed() {
-            // This asks only for the node's clock, which the headers hold.
+            // Only the response headers matter: they carry the cluster's clock.
             drop(self.cluster().await);
         }
         let observer = Mutex::new(observer);
         let until = Instant::now() + load.duration;
-        let speakers = (0..load.clients).map(|number| {
-            let speaker = Speaker {
+        let workers = (0..load.clients).map(|number| {
+            let worker = LoadWorker {
                 client: self,
                 number,
                 load,
@@ -107,43 +105,43 @@ impl Client {
                 observer: &observer,
                 waiting: BTreeMap::new(),
             };
-            // All connections are one task, whose budget the first ones would use up: so they take turns by
-            // themselves.
-            unconstrained(speaker.run())
+            // All connections share one task, and the first would exhaust tokio's cooperative budget, so they yield
+            // explicitly instead.
+            unconstrained(worker.run())
         });
-        try_join_all(speakers).await.map(drop)
+        try_join_all(workers).await.map(drop)
     }
 }
 
-/// One connection's worth of load.
-struct Speaker<'a, F> {
+/// The load on one connection.
+struct LoadWorker<'a, F> {
     client: &'a Client,
     number: u32,
     load: &'a Load,
     until: Instant,
     stop: watch::Receiver<bool>,
     observer: &'a Mutex<F>,
-    /// The sends under way, and since when. Ids rise, so the first one is the oldest.
+    /// Start times of the sends in flight. Ids increase, so the first is the oldest.
     waiting: BTreeMap<Uuid, Instant>,
 }
 
-impl<F: FnMut(&LoadEvent)> Speaker<'_, F> {
+impl<F: FnMut(&LoadEvent)> LoadWorker<'_, F> {
     async fn run(mut self) -> Result<(), ClientError> {
         let endpoints = &self.client.inner.endpoints;
-        let mut reasons = Reasons::default();
+        let mut reasons = Failures::default();
         let begun = Instant::now();
-        let mut stood = false;
-        // Each connection begins at another node.
+        let mut has_connected = false;
+        // Spread the connections over the nodes.
         let order: Vec<usize> = endpoints.order().collect();
         let own = usize::try_from(self.number).unwrap_or(0);
         let mut order = order.iter().copied().cycle().skip(own);
         let mut failures = 0_u32;
-        while self.goes_on() {
+        while self.is_running() {
             let at = order.next().unwrap_or_default();
             let broken = match Socket::open(self.client, at, None).await {
                 Ok(socket) => {
-                    (stood, failures) = (true, 0);
-                    match self.converse(socket).await {
+                    (has_connected, failures) = (true, 0);
+                    match self.run_connection(socket).await {
                         Ok(()) => return Ok(()),
                         Err(broken) => broken,
                     }
@@ -151,57 +149,59 @@ impl<F: FnMut(&LoadEvent)> Speaker<'_, F> {
                 Err(broken) => broken,
             };
             match broken {
-                Broken::Refused(error) => return Err(error),
-                Broken::Down(reason) => {
+                SocketError::Refused(error) => return Err(error),
+                SocketError::Down(reason) => {
                     self.give_up_waiting(&reason);
                     reasons.add(endpoints.get(at).to_string(), reason, false);
                 }
             }
-            if !stood && begun.elapsed() >= self.client.inner.timeout {
+            if !has_connected && begun.elapsed() >= self.client.inner.timeout {
                 break;
             }
             failures += 1;
             let rounds = failures / u32::try_from(endpoints.len()).unwrap_or(1);
             if rounds > 0 {
-                sleep(pause(rounds)).await;
+                sleep(backoff(rounds)).await;
             }
         }
-        if stood { Ok(()) } else { Err(reasons.give_up(None)) }
+        if has_connected { Ok(()) } else { Err(reasons.give_up(None)) }
     }
 
-    /// Uses one connection until it breaks, or time is up and everything is answered.
-    async fn converse(&mut self, mut socket: Socket) -> Result<(), Broken> {
+    /// Uses one connection until it breaks, or the run is over and no send is in flight.
+    async fn run_connection(&mut self, mut socket: Socket) -> Result<(), SocketError> {
         let patience = self.client.inner.timeout;
         for turn in 1_u32.. {
-            if turn.is_multiple_of(ANSWERS_IN_TURN_MAX) {
+            if turn.is_multiple_of(RESPONSES_PER_TURN) {
                 yield_now().await;
             }
             self.fill(&mut socket).await?;
             match timeout(patience, socket.flush()).await {
                 Ok(flushed) => flushed?,
-                Err(_elapsed) => return Err(Broken::Down("the node takes no data".to_owned())),
+                Err(_elapsed) => {
+                    return Err(SocketError::Down("the node is not accepting data".to_owned()));
+                }
             }
             let Some((_, oldest)) = self.waiting.first_key_value() else { return Ok(()) };
             match timeout_at(*oldest + patience, socket.next()).await {
                 Ok(event) => self.take(event?).await,
                 Err(_elapsed) => {
-                    return Err(Broken::Down(format!("no answer within {patience:?}")));
+                    return Err(SocketError::Down(format!("no response within {patience:?}")));
                 }
             }
         }
         Ok(())
     }
 
-    async fn fill(&mut self, socket: &mut Socket) -> Result<(), Broken> {
+    async fn fill(&mut self, socket: &mut Socket) -> Result<(), SocketError> {
         let most = usize::try_from(self.load.in_flight).unwrap_or(usize::MAX);
-        while self.waiting.len() < most && self.goes_on() {
+        while self.waiting.len() < most && self.is_running() {
             let id = self.client.inner.ids.next();
             let frame = serde_json::json!({
                 "type": "send", "request_id": id, "to": self.load.to.to_string(),
                 "text": text(id, self.load.size_bytes),
             });
             self.waiting.insert(id, Instant::now());
-            self.tell(id, None);
+            self.report(id, None);
             socket.feed(frame.to_string()).await?;
         }
         Ok(())
@@ -222,31 +222,31 @@ impl<F: FnMut(&LoadEvent)> Speaker<'_, F> {
             _ => return,
         };
         let Some(since) = self.waiting.remove(&id) else { return };
-        self.tell(id, Some((ended, since.elapsed())));
+        self.report(id, Some((ended, since.elapsed())));
         if event.retry {
-            // Nobody takes sends now: asking without a pause would only be noise.
-            sleep(pause(0)).await;
+            // No node accepts sends at the moment, so back off.
+            sleep(backoff(0)).await;
         }
     }
 
     fn give_up_waiting(&mut self, reason: &str) {
         for (id, since) in std::mem::take(&mut self.waiting) {
             let ended = Ended::Unknown { reason: reason.to_owned() };
-            self.tell(id, Some((ended, since.elapsed())));
+            self.report(id, Some((ended, since.elapsed())));
         }
     }
 
-    fn tell(&self, request_id: Uuid, ended: Option<(Ended, Duration)>) {
+    fn report(&self, request_id: Uuid, ended: Option<(Ended, Duration)>) {
         let event = LoadEvent { client: self.number, request_id, ended };
         (self.observer.lock().unwrap_or_else(PoisonError::into_inner))(&event);
     }
 
-    fn goes_on(&self) -> bool {
+    fn is_running(&self) -> bool {
         Instant::now() < self.until && !*self.stop.borrow()
     }
 }
 
-/// A text of this size that begins with the request id, as far as it fits.
+/// A message body of the given size, starting with as much of the request id as fits.
 fn text(id: Uuid, size_bytes: usize) -> String {
     let mut text = id.to_string();
     text.truncate(size_bytes);
@@ -259,7 +259,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_has_its_size_and_begins_with_its_id() {
+    fn a_body_has_the_requested_size_and_starts_with_its_id() {
         let id = Uuid::now_v7();
         for size in [1, 35, 36, 37, 16_384] {
             assert_eq!(text(id, size).len(), size);

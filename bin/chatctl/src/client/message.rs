@@ -1,9 +1,9 @@
-//! Messages: send, read, mark, change, delete.
+//! Sending, reading, marking, editing and deleting messages.
 
 use reqwest::Method;
 use serde_json::{Map, Value, json};
 
-use super::{Client, HistoryQuery, Outgoing, call::Key};
+use super::{Client, HistoryQuery, Outgoing, call::IdempotencyKey};
 use crate::{
     ClientError,
     types::{History, Message, Target},
@@ -32,19 +32,19 @@ impl Client {
         if let Some(id) = message.after_request {
             body.insert("after_request".to_owned(), id.to_string().into());
         }
-        // Nodes of before know no such field.
+        // Older nodes reject this field.
         if !files.is_empty() {
             let ids: Vec<String> = files.iter().map(u64::to_string).collect();
             body.insert("files".to_owned(), ids.into());
         }
-        let key = message.request_id.map_or(Key::Fresh, Key::Given);
+        let key = message.request_id.map_or(IdempotencyKey::Fresh, IdempotencyKey::Given);
         let answer =
             self.write(Method::POST, vec!["messages"], Some(Value::Object(body)), key).await?;
         let sent: Message = answer.json()?;
         Ok(Message { request_id: sent.request_id.or(answer.request_id), ..sent })
     }
 
-    /// A piece of a conversation; with neither `before` nor `after` the newest.
+    /// Returns a page of a conversation; the newest if neither `before` nor `after` is set.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -52,7 +52,7 @@ impl Client {
         self.part(of, None, query).await
     }
 
-    /// A piece of a thread: the message that began it, and all answers. `seq` is the place of any of them.
+    /// Returns a page of a thread: its root and all replies. `seq` identifies any message in it.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -65,7 +65,7 @@ impl Client {
         self.part(of, Some(seq), query).await
     }
 
-    /// A piece of a conversation, or of the thread that the message `thread` is in.
+    /// Returns a page of a conversation, or of the thread that contains the message `thread`.
     pub(crate) async fn part(
         &self,
         of: &Target,
@@ -82,18 +82,18 @@ impl Client {
         self.get(vec![kind, name, "messages"], query).await
     }
 
-    /// Moves the read mark up to this `seq`; it never goes back.
+    /// Advances the read marker to this `seq`; it never moves back.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn mark_read(&self, of: &Target, upto: u64) -> Result<(), ClientError> {
         let [kind, name] = of.path();
         let body = Some(json!({"upto": upto}));
-        self.write(Method::POST, vec![kind, name, "read"], body, Key::Fresh).await?;
+        self.write(Method::POST, vec![kind, name, "read"], body, IdempotencyKey::Fresh).await?;
         Ok(())
     }
 
-    /// One message.
+    /// Returns one message.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -101,21 +101,21 @@ impl Client {
         self.get(vec!["messages", &id.to_string()], Vec::new()).await
     }
 
-    /// Changes the text of an own message; gives the message after the change.
+    /// Edits one of the user's messages and returns the updated message.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn edit(&self, id: u64, text: &str) -> Result<Message, ClientError> {
         let (id, body) = (id.to_string(), Some(json!({"text": text})));
-        self.write(Method::PATCH, vec!["messages", &id], body, Key::Fresh).await?.json()
+        self.write(Method::PATCH, vec!["messages", &id], body, IdempotencyKey::Fresh).await?.json()
     }
 
-    /// Deletes a message: an own one for everyone, a received one for oneself.
+    /// Deletes the user's own message for everyone, or hides another user's message.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn delete(&self, id: u64) -> Result<Message, ClientError> {
         let id = id.to_string();
-        self.write(Method::DELETE, vec!["messages", &id], None, Key::Fresh).await?.json()
+        self.write(Method::DELETE, vec!["messages", &id], None, IdempotencyKey::Fresh).await?.json()
     }
 }

@@ -1,18 +1,17 @@
-//! Request ids: rising version 7 UUIDs, timed by the nodes' clock and not by this machine's.
+//! Request ids: increasing version 7 UUIDs, timestamped with the cluster's clock.
 //!
-//! A node refuses ids that lie too far from log time. The offset between the two clocks is learnt from the
-//! `Holdfast-Time` header of any answer, so a client whose clock is wrong by years still gets its ids right.
+//! A node rejects ids that are too far from log time. The clock offset comes from the `Holdfast-Time` header of any
+//! response, so ids are valid even if the local clock is off by years.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use jiff::Timestamp;
 use uuid::{ContextV7, Uuid};
 
-/// When the clock was set back by more than this, ids start again from the new time; within it they keep
-/// rising from the last one.
+/// If the clock steps back further than this, ids restart from the new time. Otherwise they keep increasing.
 const STEP_BACK_US_MAX: i64 = 2_000_000;
 
-/// Makes ids.
+/// Request id generator.
 #[derive(Debug)]
 pub(crate) struct RequestIds {
     state: Mutex<State>,
@@ -30,7 +29,7 @@ impl RequestIds {
         Self { state: Mutex::new(State { offset_us: None, rising: ContextV7::new() }) }
     }
 
-    /// Learns the node's clock from the value of a `Holdfast-Time` header.
+    /// Updates the clock offset from a `Holdfast-Time` header.
     pub(crate) fn learn(&self, header: &str) {
         let Ok(there) = header.parse::<Timestamp>() else { return };
         let offset_us = there.as_microsecond().saturating_sub(Timestamp::now().as_microsecond());
@@ -41,12 +40,12 @@ impl RequestIds {
         }
     }
 
-    /// Whether a node's clock is known.
+    /// Whether the clock offset is known.
     pub(crate) fn is_timed(&self) -> bool {
         self.lock().offset_us.is_some()
     }
 
-    /// A new id, greater than every one before.
+    /// Returns an id greater than all earlier ones.
     pub(crate) fn next(&self) -> Uuid {
         let state = self.lock();
         let now_us = Timestamp::now()
@@ -59,7 +58,7 @@ impl RequestIds {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // Nothing in the state can be left half-changed.
+        // A panic cannot leave the state inconsistent.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -74,14 +73,14 @@ mod tests {
     }
 
     #[test]
-    fn ids_rise() {
+    fn ids_increase() {
         let ids = RequestIds::new();
         let made: Vec<_> = (0..10_000).map(|_| ids.next()).collect();
         assert!(made.is_sorted_by(|a, b| a < b));
     }
 
     #[test]
-    fn ids_follow_the_nodes_clock_both_ways() {
+    fn ids_follow_the_cluster_clock_in_both_directions() {
         let ids = RequestIds::new();
         assert!(!ids.is_timed());
         ids.learn("2031-01-01T00:00:00.000000Z");

@@ -1,4 +1,4 @@
-//! Search in the texts.
+//! Message search.
 
 use super::Client;
 use crate::{
@@ -7,8 +7,7 @@ use crate::{
 };
 
 impl Client {
-    /// Finds messages by their texts, newest first. A page may have fewer than asked for, even none: only one without
-    /// `next` is the last.
+    /// Searches messages, newest first. A page may be short or even empty; only a page without `next` is the last.
     ///
     /// # Errors
     /// See [`ClientError`].

@@ -1,4 +1,4 @@
-//! One WebSocket to one node: connected, greeted, and bounded in frame size and time.
+//! A WebSocket connection to one node, with its handshake, frame size limit and timeouts.
 
 use std::time::Duration;
 
@@ -10,49 +10,49 @@ use tokio_tungstenite::{
     tungstenite::{Error as WsError, Message as Frame, protocol::WebSocketConfig},
 };
 
-use super::{Client, call, fault};
+use super::{Client, call, connect_error};
 use crate::{
     ClientError,
     types::{Event, EventKind},
 };
 
-/// Bytes of the largest frame: one message of 16 KiB, escaped, with its reactions, fits well.
+/// Maximum frame size. Easily fits an escaped 16 KiB message with its reactions.
 const FRAME_BYTES_MAX: usize = 1 << 20;
-/// How long TLS, upgrade and greeting may take together.
+/// Combined timeout for TLS, the upgrade and the `hello` exchange.
 pub(super) const OPEN_LIMIT: Duration = Duration::from_millis(1_500);
 
-/// Why a connection did not come up, or ended.
+/// The reason that a connection failed or closed.
 #[derive(Debug)]
-pub(super) enum Broken {
-    /// The node refuses this client; another one would as well.
+pub(super) enum SocketError {
+    /// The node rejected this client, as any other node would.
     Refused(ClientError),
-    /// The node or the way to it is gone; another one may answer.
+    /// The node is unreachable; another may work.
     Down(String),
 }
 
-/// An open, greeted connection.
+/// A connection that has completed the `hello` exchange.
 #[derive(Debug)]
 pub(super) struct Socket {
     ws: WebSocketStream<MaybeTlsStream<TcpStream>>,
-    /// Which endpoint it leads to.
+    /// The index of its endpoint.
     pub(super) at: usize,
-    /// The first frame of the node.
+    /// The node's first frame.
     pub(super) ready: Event,
 }
 
 impl Socket {
-    /// Connects to one endpoint and greets it; `after` is where the events are to start.
+    /// Connects to one endpoint and sends `hello`; events start after the cursor `after`.
     pub(super) async fn open(
         client: &Client,
         at: usize,
         after: Option<u64>,
-    ) -> Result<Self, Broken> {
+    ) -> Result<Self, SocketError> {
         let endpoint = client.inner.endpoints.get(at);
-        let tcp = client.inner.names.connect(endpoint.host(), endpoint.port()).await;
-        let tcp = tcp.map_err(|error| Broken::Down(error.to_string()))?;
+        let tcp = client.inner.resolver.connect(endpoint.host(), endpoint.port()).await;
+        let tcp = tcp.map_err(|error| SocketError::Down(error.to_string()))?;
         match timeout(OPEN_LIMIT, Self::greet(client, at, tcp, after)).await {
             Ok(opened) => opened,
-            Err(_elapsed) => Err(Broken::Down(format!("no answer within {OPEN_LIMIT:?}"))),
+            Err(_elapsed) => Err(SocketError::Down(format!("no response within {OPEN_LIMIT:?}"))),
         }
     }
 
@@ -61,7 +61,7 @@ impl Socket {
         at: usize,
         tcp: TcpStream,
         after: Option<u64>,
-    ) -> Result<Self, Broken> {
+    ) -> Result<Self, SocketError> {
         let endpoint = client.inner.endpoints.get(at);
         let config = WebSocketConfig::default()
             .max_message_size(Some(FRAME_BYTES_MAX))
@@ -103,36 +103,36 @@ impl Socket {
     }
 
     /// Queues one frame; [`Self::flush`] sends it.
-    pub(super) async fn feed(&mut self, text: String) -> Result<(), Broken> {
+    pub(super) async fn feed(&mut self, text: String) -> Result<(), SocketError> {
         self.ws.feed(Frame::text(text)).await.map_err(|error| broken(&error))
     }
 
     /// Sends what is queued.
-    pub(super) async fn flush(&mut self) -> Result<(), Broken> {
+    pub(super) async fn flush(&mut self) -> Result<(), SocketError> {
         self.ws.flush().await.map_err(|error| broken(&error))
     }
 
-    /// Asks for a sign of life.
-    pub(super) async fn ping(&mut self) -> Result<(), Broken> {
+    /// Sends a ping.
+    pub(super) async fn ping(&mut self) -> Result<(), SocketError> {
         let ping = Frame::Ping(Vec::new().into());
         self.ws.send(ping).await.map_err(|error| broken(&error))
     }
 
-    /// The next event; an `error` frame or a close is an error. Nothing is lost when it is dropped.
-    pub(super) async fn next(&mut self) -> Result<Event, Broken> {
+    /// Returns the next event; an `error` frame or a close is an error. Cancel-safe.
+    pub(super) async fn next(&mut self) -> Result<Event, SocketError> {
         loop {
-            if let Some(event) = self.next_or_sign().await? {
+            if let Some(event) = self.next_or_keepalive().await? {
                 return Ok(event);
             }
         }
     }
 
-    /// The next event, or none for a frame that only shows that the node lives.
-    pub(super) async fn next_or_sign(&mut self) -> Result<Option<Event>, Broken> {
+    /// Returns the next event, or `None` for a keepalive frame.
+    pub(super) async fn next_or_keepalive(&mut self) -> Result<Option<Event>, SocketError> {
         let frame = match self.ws.next().await {
             Some(Ok(frame)) => frame,
             Some(Err(error)) => return Err(broken(&error)),
-            None => return Err(Broken::Down("the connection ended".to_owned())),
+            None => return Err(SocketError::Down("the connection ended".to_owned())),
         };
         let text = match frame {
             Frame::Text(text) => text,
@@ -142,44 +142,48 @@ impl Socket {
             }
         };
         let event: Event = serde_json::from_str(&text)
-            .map_err(|error| Broken::Down(format!("a frame is not understood: {error}")))?;
+            .map_err(|error| SocketError::Down(format!("invalid frame: {error}")))?;
         match (event.kind, event.error) {
             (EventKind::Error, Some(failure)) if !event.retry => {
-                Err(Broken::Refused(failure.refusal(0)))
+                Err(SocketError::Refused(failure.refusal(0)))
             }
-            (EventKind::Error, failure) => Err(Broken::Down(failure.unwrap_or_default().message)),
+            (EventKind::Error, failure) => {
+                Err(SocketError::Down(failure.unwrap_or_default().message))
+            }
             (_, error) => Ok(Some(Event { error, ..event })),
         }
     }
 }
 
-fn broken(error: &WsError) -> Broken {
+fn broken(error: &WsError) -> SocketError {
     if let WsError::Http(response) = error {
         let status = response.status();
         let body = response.body().as_deref().unwrap_or_default();
         let failure = call::failure(status, body);
         let decided = status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS;
         return if decided {
-            Broken::Refused(failure.refusal(status.as_u16()))
+            SocketError::Refused(failure.refusal(status.as_u16()))
         } else {
-            Broken::Down(failure.message)
+            SocketError::Down(failure.message)
         };
     }
-    Broken::Down(fault::in_words(error))
+    SocketError::Down(connect_error::describe(error))
 }
 
-/// Close codes 1008 (policy violation) and 4401 (no session) are refusals; every other close sends the client elsewhere.
-fn closed(reason: Option<tokio_tungstenite::tungstenite::protocol::CloseFrame>) -> Broken {
+/// Close codes 1008 (policy violation) and 4401 (no session) are rejections; any other close causes a failover.
+fn closed(reason: Option<tokio_tungstenite::tungstenite::protocol::CloseFrame>) -> SocketError {
     match reason {
         Some(reason) if matches!(u16::from(reason.code), 1008 | 4401) => {
-            Broken::Refused(ClientError::Refused {
+            SocketError::Refused(ClientError::Refused {
                 status: 0,
                 code: "unauthenticated".to_owned(),
                 message: reason.reason.to_string(),
                 hint: Some("log in again".to_owned()),
             })
         }
-        Some(reason) => Broken::Down(format!("the node closed the connection: {}", reason.reason)),
-        None => Broken::Down("the node closed the connection".to_owned()),
+        Some(reason) => {
+            SocketError::Down(format!("the node closed the connection: {}", reason.reason))
+        }
+        None => SocketError::Down("the node closed the connection".to_owned()),
     }
 }

@@ -1,15 +1,14 @@
-//! A stream of messages to one conversation: pipelined, in order, exactly once, over failovers.
+//! Pipelined message stream to one conversation: ordered and exactly-once, across failovers.
 //!
-//! One connection at a time carries the [`Window`]. When it breaks, or the node falls silent while messages are in
-//! flight, the next endpoint gets everything unanswered again, under the same ids. A slow consumer of the
-//! acknowledged messages slows the stream down, and no time runs out meanwhile.
+//! One connection at a time carries the [`Window`]. If it breaks, or stalls with messages in flight, all
+//! unacknowledged messages are resent to the next endpoint with the same ids. A slow consumer of acknowledgements
+//! applies backpressure and does not cause timeouts.
 //!
-//! A stream that ended early goes on under its id with the same input ([`LineIds`]): first the lines that have an
-//! outcome are asked for again, which can do nothing new, and the rest follows only when all of these are the
-//! same.
+//! An interrupted stream resumes with the same id and input ([`LineIds`]). Lines that already have an outcome are
+//! replayed first, which has no effect. New lines follow only if all of those match.
 
-mod outlet;
-mod used;
+mod io;
+mod resume;
 
 use std::time::Duration;
 
@@ -19,14 +18,13 @@ use tokio::{
 };
 use uuid::Uuid;
 
-pub(crate) use self::outlet::{Line, StreamEnd};
-use self::outlet::{Observer, Outlet};
+pub(crate) use self::io::{Line, StreamEnd, StreamStart};
+use self::io::{MessageSink, Observer};
 use super::{
-    Client,
-    call::Reasons,
+    Client, backoff,
+    call::Failures,
     line_ids::LineIds,
-    pause,
-    socket::{Broken, Socket},
+    socket::{Socket, SocketError},
     window::Window,
 };
 use crate::{
@@ -34,34 +32,34 @@ use crate::{
     types::{Event, EventKind, FailureBody, Message, Target},
 };
 
-/// A node that answers nothing for this long, with messages in flight, is given up.
-const SILENCE_MAX: Duration = Duration::from_secs(2);
+/// Response timeout while messages are in flight.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How a stream ended.
+/// The result of a stream.
 #[derive(Debug, Default)]
 pub struct StreamSummary {
     /// Messages that were acknowledged.
     pub acknowledged: u64,
     /// Connections after the first.
     pub reconnects: u64,
-    /// Why it ended before its input did.
+    /// Set if the stream stopped before the end of its input.
     pub stopped: Option<Stop>,
 }
 
-/// The end of a stream before the end of its input. Everything before `position` was acknowledged.
+/// An early stop of a stream. Every message before `position` was acknowledged.
 #[derive(Debug)]
 pub struct Stop {
     /// The message at which the stream ended, counted from 1.
     pub position: u64,
-    /// What happened to that message.
+    /// The error for that message.
     pub error: ClientError,
 }
 
-/// What ended a connection.
+/// The reason that a connection ended.
 enum End {
     Finished,
-    Broken(Broken),
-    /// The ids of messages that may be done are too old to ask under.
+    SocketError(SocketError),
+    /// The ids of messages that may have been accepted have expired, so they cannot be retried.
     Forgotten,
 }
 
@@ -72,34 +70,34 @@ struct Stream<'a, L, O> {
     lines: mpsc::Receiver<L>,
     input_ended: bool,
     window: Window,
-    outlet: O,
+    sink: O,
     summary: StreamSummary,
     ids: LineIds,
-    /// How many lines have got one of these ids, and how many of the ids had an outcome before.
+    /// Lines that have been assigned an id, and ids that already had an outcome.
     numbered: u64,
     used: u64,
-    /// How many lines of the input are still to be passed over, because they are done.
-    to_pass: u64,
-    /// How many lines were handed out, and the last of them that is in the conversation.
+    /// Input lines still to skip because they are complete.
+    to_skip: u64,
+    /// Lines delivered to the sink, and the last of them that was accepted.
     popped: u64,
     arrived: u64,
-    /// How many lines were done before and are not told again.
-    untold: u64,
+    /// Lines completed by earlier runs and not reported again.
+    skipped: u64,
     stopped_at: Option<u64>,
-    /// When something was last answered; with nothing under way, when something was last given.
+    /// Time of the last response or, if the window was idle, of the last input.
     progress: Instant,
     rewinds: u32,
-    /// Why new ids are needed, and whether any message arrived since the last time.
+    /// The error that requires new ids, and whether a message was accepted since the last renewal.
     expired: Option<FailureBody>,
     may_renew: bool,
 }
 
 impl Client {
-    /// Sends every line, in order and exactly once; `observer` sees each acknowledged message, in order.
+    /// Sends every line in order, exactly once. `observer` receives each acknowledged message in order.
     ///
-    /// Without an acknowledgement for as long as the client's timeout the stream stops. It stops as well
-    /// at the first message that is refused; later ones may have been accepted by then and are counted.
-    /// After an unknown outcome [`Self::stream_resume`] goes on.
+    /// The stream stops if nothing is acknowledged within the client's timeout, or at the first rejected message.
+    /// Later messages may have been accepted by then, and are counted. After an unknown outcome, use
+    /// [`Self::stream_resume`].
     pub async fn stream_send(
         &self,
         to: &Target,
@@ -107,12 +105,12 @@ impl Client {
         observer: impl FnMut(&Message),
     ) -> StreamSummary {
         let id = self.stream_id().await;
-        self.stream(to, (id, true), lines, Observer(observer)).await.summary
+        self.stream(to, StreamStart::New(id), lines, Observer(observer)).await.summary
     }
 
-    /// Goes on with a stream that ended early, under the id that its error names; the lines must be the
-    /// same from the first on. `observer` sees those that were done before too. The id may also be a new
-    /// one of one's own choice, to go on under after whatever happens.
+    /// Resumes an interrupted stream with the id from its error. The input must be the same from the first line.
+    /// `observer` also receives messages that were accepted earlier. The id may also be a new one, chosen so that
+    /// the stream can be resumed after any failure.
     pub async fn stream_resume(
         &self,
         to: &Target,
@@ -120,44 +118,48 @@ impl Client {
         lines: mpsc::Receiver<String>,
         observer: impl FnMut(&Message),
     ) -> StreamSummary {
-        self.stream(to, (id, false), lines, Observer(observer)).await.summary
+        self.stream(to, StreamStart::Resume(id), lines, Observer(observer)).await.summary
     }
 
-    /// The id for a new stream, by the nodes' clock.
+    /// Generates a stream id with the cluster's clock.
     pub(crate) async fn stream_id(&self) -> Uuid {
         if !self.inner.ids.is_timed() {
-            // This asks only for the nodes' clock, which the headers of any answer hold, with or without a quorum;
-            // the stream itself finds out what is wrong.
+            // Only the response headers matter: they carry the cluster's clock, even without a quorum. The stream
+            // itself reports any failure.
             drop(self.cluster().await);
         }
         self.request_id()
     }
 
-    /// Sends every line under a stream's id, which may be known to be new.
-    pub(crate) async fn stream<L: Into<Line>, O: Outlet>(
+    /// Sends every line with ids derived from the stream id.
+    pub(crate) async fn stream<L: Into<Line>, O: MessageSink>(
         &self,
         to: &Target,
-        (id, is_new): (Uuid, bool),
+        start: StreamStart,
         lines: mpsc::Receiver<L>,
-        outlet: O,
+        sink: O,
     ) -> StreamEnd {
+        let (StreamStart::New(id) | StreamStart::Resume(id)) = start;
         let ids = LineIds::new(id);
-        let used = if is_new { Ok(0) } else { self.lines_used(to, &ids).await };
+        let used = match start {
+            StreamStart::New(_) => Ok(0),
+            StreamStart::Resume(_) => self.lines_used(to, &ids).await,
+        };
         let mut stream = Stream {
             client: self,
             to: to.to_string(),
             lines,
             input_ended: false,
             window: Window::default(),
-            outlet,
+            sink,
             summary: StreamSummary::default(),
             ids,
             numbered: 0,
             used: 0,
-            to_pass: ids.done_before,
+            to_skip: ids.done_before,
             popped: 0,
             arrived: 0,
-            untold: 0,
+            skipped: 0,
             stopped_at: None,
             progress: Instant::now(),
             rewinds: 0,
@@ -175,9 +177,9 @@ impl Client {
     }
 }
 
-impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
+impl<L: Into<Line>, O: MessageSink> Stream<'_, L, O> {
     async fn run(&mut self) {
-        let mut reasons = Reasons::default();
+        let mut reasons = Failures::default();
         let mut failures = 0_u32;
         let mut connected_before = false;
         loop {
@@ -194,28 +196,28 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
                     self.summary.reconnects += u64::from(connected_before);
                     connected_before = true;
                     failures = 0;
-                    self.converse(socket).await
+                    self.run_connection(socket).await
                 }
-                Err(broken) => End::Broken(broken),
+                Err(broken) => End::SocketError(broken),
             };
             self.window.rewind();
-            self.hand_out();
+            self.deliver();
             match end {
                 End::Finished => return,
                 End::Forgotten => {
                     let why = self.expired.take().unwrap_or_default().message;
                     return self.give_up(why);
                 }
-                End::Broken(Broken::Refused(error)) => return self.stop(error),
-                End::Broken(Broken::Down(reason)) => {
+                End::SocketError(SocketError::Refused(error)) => return self.stop(error),
+                End::SocketError(SocketError::Down(reason)) => {
                     let endpoints = &self.client.inner.endpoints;
                     reasons.add(endpoints.get(at).to_string(), reason, false);
-                    endpoints.pass_over(at);
-                    // The next endpoint is tried at once; there is a pause only after a whole round.
+                    endpoints.skip(at);
+                    // Try the next endpoint immediately; back off only after a full round.
                     failures += 1;
                     let rounds = failures / u32::try_from(endpoints.len()).unwrap_or(1);
                     if rounds > 0 {
-                        sleep(pause(rounds)).await;
+                        sleep(backoff(rounds)).await;
                     }
                 }
             }
@@ -223,14 +225,14 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
     }
 
     /// Uses one connection until it breaks or everything is done.
-    async fn converse(&mut self, mut socket: Socket) -> End {
+    async fn run_connection(&mut self, mut socket: Socket) -> End {
         loop {
             self.take_input();
             if self.is_finished() {
                 return End::Finished;
             }
             if self.has_waited(true) {
-                return End::Broken(Broken::Down("no acknowledgement".to_owned()));
+                return End::SocketError(SocketError::Down("no acknowledgement".to_owned()));
             }
             if self.window.must_rewind() {
                 if self.summary.stopped.is_some() {
@@ -239,23 +241,23 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
                 if self.expired.is_some() && !self.renew() {
                     return End::Forgotten;
                 }
-                sleep(pause(self.rewinds)).await;
+                sleep(backoff(self.rewinds)).await;
                 self.rewinds += 1;
                 self.window.rewind();
             }
             if let Err(broken) = self.write(&mut socket).await {
-                return End::Broken(broken);
+                return End::SocketError(broken);
             }
             match self.wait(&mut socket).await {
                 Ok(Some(event)) => self.take(event),
                 Ok(None) => {}
-                Err(broken) => return End::Broken(broken),
+                Err(broken) => return End::SocketError(broken),
             }
-            self.hand_out();
+            self.deliver();
         }
     }
 
-    /// Puts the input that is there into the window.
+    /// Moves available input into the window.
     fn take_input(&mut self) {
         while self.wants_input() {
             match self.lines.try_recv() {
@@ -266,30 +268,32 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
         }
     }
 
-    /// Sends the frames that are to go out.
-    async fn write(&mut self, socket: &mut Socket) -> Result<(), Broken> {
+    /// Sends the pending frames.
+    async fn write(&mut self, socket: &mut Socket) -> Result<(), SocketError> {
         let mut any = false;
         while let Some(frame) = self.window.next_frame(&self.to) {
             socket.feed(frame).await?;
             any = true;
         }
         if any {
-            match timeout(SILENCE_MAX, socket.flush()).await {
+            match timeout(IDLE_TIMEOUT, socket.flush()).await {
                 Ok(flushed) => flushed?,
-                Err(_elapsed) => return Err(Broken::Down("the node takes no data".to_owned())),
+                Err(_elapsed) => {
+                    return Err(SocketError::Down("the node is not accepting data".to_owned()));
+                }
             }
         }
         Ok(())
     }
 
-    /// Waits for an answer, for more input or for room for what is answered, whichever is first.
-    async fn wait(&mut self, socket: &mut Socket) -> Result<Option<Event>, Broken> {
-        let silence = if self.window.awaits_answers() { SILENCE_MAX } else { Duration::MAX };
+    /// Waits for a response, more input, or capacity in the sink.
+    async fn wait(&mut self, socket: &mut Socket) -> Result<Option<Event>, SocketError> {
+        let silence = if self.window.awaits_responses() { IDLE_TIMEOUT } else { Duration::MAX };
         let (takes_input, is_held) = (self.wants_input(), self.window.has_outcome());
         tokio::select! {
             event = timeout(silence, socket.next()) => match event {
                 Ok(event) => event.map(Some),
-                Err(_elapsed) => Err(Broken::Down(format!("no answer within {SILENCE_MAX:?}"))),
+                Err(_elapsed) => Err(SocketError::Down(format!("no response within {IDLE_TIMEOUT:?}"))),
             },
             line = self.lines.recv(), if takes_input => {
                 match line {
@@ -298,7 +302,7 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
                 }
                 Ok(None)
             }
-            () = self.outlet.room(), if is_held => Ok(None),
+            () = self.sink.ready(), if is_held => Ok(None),
         }
     }
 
@@ -311,8 +315,8 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
             }
             (EventKind::Failed, _, error) => {
                 let error = error.unwrap_or_default();
-                // A message without an outcome is only late, and gets another id. The window never holds both
-                // kinds, so the count tells them apart.
+                // A message without an earlier outcome is merely late and gets a new id. The window never mixes new
+                // and replayed lines, so the counts distinguish them.
                 let is_late = error.code == "request_id_expired" && self.numbered > self.used;
                 if is_late {
                     self.expired = Some(error.clone());
@@ -324,9 +328,9 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
     }
 
     fn push(&mut self, line: Line) {
-        if self.to_pass > 0 {
-            self.to_pass -= 1;
-            self.untold += 1;
+        if self.to_skip > 0 {
+            self.to_skip -= 1;
+            self.skipped += 1;
             self.popped += 1;
             self.arrived = self.popped;
             return;
@@ -338,7 +342,7 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
         self.window.push(self.ids.of(self.numbered), line.number, line.text);
     }
 
-    /// Gives messages without an outcome ids of today; says whether that is safe.
+    /// Assigns fresh ids to messages without an outcome. Returns false if that is unsafe.
     fn renew(&mut self) -> bool {
         if self.window.is_unknown() || !std::mem::take(&mut self.may_renew) {
             return false;
@@ -350,9 +354,9 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
         true
     }
 
-    /// Passes on outcomes, in order, as far as there is room.
-    fn hand_out(&mut self) {
-        while self.window.has_outcome() && self.outlet.has_room() {
+    /// Delivers outcomes in order while the sink has capacity.
+    fn deliver(&mut self) {
+        while self.window.has_outcome() && self.sink.has_capacity() {
             let line = self.window.first_line();
             let Some(outcome) = self.window.pop() else { return };
             self.popped += 1;
@@ -362,14 +366,14 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
                     self.arrived = self.popped;
                     self.may_renew = true;
                     self.summary.acknowledged += 1;
-                    self.outlet.take(message);
-                    // The time that the consumer took does not count as a node's silence.
+                    self.sink.take(message);
+                    // Time spent in the consumer does not count toward the timeout.
                     self.progress = Instant::now();
                 }
                 // This line has an outcome, since a later one has.
                 Err(error) if error.code == "request_id_expired" && self.numbered <= self.used => {
                     self.arrived = self.popped;
-                    self.untold += 1;
+                    self.skipped += 1;
                 }
                 Err(error) => {
                     self.input_ended |= error.code == "request_id_conflict";
@@ -382,11 +386,10 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
         }
     }
 
-    /// Whether to take more input. Lines that had an outcome before are asked for alone, and to the end, before
-    /// new ones follow.
+    /// Whether to read more input. All replayed lines must complete before new ones are sent.
     fn wants_input(&self) -> bool {
         !self.has_all()
-            && self.window.has_room()
+            && self.window.has_capacity()
             && (self.numbered != self.used || self.window.is_empty())
     }
 
@@ -398,7 +401,7 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
         self.has_all() && self.window.is_empty()
     }
 
-    /// Whether the stream has waited as long as was asked for: for an answer, or for the first connection.
+    /// Whether the timeout has expired while waiting for a response or the first connection.
     fn has_waited(&self, connected_before: bool) -> bool {
         let waits = self.window.is_open() || !connected_before;
         waits && self.progress.elapsed() >= self.client.inner.timeout
@@ -425,7 +428,7 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
             matches!(stop.error, ClientError::Refused { .. })
                 && !stop.error.code().starts_with("request_id_")
         });
-        // A refusal stays the outcome of its id, so lines behind it need other ids.
+        // A rejection is the permanent outcome of its id, so the remaining lines need new ids.
         let ids = if is_refused && !self.window.is_unknown() {
             LineIds::after(self.client.request_id(), self.arrived)
         } else {
@@ -433,9 +436,9 @@ impl<L: Into<Line>, O: Outlet> Stream<'_, L, O> {
         };
         StreamEnd {
             summary: self.summary,
-            goes_on_as: ids.stream(),
+            resume_id: ids.stream(),
             line: self.stopped_at,
-            untold: self.untold,
+            skipped: self.skipped,
         }
     }
 }

@@ -1,21 +1,21 @@
-//! Looking after a team: who comes, who may do what, how channels are run.
+//! Team administration: invites, users, roles, profiles and channel moderation.
 
 use std::collections::BTreeMap;
 
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{Client, call::Key, page_query};
+use super::{Client, call::IdempotencyKey, page_query};
 use crate::{
     ClientError,
     types::{
-        Audited, Channel, Invitation, Me, Message, Page, Person, Preferences, ResetLink, Signed,
-        Usage, User,
+        Audited, Channel, Invitation, LoginResponse, Me, Message, Page, Person, Preferences,
+        ResetLink, Usage, User,
     },
 };
 
 impl Client {
-    /// Makes a link by which people register.
+    /// Creates an invite link.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -32,10 +32,12 @@ impl Client {
         if let Some(seconds) = expires_in_s {
             body["expires_in"] = seconds.into();
         }
-        self.write(Method::POST, vec!["admin", "invites"], Some(body), Key::Fresh).await?.json()
+        self.write(Method::POST, vec!["admin", "invites"], Some(body), IdempotencyKey::Fresh)
+            .await?
+            .json()
     }
 
-    /// The invitations that can still be used, newest first.
+    /// Lists active invites, newest first.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -44,17 +46,18 @@ impl Client {
         Ok(page.items)
     }
 
-    /// Ends an invitation before its time.
+    /// Revokes an invite.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn revoke_invite(&self, id: u64) -> Result<(), ClientError> {
         let id = id.to_string();
-        self.write(Method::DELETE, vec!["admin", "invites", &id], None, Key::Fresh).await?;
+        self.write(Method::DELETE, vec!["admin", "invites", &id], None, IdempotencyKey::Fresh)
+            .await?;
         Ok(())
     }
 
-    /// Accounts by wildcard, with all that the node tells of them.
+    /// Lists users that match a glob, with all profile fields.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -67,7 +70,7 @@ impl Client {
         self.get(vec!["users"], page_query(glob, after, Some(limit))).await
     }
 
-    /// The members of a channel, by name, with all that the node tells of them there.
+    /// Lists a channel's members by name, with all profile and membership fields.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -85,16 +88,16 @@ impl Client {
     /// See [`ClientError`].
     pub async fn change_user(&self, name: &str, change: Value) -> Result<User, ClientError> {
         let path = vec!["admin", "users", name];
-        self.write(Method::PATCH, path, Some(change), Key::Fresh).await?.json()
+        self.write(Method::PATCH, path, Some(change), IdempotencyKey::Fresh).await?.json()
     }
 
-    /// Makes a link by which an account sets a new password, once.
+    /// Creates a single-use password reset link.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn open_reset(&self, name: &str) -> Result<ResetLink, ClientError> {
         let path = vec!["admin", "users", name, "reset"];
-        self.write(Method::POST, path, None, Key::Fresh).await?.json()
+        self.write(Method::POST, path, None, IdempotencyKey::Fresh).await?.json()
     }
 
     /// Revokes a user's unused password-reset link.
@@ -103,19 +106,23 @@ impl Client {
     /// See [`ClientError`].
     pub async fn revoke_reset(&self, name: &str) -> Result<(), ClientError> {
         let path = vec!["admin", "users", name, "reset"];
-        self.write(Method::DELETE, path, None, Key::Fresh).await?;
+        self.write(Method::DELETE, path, None, IdempotencyKey::Fresh).await?;
         Ok(())
     }
 
-    /// Sets a new password by such a link, and signs in.
+    /// Sets a new password with a reset link, and logs in.
     ///
     /// # Errors
     /// See [`ClientError`].
-    pub async fn reset_password(&self, link: &str, new: &str) -> Result<Signed, ClientError> {
+    pub async fn reset_password(
+        &self,
+        link: &str,
+        new: &str,
+    ) -> Result<LoginResponse, ClientError> {
         self.sign_in("reset", json!({"token": link, "new_password": new})).await
     }
 
-    /// What owners and admins did, newest first; `before` is an id.
+    /// Lists the audit log, newest first; `before` is an entry id.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -129,7 +136,7 @@ impl Client {
         self.get(vec!["admin", "audit"], query).await
     }
 
-    /// What is used of the bounds that a team may reach.
+    /// Returns the team's resource usage and limits.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -138,25 +145,26 @@ impl Client {
         Ok(page.items)
     }
 
-    /// Says how one is called, or what one is up to: `display_name`, `status`, `status_until`.
+    /// Updates the profile fields `display_name`, `status` and `status_until`.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn set_profile(&self, change: Value) -> Result<Me, ClientError> {
-        self.write(Method::PATCH, vec!["me"], Some(change), Key::Fresh).await?.json()
+        self.write(Method::PATCH, vec!["me"], Some(change), IdempotencyKey::Fresh).await?.json()
     }
 
-    /// Keeps something for the account's own devices; an empty value removes it.
+    /// Stores a preference shared by the user's devices; an empty value removes it.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn set_preference(&self, key: &str, value: &str) -> Result<(), ClientError> {
         let body = Some(json!({"value": value}));
-        self.write(Method::PUT, vec!["me", "preferences", key], body, Key::Fresh).await?;
+        self.write(Method::PUT, vec!["me", "preferences", key], body, IdempotencyKey::Fresh)
+            .await?;
         Ok(())
     }
 
-    /// What the account keeps for its own devices.
+    /// Returns the user's preferences.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -165,13 +173,13 @@ impl Client {
         Ok(kept.items)
     }
 
-    /// The talk of the account and these people: the one that there is, or a new one.
+    /// Returns the group DM with these users, creating it if necessary.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn open_group(&self, users: &[String]) -> Result<Channel, ClientError> {
         let body = Some(json!({"users": users}));
-        self.write(Method::POST, vec!["groups"], body, Key::Fresh).await?.json()
+        self.write(Method::POST, vec!["groups"], body, IdempotencyKey::Fresh).await?.json()
     }
 
     /// One channel.
@@ -184,16 +192,18 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn change_channel(&self, name: &str, change: Value) -> Result<Channel, ClientError> {
-        self.write(Method::PATCH, vec!["channels", name], Some(change), Key::Fresh).await?.json()
+        self.write(Method::PATCH, vec!["channels", name], Some(change), IdempotencyKey::Fresh)
+            .await?
+            .json()
     }
 
-    /// Has somebody be a member of a channel no longer.
+    /// Removes a user from a channel.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn remove_member(&self, channel: &str, user: &str) -> Result<(), ClientError> {
         let path = vec!["channels", channel, "members", user];
-        self.write(Method::DELETE, path, None, Key::Fresh).await?;
+        self.write(Method::DELETE, path, None, IdempotencyKey::Fresh).await?;
         Ok(())
     }
 
@@ -202,11 +212,11 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn delete_channel(&self, channel: &str) -> Result<(), ClientError> {
-        self.write(Method::DELETE, vec!["channels", channel], None, Key::Fresh).await?;
+        self.write(Method::DELETE, vec!["channels", channel], None, IdempotencyKey::Fresh).await?;
         Ok(())
     }
 
-    /// Has a member run a channel too, or no longer.
+    /// Grants or revokes a member's channel moderator role.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -217,16 +227,19 @@ impl Client {
         runs: bool,
     ) -> Result<(), ClientError> {
         let method = if runs { Method::PUT } else { Method::DELETE };
-        self.write(method, vec!["channels", channel, "runners", user], None, Key::Fresh).await?;
+        self.write(method, vec!["channels", channel, "runners", user], None, IdempotencyKey::Fresh)
+            .await?;
         Ok(())
     }
 
-    /// Deletes a message of somebody else for everyone: for who runs the channel.
+    /// Deletes another user's message for everyone. Requires being a channel moderator.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn delete_for_everyone(&self, id: u64) -> Result<Message, ClientError> {
         let id = id.to_string();
-        self.write(Method::POST, vec!["messages", &id, "remove"], None, Key::Fresh).await?.json()
+        self.write(Method::POST, vec!["messages", &id, "remove"], None, IdempotencyKey::Fresh)
+            .await?
+            .json()
     }
 }

@@ -1,4 +1,4 @@
-//! The client against nodes that die, hang, refuse and forget, played by small servers on loopback.
+//! Client tests against mock nodes on loopback that crash, hang, reject requests and lose responses.
 
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
@@ -10,13 +10,13 @@ use tokio::{
 };
 use tokio_tungstenite::{accept_async, tungstenite::Message as Frame};
 
-mod names;
+mod resolver;
 mod streams;
 
 use super::*;
 use crate::{Event, EventKind, Message};
 
-/// What a node does with one request.
+/// A mock node's reaction to one request.
 enum Reply {
     Answer(u16, String),
     Timed(u16, String, &'static str),
@@ -24,7 +24,7 @@ enum Reply {
     Close,
 }
 
-/// One request as a node sees it.
+/// A request received by a mock node.
 #[derive(Clone, Debug)]
 struct Seen {
     line: String,
@@ -32,7 +32,7 @@ struct Seen {
     body: String,
 }
 
-/// A node of the mock cluster: its endpoint and what it saw.
+/// A mock node: its endpoint and the requests it received.
 #[derive(Clone)]
 struct Node {
     endpoint: Endpoint,
@@ -104,7 +104,7 @@ async fn read_request(tcp: &mut TcpStream) -> Option<Seen> {
     }
 }
 
-/// An address where nobody listens.
+/// An endpoint with no listener.
 async fn dead() -> Endpoint {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     format!("http://{}", listener.local_addr().unwrap()).parse().unwrap()
@@ -138,7 +138,7 @@ fn refusal(code: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_write_that_lost_its_answer_goes_on_under_the_same_id() {
+async fn a_lost_response_is_retried_with_the_same_id() {
     let dying = Node::start(|_, _| Reply::Close).await;
     let living = Node::start(|_, _| Reply::Answer(200, message(7))).await;
     let client = client(vec![dead().await, dying.endpoint.clone(), living.endpoint.clone()], 5_000);
@@ -149,14 +149,14 @@ async fn a_write_that_lost_its_answer_goes_on_under_the_same_id() {
     assert_eq!(keys[0], keys[1]);
     assert_eq!(sent.request_id.unwrap().to_string(), keys[0].clone().unwrap());
     assert_eq!(sent.request_id.unwrap().get_version_num(), 7);
-    // The node that answered is asked first from now on.
+    // The node that responded is now tried first.
     client.send(&hello()).await.unwrap();
     assert_eq!((dying.seen().len(), living.seen().len()), (1, 2));
     assert_ne!(living.seen()[1].key, living.seen()[0].key);
 }
 
 #[tokio::test]
-async fn nobody_reached_means_nothing_was_done() {
+async fn no_reachable_node_means_nothing_was_done() {
     let client = client(vec![dead().await, dead().await], 150);
     let error = client.send(&hello()).await.unwrap_err();
     assert!(matches!(error, ClientError::Unavailable { .. }), "{error:?}");
@@ -168,40 +168,40 @@ async fn no_quorum_means_nothing_was_done() {
     let node = Node::start(|_, _| Reply::Answer(503, refusal("no_leader"))).await;
     let error = client(vec![node.endpoint.clone()], 150).send(&hello()).await.unwrap_err();
     assert_eq!(error.exit_code(), 3);
-    assert!(node.seen().len() > 1, "asked again while there was time");
+    assert!(node.seen().len() > 1, "retried until the timeout");
     assert!(node.seen().iter().all(|seen| seen.key == node.seen()[0].key));
 }
 
 #[tokio::test]
-async fn an_outage_is_told_at_once_to_who_is_in_a_hurry() {
+async fn an_outage_is_reported_immediately_in_fail_fast_mode() {
     let start = "chat is down: start node 3";
     let down = format!(r#"{{"error":{{"code":"unavailable","message":"{start}","hint":null}}}}"#);
     let node = Node::start(move |_, _| Reply::Answer(503, down.clone())).await;
     let program = client(vec![node.endpoint.clone(), dead().await], 300);
     let error = program.send(&hello()).await.unwrap_err();
-    assert!(node.seen().len() > 1, "somebody may start it while there is time");
+    assert!(node.seen().len() > 1, "retried, since the node may be started before the timeout");
     assert_eq!((error.to_string(), error.exit_code()), (format!("nothing was done: {start}"), 3));
     let before = node.seen().len();
-    program.make_hasty();
+    program.enable_fail_fast();
     program.send(&hello()).await.unwrap_err();
     assert_eq!(node.seen().len(), before + 1);
-    // One that is cut off may say so while the others hold an election.
+    // A partitioned node may report an outage while the others hold an election.
     let other = Node::start(|count, _| match count {
         1 => Reply::Answer(503, refusal("no_leader")),
         _ => Reply::Answer(200, message(7)),
     });
     let person = client(vec![node.endpoint, other.await.endpoint], 5_000);
-    person.make_hasty();
+    person.enable_fail_fast();
     assert_eq!(person.send(&hello()).await.unwrap().id, 7);
 }
 
-/// Trap 48: retries end, and say so.
+/// Trap 48: retries are bounded, and report when they end.
 #[tokio::test]
-async fn silence_after_sending_is_an_unknown_outcome_for_a_write_only() {
+async fn a_timeout_is_an_unknown_outcome_only_for_writes() {
     let node = Node::start(|_, _| Reply::Hang).await;
     let client = client(vec![node.endpoint.clone(), dead().await], 200);
     let ClientError::Unknown { request_id, .. } = client.send(&hello()).await.unwrap_err() else {
-        panic!("a write without an answer is unknown");
+        panic!("a write without a response has an unknown outcome");
     };
     assert_eq!(node.seen()[0].key.as_deref(), Some(request_id.to_string().as_str()));
     assert_eq!(client.me().await.unwrap_err().exit_code(), 3);
@@ -219,8 +219,8 @@ async fn an_unknown_outcome_stays_unknown_through_503() {
 }
 
 #[tokio::test]
-async fn a_session_that_is_gone_says_nothing_about_the_attempt_before() {
-    // Deleting an account ends its session: asked again, no node knows who asks.
+async fn a_401_on_retry_leaves_the_outcome_unknown() {
+    // Deleting an account ends its session, so the retry cannot authenticate.
     let dying = Node::start(|_, _| Reply::Close).await;
     let living = Node::start(|_, _| Reply::Answer(401, refusal("session_ended"))).await;
     let both = vec![dying.endpoint.clone(), living.endpoint.clone()];
@@ -232,7 +232,7 @@ async fn a_session_that_is_gone_says_nothing_about_the_attempt_before() {
 }
 
 #[tokio::test]
-async fn a_hanging_node_is_passed_over() {
+async fn a_hanging_node_is_skipped() {
     let hanging = Node::start(|_, _| Reply::Hang).await;
     let living = Node::start(|_, _| Reply::Answer(201, message(1))).await;
     let client = client(vec![hanging.endpoint, living.endpoint], 10_000);
@@ -242,7 +242,7 @@ async fn a_hanging_node_is_passed_over() {
 }
 
 #[tokio::test]
-async fn a_refusal_is_final_and_keeps_its_code() {
+async fn a_rejection_is_final_and_keeps_its_code() {
     let node = Node::start(|_, _| Reply::Answer(404, refusal("user_unknown"))).await;
     let error = client(vec![node.endpoint.clone()], 1_000).send(&hello()).await.unwrap_err();
     assert_eq!((error.code(), error.exit_code(), node.seen().len()), ("user_unknown", 1, 1));
@@ -250,7 +250,7 @@ async fn a_refusal_is_final_and_keeps_its_code() {
 }
 
 #[tokio::test]
-async fn an_id_ahead_is_made_anew_by_the_nodes_clock_unless_it_was_given() {
+async fn a_future_id_is_regenerated_unless_the_caller_supplied_it() {
     let time = "2021-01-01T00:00:00.000000Z";
     let node = Node::start(move |count, _| match count {
         2 => Reply::Timed(201, message(1), time),
@@ -300,15 +300,15 @@ async fn paths_and_bodies_follow_the_contract() {
     assert_eq!(node.seen()[1].body, r#"{"upto":42}"#);
 }
 
-/// What the mock cluster remembers: the messages in order, and the outcome of every id.
+/// The mock cluster's state: the messages in order, and the outcome of every id.
 #[derive(Default)]
 struct Log {
     texts: Vec<String>,
     outcomes: BTreeMap<String, usize>,
 }
 
-/// A WebSocket server over a shared log. Each connection dies after `lifetime` sends: the last ones of
-/// them take effect, and their answers are lost.
+/// A WebSocket server over a shared log. Each connection closes after `lifetime` sends; the last few take effect
+/// without a response.
 async fn chat_node(log: Arc<Mutex<Log>>, lifetime: usize, refused: &'static str) -> Endpoint {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
@@ -330,7 +330,7 @@ async fn chat_node(log: Arc<Mutex<Log>>, lifetime: usize, refused: &'static str)
                 if left == 0 {
                     break;
                 }
-                // Every third answer is lost with the connection.
+                // The last responses are lost with the connection.
                 if (left > 3 || lifetime > 1000)
                     && ws.send(Frame::text(answer.to_string())).await.is_err()
                 {
@@ -356,7 +356,7 @@ fn apply(log: &Mutex<Log>, frame: &Value, refused: &str) -> Value {
     }
     let seq = match log.outcomes.get(&id) {
         Some(seq) => *seq,
-        // Now and then nothing is done for once.
+        // Occasionally fail once without effect.
         None if log.outcomes.len() % 50 == 49 && log.texts.last() != Some(&"hiccup".to_owned()) => {
             log.texts.push("hiccup".to_owned());
             return fail("no_leader", true);
@@ -373,7 +373,7 @@ fn apply(log: &Mutex<Log>, frame: &Value, refused: &str) -> Value {
         {"id": seq.to_string(), "conversation": "#general", "seq": seq, "author": "a", "text": text}})
 }
 
-/// A WebSocket server that plays one script per connection and notes the greetings.
+/// A WebSocket server that plays one script per connection and records the `hello` frames.
 async fn event_node(scripts: Vec<Vec<Value>>, hellos: Arc<Mutex<Vec<Value>>>) -> Endpoint {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
@@ -392,7 +392,7 @@ async fn event_node(scripts: Vec<Vec<Value>>, hellos: Arc<Mutex<Vec<Value>>>) ->
 }
 
 #[tokio::test]
-async fn a_subscription_continues_where_it_was_cut() {
+async fn a_subscription_resumes_at_its_cursor() {
     let hellos = Arc::new(Mutex::new(Vec::new()));
     let ready = |cursor: u64| json!({"type": "ready", "cursor": cursor.to_string()});
     let new = |id: u64| json!({"type": "message", "cursor": id.to_string(), "message": serde_json::from_str::<Value>(&message(id)).unwrap()});
@@ -417,7 +417,7 @@ async fn a_subscription_continues_where_it_was_cut() {
 }
 
 #[tokio::test]
-async fn a_resync_moves_no_cursor_and_nothing_comes_twice() {
+async fn resync_keeps_the_cursor_and_repeats_nothing() {
     let hellos = Arc::new(Mutex::new(Vec::new()));
     let ready = |cursor: u64| json!({"type": "ready", "cursor": cursor.to_string()});
     let new = |id: u64| json!({"type": "message", "cursor": id.to_string(), "message": serde_json::from_str::<Value>(&message(id)).unwrap()});
@@ -425,7 +425,7 @@ async fn a_resync_moves_no_cursor_and_nothing_comes_twice() {
     let gone =
         json!({"type": "account", "cursor": "10", "user": "eve", "deleted": true, "erased": true});
     let first = event_node(
-        // Told before the messages that it stands for, and cut off in the middle of them.
+        // `resync` precedes the messages that it covers, and the connection closes partway through them.
         vec![vec![ready(5), resync(8), new(6)]],
         Arc::clone(&hellos),
     );
@@ -449,7 +449,7 @@ async fn a_resync_moves_no_cursor_and_nothing_comes_twice() {
 }
 
 #[tokio::test]
-async fn load_tells_how_every_send_ended() {
+async fn load_reports_the_outcome_of_every_send() {
     let log = Arc::new(Mutex::new(Log::default()));
     let endpoints = vec![
         chat_node(Arc::clone(&log), 97, "").await,
@@ -488,7 +488,7 @@ async fn load_tells_how_every_send_ended() {
 }
 
 #[tokio::test]
-async fn load_without_nodes_says_so() {
+async fn load_fails_without_nodes() {
     let load = Load {
         to: bob(),
         clients: 2,
@@ -502,7 +502,7 @@ async fn load_without_nodes_says_so() {
 }
 
 #[tokio::test]
-async fn a_subscription_that_never_stood_gives_up() {
+async fn a_subscription_that_never_connects_times_out() {
     let error = client(vec![dead().await], 100).follow(Some(0)).next().await.unwrap_err();
     assert_eq!(error.exit_code(), 3);
 }

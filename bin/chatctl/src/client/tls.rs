@@ -1,6 +1,6 @@
-//! One TLS configuration for HTTP and WebSocket: rustls with ring, and the roots that were asked for.
+//! The TLS configuration shared by HTTP and WebSocket: rustls with ring.
 //!
-//! With a CA given, only its certificates are accepted; without one, those of the system's roots.
+//! A configured CA replaces the system's root certificates.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -23,7 +23,7 @@ pub(crate) fn config(ca: Option<&Path>, needed: bool) -> Result<Arc<ClientConfig
     }
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
-        .map_err(|error| ClientError::usage(format!("TLS cannot be set up: {error}")))?
+        .map_err(|error| ClientError::usage(format!("cannot configure TLS: {error}")))?
         .with_root_certificates(roots)
         .with_no_client_auth();
     Ok(Arc::new(config))
@@ -33,7 +33,7 @@ fn add_file(roots: &mut RootCertStore, path: &Path) -> Result<(), ClientError> {
     let wrong = |what: String| {
         ClientError::usage_hint(
             format!("CA certificate {}: {what}", path.display()),
-            "give the cluster's ca.pem with --ca or as `ca` in the configuration",
+            "pass the cluster's ca.pem with --ca, or set `ca` in the configuration",
         )
     };
     let pem = fs::read(path).map_err(|error| wrong(error.to_string()))?;
@@ -43,7 +43,7 @@ fn add_file(roots: &mut RootCertStore, path: &Path) -> Result<(), ClientError> {
         .collect::<Result<_, _>>()
         .map_err(|error| wrong(error.to_string()))?;
     if certificates.is_empty() {
-        return Err(wrong("no certificate in it".to_owned()));
+        return Err(wrong("the file contains no certificate".to_owned()));
     }
     for certificate in certificates {
         roots.add(certificate).map_err(|error| wrong(error.to_string()))?;

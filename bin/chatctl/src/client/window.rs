@@ -1,9 +1,9 @@
-//! The sending side of a pipelined stream, without any I/O.
+//! The send window of a pipelined stream (go-back-N), without I/O.
 //!
-//! Messages go out in order, each chained to the one before by `after_request`, at most [`MESSAGES_IN_FLIGHT_MAX`]
-//! unanswered. When one is to be sent again, nothing new goes out until all that are in flight are answered; then
-//! everything unanswered goes out again, in order, under the same ids. After a lost connection that happens at
-//! once. Outcomes are handed out in order, when their receiver has room; until then the window holds them.
+//! Messages are sent in order, each chained to its predecessor by `after_request`, with at most
+//! [`MESSAGES_IN_FLIGHT_MAX`] unacknowledged. When one needs a retry, sending pauses until every message in flight
+//! has a response. Then all messages without an outcome are resent in order with the same ids. After a lost
+//! connection they are resent immediately. The window holds outcomes until the receiver accepts them, in order.
 
 use std::collections::VecDeque;
 
@@ -12,29 +12,29 @@ use uuid::Uuid;
 
 use crate::types::{FailureBody, Message};
 
-/// Messages that are sent and not acknowledged, at most.
+/// Maximum number of unacknowledged messages.
 pub(super) const MESSAGES_IN_FLIGHT_MAX: usize = 256;
 
-/// One message on its way.
+/// A message in the window.
 #[derive(Debug)]
 struct Item {
     id: Uuid,
     after: Option<Uuid>,
     text: String,
-    /// The message's line in the input, as a person counts.
+    /// The 1-based line number in the input.
     line: u64,
-    /// Whether the message went out on the present connection and is unanswered.
-    asked: bool,
-    /// Whether a node may have taken the message and not said so.
+    /// Whether the message is awaiting a response on the current connection.
+    in_flight: bool,
+    /// Whether a node may have accepted the message without acknowledging it.
     maybe: bool,
     outcome: Option<Result<Message, FailureBody>>,
 }
 
-/// The messages that are not handed out yet, oldest first.
+/// Messages whose outcome has not been delivered, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Window {
     items: VecDeque<Item>,
-    /// The first item that is not on the present connection.
+    /// The first item not yet sent on the current connection.
     next: usize,
     in_flight: usize,
     rewinding: bool,
@@ -53,7 +53,7 @@ struct SendFrame<'a> {
 }
 
 impl Window {
-    pub(super) fn has_room(&self) -> bool {
+    pub(super) fn has_capacity(&self) -> bool {
         self.items.len() < MESSAGES_IN_FLIGHT_MAX
     }
 
@@ -61,11 +61,11 @@ impl Window {
         self.items.is_empty()
     }
 
-    pub(super) fn awaits_answers(&self) -> bool {
+    pub(super) fn awaits_responses(&self) -> bool {
         self.in_flight > 0
     }
 
-    /// Whether everything in flight is answered and something must go out again.
+    /// Whether a retry is pending and nothing is in flight.
     pub(super) fn must_rewind(&self) -> bool {
         self.rewinding && self.in_flight == 0
     }
@@ -75,35 +75,34 @@ impl Window {
         self.items.iter().any(|item| item.outcome.is_none())
     }
 
-    /// Whether a message without an outcome may have been taken all the same.
+    /// Whether a message without an outcome may have been accepted.
     pub(super) fn is_unknown(&self) -> bool {
-        self.items.iter().any(|item| item.outcome.is_none() && (item.asked || item.maybe))
+        self.items.iter().any(|item| item.outcome.is_none() && (item.in_flight || item.maybe))
     }
 
-    /// The line of the oldest message that was not handed out.
+    /// The line number of the oldest message.
     pub(super) fn first_line(&self) -> Option<u64> {
         self.items.front().map(|item| item.line)
     }
 
-    /// Takes one more message; ids must rise.
+    /// Appends a message; ids must increase.
     pub(super) fn push(&mut self, id: Uuid, line: u64, text: String) {
-        assert!(self.has_room(), "the window holds {MESSAGES_IN_FLIGHT_MAX} messages");
-        assert!(self.last.is_none_or(|last| last < id), "request ids rise along a stream");
+        assert!(self.has_capacity(), "the window holds {MESSAGES_IN_FLIGHT_MAX} messages");
+        assert!(self.last.is_none_or(|last| last < id), "request ids increase along a stream");
         let after = self.last.replace(id);
-        let (asked, maybe) = (false, false);
-        self.items.push_back(Item { id, after, text, line, asked, maybe, outcome: None });
+        let (in_flight, maybe) = (false, false);
+        self.items.push_back(Item { id, after, text, line, in_flight, maybe, outcome: None });
     }
 
-    /// How many of the oldest messages have an outcome.
+    /// Counts the leading messages that have an outcome.
     pub(super) fn settled(&self) -> usize {
         self.items.iter().take_while(|item| item.outcome.is_some()).count()
     }
 
-    /// Gives every message without an outcome a new id, by its number from 1; the first of them follows no other.
-    /// Returns how many there are. None of them may be in flight, or have been taken by a node that did not say
-    /// so.
+    /// Assigns new ids, numbered from 1, to the messages without an outcome, and returns their count. The first of
+    /// them has no predecessor. None may be in flight or have an unknown outcome.
     pub(super) fn renew(&mut self, id_of: impl Fn(u64) -> Uuid) -> u64 {
-        assert!(!self.is_unknown(), "what may be done keeps its id");
+        assert!(!self.is_unknown(), "a message that may have been accepted keeps its id");
         let settled = self.settled();
         self.last = None;
         let mut number = 0;
@@ -115,7 +114,7 @@ impl Window {
         number
     }
 
-    /// The next frame to send on the present connection.
+    /// The next frame to send on the current connection.
     pub(super) fn next_frame(&mut self, to: &str) -> Option<String> {
         if self.rewinding {
             return None;
@@ -126,7 +125,7 @@ impl Window {
         let item = self.items.get_mut(self.next)?;
         self.next += 1;
         self.in_flight += 1;
-        item.asked = true;
+        item.in_flight = true;
         let frame = SendFrame {
             kind: "send",
             request_id: item.id,
@@ -138,12 +137,12 @@ impl Window {
         serde_json::to_string(&frame).ok()
     }
 
-    /// An acknowledgement.
+    /// Records an acknowledgement.
     pub(super) fn sent(&mut self, id: Uuid, message: Message) {
         self.answer(id, Some(Ok(message)));
     }
 
-    /// A failure. `out_of_order` alone is not remembered by the cluster, so it is always sent again.
+    /// Records a failure. The cluster does not remember `out_of_order`, so that is always retried.
     pub(super) fn failed(&mut self, id: Uuid, error: FailureBody, retry: bool) {
         let again = retry || error.code == "out_of_order";
         if error.code == "outcome_unknown"
@@ -156,7 +155,7 @@ impl Window {
 
     fn answer(&mut self, id: Uuid, outcome: Option<Result<Message, FailureBody>>) {
         let Ok(at) = self.items.binary_search_by(|item| item.id.cmp(&id)) else { return };
-        if !std::mem::take(&mut self.items[at].asked) {
+        if !std::mem::take(&mut self.items[at].in_flight) {
             return;
         }
         self.in_flight -= 1;
@@ -166,22 +165,22 @@ impl Window {
         }
     }
 
-    /// Everything unanswered is to go out again, on this or another connection.
+    /// Schedules all messages without an outcome for resending.
     pub(super) fn rewind(&mut self) {
         for item in &mut self.items {
-            item.maybe |= std::mem::take(&mut item.asked);
+            item.maybe |= std::mem::take(&mut item.in_flight);
         }
         self.next = 0;
         self.in_flight = 0;
         self.rewinding = false;
     }
 
-    /// Whether there is an outcome to hand out.
+    /// Whether the oldest message has an outcome.
     pub(super) fn has_outcome(&self) -> bool {
         self.items.front().is_some_and(|item| item.outcome.is_some())
     }
 
-    /// The oldest outcome that was not handed out yet.
+    /// Removes and returns the oldest message's outcome.
     pub(super) fn pop(&mut self) -> Option<Result<Message, FailureBody>> {
         self.items.front()?.outcome.as_ref()?;
         let item = self.items.pop_front()?;

@@ -8,86 +8,86 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::{
-    app::{App, Cut},
-    deletion, face, password, team,
+    app::{App, Pagination},
+    delete_account, face, password, team,
 };
 use crate::{
-    Client, ClientError, Signed, Target,
+    Client, ClientError, LoginResponse, Target,
     args::{NewPasswordArgs, PasswordArgs, long_time},
     output::{columns, visible_line},
     types::Person,
 };
 
-/// How long a login waits to learn the other nodes of the cluster.
+/// Timeout for discovering the other nodes at login.
 const DISCOVERY_LIMIT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AccountCommand {
-    /// Say how others see your name; an empty one is the account's own
+    /// Set your display name; an empty name resets it to your username
     #[command(after_help = "Example:\n  chatctl account name 'Alice Smith'")]
     Name { name: String },
-    /// Say what you are up to; an empty one is none
+    /// Set your status message; an empty message clears it
     #[command(
         after_help = "Example:\n  chatctl account status 'back on Monday' --lasts 3d\n  chatctl account status ''"
     )]
     Status {
         text: String,
-        /// It goes by itself after so long, such as 2h or 3d
+        /// Clear the status after this time, such as 2h or 3d
         #[arg(long, value_name = "TIME", value_parser = long_time)]
         lasts: Option<u64>,
     },
-    /// Have a picture that everybody sees beside your name: png, jpeg, gif, webp or avif
+    /// Set or remove your avatar
     #[command(after_help = PICTURE_HELP)]
     Picture {
-        /// At most 60 KiB
+        /// PNG, JPEG, GIF, WebP or AVIF image of at most 60 KB
         #[arg(required_unless_present = "remove")]
         file: Option<PathBuf>,
-        /// Have none any more
+        /// Remove your avatar
         #[arg(long, conflicts_with = "file")]
         remove: bool,
     },
-    /// Keep a conversation at the top of the list
+    /// Add a conversation to your favorites, at the top of the list
     #[command(
         after_help = "Example:\n  chatctl account favourite '#general'\n  chatctl account favourite @bob --undo"
     )]
     Favourite {
         /// @user or '#channel'
         to: Target,
-        /// No longer
+        /// Remove it from your favorites
         #[arg(long)]
         undo: bool,
     },
-    /// Say what of a conversation browsers notify you of
+    /// Choose which messages in a conversation trigger browser notifications
     #[command(after_help = "Example:\n  chatctl account notify '#general' mentions")]
     Notify {
         /// @user or '#channel'
         to: Target,
         about: Notify,
     },
-    /// Say in which hours of the day nothing notifies you
+    /// Set quiet hours, during which notifications are paused
     #[command(
         after_help = "Example:\n  chatctl account quiet 22:00-07:00\n  chatctl account quiet off"
     )]
     Quiet {
-        /// From and to, in your time, or off
+        /// Local time range such as 22:00-07:00, or off
         hours: String,
     },
-    /// List where you are logged in, or end one of these logins
+    /// List your sessions, or log one out
     #[command(
         after_help = "Example:\n  chatctl account sessions\n  chatctl account sessions --end 4711"
     )]
     Sessions {
-        /// End the login with this id
+        /// Log out the session with this id
         #[arg(long, value_name = "ID")]
         end: Option<u64>,
     },
-    /// Delete the own account, for good; says what that means and asks before
+    /// Permanently delete your account, after confirmation
     #[command(after_help = DELETE_HELP)]
     Delete {
-        /// Delete the messages that you sent, for everyone
+        /// Also delete all your messages, for everyone
         #[arg(long)]
         erase_messages: bool,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,
         #[command(flatten)]
@@ -95,7 +95,7 @@ pub(crate) enum AccountCommand {
     },
 }
 
-/// What of a conversation notifies.
+/// Notification level of a conversation.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(crate) enum Notify {
     All,
@@ -115,20 +115,20 @@ impl Notify {
 
 const PICTURE_HELP: &str = "\
 Example:
-  chatctl account picture me.webp
-  chatctl account picture --remove
+ chatctl account picture me.webp
+ chatctl account picture --remove
 
-The page cuts a photo to a square and makes it small. Here ImageMagick does:
-  magick photo.jpg -resize 256x256^ -gravity center -extent 256x256 me.webp";
+Unlike the web client, chatctl does not crop or resize images. To do that with ImageMagick:
+ magick photo.jpg -resize 256x256^ -gravity center -extent 256x256 me.webp";
 
 const DELETE_HELP: &str = "\
 Example:
-  chatctl account delete
-  chatctl account delete --erase-messages
-  printf %s \"$PW\" | chatctl account delete --yes --password-stdin
+ chatctl account delete
+ chatctl account delete --erase-messages
+ printf %s \"$PW\" | chatctl account delete --yes --password-stdin
 
-What you sent stays readable under \"deleted user\", unless --erase-messages is given. What you have
-not read stays with those who sent it. The name is not given to anyone again.";
+Your messages remain visible as \"deleted user\" unless you pass --erase-messages. Messages that you
+have not read remain visible to their senders. Your username can never be registered again.";
 
 pub(super) async fn perform(app: &mut App, command: AccountCommand) -> Result<(), ClientError> {
     match command {
@@ -137,10 +137,16 @@ pub(super) async fn perform(app: &mut App, command: AccountCommand) -> Result<()
         AccountCommand::Quiet { hours } => team::quiet(app, &hours).await,
         AccountCommand::Name { name } => team::name(app, &name).await,
         AccountCommand::Status { text, lasts } => team::status(app, &text, lasts).await,
-        AccountCommand::Picture { file, remove: _ } => face::picture(app, file.as_deref()).await,
+        AccountCommand::Picture { file, remove: _ } => {
+            avatar_emoji::avatar(app, file.as_deref()).await
+        }
         AccountCommand::Sessions { end } => sessions(app, end).await,
         AccountCommand::Delete { erase_messages, yes, password } => {
-            deletion::delete(app, &deletion::Asked { erase_messages, yes, password }).await
+            delete_account::delete(
+                app,
+                &delete_account::DeleteOptions { erase_messages, yes, password },
+            )
+            .await
         }
     }
 }
@@ -152,8 +158,8 @@ pub(super) async fn register(
     args: &PasswordArgs,
 ) -> Result<(), ClientError> {
     let password = password::obtain(app, args, name, true)?;
-    let signed = app.anonymous().register(name, &password, invite).await?;
-    welcome(app, &signed, "registered").await
+    let response = app.anonymous().register(name, &password, invite).await?;
+    welcome(app, &response, "registered").await
 }
 
 pub(super) async fn login(
@@ -162,25 +168,29 @@ pub(super) async fn login(
     args: &PasswordArgs,
 ) -> Result<(), ClientError> {
     let password = password::obtain(app, args, name, false)?;
-    let signed = app.anonymous().login(name, &password).await?;
-    welcome(app, &signed, "logged in").await
+    let response = app.anonymous().login(name, &password).await?;
+    welcome(app, &response, "logged in").await
 }
 
-pub(super) async fn welcome(app: &mut App, signed: &Signed, what: &str) -> Result<(), ClientError> {
+pub(super) async fn welcome(
+    app: &mut App,
+    response: &LoginResponse,
+    what: &str,
+) -> Result<(), ClientError> {
     let nodes = discover(app.anonymous()).await;
-    app.signed_in(signed, nodes)?;
+    app.signed_in(response, nodes)?;
     let shown = json!({
-        "user": &signed.user, "expires": &signed.expires, "unread": signed.unread.unwrap_or(0),
+        "user": &response.user, "expires": &response.expires, "unread": response.unread.unwrap_or(0),
     });
-    let unread = match signed.unread {
+    let unread = match response.unread {
         Some(unread) if unread > 0 => format!(", {unread} unread"),
         _ => String::new(),
     };
-    let (name, role) = (visible_line(&signed.user.name), visible_line(&signed.user.role));
+    let (name, role) = (visible_line(&response.user.name), visible_line(&response.user.role));
     app.output.done(&shown, &format!("{what} as {name} ({role}){unread}"))
 }
 
-/// The public addresses of all nodes, as far as one tells them in time. A login is complete without them.
+/// Fetches the public addresses of all nodes. Best effort: the login succeeds without them.
 async fn discover(client: &Client) -> Vec<String> {
     match timeout(DISCOVERY_LIMIT, client.cluster()).await {
         Ok(Ok(cluster)) => cluster
@@ -197,7 +207,7 @@ pub(super) async fn logout(app: &mut App) -> Result<(), ClientError> {
     let name = app.user()?.to_owned();
     match app.client()?.logout().await {
         Ok(()) => {}
-        // The session had ended already, which comes to the same.
+        // The session had already ended.
         Err(ClientError::Refused { status: 401, .. }) => {}
         Err(error) => return Err(error),
     }
@@ -217,7 +227,7 @@ pub(super) async fn passwd(app: &App, args: &NewPasswordArgs) -> Result<(), Clie
     let (present, new) = password::obtain_new(app, args, name)?;
     app.client()?.set_password(&present, &new).await?;
     let text =
-        format!("the password of {} is changed; every other login has ended", visible_line(name));
+        format!("changed the password of {} and logged out all other sessions", visible_line(name));
     app.output.done(&json!({"user": {"name": name}}), &text)
 }
 
@@ -236,7 +246,7 @@ async fn list_sessions(app: &App) -> Result<(), ClientError> {
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_header(["id", "since", "until", ""]);
     for login in &logins {
-        let here = if login.current { "this one" } else { "" };
+        let here = if login.current { "current" } else { "" };
         table.add_row([
             login.id.to_string(),
             app.output.time(&login.opened),
@@ -255,29 +265,33 @@ async fn end_session(app: &mut App, id: u64) -> Result<(), ClientError> {
         app.signed_out()?;
     }
     let text = if is_this {
-        "this login has ended".to_owned()
+        "logged out this session".to_owned()
     } else {
-        format!("the login {id} has ended")
+        format!("logged out session {id}")
     };
     app.output.done(&json!({"id": id.to_string(), "ended": true, "current": is_this}), &text)
 }
 
-pub(super) async fn users(app: &App, glob: Option<&str>, cut: Cut) -> Result<(), ClientError> {
+pub(super) async fn users(
+    app: &App,
+    glob: Option<&str>,
+    pagination: Pagination,
+) -> Result<(), ClientError> {
     let client = app.client()?;
     let fetch = async |after: Option<&str>, limit| client.people(glob, after, limit).await;
     let text = |Person { user, more }: &Person| {
-        let told = |key: &str| more.get(key).and_then(Value::as_str).map(visible_line);
+        let reported = |key: &str| more.get(key).and_then(Value::as_str).map(visible_line);
         let is_suspended = more.get("suspended") == Some(&Value::Bool(true));
         let notes = [
             user.deleted.then(|| "deleted".to_owned()),
             is_suspended.then(|| "suspended".to_owned()),
-            told("display_name"),
-            told("status"),
+            reported("display_name"),
+            reported("status"),
         ];
         let notes: Vec<_> = notes.into_iter().flatten().collect();
         let notes =
             if notes.is_empty() { String::new() } else { format!(" ({})", notes.join(", ")) };
         format!("{} {}{notes}", visible_line(&user.name), visible_line(&user.role))
     };
-    app.list(cut, fetch, text).await
+    app.list(pagination, fetch, text).await
 }

@@ -1,9 +1,9 @@
-//! `admin`: the commands of owners and admins, and where each is carried out.
+//! `admin`: definition and dispatch of the commands for owners and admins.
 
 use clap::{Subcommand, ValueEnum};
 
 use super::{
-    app::{App, Cut},
+    app::{App, Pagination},
     file::{self, FilesArgs},
     settings::{self, SETTINGS_HELP, SettingsArgs},
     team::{self, InviteArgs},
@@ -12,35 +12,35 @@ use crate::{ClientError, args::Name};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AdminCommand {
-    /// Show the settings of the whole cluster, or change them
+    /// Show or change the team's settings
     #[command(after_help = SETTINGS_HELP)]
     Settings(SettingsArgs),
-    /// Make a link by which people register, and print it; or end one before its time
+    /// Create an invite link, or revoke one
     #[command(
         after_help = "Example:\n  chatctl admin invite\n  chatctl admin invite --uses 20 --expires 7d --channel general\n  chatctl admin invite --revoke 4711"
     )]
     Invite(InviteArgs),
-    /// List the invitations that can still be used
+    /// List active invites
     #[command(after_help = "Example:\n  chatctl admin invites")]
     Invites,
-    /// Give an account another role: for owners
+    /// Change a user's role (owners only)
     #[command(after_help = "Example:\n  chatctl admin role bob admin")]
     Role {
         user: Name,
-        /// What it may do from now on
+        /// The new role
         role: RoleName,
     },
-    /// Lock an account out, or let it in again
+    /// Suspend or unsuspend a user
     #[command(
         after_help = "Example:\n  chatctl admin suspend bob\n  chatctl admin suspend bob --undo"
     )]
     Suspend {
         user: Name,
-        /// Let it in again
+        /// Unsuspend the user
         #[arg(long)]
         undo: bool,
     },
-    /// Print a link by which somebody who forgot the password sets a new one, once, within a day
+    /// Create a single-use password reset link for a user, valid for one day
     #[command(
         after_help = "Example:\n  chatctl admin reset-password bob\n  chatctl admin reset-password bob --revoke"
     )]
@@ -50,27 +50,27 @@ pub(crate) enum AdminCommand {
         #[arg(long)]
         revoke: bool,
     },
-    /// Show how much room files take, or say how large they may be, and how long they stay
+    /// Show attachment storage usage, or set size limits and retention
     #[command(
         after_help = "Example:\n  chatctl admin files\n  chatctl admin files --each 50MiB --all 20GiB\n  chatctl admin files --retention 90d"
     )]
     Files(FilesArgs),
-    /// Show how many accounts, channels and invitations there are, and how many fit
+    /// Show the number of accounts, channels and invites, and their limits
     #[command(after_help = "Example:\n  chatctl admin usage")]
     Usage,
-    /// Show what owners and admins did, newest first
+    /// Show the audit log, newest first
     #[command(after_help = "Example:\n  chatctl admin audit --limit 20")]
     Audit {
-        /// At most so many
+        /// Maximum number of entries
         #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u64).range(1..))]
         limit: u64,
-        /// Continue before this id
+        /// Show entries older than this id
         #[arg(long, value_name = "ID")]
         after: Option<u64>,
     },
 }
 
-/// What an account may do.
+/// A user's role.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(crate) enum RoleName {
     Owner,
@@ -93,7 +93,7 @@ pub(super) async fn perform(app: &App, command: AdminCommand) -> Result<(), Clie
         AdminCommand::Settings(args) => settings::settings(app, &args).await,
         AdminCommand::Invite(args) => team::invite(app, &args).await,
         AdminCommand::Invites => team::invites(app).await,
-        AdminCommand::Files(args) => file::room(app, &args).await,
+        AdminCommand::Files(args) => file::quota(app, &args).await,
         AdminCommand::Usage => team::usage(app).await,
         AdminCommand::Role { user, role } => team::role(app, &user.0, role.as_str()).await,
         AdminCommand::Suspend { user, undo } => team::suspend(app, &user.0, undo).await,
@@ -102,7 +102,7 @@ pub(super) async fn perform(app: &App, command: AdminCommand) -> Result<(), Clie
             team::revoke_reset(app, &user.0).await
         }
         AdminCommand::Audit { limit, after } => {
-            team::audit(app, Cut { limit, after: after.map(|id| id.to_string()) }).await
+            team::audit(app, Pagination { limit, after: after.map(|id| id.to_string()) }).await
         }
     }
 }

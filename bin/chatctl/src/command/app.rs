@@ -1,11 +1,11 @@
-//! What every command works with: the configuration, the login, the client and the output.
+//! Context shared by all commands: configuration, session, client and output.
 
 use std::time::Duration;
 
 use serde::Serialize;
 
 use crate::{
-    Client, ClientError, Endpoint, Options, Page, Signed,
+    Client, ClientError, Endpoint, LoginResponse, Options, Page,
     args::Global,
     client::{ENDPOINTS_MAX, PAGE_ITEMS_MAX},
     config::Config,
@@ -13,29 +13,29 @@ use crate::{
     session::{Session, Store},
 };
 
-/// A user who gives a request no more time than this wants to know soon that chat is down.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// With a timeout up to this, requests fail fast during an outage.
+const FAIL_FAST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Which part of a list to show.
-pub(super) struct Cut {
-    /// How many items, at most.
+/// Pagination arguments of a list command.
+pub(super) struct Pagination {
+    /// Maximum number of items.
     pub(super) limit: u64,
-    /// The name after which the part begins.
+    /// The cursor to start after.
     pub(super) after: Option<String>,
 }
 
-/// The parts of one run.
+/// The context of one invocation.
 #[derive(Debug)]
 pub(super) struct App {
     pub(super) config: Config,
     pub(super) output: Output,
     pub(super) no_input: bool,
-    /// How long a request may take over all nodes.
+    /// Request timeout, including retries.
     pub(super) timeout: Duration,
     client: Client,
     store: Store,
     user: Option<String>,
-    /// The nodes of the cluster, as the user's login knows them.
+    /// The cluster's endpoints, as stored in the session.
     nodes: Vec<String>,
 }
 
@@ -51,8 +51,8 @@ impl App {
             timeout: global.timeout,
             read: global.read,
         })?;
-        if global.timeout <= PATIENCE {
-            client.make_hasty();
+        if global.timeout <= FAIL_FAST_TIMEOUT {
+            client.enable_fail_fast();
         }
         client.saw(session.as_ref().map_or(0, |session| session.index));
         let (user, nodes) = session.map(|session| (session.user, session.endpoints)).unzip();
@@ -74,7 +74,7 @@ impl App {
         &self.client
     }
 
-    /// The client of somebody who is logged in.
+    /// Returns the client, or an error if no user is logged in.
     pub(super) fn client(&self) -> Result<&Client, ClientError> {
         self.user().map(|_user| &self.client)
     }
@@ -87,12 +87,12 @@ impl App {
         })
     }
 
-    /// Whether the cluster named this node when the user logged in, or it answered then.
+    /// Whether the session lists this endpoint.
     pub(super) fn knows(&self, endpoint: &Endpoint) -> bool {
         self.nodes.contains(&endpoint.to_string())
     }
 
-    /// Adds what to do about a session that the cluster no longer knows.
+    /// Adds a login hint to an expired-session error.
     pub(super) fn explain(&self, error: ClientError) -> ClientError {
         match (error, self.user.as_deref()) {
             (ClientError::Refused { status, code, message, .. }, Some(user))
@@ -105,10 +105,10 @@ impl App {
         }
     }
 
-    /// Shows a list page by page, up to the limit, and says how to see the rest.
+    /// Prints a paginated list up to the limit, with a note on how to continue.
     pub(super) async fn list<T: Serialize>(
         &self,
-        Cut { limit, mut after }: Cut,
+        Pagination { limit, mut after }: Pagination,
         fetch: impl AsyncFn(Option<&str>, u64) -> Result<Page<T>, ClientError>,
         text: impl Fn(&T) -> String,
     ) -> Result<(), ClientError> {
@@ -123,7 +123,7 @@ impl App {
             }
         }
         let next = visible_line(&after.unwrap_or_default());
-        self.output.note(&format!("there are more: continue with --after {next}"));
+        self.output.note(&format!("more results: continue with --after {next}"));
         Ok(())
     }
 
@@ -134,17 +134,17 @@ impl App {
         }
     }
 
-    /// Keeps a new login, for this run and later ones.
+    /// Stores a new session.
     pub(super) fn signed_in(
         &mut self,
-        signed: &Signed,
+        response: &LoginResponse,
         nodes: Vec<String>,
     ) -> Result<(), ClientError> {
-        if let Some(before) = self.user.replace(signed.user.name.clone())
-            && before != signed.user.name
+        if let Some(before) = self.user.replace(response.user.name.clone())
+            && before != response.user.name
         {
             self.output.note(&format!(
-                "{before} was logged in here before; give each user a --profile to keep both"
+                "replaced the session of {before}; use a separate --profile for each user to keep both"
             ));
         }
         let mut endpoints: Vec<String> = vec![self.client.preferred().to_string()];
@@ -155,22 +155,21 @@ impl App {
             }
         }
         self.store.save(&Session {
-            user: signed.user.name.clone(),
-            token: signed.token.clone(),
-            expires: signed.expires.clone(),
+            user: response.user.name.clone(),
+            token: response.token.clone(),
+            expires: response.expires.clone(),
             endpoints,
             index: self.client.index(),
         })
     }
 
-    /// Forgets the login.
+    /// Removes the stored session.
     pub(super) fn signed_out(&mut self) -> Result<(), ClientError> {
         self.user = None;
         self.store.remove()
     }
 
-    /// Keeps which node answered last and the index that this session saw, unless the login changed
-    /// meanwhile.
+    /// Stores the preferred node and the session's log index, unless the stored session has changed meanwhile.
     pub(super) fn keep(&self) -> Result<(), ClientError> {
         let Some(mut session) = self.store.load()? else { return Ok(()) };
         if self.client.token().as_deref() != Some(&session.token) {
@@ -187,8 +186,8 @@ impl App {
     }
 }
 
-/// The endpoints to use, the one that answered last first. Nodes that the cluster named are added, unless the user
-/// gave the endpoints for this very run.
+/// Returns the endpoints, with the one that responded last first. Discovered nodes are included unless endpoints
+/// were given by flag or environment.
 fn endpoints(config: &Config, session: Option<&Session>) -> Vec<Endpoint> {
     let known: Vec<Endpoint> = session
         .map(|session| session.endpoints.as_slice())

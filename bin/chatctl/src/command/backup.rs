@@ -1,7 +1,8 @@
-//! `backup FILE`: everything that the cluster has, in one file.
+//! `backup FILE`: downloads and verifies a full backup.
 //!
-//! What always holds: under its final name the file is whole and on the disk, or the one that was there before. A
-//! backup that is not whole lies beside it, readable by its owner alone.
+//! Invariants:
+//! - The final path holds either a complete, synced backup or the previous file.
+//! - An incomplete backup is a `.part` file in the same directory, readable only by its owner.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -15,26 +16,26 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use super::app::App;
-use crate::{Backed, Check, ClientError, Download};
+use crate::{BackupSummary, BackupVerifier, ClientError, Download};
 
-/// How many nodes are asked in all, when one after the other fails in the middle.
+/// Maximum download attempts, each on the next node.
 const ATTEMPTS_MAX: usize = 5;
 
 pub(super) async fn backup(app: &App, path: &Path, with_files: bool) -> Result<(), ClientError> {
     let client = app.client()?;
-    let part = Part::create(path)?;
+    let part = PartialFile::create(path)?;
     let mut reasons = Vec::new();
     for _ in 0..ATTEMPTS_MAX {
         let download =
             if with_files { client.backup().await } else { client.backup_without_files().await }?;
         let endpoint = download.endpoint().to_owned();
         match receive(app, download, &part).await? {
-            Ok(backed) => {
+            Ok(summary) => {
                 part.keep(path)?;
-                return tell(app, path, &backed);
+                return report(app, path, &summary);
             }
             Err(reason) => {
-                app.output.note(&format!("{endpoint} did not end it: {reason}; asking again"));
+                app.output.note(&format!("backup from {endpoint} failed: {reason}; retrying"));
                 reasons.push(format!("{endpoint}: {reason}"));
                 client.pass_over_preferred();
             }
@@ -43,29 +44,29 @@ pub(super) async fn backup(app: &App, path: &Path, with_files: bool) -> Result<(
     Err(ClientError::Unavailable { detail: reasons.join("; ") })
 }
 
-/// Write what comes; the inner error is the node's.
+/// Writes the download to the partial file. The inner error is the node's.
 async fn receive(
     app: &App,
     mut download: Download,
-    part: &Part,
-) -> Result<Result<Backed, String>, ClientError> {
+    part: &PartialFile,
+) -> Result<Result<BackupSummary, String>, ClientError> {
     let progress = progress(app);
-    let mut check = Check::default();
+    let mut verifier = BackupVerifier::default();
     part.empty()?;
     let result = loop {
         let bytes = match download.next().await {
             Ok(Some(bytes)) => bytes,
-            Ok(None) => break check.end(),
+            Ok(None) => break verifier.end(),
             Err(reason) => break Err(reason),
         };
-        if let Err(reason) = check.push(bytes.as_ref()) {
+        if let Err(reason) = verifier.push(bytes.as_ref()) {
             break Err(reason);
         }
         part.write(bytes.as_ref())?;
-        let (done, all) = check.progress();
+        let (done, all) = verifier.progress();
         progress.set_length(all.unwrap_or(0));
         progress.set_position(done);
-        progress.set_message(HumanBytes(check.bytes()).to_string());
+        progress.set_message(HumanBytes(verifier.bytes()).to_string());
     };
     progress.finish_and_clear();
     Ok(result)
@@ -75,14 +76,14 @@ fn progress(app: &App) -> ProgressBar {
     if !app.output.shows_progress() {
         return ProgressBar::hidden();
     }
-    let template = "{bar:30} {human_pos}/{human_len} texts and pieces of files, {msg}, {elapsed}";
+    let template = "{bar:30} {human_pos}/{human_len} messages and file chunks, {msg}, {elapsed}";
     let style = ProgressStyle::with_template(template)
         .unwrap_or_else(|_template| ProgressStyle::default_bar());
     ProgressBar::new(0).with_style(style)
 }
 
-fn tell(app: &App, path: &Path, backed: &Backed) -> Result<(), ClientError> {
-    let Backed { index, time_us, entries, bytes, digest } = *backed;
+fn report(app: &App, path: &Path, summary: &BackupSummary) -> Result<(), ClientError> {
+    let BackupSummary { index, time_us, entries, bytes, digest } = *summary;
     let time = i64::try_from(time_us).ok().and_then(|us| Timestamp::from_microsecond(us).ok());
     let time = time.unwrap_or_default().to_string();
     let digest: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -94,31 +95,31 @@ fn tell(app: &App, path: &Path, backed: &Backed) -> Result<(), ClientError> {
     let size = HumanBytes(bytes);
     let when = app.output.time(&time);
     let text = format!(
-        "{shown}: all up to entry {index} of {when}, {entries} texts and pieces of files, {size}, checked"
+        "{shown}: verified backup up to index {index} ({when}), {entries} messages and file chunks, {size}"
     );
     app.output.done(&object, &text)
 }
 
-/// The file of a backup that is not whole yet. Dropped, it is removed.
-struct Part {
+/// An incomplete backup file, removed on drop.
+struct PartialFile {
     path: PathBuf,
     file: File,
 }
 
-impl Part {
+impl PartialFile {
     fn create(whole: &Path) -> Result<Self, ClientError> {
         let Some(name) = whole.file_name().filter(|_| !whole.is_dir()) else {
-            let message = format!("{} is a directory: name a file", whole.display());
+            let message = format!("{} is a directory: specify a file", whole.display());
             return Err(ClientError::usage(message));
         };
         let mut name = name.to_os_string();
         name.push(".part");
         let path = whole.with_file_name(name);
-        // The file is emptied only when its lock shows that no other run is writing it.
+        // Truncate only after locking, since another process may be writing the file.
         let mut options = OpenOptions::new();
         let opened = options.write(true).create(true).truncate(false).mode(0o600).open(&path);
         let file = opened.map_err(failed("creating", &path))?;
-        // Between opening and locking, another run may have finished this file and given it its final name.
+        // Another process may have completed and renamed the file between open and lock.
         let is_there = || {
             let (there, mine) = (fs::metadata(&path), file.metadata());
             let name = |file: &fs::Metadata| (file.dev(), file.ino());
@@ -141,19 +142,19 @@ impl Part {
         (&self.file).write_all(bytes).map_err(failed("writing", &self.path))
     }
 
-    /// The backup is whole: give the file its final name.
+    /// Syncs the complete backup and renames it to its final path.
     fn keep(mut self, whole: &Path) -> Result<(), ClientError> {
         self.file.sync_all().map_err(failed("writing", &self.path))?;
         fs::rename(&self.path, whole).map_err(failed("creating", whole))?;
-        // From now on the partial name may belong to another run, so nothing is removed there.
+        // Another process may now reuse the partial path, so it must not be removed.
         self.path = PathBuf::new();
-        let folder = whole.parent().filter(|folder| !folder.as_os_str().is_empty());
-        let folder = folder.unwrap_or_else(|| Path::new("."));
-        File::open(folder).and_then(|folder| folder.sync_all()).map_err(failed("writing", folder))
+        let dir = whole.parent().filter(|dir| !dir.as_os_str().is_empty());
+        let dir = dir.unwrap_or_else(|| Path::new("."));
+        File::open(dir).and_then(|dir| dir.sync_all()).map_err(failed("writing", dir))
     }
 }
 
-impl Drop for Part {
+impl Drop for PartialFile {
     fn drop(&mut self) {
         drop(fs::remove_file(&self.path));
     }

@@ -1,4 +1,4 @@
-//! `bench send`: load on a conversation, and what came of it.
+//! `bench send`: generates load on a conversation and reports throughput and latency.
 
 use std::{
     fs::File,
@@ -17,15 +17,15 @@ use tokio::sync::watch;
 use super::app::App;
 use crate::{Client, ClientError, Ended, Finding, Load, LoadEvent, Target, args::BenchArgs};
 
-/// The longest latency that is measured; shorter ones are told apart to three digits.
+/// Upper limit of the latency histogram, which has three significant digits.
 const LATENCY_US_MAX: u64 = 600_000_000;
-/// How often the progress bar moves.
+/// Refresh interval of the progress bar.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) async fn send(app: &App, args: &BenchArgs) -> Result<(), ClientError> {
     let client = app.client()?;
     prepare(client, &args.to).await?;
-    let mut tally = Tally::new(args)?;
+    let mut counters = Counters::new(args)?;
     let load = Load {
         to: args.to.clone(),
         clients: args.clients,
@@ -39,8 +39,8 @@ pub(super) async fn send(app: &App, args: &BenchArgs) -> Result<(), ClientError>
     let started = Instant::now();
     let result = {
         let running = client.load(&load, stop, |event| {
-            tally.take(event);
-            acknowledged.store(tally.latency_us.len(), Ordering::Relaxed);
+            counters.take(event);
+            acknowledged.store(counters.latency_us.len(), Ordering::Relaxed);
         });
         tokio::pin!(running);
         let mut ticks = tokio::time::interval(PROGRESS_INTERVAL);
@@ -60,12 +60,12 @@ pub(super) async fn send(app: &App, args: &BenchArgs) -> Result<(), ClientError>
     };
     bar.finish_and_clear();
     result?;
-    tally.finish()?;
-    tally.tell(app, args)?;
-    tally.judge()
+    counters.finish()?;
+    counters.report(app, args)?;
+    counters.check_result()
 }
 
-/// Makes sure that the channel is there and the user is in it.
+/// Creates and joins the channel if necessary.
 async fn prepare(client: &Client, to: &Target) -> Result<(), ClientError> {
     let Target::Channel(name) = to else { return Ok(()) };
     match client.create_channel(name, false, None).await {
@@ -86,34 +86,35 @@ fn progress(app: &App, duration: Duration) -> ProgressBar {
     ProgressBar::new(millis(duration)).with_style(style)
 }
 
-/// The counts of one run.
-struct Tally {
+/// The statistics of one run.
+struct Counters {
     to: String,
     size: u32,
     latency_us: Histogram<u64>,
-    /// How many of each client's sends were acknowledged.
+    /// Acknowledged sends per client.
     shares: Vec<u64>,
     refused: u64,
-    /// The first code that was given for a refusal.
+    /// The error code of the first rejection.
     refusal: Option<String>,
     unknown: u64,
-    /// When the first send went out and when the last was acknowledged.
+    /// Times of the first send and the last acknowledgement.
     first: Option<Instant>,
     last: Option<Instant>,
     history: Option<History>,
 }
 
-/// The history, and why it could not be written on.
+/// The history file, and its first write error.
 struct History {
     path: String,
     file: BufWriter<File>,
     failure: Option<std::io::Error>,
 }
 
-impl Tally {
+impl Counters {
     fn new(args: &BenchArgs) -> Result<Self, ClientError> {
-        let latency_us = Histogram::new_with_max(LATENCY_US_MAX, 3)
-            .map_err(|error| ClientError::usage(format!("latencies cannot be counted: {error}")))?;
+        let latency_us = Histogram::new_with_max(LATENCY_US_MAX, 3).map_err(|error| {
+            ClientError::usage(format!("cannot create the latency histogram: {error}"))
+        })?;
         Ok(Self {
             to: args.to.to_string(),
             size: args.size,
@@ -170,19 +171,19 @@ impl Tally {
         float(self.latency_us.value_at_quantile(quantile)) / 1000.0
     }
 
-    /// What the client with the fewest and the one with the most got acknowledged.
+    /// The lowest and highest number of acknowledged sends of any client.
     fn extremes(&self) -> (u64, u64) {
         let least = self.shares.iter().min().copied().unwrap_or_default();
         (least, self.shares.iter().max().copied().unwrap_or_default())
     }
 
-    /// Whether every client got at least half of what it would get if all got the same.
+    /// Whether every client got at least half of an equal share.
     fn is_fair(&self) -> bool {
         let clients = u64::try_from(self.shares.len()).unwrap_or(u64::MAX);
         self.extremes().0 * 2 >= self.latency_us.len() / clients.max(1)
     }
 
-    fn tell(&self, app: &App, args: &BenchArgs) -> Result<(), ClientError> {
+    fn report(&self, app: &App, args: &BenchArgs) -> Result<(), ClientError> {
         let acknowledged = self.latency_us.len();
         let (least, most) = self.extremes();
         let object = json!({
@@ -193,10 +194,10 @@ impl Tally {
             "unknown": self.unknown, "least_of_a_client": least, "most_of_a_client": most,
         });
         let text = format!(
-            "{acknowledged} messages of {} bytes acknowledged in {:.1} s by {} clients with {} under way each\n\
-             {:.0} acknowledged sends/s\n\
-             latency p50 {:.2} ms, p99 {:.2} ms, p999 {:.2} ms\n\
-             {} refused, {} unknown",
+            "{acknowledged} messages of {} bytes acknowledged in {:.1} s by {} clients with {} in flight each\n\
+            {:.0} acknowledged sends/s\n\
+            latency p50 {:.2} ms, p99 {:.2} ms, p999 {:.2} ms\n\
+            {} rejected, {} unknown",
             self.size,
             self.seconds(),
             args.clients,
@@ -210,28 +211,26 @@ impl Tally {
         );
         if !self.is_fair() {
             app.output.note(&format!(
-                "the clients did not get equal shares: from {least} to {most} acknowledged sends each"
+                "throughput was uneven: {least} to {most} acknowledged sends per client"
             ));
         }
         app.output.item(&object, &text)
     }
 
-    fn judge(&self) -> Result<(), ClientError> {
+    fn check_result(&self) -> Result<(), ClientError> {
         if self.unknown > 0 {
             return Err(ClientError::Found {
                 finding: Finding::Undecided,
                 message: format!("the outcome of {} sends is unknown", self.unknown),
-                hint: Some("their connection was lost while they were under way".to_owned()),
+                hint: Some("the connection was lost while they were in flight".to_owned()),
             });
         }
         if self.refused > 0 {
             let code = self.refusal.as_deref().unwrap_or_default();
             return Err(ClientError::Found {
                 finding: Finding::PartlyRefused,
-                message: format!("{} sends were refused, the first with {code}", self.refused),
-                hint: Some(
-                    "with `busy` or `too_fast`, use fewer clients or less --inflight".to_owned(),
-                ),
+                message: format!("{} sends were rejected, the first with {code}", self.refused),
+                hint: Some("for `busy` or `too_fast`, lower --clients or --inflight".to_owned()),
             });
         }
         Ok(())
@@ -242,10 +241,7 @@ impl History {
     fn create(path: &Path) -> Result<Self, ClientError> {
         let shown = path.display().to_string();
         let file = File::create(path).map_err(|error| {
-            ClientError::usage_hint(
-                format!("history {shown}: {error}"),
-                "give a file that can be written",
-            )
+            ClientError::usage_hint(format!("history {shown}: {error}"), "specify a writable file")
         })?;
         Ok(Self { path: shown, file: BufWriter::new(file), failure: None })
     }
@@ -309,9 +305,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_history_tells_every_step_and_the_tally_counts_it() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("history.jsonl");
+    fn the_history_and_counters_record_every_event() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("history.jsonl");
         let mut args = BenchArgs {
             clients: 1,
             inflight: 1,
@@ -320,7 +316,7 @@ mod tests {
             to: "#load".parse().unwrap(),
             history: Some(path.clone()),
         };
-        let mut tally = Tally::new(&args).unwrap();
+        let mut counters = Counters::new(&args).unwrap();
         let id = Uuid::now_v7();
         let took = Duration::from_millis(5);
         for ended in [
@@ -329,9 +325,9 @@ mod tests {
             Some((Ended::Refused { code: "busy".to_owned() }, took)),
             Some((Ended::Unknown { reason: "gone".to_owned() }, took)),
         ] {
-            tally.take(&LoadEvent { client: 0, request_id: id, ended });
+            counters.take(&LoadEvent { client: 0, request_id: id, ended });
         }
-        tally.finish().unwrap();
+        counters.finish().unwrap();
         let text = std::fs::read_to_string(&path).unwrap();
         let lines: Vec<serde_json::Value> =
             text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -343,15 +339,15 @@ mod tests {
             assert_eq!((&line["conversation"], &line["size"]), (&json!("#load"), &json!(10)));
             assert!(line["time_us"].as_i64().unwrap() > 0);
         }
-        assert_eq!((tally.latency_us.len(), tally.refused, tally.unknown), (1, 1, 1));
-        assert!((tally.at(0.5) - 5.0).abs() < 0.1);
-        assert_eq!(tally.judge().unwrap_err().exit_code(), 5);
-        assert!(tally.is_fair());
-        tally.shares.push(0);
-        assert!(tally.is_fair(), "half of one is none");
-        tally.latency_us.record_n(5, 9).unwrap();
-        assert!(!tally.is_fair());
-        args.history = Some(folder.path().join("no/such/place"));
-        assert_eq!(Tally::new(&args).err().unwrap().exit_code(), 2);
+        assert_eq!((counters.latency_us.len(), counters.refused, counters.unknown), (1, 1, 1));
+        assert!((counters.at(0.5) - 5.0).abs() < 0.1);
+        assert_eq!(counters.check_result().unwrap_err().exit_code(), 5);
+        assert!(counters.is_fair());
+        counters.shares.push(0);
+        assert!(counters.is_fair(), "half of one send rounds down to zero");
+        counters.latency_us.record_n(5, 9).unwrap();
+        assert!(!counters.is_fair());
+        args.history = Some(dir.path().join("no/such/place"));
+        assert_eq!(Counters::new(&args).err().unwrap().exit_code(), 2);
     }
 }

@@ -6,26 +6,26 @@ use clap::Subcommand;
 use serde_json::{Value, json};
 
 use super::{
-    app::{App, Cut},
-    deletion::confirmed,
-    settings::kept_for,
+    app::{App, Pagination},
+    delete_account::confirmed,
+    settings::format_retention,
 };
 use crate::{
     Channel, ClientError,
-    args::{ChannelName, KeepTime, Name},
+    args::{ChannelName, Name, RetentionPeriod},
     output::visible_line,
 };
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ChannelCommand {
-    /// Make a channel and join it
+    /// Create a channel and join it
     #[command(after_help = "Example:\n  chatctl channel create general --topic 'all of us'")]
     Create {
         name: ChannelName,
-        /// Only its members see it
+        /// Make the channel visible only to its members
         #[arg(long)]
         private: bool,
-        /// What it is about
+        /// Channel topic
         #[arg(long)]
         topic: Option<String>,
     },
@@ -35,25 +35,25 @@ pub(crate) enum ChannelCommand {
     /// Leave a channel; a private channel is deleted when its last member leaves
     #[command(after_help = "Example:\n  chatctl channel leave general")]
     Leave { name: ChannelName },
-    /// Let somebody join a private channel
+    /// Invite a user to a private channel
     #[command(after_help = "Example:\n  chatctl channel invite staff @bob")]
     Invite { name: ChannelName, user: Name },
-    /// Say what a channel is about
+    /// Set a channel's topic
     #[command(after_help = "Example:\n  chatctl channel topic general 'all of us'")]
     Topic { name: ChannelName, topic: String },
-    /// Give a channel another name; everything in it stays
+    /// Rename a channel, keeping its messages and members
     #[command(after_help = "Example:\n  chatctl channel rename ops on-call")]
     Rename { name: ChannelName, to: ChannelName },
-    /// Have somebody be in a channel no longer
+    /// Remove a user from a channel
     #[command(after_help = "Example:\n  chatctl channel kick general @bob")]
     Kick { name: ChannelName, user: Name },
-    /// Have nobody write to a channel any more; what is there can still be read
+    /// Archive a channel, making it read-only
     #[command(
         after_help = "Example:\n  chatctl channel archive ops\n  chatctl channel archive ops --undo"
     )]
     Archive {
         name: ChannelName,
-        /// People write to it again
+        /// Unarchive the channel
         #[arg(long)]
         undo: bool,
     },
@@ -65,29 +65,31 @@ pub(crate) enum ChannelCommand {
         #[arg(long)]
         yes: bool,
     },
-    /// Say how long a channel keeps its messages: a time such as 30d, forever, or default
+    /// Set a channel's message retention: a duration such as 30d, forever, or default
     #[command(
         after_help = "Example:\n  chatctl channel retention random 30d\n  chatctl channel retention random default"
     )]
-    Retention { name: ChannelName, time: KeepTime },
-    /// Have a member run a channel too, or no longer
+    Retention { name: ChannelName, time: RetentionPeriod },
+    /// Make a member a channel moderator
     #[command(
-        after_help = "Example:\n  chatctl channel runner ops @bob\n  chatctl channel runner ops @bob --undo"
+        alias = "runner",
+        after_help = "Example:\n  chatctl channel moderator ops @bob\n  chatctl channel moderator ops @bob --undo"
     )]
-    Runner {
+    Moderator {
         name: ChannelName,
         user: Name,
-        /// No longer
+        /// Remove the moderator role
         #[arg(long)]
         undo: bool,
     },
-    /// Have whoever registers be in a channel from the start: for owners and admins
+    /// Make a channel a default channel, which new users join automatically (owners and admins only)
     #[command(
-        after_help = "Example:\n  chatctl channel newcomers general\n  chatctl channel newcomers general --undo"
+        alias = "newcomers",
+        after_help = "Example:\n  chatctl channel default general\n  chatctl channel default general --undo"
     )]
-    Newcomers {
+    Default {
         name: ChannelName,
-        /// No longer
+        /// Stop adding new users to the channel
         #[arg(long)]
         undo: bool,
     },
@@ -111,7 +113,7 @@ pub(super) async fn perform(app: &App, command: ChannelCommand) -> Result<(), Cl
         ChannelCommand::Archive { name, undo } => {
             change(app, &name.0, json!({"archived": !undo})).await
         }
-        ChannelCommand::Newcomers { name, undo } => {
+        ChannelCommand::Default { name, undo } => {
             change(app, &name.0, json!({"newcomers": !undo})).await
         }
         ChannelCommand::Retention { name, time } => {
@@ -119,15 +121,21 @@ pub(super) async fn perform(app: &App, command: ChannelCommand) -> Result<(), Cl
         }
         ChannelCommand::Delete { name, yes } => delete(app, &name.0, yes).await,
         ChannelCommand::Kick { name, user } => kick(app, &name.0, &user.0).await,
-        ChannelCommand::Runner { name, user, undo } => runner(app, &name.0, &user.0, !undo).await,
+        ChannelCommand::Moderator { name, user, undo } => {
+            set_moderator(app, &name.0, &user.0, !undo).await
+        }
         ChannelCommand::Members { name } => members(app, &name.0).await,
     }
 }
 
-pub(super) async fn list(app: &App, glob: Option<&str>, cut: Cut) -> Result<(), ClientError> {
+pub(super) async fn list(
+    app: &App,
+    glob: Option<&str>,
+    page: Pagination,
+) -> Result<(), ClientError> {
     let client = app.client()?;
     let fetch = async |after: Option<&str>, limit| client.channels(glob, after, Some(limit)).await;
-    app.list(cut, fetch, text).await
+    app.list(page, fetch, text).await
 }
 
 fn text(channel: &Channel) -> String {
@@ -139,7 +147,8 @@ fn text(channel: &Channel) -> String {
     let is_archived = channel.more.get("archived") == Some(&Value::Bool(true));
     let archived = if is_archived { " (archived)" } else { "" };
     let kept = channel.more.get("retention").and_then(Value::as_u64);
-    let kept = kept.map_or(String::new(), |kept| format!(" (keeps {})", kept_for(Some(kept))));
+    let kept =
+        kept.map_or(String::new(), |kept| format!(" (retention {})", format_retention(Some(kept))));
     format!("#{}{private}{archived}{kept}{topic}", visible_line(&channel.name))
 }
 
@@ -150,7 +159,7 @@ async fn create(
     topic: Option<&str>,
 ) -> Result<(), ClientError> {
     let channel = app.client()?.create_channel(name, private, topic).await?;
-    app.output.done(&channel, &format!("made {}", text(&channel)))
+    app.output.done(&channel, &format!("created {}", text(&channel)))
 }
 
 async fn join(app: &App, name: &str) -> Result<(), ClientError> {
@@ -179,7 +188,8 @@ async fn delete(app: &App, name: &str, yes: bool) -> Result<(), ClientError> {
 
 async fn invite(app: &App, name: &str, user: &str) -> Result<(), ClientError> {
     app.client()?.invite(name, user).await?;
-    let text = format!("{user} may join #{name} now: chatctl channel join {name}");
+    let text =
+        format!("invited {user} to #{name}; they can join with: chatctl channel join {name}");
     app.output.done(&json!({"channel": name, "invited": user}), &text)
 }
 
@@ -191,14 +201,14 @@ async fn change(app: &App, name: &str, change: Value) -> Result<(), ClientError>
 async fn kick(app: &App, name: &str, user: &str) -> Result<(), ClientError> {
     app.client()?.remove_member(name, user).await?;
     let object = json!({"channel": name, "user": user, "member": false});
-    app.output.done(&object, &format!("{user} is in #{name} no longer"))
+    app.output.done(&object, &format!("removed {user} from #{name}"))
 }
 
-async fn runner(app: &App, name: &str, user: &str, runs: bool) -> Result<(), ClientError> {
+async fn set_moderator(app: &App, name: &str, user: &str, runs: bool) -> Result<(), ClientError> {
     app.client()?.set_runner(name, user, runs).await?;
-    let text = if runs { "runs" } else { "no longer runs" };
+    let text = if runs { "is now" } else { "is no longer" };
     let object = json!({"channel": name, "user": user, "runs": runs});
-    app.output.done(&object, &format!("{user} {text} #{name}"))
+    app.output.done(&object, &format!("{user} {text} a moderator of #{name}"))
 }
 
 async fn members(app: &App, name: &str) -> Result<(), ClientError> {

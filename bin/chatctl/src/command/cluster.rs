@@ -1,4 +1,4 @@
-//! `cluster` with its subcommands, and `cluster status`: the nodes, the leader, and which losses are survived now, by name.
+//! The `cluster` subcommands, and the output of `cluster status`: nodes, leader and fault tolerance.
 
 pub(super) mod failover;
 pub(super) mod state;
@@ -9,7 +9,7 @@ use clap::{Subcommand, ValueEnum};
 use comfy_table::{Table, presets};
 use serde_json::{Map, Value, json};
 
-use self::state::{Full, are, count};
+use self::state::{FullDisks, are, count};
 use super::{
     app::App,
     membership::{self, part},
@@ -22,97 +22,102 @@ use crate::{
 };
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
-/// Between two pictures on a terminal: cursor home and erase below, without flicker.
+/// Redraws the terminal without flicker: cursor home, then erase below.
 const REDRAW: &str = "\x1b[H\x1b[J";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
-    /// Show the nodes, the leader and which losses are survived
+    /// Show the nodes, the leader and which node failures the cluster tolerates
     #[command(
-        after_help = "Example:\n  chatctl cluster status\n  chatctl cluster status --watch\n\nExit code 0 when a node leads, 3 when none does: then chat is down."
+        after_help = "Example:\n  chatctl cluster status\n  chatctl cluster status --watch\n\nExit codes: 0 the cluster \
+         has a leader, 3 it has none and chat is down."
     )]
     Status {
-        /// Again every second, until Ctrl-C
+        /// Refresh every second, until Ctrl-C
         #[arg(long)]
         watch: bool,
     },
     /// Compare the state, message bodies and files of all nodes
     #[command(
-        after_help = "Example:\n  chatctl cluster verify\n\nExit code 0 when all agree, 4 when one differs, 3 when not all could be compared. Message bodies and files are compared only for owners and admins."
+        after_help = "Example:\n  chatctl cluster verify\n\nMessage bodies and files are compared only for owners and \
+         admins.\n\nExit codes: 0 all nodes agree, 4 a node differs, 3 some nodes could not be compared."
     )]
     Verify,
-    /// Admit a node: it learns what there is, and votes by itself when it has caught up
+    /// Add a node as a learner; it is promoted to voter once it has caught up
     #[command(
-        after_help = "Example:\n  node certs issue --dir team --node 6 chat6.example.org     # where the cluster was made\n  node --config node-6/node.toml                            # there\n  chatctl cluster add 6 --peer chat6.example.org:7410 --client https://chat6.example.org:7411"
+        after_help = "Example:\n  node certs issue --dir team --node 6 chat6.example.org     # on the host with the \
+         cluster's CA\n  node --config node-6/node.toml                            # on the new host\n  \
+         chatctl cluster add 6 --peer chat6.example.org:7410 --client https://chat6.example.org:7411"
     )]
     Add {
-        /// Its number, as in its certificate
+        /// Node id, as in its certificate
         node: u64,
-        /// Where its peers reach it
+        /// Address that other nodes connect to
         #[arg(long, value_name = "HOST:PORT")]
         peer: String,
-        /// Where its clients reach it
+        /// URL that clients connect to
         #[arg(long, value_name = "URL")]
         client: String,
-        /// Stay until it votes, also without a terminal
+        /// Wait until the node is a voter (the default on a terminal)
         #[arg(long)]
         wait: bool,
     },
-    /// Have a node leave for good
+    /// Permanently remove a node
     #[command(
         after_help = "Example:\n  chatctl cluster remove 2\n  chatctl cluster remove 2 --yes"
     )]
     Remove {
-        /// Its number
+        /// Node id
         node: u64,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,
     },
-    /// Take a node whose disk is lost for a new one under its old number and addresses
+    /// Re-admit a node that lost its disk, with the same id and addresses
     #[command(
-        after_help = "Example:\n  chatctl cluster replace 3\n  node --config node-3/node.toml     # there, with an empty data directory"
+        after_help = "Example:\n  chatctl cluster replace 3\n  node --config node-3/node.toml     # on its host, with an \
+         empty data directory"
     )]
     Replace {
-        /// Its number
+        /// Node id
         node: u64,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,
-        /// Stay until it votes, also without a terminal
+        /// Wait until the node is a voter (the default on a terminal)
         #[arg(long)]
         wait: bool,
     },
-    /// Give leadership to a node, or to the best there is
+    /// Transfer leadership to another node
     #[command(after_help = "Example:\n  chatctl cluster transfer\n  chatctl cluster transfer 4")]
     Transfer {
-        /// The node that is to lead
+        /// The new leader; if omitted, the best candidate
         node: Option<u64>,
     },
-    /// Have a node lead no more until that is undone or it is started again; it votes and serves on
+    /// Stop a node from being leader until it restarts; it still votes and serves clients
     #[command(after_help = "Example:\n  chatctl cluster drain 1\n  chatctl cluster drain 1 --undo")]
     Drain {
-        /// Its number
+        /// Node id
         node: u64,
-        /// It may lead again
+        /// Allow the node to be leader again
         #[arg(long)]
         undo: bool,
     },
-    /// Set what the cluster does by itself when nodes fall silent
+    /// Change a failover setting
     #[command(after_help = "\
 Settings:
-  auto_shrink  on: go on with fewer voters when some are silent, down to the last one; or off
-  dead_after   who is silent for so long is left out, such as 5s
-  solo_after   one of two goes on alone after so long without the other one, such as 700ms
-  min_copies   on how many disks an acknowledged message is at least: 1, or 2 (then a lone node takes none)
+ auto_shrink  on or off: remove unresponsive nodes from the voter set, down to a sole voter
+ dead_after   time before an unresponsive node is removed from the voter set, such as 5s
+ solo_after   time before one of two voters continues without the other, such as 700ms
+ min_copies   1 or 2: minimum copies of an acknowledged message; with 2, a lone node rejects writes
 
 Example:
-  chatctl cluster set auto_shrink on
-  chatctl cluster set dead_after 10s")]
+ chatctl cluster set auto_shrink on
+ chatctl cluster set dead_after 10s")]
     Set {
-        /// Which one
+        /// Setting to change
         key: ClusterKey,
-        /// Its value
+        /// New value
         value: String,
     },
     /// Show the settings that `cluster set` changes
@@ -150,18 +155,18 @@ pub(crate) enum ClusterKey {
 }
 
 impl ClusterKey {
-    /// The setting as the API takes it.
+    /// Converts the setting to the API's JSON.
     pub(crate) fn with(self, value: &str) -> Result<Value, String> {
         let millis = || duration(value).map(|time| time.as_millis());
         match (self, value) {
             (Self::AutoShrink, "on") => Ok(json!({"auto_shrink": true})),
             (Self::AutoShrink, "off") => Ok(json!({"auto_shrink": false})),
-            (Self::AutoShrink, _) => Err(format!("{value:?} is neither on nor off")),
+            (Self::AutoShrink, _) => Err(format!("expected on or off, got {value:?}")),
             (Self::DeadAfter, _) => Ok(json!({"dead_after_ms": millis()?})),
             (Self::SoloAfter, _) => Ok(json!({"solo_after_ms": millis()?})),
             (Self::MinCopies, "1") => Ok(json!({"min_copies": 1})),
             (Self::MinCopies, "2") => Ok(json!({"min_copies": 2})),
-            (Self::MinCopies, _) => Err(format!("{value:?} is neither 1 nor 2")),
+            (Self::MinCopies, _) => Err(format!("expected 1 or 2, got {value:?}")),
         }
     }
 }
@@ -171,11 +176,11 @@ pub(super) async fn perform(app: &App, command: ClusterCommand) -> Result<(), Cl
         ClusterCommand::Status { watch } => status(app, watch).await,
         ClusterCommand::Verify => verify::verify(app).await,
         ClusterCommand::Add { node, peer, client, wait } => {
-            membership::add(app, node, (&peer, &client), wait).await
+            membership::add(app, node, &peer, &client, wait).await
         }
         ClusterCommand::Remove { node, yes } => membership::remove(app, node, yes).await,
         ClusterCommand::Replace { node, yes, wait } => {
-            membership::replace(app, node, (yes, wait)).await
+            membership::replace(app, node, yes, wait).await
         }
         ClusterCommand::Transfer { node } => membership::transfer(app, node).await,
         ClusterCommand::Drain { node, undo } => membership::drain(app, node, undo).await,
@@ -189,7 +194,7 @@ pub(super) async fn perform(app: &App, command: ClusterCommand) -> Result<(), Cl
 async fn status(app: &App, watch: bool) -> Result<(), ClientError> {
     let client = app.client()?;
     if !watch {
-        let state = state::look(client).await?;
+        let state = state::fetch(client).await?;
         app.output.item(&state.status, &text(&state.status))?;
         return state.verdict();
     }
@@ -210,7 +215,7 @@ async fn status(app: &App, watch: bool) -> Result<(), ClientError> {
                 let before = if app.output.is_terminal() { REDRAW } else { "" };
                 app.output.line(&format!("{before}{}\n", text(&status)))?;
             }
-            // The next look may succeed; a refusal would stay one.
+            // The next poll may succeed, unlike after a rejection.
             Err(error @ (ClientError::Unavailable { .. } | ClientError::Unknown { .. })) => {
                 app.output.error(&error);
             }
@@ -219,12 +224,12 @@ async fn status(app: &App, watch: bool) -> Result<(), ClientError> {
     }
 }
 
-/// The first line: whether chat goes on, and how safely.
-fn standing(status: &ClusterStatus) -> String {
+/// The health summary: availability and fault tolerance.
+fn health_summary(status: &ClusterStatus) -> String {
     let mut text =
         state::outage(status, &[]).map_or_else(|| survives(status), |outage| outage.what);
     if let Some(full) = state::full(status) {
-        text.push_str(&format!("\n{}: {}", full.what(), Full::MEND));
+        text.push_str(&format!("\n{}: {}", full.what(), FullDisks::FIX));
     }
     text
 }
@@ -238,7 +243,7 @@ fn text(status: &ClusterStatus) -> String {
         visible_line(&status.mode),
         status.level.map_or_else(String::new, |level| format!(", level {level}")),
         copies(status),
-        standing(status),
+        health_summary(status),
     );
     let mut table = Table::new();
     let header =
@@ -254,7 +259,7 @@ fn text(status: &ClusterStatus) -> String {
     text
 }
 
-/// On how many disks each write is, if the node tells.
+/// The number of disks that hold each write, if the node reports it.
 fn copies(status: &ClusterStatus) -> String {
     match number(&status.more, "copies") {
         None => String::new(),
@@ -263,34 +268,35 @@ fn copies(status: &ClusterStatus) -> String {
     }
 }
 
-/// Remarks node by node: what somebody may want to act on, or wait for.
+/// Per-node notes on conditions that need action or patience.
 fn remarks(status: &ClusterStatus) -> Vec<String> {
     let mut remarks: Vec<String> = Vec::new();
     for node in &status.nodes {
         let id = node.id;
         if part(node) == "learner" {
             remarks.push(match node.lag.filter(|_| node.reachable) {
-                None => format!("node {id} is to learn, and is not there: start it"),
-                Some(0) => format!("node {id} has caught up, and votes by itself in a moment"),
+                None => format!("learner {id} is offline: start it"),
+                Some(0) => format!("node {id} has caught up and will be promoted to voter shortly"),
                 Some(lag) => format!(
-                    "node {id} learns, {lag} entries behind: it votes by itself when it has caught up"
+                    "node {id} is a learner, {lag} entries behind: it becomes a voter once it has caught up"
                 ),
             });
         }
         if flag(node, "draining") {
             remarks.push(format!(
-                "node {id} leads no more, until `chatctl cluster drain {id} --undo` or a restart"
+                "node {id} is drained until `chatctl cluster drain {id} --undo` or a restart"
             ));
         }
         if let Some(faulty) = number(&node.more, "faulty").filter(|faulty| *faulty > 0) {
             let entries = if faulty == 1 { "entry" } else { "entries" };
             remarks.push(format!(
-                "node {id} cannot read {faulty} {entries} of its log: the others give them back"
+                "node {id} cannot read {faulty} {entries} of its log and is repairing from the other nodes"
             ));
         }
     }
     if let Some(fault) = status.more.get("certificate_fault").and_then(Value::as_str) {
-        remarks.push(format!("certificates of the node that answers: {}", visible_line(fault)));
+        remarks
+            .push(format!("certificate problem on the responding node: {}", visible_line(fault)));
     }
     if status.more.contains_key("forks") {
         remarks.push(
@@ -318,8 +324,8 @@ fn joiner_remark(status: &ClusterStatus, id: u64) -> String {
         )
     } else {
         format!(
-            "node {id} waits to be admitted, by the command in its log: \
-             chatctl cluster add {id} --peer HOST:PORT --client URL"
+            "node {id} is waiting to be added; run the command from its log: chatctl cluster add {id} --peer \
+             HOST:PORT --client URL"
         )
     }
 }
@@ -332,7 +338,7 @@ fn number(more: &Map<String, Value>, name: &str) -> Option<u64> {
     more.get(name).and_then(Value::as_u64)
 }
 
-/// The node's role, and what is special about it.
+/// The node's role, with its membership and drain state.
 fn role(node: &NodeStatus) -> String {
     let mut role = visible_line(&node.role);
     if part(node) != "voter" && part(node) != node.role {
@@ -346,8 +352,8 @@ fn role(node: &NodeStatus) -> String {
 
 fn row(node: &NodeStatus, term: u64) -> [String; 9] {
     let term = number(&node.more, "term").unwrap_or(term);
-    // Nobody knows how far an absent node was.
-    let told = |value: Option<u64>| {
+    // The progress of an unreachable node is unknown.
+    let reported = |value: Option<u64>| {
         let value = value.filter(|_| node.reachable);
         value.map_or_else(|| "-".to_owned(), |value| value.to_string())
     };
@@ -355,11 +361,11 @@ fn row(node: &NodeStatus, term: u64) -> [String; 9] {
         node.id.to_string(),
         role(node),
         if node.reachable { "yes" } else { "no" }.to_owned(),
-        told(Some(term)),
-        told(node.commit),
-        told(node.applied),
-        told(node.durable),
-        told(node.lag),
+        reported(Some(term)),
+        reported(node.commit),
+        reported(node.applied),
+        reported(node.durable),
+        reported(node.lag),
         node.version
             .as_deref()
             .filter(|text| !text.is_empty())
@@ -367,7 +373,7 @@ fn row(node: &NodeStatus, term: u64) -> [String; 9] {
     ]
 }
 
-/// Which losses are survived, which single node's loss is not, and which nodes are lost already.
+/// Describes which node failures are tolerated, which are not, and which nodes are already down.
 pub(super) fn survives(status: &ClusterStatus) -> String {
     if let Some(summary) = state::summary(status) {
         return summary;
@@ -397,7 +403,7 @@ fn with_down(text: String, down: &[u64]) -> String {
     if down.is_empty() { text } else { format!("{text}; {}", are(down, "down")) }
 }
 
-/// The sets in words; none when there is no loss to survive.
+/// Describes the sets of tolerated failures; `None` if there are none.
 fn losses(sets: &[&[u64]], named: &[u64]) -> Option<String> {
     let size = sets.first()?.len();
     let is_every =
@@ -419,7 +425,7 @@ fn combinations(from: usize, size: usize) -> usize {
     (0..size).fold(1, |product, step| product * from.saturating_sub(step) / (step + 1))
 }
 
-/// The numbers in words: "1, 2 and 3".
+/// Formats ids as "1, 2 and 3".
 pub(super) fn list(ids: &[u64], word: &str) -> String {
     let texts: Vec<String> = ids.iter().map(ToString::to_string).collect();
     match texts.split_last() {
@@ -433,7 +439,7 @@ pub(super) fn list(ids: &[u64], word: &str) -> String {
 mod tests {
     use super::*;
 
-    fn said(sets: &str, nodes: u64, down: u64) -> String {
+    fn summary_of(sets: &str, nodes: u64, down: u64) -> String {
         let nodes: Vec<String> = (1..=nodes)
             .map(|id| format!(r#"{{"id":{id},"role":"follower","reachable":{}}}"#, id != down))
             .collect();
@@ -446,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn losses_are_told_by_name() {
+    fn tolerated_failures_are_listed_by_node() {
         for (sets, nodes, text) in [
             ("[[1],[2],[3]]", 3, "any one of 1, 2 and 3"),
             ("[[1],[3]]", 3, "any one of 1 and 3; not of node 2"),
@@ -456,32 +462,36 @@ mod tests {
             ("[[]]", 1, "no node"),
             ("[]", 2, "no node"),
         ] {
-            assert_eq!(said(sets, nodes, 0), format!("survives the loss of {text}"), "{sets}");
+            assert_eq!(
+                summary_of(sets, nodes, 0),
+                format!("survives the loss of {text}"),
+                "{sets}"
+            );
         }
     }
 
     #[test]
-    fn what_is_lost_already_is_told_apart() {
+    fn nodes_that_are_down_are_listed_separately() {
         let text = "survives the loss of any one of 2 and 3; node 1 is down";
-        assert_eq!(said("[[2],[3]]", 3, 1), text);
-        assert_eq!(said("[]", 2, 1), "survives the loss of no node; node 1 is down");
+        assert_eq!(summary_of("[[2],[3]]", 3, 1), text);
+        assert_eq!(summary_of("[]", 2, 1), "survives the loss of no node; node 1 is down");
     }
 
     #[test]
-    fn what_one_may_do_something_about_is_told_node_by_node() {
+    fn remarks_are_reported_per_node() {
         let object = r#"{"cluster":"x","leader":1,"joiners":[7],"nodes":[
             {"id":1,"role":"leader","part":"voter","reachable":true,"lag":0,"draining":true},
             {"id":2,"role":"follower","part":"voter","reachable":true,"lag":0,"faulty":1},
             {"id":3,"role":"learner","part":"learner","reachable":true,"lag":9},
             {"id":4,"role":"learner","part":"learner","reachable":true,"lag":0},
             {"id":5,"role":"absent","part":"learner","reachable":false,"lag":9}]}"#;
-        let told = remarks(&serde_json::from_str(object).unwrap());
-        let [drained, damaged, behind, ready, away, joiner] = told.try_into().unwrap();
+        let reported = remarks(&serde_json::from_str(object).unwrap());
+        let [drained, damaged, behind, ready, away, joiner] = reported.try_into().unwrap();
         assert!(drained.contains("`chatctl cluster drain 1 --undo`"), "{drained}");
         assert!(damaged.starts_with("node 2 cannot read 1 entry of its log"), "{damaged}");
-        assert!(behind.starts_with("node 3 learns, 9 entries behind"), "{behind}");
+        assert!(behind.starts_with("node 3 is a learner, 9 entries behind"), "{behind}");
         assert!(ready.starts_with("node 4 has caught up"), "{ready}");
-        assert!(away.contains("not there: start it"), "{away}");
+        assert!(away.contains("is offline: start it"), "{away}");
         assert!(joiner.ends_with("chatctl cluster add 7 --peer HOST:PORT --client URL"));
     }
 

@@ -1,4 +1,4 @@
-//! `completions` and `man`: made from the same description as the help.
+//! `completions` and `man`, generated from the clap definition.
 
 use std::{
     fs,
@@ -37,7 +37,7 @@ fn man(dir: Option<&Path>) -> Result<(), ClientError> {
     pages(&command, dir)
 }
 
-/// The page of a command, and those of everything below it.
+/// Writes the man pages of a command and all its subcommands.
 fn pages(command: &Command, dir: &Path) -> Result<(), ClientError> {
     let name = command.get_display_name().unwrap_or_else(|| command.get_name());
     let path = dir.join(format!("{name}.1"));
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_command_has_a_page() {
+    fn every_command_has_a_man_page() {
         let dir = tempfile::tempdir().unwrap();
         man(Some(dir.path())).unwrap();
         for name in ["chatctl", "chatctl-send", "chatctl-account-delete", "chatctl-cluster-verify"]

@@ -1,4 +1,4 @@
-//! `send --file` and `file get`.
+//! Attachments: `send --file`, `file get` and `admin files`.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -12,32 +12,32 @@ use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use serde_json::json;
 use uuid::Uuid;
 
-use super::{app::App, settings::kept_for};
+use super::{app::App, settings::format_retention};
 use crate::{
     Attachment, Client, ClientError, FileBytes,
-    args::{KeepTime, size},
+    args::{RetentionPeriod, size},
     client::given,
     file_contents::FileContents,
     output::visible_line,
-    types::FileRoom,
+    types::FileQuota,
 };
 
 #[derive(Args, Debug)]
 pub(crate) struct FilesArgs {
-    /// How large a file may be, up to 100MiB
+    /// Maximum size of one file, up to 100MiB
     #[arg(long, value_name = "SIZE", value_parser = size)]
     each: Option<u64>,
-    /// How much all files together may take, up to 50GiB
+    /// Storage quota for all files, up to 50GiB
     #[arg(long, value_name = "SIZE", value_parser = size)]
     all: Option<u64>,
-    /// How long files are kept, even if their messages stay: 5s to 36500d, or forever
+    /// File retention, even if the messages are kept longer: 5s to 36500d, or forever
     #[arg(long, value_name = "TIME")]
-    retention: Option<KeepTime>,
+    retention: Option<RetentionPeriod>,
 }
 
-/// How many nodes are asked in all, when one after the other fails in the middle.
+/// Maximum download attempts, each on the next node.
 const ATTEMPTS_MAX: usize = 5;
-/// What browsers show, by the end of a file's name; everything else is a download.
+/// Media types by file extension. Anything else is sent as `application/octet-stream`.
 const TYPES: [(&str, &str); 9] = [
     ("avif", "image/avif"),
     ("gif", "image/gif"),
@@ -50,13 +50,13 @@ const TYPES: [(&str, &str); 9] = [
     ("zip", "application/zip"),
 ];
 
-/// Brings the files of a message to the cluster, and gives their ids.
+/// Uploads a message's attachments and returns their ids.
 pub(super) async fn upload(
     app: &App,
     paths: &[PathBuf],
     message: Uuid,
 ) -> Result<Vec<u64>, ClientError> {
-    // A wrong path is found before anything moves.
+    // Open all files first, so that a wrong path fails before any upload.
     let opened = paths.iter().map(|path| open(path)).collect::<Result<Vec<_>, _>>()?;
     let mut files = Vec::new();
     for ((path, file), number) in paths.iter().zip(&opened).zip(1..) {
@@ -94,40 +94,42 @@ fn open(path: &Path) -> Result<File, ClientError> {
         return Ok(file);
     }
     Err(ClientError::usage_hint(
-        format!("{} is no file", path.display()),
-        "a folder can be sent as an archive: tar -czf folder.tar.gz folder",
+        format!("{} is not a regular file", path.display()),
+        "to send a directory, archive it first: tar -czf DIR.tar.gz DIR",
     ))
 }
 
-/// Reads a file to `path`, or to its own name here. Nothing that is there is replaced, and no half file is left.
+/// Downloads a file to `path`, or to its original name. Never overwrites a file or leaves a partial one.
 pub(super) async fn get(app: &App, id: u64, path: Option<&Path>) -> Result<(), ClientError> {
     let client = app.client()?;
-    let coming = client.file(id, 0).await?;
-    let path = path.map_or_else(|| own_name(id, coming.name.as_deref()), Path::to_path_buf);
+    let download = client.file(id, 0).await?;
+    let path = path.map_or_else(|| safe_file_name(id, download.name.as_deref()), Path::to_path_buf);
     let shown = path.display().to_string();
     if path == Path::new("-") {
-        return copy(app, (id, coming), (&shown, io::stdout())).await.map(drop);
+        return copy(app, id, download, &shown, io::stdout()).await.map(drop);
     }
-    let copied = copy(app, (id, coming), (&shown, create(&path)?)).await;
-    // The error of the download says more than one of the removal would.
+    let copied = copy(app, id, download, &shown, create(&path)?).await;
+    // The download error is more useful than a failure to clean up.
     let done = copied.inspect_err(|_| drop(fs::remove_file(&path)))?;
     let object = json!({"id": id.to_string(), "file": &shown, "bytes": done});
     app.output.done(&object, &format!("{}: {}", visible_line(&shown), HumanBytes(done)))
 }
 
-/// Writes all of a file, and goes on through another node when one fails. Gives its length.
+/// Copies the download to `out`, resuming on another node after a failure. Returns its size.
 async fn copy(
     app: &App,
-    (id, mut coming): (u64, FileBytes),
-    (shown, mut out): (&str, impl Write),
+    id: u64,
+    mut download: FileBytes,
+    shown: &str,
+    mut out: impl Write,
 ) -> Result<u64, ClientError> {
     let client = app.client()?;
     let failed = |source| ClientError::Io { action: format!("writing {shown}"), source };
-    let all = coming.bytes;
+    let all = download.bytes;
     let progress = progress(app, shown, all.unwrap_or(0));
     let (mut done, mut reasons) = (0, Vec::new());
     loop {
-        match coming.next().await {
+        match download.next().await {
             Ok(Some(bytes)) => {
                 out.write_all(bytes.as_ref()).map_err(failed)?;
                 done += bytes.as_ref().len() as u64;
@@ -135,12 +137,13 @@ async fn copy(
             }
             Ok(None) if all.is_none_or(|all| done >= all) => break,
             ended => {
-                reasons.push(ended.err().unwrap_or_else(|| "it ended early".to_owned()));
+                reasons
+                    .push(ended.err().unwrap_or_else(|| "the download was truncated".to_owned()));
                 if reasons.len() == ATTEMPTS_MAX {
                     return Err(ClientError::Unavailable { detail: reasons.join("; ") });
                 }
                 client.pass_over_preferred();
-                coming = client.file(id, done).await?;
+                download = client.file(id, done).await?;
             }
         }
     }
@@ -149,39 +152,39 @@ async fn copy(
     Ok(done)
 }
 
-/// Shows how much room files take, after a change if one is asked for.
-pub(super) async fn room(app: &App, args: &FilesArgs) -> Result<(), ClientError> {
+/// Applies any changes and shows the attachment quota and usage.
+pub(super) async fn quota(app: &App, args: &FilesArgs) -> Result<(), ClientError> {
     let FilesArgs { each, all, retention } = args;
     let change = given(json!({"file_bytes": each, "all_bytes": all, "retention": retention}));
     let is_asked = change.is_empty();
-    let room = app.client()?.file_room(change).await?;
+    let quota = app.client()?.file_quota(change).await?;
     if !is_asked && !app.output.confirms() {
         return Ok(());
     }
-    app.output.item(&room, &room_text(&room))?;
-    if let Some(warning) = room.warning.filter(|_| !app.output.is_json()) {
+    app.output.item(&quota, &quota_text(&quota))?;
+    if let Some(warning) = quota.warning.filter(|_| !app.output.is_json()) {
         app.output.note(&format!("note: {}", visible_line(&warning)));
     }
     Ok(())
 }
 
-fn room_text(room: &FileRoom) -> String {
-    let FileRoom { file_bytes, all_bytes, files, bytes, retention, largest, .. } = room;
+fn quota_text(quota: &FileQuota) -> String {
+    let FileQuota { file_bytes, all_bytes, files, bytes, retention, largest, .. } = quota;
     let [each, all, bytes] = [*file_bytes, *all_bytes, *bytes].map(HumanBytes);
-    let kept = kept_for(*retention);
+    let kept = format_retention(*retention);
     let mut text =
         format!("in use     {files} files, {bytes} of {all}\neach       {each}\nretention  {kept}");
     for file in largest {
-        let name = file.name.as_deref().map_or_else(|| "(elsewhere)".to_owned(), visible_line);
+        let name = file.name.as_deref().map_or_else(|| "(no access)".to_owned(), visible_line);
         let size = HumanBytes(file.bytes).to_string();
         text.push_str(&format!("\n{size:>10} {} {name}", visible_line(&file.user)));
     }
     text
 }
 
-/// A name that somebody else chose leads to no other folder, and hides nothing.
-fn own_name(id: u64, told: Option<&str>) -> PathBuf {
-    let name = told.and_then(|name| name.rsplit(['/', '\\']).next()).unwrap_or_default();
+/// Sanitizes an untrusted file name: no path traversal, hidden files or control characters.
+fn safe_file_name(id: u64, reported: Option<&str>) -> PathBuf {
+    let name = reported.and_then(|name| name.rsplit(['/', '\\']).next()).unwrap_or_default();
     let name = visible_line(name).replace('\\', "_");
     let name = name.trim_start_matches(['.', '-', ' ']);
     if name.is_empty() { format!("file-{id}").into() } else { name.into() }
@@ -191,8 +194,11 @@ fn create(path: &Path) -> Result<File, ClientError> {
     let made = OpenOptions::new().write(true).create_new(true).open(path);
     made.map_err(|source| {
         if source.kind() == io::ErrorKind::AlreadyExists {
-            let message = format!("{} is there already", path.display());
-            return ClientError::usage_hint(message, "name another file behind the id");
+            let message = format!("{} already exists", path.display());
+            return ClientError::usage_hint(
+                message,
+                "specify another output path after the file id",
+            );
         }
         ClientError::Io { action: format!("creating {}", path.display()), source }
     })
@@ -207,14 +213,14 @@ fn progress(app: &App, name: &str, bytes: u64) -> ProgressBar {
     ProgressBar::new(bytes).with_style(style).with_message(visible_line(name))
 }
 
-/// Says which file a refusal is about.
+/// Prefixes a rejection with the file's path.
 pub(super) fn about(path: &Path, error: ClientError) -> ClientError {
     let ClientError::Refused { status, code, message, hint } = error else { return error };
     let message = if status == 401 { message } else { format!("{}: {message}", path.display()) };
     ClientError::Refused { status, code, message, hint }
 }
 
-/// The files of a message, as a line says them.
+/// Formats a message's attachments for display.
 pub(crate) fn listed(files: &[Attachment]) -> String {
     let one = |file: &Attachment| {
         format!(" [file {}: {}, {}]", file.id, visible_line(&file.name), HumanBytes(file.bytes))
@@ -227,8 +233,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_strangers_name_stays_in_this_folder() {
-        for (told, own) in [
+    fn untrusted_file_names_stay_in_the_current_directory() {
+        for (reported, own) in [
             ("notes.txt", "notes.txt"),
             ("../../.ssh/authorized_keys", "authorized_keys"),
             ("C:\\a\\b.exe", "b.exe"),
@@ -238,8 +244,8 @@ mod tests {
             ("..", "file-7"),
             ("", "file-7"),
         ] {
-            assert_eq!(own_name(7, Some(told)), Path::new(own), "{told:?}");
+            assert_eq!(safe_file_name(7, Some(reported)), Path::new(own), "{reported:?}");
         }
-        assert_eq!(own_name(7, None), Path::new("file-7"));
+        assert_eq!(safe_file_name(7, None), Path::new("file-7"));
     }
 }

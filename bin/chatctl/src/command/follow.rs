@@ -1,4 +1,4 @@
-//! `follow`: messages live, over failovers, without gap or repeat.
+//! `follow`: prints messages live, across failovers, without gaps or duplicates.
 
 use std::{future::Future, pin::Pin};
 
@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::app::App;
 use crate::{Client, ClientError, Event, EventKind, HistoryQuery, Target, output::visible_line};
 
-/// Refusals, each with the conversation that it is about.
-type Refusals = Vec<(String, ClientError)>;
+/// Access errors, each with its conversation.
+type AccessErrors = Vec<(String, ClientError)>;
 
 pub(super) async fn follow(
     app: &App,
@@ -18,55 +18,55 @@ pub(super) async fn follow(
     let (client, me) = (app.client()?, app.user()?);
     let wanted: Vec<String> = only.iter().map(ToString::to_string).collect();
     let mut events = client.follow(since);
-    let (mut stood, mut judged) = (false, false);
-    // This question runs beside the events, which come without a quorum too.
-    let mut asking: Option<Pin<Box<dyn Future<Output = Refusals> + '_>>> = None;
+    let (mut has_connected, mut checked) = (false, false);
+    // The access check runs concurrently, because events arrive even without a quorum.
+    let mut asking: Option<Pin<Box<dyn Future<Output = AccessErrors> + '_>>> = None;
     loop {
         let event = tokio::select! {
             refusals = async { Some(asking.as_mut()?.await) }, if asking.is_some() => {
                 asking = None;
                 let refusals = refusals.unwrap_or_default();
-                // At first every name must be right; later a refused one does not end the others.
-                let is_end = !judged || refusals.len() == only.len();
-                judge(app, refusals, is_end)?;
-                judged = true;
+                // At the start, every conversation must be accessible. Later, losing one does not stop the others.
+                let is_end = !checked || refusals.len() == only.len();
+                report_errors(app, refusals, is_end)?;
+                checked = true;
                 continue;
             }
             event = events.next() => event?,
             _interrupt = tokio::signal::ctrl_c() => return Ok(()),
         };
-        // The user may leave a channel elsewhere, or be taken out of it. The first look comes after the
-        // subscription stands, so that no change falls between.
+        // The user may leave or be removed from a channel at any time. The first check runs after subscribing, so
+        // that no change is missed.
         let is_mine = event.kind == EventKind::Member && event.user.as_deref() == Some(me);
-        if is_mine || event.kind == EventKind::Resync || !stood {
+        if is_mine || event.kind == EventKind::Resync || !has_connected {
             asking = Some(Box::pin(refused(client, only)));
         }
         if event.kind == EventKind::Ready {
             let node = events.endpoint().unwrap_or_default();
-            if stood {
-                app.output.note(&format!("connected again, to {node}"));
+            if has_connected {
+                app.output.note(&format!("reconnected to {node}"));
             } else {
-                app.output.note(&format!("following on {node}; Ctrl-C ends"));
+                app.output.note(&format!("following on {node}; press Ctrl-C to stop"));
             }
-            stood = true;
+            has_connected = true;
         }
         show(app, &event, &wanted)?;
     }
 }
 
-/// The conversations that bring the user nothing, and why.
-async fn refused(client: &Client, only: &[Target]) -> Refusals {
-    let mut refusals = Refusals::new();
+/// Returns the conversations that the user cannot follow, with the reasons.
+async fn refused(client: &Client, only: &[Target]) -> AccessErrors {
+    let mut refusals = AccessErrors::new();
     for target in only {
-        if let Err(error @ ClientError::Refused { .. }) = is_heard(client, target).await {
+        if let Err(error @ ClientError::Refused { .. }) = check_access(client, target).await {
             refusals.push((target.to_string(), error));
         }
     }
     refusals
 }
 
-/// A public channel can be read by all, but tells only its members what is new.
-async fn is_heard(client: &Client, target: &Target) -> Result<(), ClientError> {
+/// Checks access: anyone can read a public channel, but only members receive its events.
+async fn check_access(client: &Client, target: &Target) -> Result<(), ClientError> {
     let newest = HistoryQuery { limit: Some(1), ..HistoryQuery::default() };
     client.history(target, newest).await?;
     let Target::Channel(name) = target else { return Ok(()) };
@@ -76,18 +76,17 @@ async fn is_heard(client: &Client, target: &Target) -> Result<(), ClientError> {
     Err(ClientError::Refused {
         status: 403,
         code: "not_a_member".to_owned(),
-        message: "only its members hear what is new".to_owned(),
+        message: "only members receive new messages".to_owned(),
         hint: Some(format!("join it: chatctl channel join {name}")),
     })
 }
 
-/// Ends with the first refusal, or tells of each and goes on: a conversation that may not be read brings no
-/// messages.
-fn judge(app: &App, refusals: Refusals, is_end: bool) -> Result<(), ClientError> {
+/// Fails with the first error if `is_end`; otherwise prints each error and continues.
+fn report_errors(app: &App, refusals: AccessErrors, is_end: bool) -> Result<(), ClientError> {
     for (target, error) in refusals {
         let hint = error.hint();
         let ClientError::Refused { status, code, message, .. } = error else { continue };
-        let message = format!("{target} cannot be followed: {message}");
+        let message = format!("cannot follow {target}: {message}");
         if is_end {
             return Err(ClientError::Refused { status, code, message, hint });
         }
@@ -104,10 +103,9 @@ fn show(app: &App, event: &Event, wanted: &[String]) -> Result<(), ClientError> 
             app.output.message(message)
         }
         (EventKind::Reaction, _) => reaction(app, event, wanted),
-        (EventKind::Account, _) => gone(app, event),
+        (EventKind::Account, _) => account_deleted(app, event),
         (EventKind::Resync, _) => {
-            app.output
-                .note("edits and deletions may have been missed meanwhile; new messages were not");
+            app.output.note("some edits and deletions may have been missed, but no new messages");
             Ok(())
         }
         _ => Ok(()),
@@ -115,8 +113,8 @@ fn show(app: &App, event: &Event, wanted: &[String]) -> Result<(), ClientError> 
 }
 
 fn reaction(app: &App, event: &Event, wanted: &[String]) -> Result<(), ClientError> {
-    let told = |key: &str| event.more.get(key).and_then(Value::as_str).unwrap_or_default();
-    let conversation = told("conversation");
+    let reported = |key: &str| event.more.get(key).and_then(Value::as_str).unwrap_or_default();
+    let conversation = reported("conversation");
     if !wanted.is_empty() && !wanted.iter().any(|wanted| wanted == conversation) {
         return Ok(());
     }
@@ -128,16 +126,20 @@ fn reaction(app: &App, event: &Event, wanted: &[String]) -> Result<(), ClientErr
         return app.output.item(&object, "");
     }
     let user = visible_line(event.user.as_deref().unwrap_or_default());
-    let (id, conversation) = (visible_line(told("id")), visible_line(conversation));
-    let emoji = visible_line(told("emoji"));
+    let (id, conversation) = (visible_line(reported("id")), visible_line(conversation));
+    let emoji = visible_line(reported("emoji"));
     let is_given = event.more.get("given") == Some(&Value::Bool(true));
-    let what = if is_given { format!("reacts {emoji}") } else { format!("takes {emoji} back") };
+    let what = if is_given {
+        format!("reacted with {emoji}")
+    } else {
+        format!("removed the reaction {emoji}")
+    };
     app.output.note(&format!("{id} {conversation} {user} {what}"));
     Ok(())
 }
 
-/// An account was deleted: its erased messages are told of in no other way.
-fn gone(app: &App, event: &Event) -> Result<(), ClientError> {
+/// Reports a deleted account. Its erased messages get no events of their own.
+fn account_deleted(app: &App, event: &Event) -> Result<(), ClientError> {
     let Some(user) = &event.user else { return Ok(()) };
     if app.output.is_json() {
         let cursor = event.cursor.map(|cursor| cursor.to_string());
@@ -147,7 +149,8 @@ fn gone(app: &App, event: &Event) -> Result<(), ClientError> {
         });
         return app.output.item(&object, "");
     }
-    let messages = if event.erased { "their messages are deleted" } else { "their messages stay" };
-    app.output.note(&format!("{} deleted the account; {messages}", visible_line(user)));
+    let messages =
+        if event.erased { "their messages were deleted" } else { "their messages remain" };
+    app.output.note(&format!("{} deleted their account; {messages}", visible_line(user)));
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! `send --lines`: every line of stdin a message, pipelined, in order, exactly once.
+//! `send --lines`: sends each line of stdin as a message, pipelined, in order and exactly once.
 
 mod report;
 
@@ -14,12 +14,16 @@ use indicatif::{ProgressBar, ProgressStyle};
 use tokio::sync::{mpsc, oneshot};
 
 use super::app::App;
-use crate::{ClientError, args::SendArgs, client::Line};
+use crate::{
+    ClientError,
+    args::SendArgs,
+    client::{Line, StreamStart},
+};
 
 /// Lines that are read ahead of the network.
 const LINES_AHEAD_MAX: usize = 256;
-/// Acknowledged messages that wait for a slow reader of the output; further ones stay with the stream.
-const UNTOLD_MAX: usize = 256;
+/// Acknowledged messages buffered for output before backpressure applies.
+const OUTPUT_QUEUE_MAX: usize = 256;
 const LINE_BYTES_MAX: usize = chat::limits::TEXT_BYTES_MAX;
 
 pub(super) async fn send_lines(app: &App, args: &SendArgs) -> Result<(), ClientError> {
@@ -35,7 +39,7 @@ pub(super) async fn send_lines(app: &App, args: &SendArgs) -> Result<(), ClientE
             sender.blocking_send(Line { number, text }).is_ok()
         });
         *slot.lock().unwrap_or_else(PoisonError::into_inner) = result.err();
-        // The channels close after the failure is noted.
+        // Close the channels only after recording the failure.
         drop(sender);
         no_line.map(|no_line| no_line.send(()))
     });
@@ -45,25 +49,25 @@ pub(super) async fn send_lines(app: &App, args: &SendArgs) -> Result<(), ClientE
     let id = tokio::select! {
         biased;
         Ok(()) = nothing => {
-            app.output.note(&format!("0 messages sent to {to}: the input has none"));
+            app.output.note(&format!("0 messages sent to {to}: the input is empty"));
             return unread().map_or(Ok(()), Err);
         }
         id = async { match args.request_id { Some(id) => id, None => client.stream_id().await } } => id,
     };
     if args.request_id.is_none() {
         app.output.note(&format!(
-            "sending under the id {id}; should this end early, it goes on with --request-id and that id"
+            "sending with the id {id}; if interrupted, pass it as --request-id to resume"
         ));
     }
     let progress = progress(app);
-    let (told, acknowledged) = mpsc::channel(UNTOLD_MAX);
-    // A slow reader of the output holds up this thread, and not the connection.
+    let (reported, acknowledged) = mpsc::channel(OUTPUT_QUEUE_MAX);
+    // A slow reader of the output blocks this thread instead of the connection.
     let writer = {
         let (output, progress) = (app.output.clone(), progress.clone());
         thread::spawn(move || report::write(&output, &progress, acknowledged))
     };
-    let is_new = args.request_id.is_none();
-    let end = client.stream(to, (id, is_new), lines, told).await;
+    let start = args.request_id.map_or(StreamStart::New(id), StreamStart::Resume);
+    let end = client.stream(to, start, lines, reported).await;
     let written = writer.join().unwrap_or_default();
     progress.finish_and_clear();
     app.output.note(&report::summary(to, &end, &written, started.elapsed()));
@@ -79,7 +83,7 @@ fn progress(app: &App) -> ProgressBar {
     ProgressBar::new_spinner().with_style(style)
 }
 
-/// Passes on every line that is not empty, until the input ends or nobody wants more.
+/// Calls `take` with each non-empty line, until the input ends or it returns false.
 fn read_lines(
     mut input: impl BufRead,
     mut take: impl FnMut(u64, String) -> bool,
@@ -87,7 +91,7 @@ fn read_lines(
     let most = u64::try_from(LINE_BYTES_MAX).unwrap_or(u64::MAX);
     for number in 1_u64.. {
         let mut line = Vec::new();
-        // Two bytes more than the longest line: its newline, and one that shows that the line is too long.
+        // Read two extra bytes: the newline, and one to detect an overlong line.
         (&mut input)
             .take(most + 2)
             .read_until(b'\n', &mut line)
@@ -98,11 +102,11 @@ fn read_lines(
         let kept = line.trim_suffix_newline();
         if kept.len() > LINE_BYTES_MAX {
             let message = format!("line {number} of stdin is longer than {LINE_BYTES_MAX} bytes");
-            return Err(ClientError::usage_hint(message, "the lines before it are sent"));
+            return Err(ClientError::usage_hint(message, "the earlier lines were sent"));
         }
         let text = std::str::from_utf8(kept).map_err(|error| {
-            let message = format!("line {number} of stdin is no UTF-8: {error}");
-            ClientError::usage_hint(message, "the lines before it are sent")
+            let message = format!("line {number} of stdin is not valid UTF-8: {error}");
+            ClientError::usage_hint(message, "the earlier lines were sent")
         })?;
         let text = plain::line(text);
         if text.is_empty() {
@@ -111,7 +115,7 @@ fn read_lines(
         chat::limits::text(&text).map_err(|rejection| {
             let wrong = plain::control(&text).unwrap_or_else(|| rejection.message());
             let message = format!("line {number} of stdin: {wrong}");
-            ClientError::usage_hint(message, "the lines before it are sent")
+            ClientError::usage_hint(message, "the earlier lines were sent")
         })?;
         if !take(number, text.into_owned()) {
             break;
@@ -145,14 +149,14 @@ mod tests {
     }
 
     #[test]
-    fn empty_lines_are_left_out_and_the_last_needs_no_newline() {
+    fn empty_lines_are_skipped_and_the_last_needs_no_newline() {
         let (taken, result) = lines(b"one\n\ntwo\r\n  \nlast");
         assert_eq!(taken, ["one", "two", "  ", "last"]);
         result.unwrap();
     }
 
     #[test]
-    fn lines_of_every_program_are_lines() {
+    fn byte_order_marks_and_line_endings_are_normalized() {
         let (taken, result) = lines(b"\xef\xbb\xbfone\r\n\x0ctwo\x0bhalves\r\n\x0c\r\nlast\r");
         assert_eq!(taken, ["one", "two\nhalves", "last"]);
         result.unwrap();
@@ -164,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_has_a_bound() {
+    fn line_length_is_limited() {
         let longest = vec![b'x'; LINE_BYTES_MAX];
         let (taken, result) = lines(&[longest.as_slice(), b"\nnext"].concat());
         assert_eq!((taken.len(), taken[0].len()), (2, LINE_BYTES_MAX));
@@ -175,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_ends_the_input() {
+    fn invalid_text_stops_the_input() {
         let (taken, result) = lines(b"ok\n\xff\n");
         assert_eq!(taken, ["ok"]);
         assert_eq!(result.unwrap_err().exit_code(), 2);

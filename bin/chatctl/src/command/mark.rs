@@ -5,20 +5,20 @@ use serde_json::json;
 use super::app::App;
 use crate::{Client, ClientError, HistoryQuery, Target};
 
-/// Marks as read, and says where the mark stands then: it never goes back, nor past the newest message.
+/// Marks a conversation as read and prints the read marker, which never moves back or past the newest message.
 pub(super) async fn mark(app: &App, to: &Target, upto: Option<u64>) -> Result<(), ClientError> {
     let client = app.client()?;
     let query = HistoryQuery { limit: Some(1), ..HistoryQuery::default() };
     let newest = client.history(to, query).await?.items.last().map_or(0, |message| message.seq);
     let upto = upto.unwrap_or(newest);
     client.mark_read(to, upto).await?;
-    let stands = standing(client, to).await?.max(upto.min(newest));
-    let text = format!("{to} is read up to {stands}");
-    app.output.done(&json!({"conversation": to.to_string(), "read_upto": stands}), &text)
+    let marker = read_marker(client, to).await?.max(upto.min(newest));
+    let text = format!("{to} is read up to {marker}");
+    app.output.done(&json!({"conversation": to.to_string(), "read_upto": marker}), &text)
 }
 
-/// Where the cluster has the mark; 0 for a conversation that it does not list.
-pub(super) async fn standing(client: &Client, to: &Target) -> Result<u64, ClientError> {
+/// Returns the read marker, or 0 for a conversation that is not listed.
+pub(super) async fn read_marker(client: &Client, to: &Target) -> Result<u64, ClientError> {
     let label = to.to_string();
     let mut after = None;
     loop {

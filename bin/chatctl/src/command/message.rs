@@ -10,7 +10,7 @@ pub(super) async fn edit(app: &App, id: u64, text: &str) -> Result<(), ClientErr
     if app.output.confirms() { app.output.message(&message) } else { Ok(()) }
 }
 
-/// Deletes one after the other, and says of each what became of it. A refusal does not keep the others.
+/// Deletes the messages in order and reports each result. A rejection does not stop the rest.
 pub(super) async fn delete(app: &App, ids: &[u64], everyone: bool) -> Result<(), ClientError> {
     let mut refused = 0;
     for id in ids {
@@ -29,7 +29,7 @@ pub(super) async fn delete(app: &App, ids: &[u64], everyone: bool) -> Result<(),
     Err(ClientError::Found {
         finding: Finding::PartlyRefused,
         message: format!("{refused} of {} messages could not be deleted", ids.len()),
-        hint: Some("the reason stands above, for each; the others are done".to_owned()),
+        hint: Some("see the errors above; the other messages were deleted".to_owned()),
     })
 }
 
@@ -37,7 +37,7 @@ async fn delete_one(app: &App, id: u64, everyone: bool) -> Result<(), ClientErro
     let (client, me) = (app.client()?, app.user()?);
     let message = client.message(id).await.map_err(|error| about(id, error))?;
     let done = if message.deleted {
-        "was deleted already"
+        "was already deleted"
     } else {
         let is_for_everyone = everyone || message.author == me;
         let deleted = if message.author != me && everyone {
@@ -61,7 +61,7 @@ async fn delete_one(app: &App, id: u64, everyone: bool) -> Result<(), ClientErro
     app.output.done(&object, &format!("{id} {conversation} {done}"))
 }
 
-/// Says which message a refusal is about.
+/// Prefixes a rejection with the message id.
 pub(super) fn about(id: u64, error: ClientError) -> ClientError {
     let ClientError::Refused { status, code, message, hint } = error else { return error };
     let message = if status == 401 { message } else { format!("message {id}: {message}") };

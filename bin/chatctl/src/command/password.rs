@@ -1,6 +1,6 @@
-//! Where a password comes from: stdin when asked for, the environment, the profile's command, a prompt.
+//! Password input, in order of precedence: `--password-stdin`, the environment, the profile's command, a prompt.
 //!
-//! Never from an argument, which everybody on the machine can see, and never echoed.
+//! A password is never echoed, and never passed as an argument, which other local users could see.
 
 use std::{
     env::VarError,
@@ -14,10 +14,10 @@ use crate::{
     args::{NewPasswordArgs, PasswordArgs},
 };
 
-/// Bytes of the longest password that is read.
+/// Maximum password length in bytes.
 const PASSWORD_BYTES_MAX: u64 = 4096;
 
-/// The password; a new one is asked for twice.
+/// Obtains a password; a new one is prompted for twice.
 pub(super) fn obtain(
     app: &App,
     args: &PasswordArgs,
@@ -31,7 +31,7 @@ pub(super) fn obtain(
         Ok(password) => return Ok(password),
         Err(VarError::NotPresent) => {}
         Err(VarError::NotUnicode(_)) => {
-            return Err(ClientError::usage("HOLDFAST_PASSWORD is not UTF-8: set it as UTF-8"));
+            return Err(ClientError::usage("HOLDFAST_PASSWORD is not valid UTF-8"));
         }
     }
     if let Some(command) = &app.config.password_command {
@@ -39,18 +39,18 @@ pub(super) fn obtain(
     }
     if app.no_input || !io::stderr().is_terminal() && !io::stdin().is_terminal() {
         return Err(ClientError::usage_hint(
-            "no password: there is nobody to ask",
+            "a password is required, but chatctl cannot prompt for it",
             "use --password-stdin, HOLDFAST_PASSWORD or password_command in the profile",
         ));
     }
-    let password = ask(&format!("Password for {name}: "))?;
-    if is_new && ask("Again: ")? != password {
-        return Err(ClientError::usage("the two passwords differ; nothing was done"));
+    let password = prompt_password(&format!("Password for {name}: "))?;
+    if is_new && prompt_password("Repeat password: ")? != password {
+        return Err(ClientError::usage("the passwords do not match; nothing was done"));
     }
     Ok(password)
 }
 
-/// The present password, and the new one that takes its place.
+/// Obtains the current and the new password.
 pub(super) fn obtain_new(
     app: &App,
     args: &NewPasswordArgs,
@@ -63,21 +63,21 @@ pub(super) fn obtain_new(
     }
     if app.no_input || !io::stdin().is_terminal() {
         return Err(ClientError::usage_hint(
-            "no new password: there is nobody to ask",
-            "use --password-stdin, with the present password on the first line and the new one on the second",
+            "a new password is required, but chatctl cannot prompt for it",
+            "use --password-stdin, with the current password on the first line and the new one on the second",
         ));
     }
     let present = obtain(app, &PasswordArgs { password_stdin: false }, name, false)?;
-    let new = ask(&format!("New password for {name}: "))?;
-    if ask("Again: ")? != new {
-        return Err(ClientError::usage("the two passwords differ; nothing was done"));
+    let new = prompt_password(&format!("New password for {name}: "))?;
+    if prompt_password("Repeat password: ")? != new {
+        return Err(ClientError::usage("the passwords do not match; nothing was done"));
     }
     Ok((present, new))
 }
 
-fn ask(prompt: &str) -> Result<String, ClientError> {
+fn prompt_password(prompt: &str) -> Result<String, ClientError> {
     rpassword::prompt_password(prompt).map_err(|source| ClientError::Usage {
-        message: format!("the terminal cannot be asked for the password: {source}"),
+        message: format!("cannot read the password from the terminal: {source}"),
         hint: Some("use --password-stdin or HOLDFAST_PASSWORD".to_owned()),
     })
 }
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_command_speaks_or_fails() {
+    fn password_command_returns_its_first_line_or_fails() {
         assert_eq!(from_command("printf 'a b\\nc'").unwrap(), "a b");
         let failed = from_command("exit 3").unwrap_err().to_string();
         assert!(failed.contains("exit 3") && failed.contains("exit status: 3"), "{failed}");

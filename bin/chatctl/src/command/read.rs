@@ -1,6 +1,6 @@
 //! `read` and `inbox`.
 //!
-//! What is unread is shown oldest first over all conversations; the own messages are never unread.
+//! Unread messages are shown oldest first across all conversations. A user's own messages are never unread.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -20,7 +20,7 @@ const LIMIT_DEFAULT: u64 = 50;
 const EXCERPT_CHARS_MAX: usize = 60;
 
 pub(super) async fn read(app: &App, args: ReadArgs) -> Result<(), ClientError> {
-    let mut shown = Shown { app, mark: args.mark, upto: BTreeMap::new() };
+    let mut shown = Printer { app, mark: args.mark, upto: BTreeMap::new() };
     match &args.to {
         None => unread(app, None, args.limit, &mut shown).await?,
         Some(to) if args.unread => unread(app, Some(to), args.limit, &mut shown).await?,
@@ -29,14 +29,14 @@ pub(super) async fn read(app: &App, args: ReadArgs) -> Result<(), ClientError> {
     shown.mark_read().await
 }
 
-/// Shows messages and remembers how far.
-struct Shown<'a> {
+/// Prints messages and tracks the last one shown per conversation.
+struct Printer<'a> {
     app: &'a App,
     mark: bool,
     upto: BTreeMap<String, u64>,
 }
 
-impl Shown<'_> {
+impl Printer<'_> {
     fn message(&mut self, message: &Message) -> Result<(), ClientError> {
         self.app.output.message(message)?;
         if self.mark {
@@ -54,12 +54,12 @@ impl Shown<'_> {
     }
 }
 
-/// A piece of one conversation: the newest, or around the given places.
+/// Prints the newest messages of a conversation, or those before or after a sequence number.
 async fn one(
     app: &App,
     to: &Target,
     args: &ReadArgs,
-    shown: &mut Shown<'_>,
+    shown: &mut Printer<'_>,
 ) -> Result<(), ClientError> {
     let client = app.client()?;
     let thread = match args.thread {
@@ -91,17 +91,17 @@ async fn one(
     newest_last.iter().try_for_each(|message| shown.message(message))?;
     let has_more = before.filter(|before| *before > 1 && thread.is_none());
     if let Some(before) = has_more.filter(|_| app.output.is_terminal()) {
-        app.output.note(&format!("older ones: chatctl read '{to}' --before {before}"));
+        app.output.note(&format!("older messages: chatctl read '{to}' --before {before}"));
     }
     Ok(())
 }
 
-/// Everything unread, of one conversation or of all, merged by id, which is the order of the log.
+/// Prints the unread messages of one or all conversations, merged by id, which is log order.
 async fn unread(
     app: &App,
     only: Option<&Target>,
     limit: Option<u64>,
-    shown: &mut Shown<'_>,
+    shown: &mut Printer<'_>,
 ) -> Result<(), ClientError> {
     let (client, me) = (app.client()?, app.user()?);
     let wanted = only.map(ToString::to_string);
@@ -131,11 +131,11 @@ async fn unread(
     Ok(())
 }
 
-/// The messages of a conversation after a place, page by page.
+/// Paginates through a conversation after a sequence number.
 struct Pages<'a> {
     client: &'a Client,
     of: Target,
-    /// The place of a message in the thread that is read.
+    /// The sequence number of a message in the thread to read.
     thread: Option<u64>,
     after: u64,
     items: VecDeque<Message>,
@@ -182,14 +182,14 @@ pub(super) async fn inbox(app: &App) -> Result<(), ClientError> {
         return all.iter().try_for_each(|conversation| app.output.item(conversation, ""));
     }
     if all.is_empty() {
-        app.output.note("no conversation yet");
+        app.output.note("no conversations yet");
         return Ok(());
     }
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_header(["conversation", "unread", "mentions", "latest"]);
     for conversation in &all {
         table.add_row([
-            called(conversation),
+            display_label(conversation),
             conversation.unread.to_string(),
             conversation.mentions.to_string(),
             excerpt(conversation.last.as_ref()),
@@ -198,8 +198,8 @@ pub(super) async fn inbox(app: &App) -> Result<(), ClientError> {
     app.output.line(&columns(&table))
 }
 
-/// A group goes by the names of its people too.
-fn called(conversation: &Conversation) -> String {
+/// The conversation's label; for a group DM, followed by its participants.
+fn display_label(conversation: &Conversation) -> String {
     let people = conversation.more.get("people").and_then(Value::as_array).into_iter().flatten();
     let people: Vec<_> = people.filter_map(Value::as_str).map(visible_line).collect();
     let label = visible_line(&conversation.conversation);

@@ -7,7 +7,7 @@ use chat::plain;
 use super::{app::App, file};
 use crate::{ClientError, Outgoing, args::SendArgs};
 
-/// Bytes of stdin that are read for one message; the cluster's own bound is lower.
+/// Maximum bytes read from stdin for one message; the cluster's limit is lower.
 const STDIN_BYTES_MAX: usize = 64 << 10;
 
 pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
@@ -27,7 +27,7 @@ pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
     let sent = if args.files.is_empty() {
         client.send(&outgoing).await?
     } else {
-        // A retry under this id brings the same files.
+        // A retry with this id reuses the same uploads.
         let id = match args.request_id {
             Some(id) => id,
             None => client.stream_id().await,
@@ -42,9 +42,9 @@ pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
 fn from_stdin(app: &App) -> Result<String, ClientError> {
     if io::stdin().is_terminal() {
         if app.no_input {
-            return Err(ClientError::usage("no text: give it as an argument or on stdin"));
+            return Err(ClientError::usage("no message: pass it as an argument or on stdin"));
         }
-        app.output.note("type the message; Ctrl-D on a line of its own sends it");
+        app.output.note("type the message, then press Ctrl-D on an empty line to send it");
     }
     let mut bytes = Vec::new();
     let most = u64::try_from(STDIN_BYTES_MAX).unwrap_or(u64::MAX);
@@ -55,7 +55,7 @@ fn from_stdin(app: &App) -> Result<String, ClientError> {
     if bytes.len() > STDIN_BYTES_MAX {
         return Err(ClientError::usage_hint(
             format!("the message on stdin is longer than {STDIN_BYTES_MAX} bytes"),
-            "--lines sends each line as a message of its own",
+            "use --lines to send each line as a separate message",
         ));
     }
     let mut text = plain::utf8(bytes)

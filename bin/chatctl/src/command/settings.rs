@@ -1,4 +1,4 @@
-//! `admin settings`: its flags, what a node tells, and how that is shown.
+//! `admin settings`: arguments and output.
 
 use std::time::Duration;
 
@@ -10,44 +10,44 @@ use serde_json::json;
 use super::app::App;
 use crate::{
     ClientError, Registration, Settings,
-    args::{KeepTime, long_time},
+    args::{RetentionPeriod, long_time},
     client::given,
     output::visible_line,
 };
 
-// The fields are named as the keys of the request.
+// The field names are the request's JSON keys.
 #[derive(Args, Debug, Serialize)]
 pub(crate) struct SettingsArgs {
     /// Registration: for everyone (open), for people with an invite, or for no one (closed)
     #[arg(long, value_name = "WHO")]
     registration: Option<Registration>,
-    /// How soon the text of a deleted message is gone from all files of all nodes, at the latest: 5s to 365d
+    /// Deadline for erasing deleted messages from every node's disk: 5s to 365d
     #[arg(long, value_name = "TIME", value_parser = long_time)]
     erase_within: Option<u64>,
-    /// How long messages are kept where a channel says nothing else: 5s to 36500d, or forever
+    /// Message retention, unless a channel overrides it: 5s to 36500d, or forever
     #[arg(long, value_name = "TIME")]
-    retention: Option<KeepTime>,
+    retention: Option<RetentionPeriod>,
 }
 
 pub(super) const SETTINGS_HELP: &str = "\
 Example:
-  chatctl admin settings
-  chatctl admin settings --registration closed
-  chatctl admin settings --erase-within 12h
-  chatctl admin settings --retention 365d
+ chatctl admin settings
+ chatctl admin settings --registration closed
+ chatctl admin settings --erase-within 12h
+ chatctl admin settings --retention 365d
 
-Erasing sooner means more checkpoints, and so more writing, while messages are deleted. Backups and the
-disks of nodes that are away keep what they have.";
+A shorter --erase-within causes more checkpoints, and so more disk writes, while messages are being
+deleted. Backups and offline nodes keep their copies.";
 
-/// Settings as a node tells them.
+/// The settings as a node returns them.
 #[derive(Debug, Deserialize, Serialize)]
-pub(super) struct ToldSettings {
+pub(super) struct SettingsResponse {
     #[serde(flatten)]
     settings: Settings,
-    /// A warning from the node about consequences of the settings that may not be meant.
+    /// The node's warning about possibly unintended effects of the settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) notice: Option<String>,
-    /// For so many seconds messages are kept; none for ever.
+    /// Message retention in seconds; `None` means forever.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     retention: Option<u64>,
 }
@@ -55,13 +55,13 @@ pub(super) struct ToldSettings {
 pub(super) async fn settings(app: &App, args: &SettingsArgs) -> Result<(), ClientError> {
     let (client, change) = (app.client()?, given(json!(args)));
     let is_asked = change.is_empty();
-    let told: ToldSettings =
+    let reported: SettingsResponse =
         if is_asked { client.settings_as().await? } else { client.change_settings(change).await? };
     if !is_asked && !app.output.confirms() {
         return Ok(());
     }
-    app.output.item(&told, &text(&told.settings, told.retention))?;
-    if let Some(notice) = told.notice.filter(|_| !app.output.is_json()) {
+    app.output.item(&reported, &text(&reported.settings, reported.retention))?;
+    if let Some(notice) = reported.notice.filter(|_| !app.output.is_json()) {
         app.output.note(&format!("note: {}", visible_line(&notice)));
     }
     Ok(())
@@ -72,8 +72,8 @@ fn time(seconds: u64) -> String {
     format!("{:#}", time.unwrap_or(SignedDuration::MAX))
 }
 
-/// How long messages are kept, in whole days where that says it.
-pub(super) fn kept_for(retention_s: Option<u64>) -> String {
+/// Formats a retention period, in days if it is a whole number of them.
+pub(super) fn format_retention(retention_s: Option<u64>) -> String {
     match retention_s {
         None => "forever".to_owned(),
         Some(seconds) if seconds % 86_400 == 0 => format!("{}d", seconds / 86_400),
@@ -83,7 +83,7 @@ pub(super) fn kept_for(retention_s: Option<u64>) -> String {
 
 fn text(settings: &Settings, retention: Option<u64>) -> String {
     let Settings { registration, erase_within } = settings;
-    let (within, kept) = (time(*erase_within), kept_for(retention));
+    let (within, kept) = (time(*erase_within), format_retention(retention));
     format!("registration  {registration}\nerase-within  {within}\nretention     {kept}")
 }
 
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_said_is_changed() {
+    fn only_the_given_settings_are_changed() {
         let retention = "1d".parse().ok();
         let args = SettingsArgs {
             registration: Some(Registration::Closed),
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_are_shown_as_they_are_given() {
+    fn settings_are_shown_in_their_input_format() {
         let settings = Settings { registration: Registration::Invite, erase_within: 5400 };
         let shown = "registration  invite\nerase-within  1h 30m\nretention     ";
         assert_eq!(text(&settings, None), format!("{shown}forever"));

@@ -1,4 +1,4 @@
-//! `admin invite|invites|role|suspend|reset-password|audit`, `reset-password`, `account name|status`.
+//! Invites, roles, suspension, password resets, the audit log, profiles, preferences and group DMs.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{
     account::{Notify, welcome},
-    app::{App, Cut},
+    app::{App, Pagination},
     password,
     read::all_conversations,
 };
@@ -22,16 +22,16 @@ use crate::{
 
 #[derive(Args, Debug)]
 pub(crate) struct InviteArgs {
-    /// How many people may register by it (1, when nothing is said)
+    /// Maximum number of uses (1 if omitted)
     #[arg(long, value_name = "N")]
     uses: Option<u32>,
-    /// For how long, such as 12h or 7d (7d, when nothing is said)
+    /// Time until the invite expires, such as 12h (7d if omitted)
     #[arg(long, value_name = "TIME", value_parser = long_time)]
     expires: Option<u64>,
-    /// A channel that they are in from the start; repeat it for more
+    /// Add invited users to this channel; repeat for several channels
     #[arg(long, value_name = "NAME")]
     channel: Vec<ChannelName>,
-    /// End this one instead of making one
+    /// Revoke this invite instead of creating one
     #[arg(long, value_name = "ID", conflicts_with_all = ["uses", "expires", "channel"])]
     revoke: Option<u64>,
 }
@@ -40,14 +40,14 @@ pub(super) async fn invite(app: &App, args: &InviteArgs) -> Result<(), ClientErr
     let client = app.client()?;
     if let Some(id) = args.revoke {
         client.revoke_invite(id).await?;
-        let text = format!("nobody comes by the invitation {id} any more");
+        let text = format!("revoked invite {id}");
         return app.output.done(&json!({"id": id.to_string(), "revoked": true}), &text);
     }
     let channels: Vec<String> = args.channel.iter().map(|name| name.0.clone()).collect();
     let made = client.make_invite(args.uses, args.expires, &channels).await?;
     app.output.item(&made, &visible_line(made.link.as_deref().unwrap_or_default()))?;
     let people = if made.uses == 1 { "one person".into() } else { format!("{} people", made.uses) };
-    app.output.note(&format!("for {people}, until {}", app.output.time(&made.expires)));
+    app.output.note(&format!("valid for {people}, until {}", app.output.time(&made.expires)));
     Ok(())
 }
 
@@ -74,7 +74,7 @@ pub(super) async fn invites(app: &App) -> Result<(), ClientError> {
 
 pub(super) async fn role(app: &App, user: &str, role: &str) -> Result<(), ClientError> {
     let changed = app.client()?.change_user(user, json!({"role": role})).await?;
-    app.output.done(&changed, &format!("{user} is {role} now"))
+    app.output.done(&changed, &format!("{user} now has the role {role}"))
 }
 
 pub(super) async fn suspend(app: &App, user: &str, undo: bool) -> Result<(), ClientError> {
@@ -82,7 +82,7 @@ pub(super) async fn suspend(app: &App, user: &str, undo: bool) -> Result<(), Cli
     let text = if undo {
         format!("{user} can log in again")
     } else {
-        format!("{user} is logged out everywhere, and cannot log in")
+        format!("{user} is suspended: logged out everywhere and unable to log in")
     };
     app.output.done(&changed, &text)
 }
@@ -91,8 +91,9 @@ pub(super) async fn open_reset(app: &App, user: &str) -> Result<(), ClientError>
     let link = app.client()?.open_reset(user).await?;
     app.output.item(&link, &visible_line(&link.link))?;
     let until = app.output.time(&link.expires);
-    app.output
-        .note(&format!("for {user}, once, until {until}; all other logins of {user} end then"));
+    app.output.note(&format!(
+        "single-use link for {user}, valid until {until}; using it logs out their other sessions"
+    ));
     Ok(())
 }
 
@@ -108,14 +109,14 @@ pub(super) async fn reset(
     args: &PasswordArgs,
 ) -> Result<(), ClientError> {
     let password = password::obtain(app, args, "this account", true)?;
-    let signed = app.anonymous().reset_password(link, &password).await?;
-    welcome(app, &signed, "the password is changed; logged in").await
+    let response = app.anonymous().reset_password(link, &password).await?;
+    welcome(app, &response, "password changed; logged in").await
 }
 
-pub(super) async fn audit(app: &App, cut: Cut) -> Result<(), ClientError> {
+pub(super) async fn audit(app: &App, pagination: Pagination) -> Result<(), ClientError> {
     let client = app.client()?;
     let fetch = async |before: Option<&str>, limit| client.audit_log(before, limit).await;
-    app.list(cut, fetch, |done| line(app, done)).await
+    app.list(pagination, fetch, |done| line(app, done)).await
 }
 
 pub(super) async fn usage(app: &App) -> Result<(), ClientError> {
@@ -127,20 +128,20 @@ pub(super) async fn usage(app: &App) -> Result<(), ClientError> {
 }
 
 fn line(app: &App, done: &Audited) -> String {
-    let told = done.more.iter().map(|(key, value)| {
+    let reported = done.more.iter().map(|(key, value)| {
         let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         format!(" {key}={}", visible_line(&value))
     });
     let (time, by) = (app.output.time(&done.time), visible_line(&done.by));
-    format!("{time} {by} {}{}", visible_line(&done.act), told.collect::<String>())
+    format!("{time} {by} {}{}", visible_line(&done.act), reported.collect::<String>())
 }
 
 pub(super) async fn name(app: &App, name: &str) -> Result<(), ClientError> {
     let me = app.client()?.set_profile(json!({"display_name": name})).await?;
     let text = if name.trim().is_empty() {
-        format!("you are called {} again", visible_line(&me.name))
+        format!("display name reset to {}", visible_line(&me.name))
     } else {
-        format!("you are called {}", visible_line(name))
+        format!("display name set to {}", visible_line(name))
     };
     app.output.done(&me, &text)
 }
@@ -148,7 +149,7 @@ pub(super) async fn name(app: &App, name: &str) -> Result<(), ClientError> {
 pub(super) async fn favourite(app: &App, to: &Target, undo: bool) -> Result<(), ClientError> {
     let key = format!("favourite:{}", id_of(app, to).await?);
     app.client()?.set_preference(&key, if undo { "" } else { "1" }).await?;
-    let text = if undo { "is a favourite no longer" } else { "is a favourite" };
+    let text = if undo { "is no longer a favorite" } else { "is now a favorite" };
     app.output
         .done(&json!({"conversation": to.to_string(), "favourite": !undo}), &format!("{to} {text}"))
 }
@@ -158,18 +159,21 @@ pub(super) async fn notify(app: &App, to: &Target, about: Notify) -> Result<(), 
     let about = about.as_str();
     app.client()?.set_preference(&key, about).await?;
     let object = json!({"conversation": to.to_string(), "notify": about});
-    app.output.done(&object, &format!("{to} notifies of {about}"))
+    app.output.done(&object, &format!("notifications for {to}: {about}"))
 }
 
 pub(super) async fn quiet(app: &App, hours: &str) -> Result<(), ClientError> {
     let hours = if hours == "off" { "" } else { hours };
     if !hours.is_empty() && !is_span(hours) {
-        let hint = "write from and to, such as 22:00-07:00, or off";
-        return Err(ClientError::usage_hint(format!("{hours:?} are no hours"), hint));
+        let hint = "use a range such as 22:00-07:00, or off";
+        return Err(ClientError::usage_hint(format!("{hours:?} is not a time range"), hint));
     }
     app.client()?.set_preference("quiet", hours).await?;
-    let text =
-        if hours.is_empty() { "no hours are quiet".into() } else { format!("quiet {hours}") };
+    let text = if hours.is_empty() {
+        "quiet hours are off".into()
+    } else {
+        format!("quiet hours: {hours}")
+    };
     app.output.done(&json!({"quiet": hours}), &text)
 }
 
@@ -185,7 +189,7 @@ fn is_span(hours: &str) -> bool {
     hours.split_once('-').is_some_and(|(from, to)| is_time(from) && is_time(to))
 }
 
-/// What a conversation is kept under, whatever it is called.
+/// The conversation's id, which is stable across renames.
 async fn id_of(app: &App, to: &Target) -> Result<String, ClientError> {
     let label = to.to_string();
     let all = all_conversations(app.client()?).await?;
@@ -193,8 +197,8 @@ async fn id_of(app: &App, to: &Target) -> Result<String, ClientError> {
     let id = found.and_then(|known| Some(known.more.get("id")?.as_str()?.to_owned()));
     id.ok_or_else(|| {
         ClientError::usage_hint(
-            format!("you are in no conversation {label}"),
-            "chatctl inbox shows those that you are in",
+            format!("{label} is not one of your conversations"),
+            "`chatctl inbox` lists your conversations",
         )
     })
 }
@@ -204,7 +208,7 @@ pub(super) async fn group(app: &App, users: &[Name]) -> Result<(), ClientError> 
     let group = app.client()?.open_group(&users).await?;
     let name = visible_line(&group.name);
     app.output.item(&group, &format!("#{name}"))?;
-    app.output.note(&format!("write to them: chatctl send '#{name}' 'hello'"));
+    app.output.note(&format!("send a message with: chatctl send '#{name}' 'hello'"));
     Ok(())
 }
 
@@ -212,12 +216,13 @@ pub(super) async fn status(app: &App, text: &str, lasts_s: Option<u64>) -> Resul
     let mut status = json!({"status": text});
     if let Some(seconds) = lasts_s {
         let until = Timestamp::now().checked_add(Duration::from_secs(seconds));
-        let until = until.map_err(|_beyond| ClientError::usage("that is too long"))?;
+        let until =
+            until.map_err(|_beyond| ClientError::usage("the duration in --lasts is too long"))?;
         status["status_until"] = until.to_string().into();
     }
     let me = app.client()?.set_profile(status).await?;
-    let said = if text.trim().is_empty() { "your status is empty" } else { "others see it now" };
-    app.output.done(&me, said)
+    let confirmation = if text.trim().is_empty() { "status cleared" } else { "status updated" };
+    app.output.done(&me, confirmation)
 }
 
 #[cfg(test)]
@@ -225,7 +230,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quiet_hours_are_two_times_of_a_day() {
+    fn quiet_hours_are_a_range_of_two_times() {
         assert!(is_span("22:00-07:00") && is_span("00:00-23:59"));
         for wrong in ["22-7", "24:00-07:00", "22:60-07:00", "22:00", "22:00-07:0\u{e4}", "-"] {
             assert!(!is_span(wrong), "{wrong}");

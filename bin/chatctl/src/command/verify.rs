@@ -1,8 +1,8 @@
-//! `cluster verify`: do all nodes hold the same state?
+//! `cluster verify`: checks that all nodes have the same state.
 //!
-//! The newest index that any node has applied is taken, every node is asked by itself for the hash of its
-//! state there, and waits until it has got there. So a busy cluster is compared as exactly as an idle one.
-//! The nodes with the same state then compare their message bodies and files, which the state does not contain.
+//! Each node returns its state hash at the highest index that any node has applied, waiting until it gets there. A
+//! busy cluster is therefore compared as exactly as an idle one. Nodes with the same state then compare their
+//! message bodies and files, which are not part of the state.
 
 mod bodies;
 
@@ -20,10 +20,10 @@ use crate::{
     output::{columns, visible_line},
 };
 
-/// How long a node that counts as down is waited for.
+/// Timeout for a node that is reported as down.
 const DOWN_LIMIT: Duration = Duration::from_secs(1);
 
-/// What one node said.
+/// The result for one node.
 struct Compared {
     node: u64,
     result: Result<String, String>,
@@ -36,7 +36,7 @@ impl Compared {
         self.bodies == Some(Bodies::Differ)
     }
 
-    /// Why the node could not be compared, or not completely.
+    /// The reason that the node could not be fully compared.
     fn error(&self) -> Option<&str> {
         let of_bodies =
             if let Some(Bodies::Failed(error)) = &self.bodies { Some(error) } else { None };
@@ -52,12 +52,13 @@ pub(super) async fn verify(app: &App) -> Result<(), ClientError> {
     let client = app.client()?;
     let status = client.cluster().await?;
     let newest = status.nodes.iter().filter_map(|node| node.applied).max().unwrap_or(0);
-    let mut compared = join_all(status.nodes.iter().map(|node| ask(client, node, newest))).await;
+    let mut compared =
+        join_all(status.nodes.iter().map(|node| fetch_hash(client, node, newest))).await;
     let common = common(&compared);
     let same = status.nodes.iter().zip(&compared).filter(|(_, it)| it.is_same(common.as_deref()));
     let same = same.filter_map(|(node, _)| Some((node.id, client_of(client, node).ok()?)));
     let mut bodies = bodies::compare(same.collect(), newest).await;
-    // With JSON output, stderr holds only the error object, and `bodies_same: null` says the same.
+    // With JSON output, stderr holds only the error object, and `bodies_same: null` conveys this.
     if !app.output.is_json()
         && let Some(Bodies::Skipped(reason)) =
             bodies.values().find(|it| matches!(it, Bodies::Skipped(_)))
@@ -68,25 +69,25 @@ pub(super) async fn verify(app: &App) -> Result<(), ClientError> {
         node.bodies = bodies.remove(&node.node);
     }
     show(app, newest, &compared, common.as_deref())?;
-    judge(newest, &compared, common.as_deref())
+    check_result(newest, &compared, common.as_deref())
 }
 
 /// A client that talks to this node only.
 fn client_of(client: &Client, node: &NodeStatus) -> Result<Client, String> {
-    let text = node.client.as_deref().ok_or("it has no address for clients")?;
+    let text = node.client.as_deref().ok_or("it has no client address")?;
     let endpoint: Endpoint = text.parse().map_err(|error: ClientError| error.to_string())?;
     Ok(client.only(&endpoint))
 }
 
-async fn ask(client: &Client, node: &NodeStatus, index: u64) -> Compared {
+async fn fetch_hash(client: &Client, node: &NodeStatus, index: u64) -> Compared {
     let hash = async {
         match client_of(client, node)?.state_hash(index).await {
-            Ok(told) => Ok(told.hash),
+            Ok(reported) => Ok(reported.hash),
             Err(ClientError::Unavailable { detail }) => Err(detail),
             Err(error) => Err(error.to_string()),
         }
     };
-    // A node that the others do not hear is asked all the same, but not waited for.
+    // A node that its peers cannot reach is still queried, with a short timeout.
     let patience = if node.reachable { Duration::MAX } else { DOWN_LIMIT };
     let result = match timeout(patience, hash).await {
         Ok(result) => result,
@@ -95,7 +96,7 @@ async fn ask(client: &Client, node: &NodeStatus, index: u64) -> Compared {
     Compared { node: node.id, result, bodies: None }
 }
 
-/// The hash that more nodes have than any other; none when no node told one, or two are equally frequent.
+/// The most frequent hash; `None` if there is none or there is a tie.
 fn common(compared: &[Compared]) -> Option<String> {
     most_common(compared.iter().filter_map(|node| node.result.as_deref().ok())).map(str::to_owned)
 }
@@ -154,7 +155,11 @@ fn show(
     app.output.line(&columns(&table))
 }
 
-fn judge(index: u64, compared: &[Compared], common: Option<&str>) -> Result<(), ClientError> {
+fn check_result(
+    index: u64,
+    compared: &[Compared],
+    common: Option<&str>,
+) -> Result<(), ClientError> {
     let different: Vec<u64> = compared
         .iter()
         .filter(|node| node.result.as_deref().is_ok_and(|hash| Some(hash) != common))
@@ -167,7 +172,10 @@ fn judge(index: u64, compared: &[Compared], common: Option<&str>) -> Result<(), 
                 [one] => format!("at index {index} the state of node {one} differs"),
                 many => format!("at index {index} the states of {} differ", nodes(many)),
             },
-            hint: Some("stop them and look at their logs: node wal verify DATA_DIR".to_owned()),
+            hint: Some(
+                "stop the affected nodes and check their logs with `node wal verify DATA_DIR`"
+                    .to_owned(),
+            ),
         });
     }
     let mixed: Vec<u64> =
@@ -177,9 +185,9 @@ fn judge(index: u64, compared: &[Compared], common: Option<&str>) -> Result<(), 
             finding: Finding::Damaged,
             message: format!("message bodies or files on {} are corrupt or differ from the other nodes'", nodes(&mixed)),
             hint: Some(
-                "a node repairs disk damage by itself, so verify again in a minute. If the result stays, the node holds \
-                 entries of another history: stop it, replace its data directory with an empty one, run \
-                 `chatctl cluster replace N` and start it"
+                "nodes repair disk corruption automatically, so verify again in a minute. If the problem \
+                 persists, the node holds entries of another history: stop it, replace its data directory \
+                 with an empty one, run `chatctl cluster replace N` and start it"
                     .to_owned(),
             ),
         });
@@ -198,7 +206,9 @@ fn judge(index: u64, compared: &[Compared], common: Option<&str>) -> Result<(), 
             nodes(&missing),
             reasons.join("; ")
         ),
-        hint: Some("the other nodes agree; start what is down and compare again".to_owned()),
+        hint: Some(
+            "the other nodes agree; start the nodes that are down and verify again".to_owned(),
+        ),
     })
 }
 
@@ -221,14 +231,14 @@ mod tests {
 
     fn code(hashes: &[Option<&str>]) -> (u8, String) {
         let compared = compared(hashes);
-        match judge(7, &compared, common(&compared).as_deref()) {
+        match check_result(7, &compared, common(&compared).as_deref()) {
             Ok(()) => (0, String::new()),
             Err(error) => (error.exit_code(), error.to_string()),
         }
     }
 
     #[test]
-    fn who_differs_is_named() {
+    fn differing_nodes_are_named() {
         assert_eq!(code(&[Some("a"), Some("a"), Some("a")]).0, 0);
         let (exit, text) = code(&[Some("a"), Some("b"), Some("a")]);
         assert_eq!((exit, text.as_str()), (4, "at index 7 the state of node 2 differs"));
@@ -237,6 +247,10 @@ mod tests {
         let (exit, text) = code(&[Some("a"), None, Some("a")]);
         assert_eq!(exit, 3);
         assert!(text.starts_with("node 2 could not be compared at index 7"), "{text}");
-        assert_eq!(code(&[Some("a"), None, Some("b"), Some("a")]).0, 4, "damage is the worse news");
+        assert_eq!(
+            code(&[Some("a"), None, Some("b"), Some("a")]).0,
+            4,
+            "corruption takes precedence"
+        );
     }
 }

@@ -1,37 +1,37 @@
-//! Files of messages, and the room that they take.
+//! Attachments and their storage quota.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::decimal;
 
-/// A file of a message.
+/// A file attached to a message.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Attachment {
-    /// What it is read by.
+    /// The file id.
     #[serde(with = "decimal")]
     pub id: u64,
-    /// What its sender called it.
+    /// The original file name.
     pub name: String,
-    /// Its media type, as its sender says.
+    /// The media type declared by the sender.
     #[serde(rename = "type")]
     pub kind: String,
-    /// How large it is.
+    /// The size in bytes.
     pub bytes: u64,
-    /// Of a picture: how wide it is, in pixels.
+    /// The image width in pixels.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub width: Option<u32>,
-    /// And how high.
+    /// The image height in pixels.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub height: Option<u32>,
-    /// Where a small picture of it is.
+    /// The location of its thumbnail.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preview: Option<String>,
 }
 
-/// How much room files take, and how much they may.
+/// Attachment limits and storage usage.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-pub(crate) struct FileRoom {
+pub(crate) struct FileQuota {
     pub(crate) file_bytes: u64,
     pub(crate) all_bytes: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -44,7 +44,7 @@ pub(crate) struct FileRoom {
     pub(crate) largest: Vec<LargeFile>,
 }
 
-/// One of the largest files. What the asker may not read has no name.
+/// One of the largest files. The name is omitted if the requester may not read the file.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub(crate) struct LargeFile {
     #[serde(with = "decimal")]

@@ -1,35 +1,35 @@
-//! What is looked for in the texts, and what is found.
+//! Search queries and results.
 
 use serde::{Deserialize, Serialize};
 
 use super::{Message, Target};
 
-/// What to look for.
+/// A search query.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct SearchQuery {
     /// Words and "phrases"; also `from:`, `in:`, `before:` and `after:`.
     pub text: String,
     /// Only in this conversation.
     pub to: Option<Target>,
-    /// Only what this user wrote.
+    /// Only messages from this user.
     pub author: Option<String>,
-    /// Only what was sent before this day in UTC, or this moment.
+    /// Only messages sent before this UTC date or timestamp.
     pub before: Option<String>,
-    /// Only what was sent on this day in UTC, at this moment, or later.
+    /// Only messages sent on or after this UTC date or timestamp.
     pub after: Option<String>,
-    /// Messages of a page.
+    /// The page size.
     pub limit: Option<u64>,
-    /// The `next` of the page before.
+    /// The previous page's `next`.
     pub next: Option<String>,
 }
 
-/// A message that was found.
+/// A search result.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Found {
     /// The message.
     #[serde(flatten)]
     pub message: Message,
-    /// A piece of the text in parts, of which every second one is a word or phrase that was looked for.
+    /// An excerpt, as strings that alternate between context and match.
     #[serde(default)]
     pub excerpt: Vec<String>,
 }

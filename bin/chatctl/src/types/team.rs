@@ -1,4 +1,4 @@
-//! What looks after a team, as it goes over the wire.
+//! API types for team administration.
 
 use std::collections::BTreeMap;
 
@@ -7,80 +7,81 @@ use serde_json::{Map, Value};
 
 use super::{User, decimal};
 
-/// A link by which people register.
+/// An invite link.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Invitation {
     /// Its id.
     #[serde(deserialize_with = "decimal::deserialize", serialize_with = "decimal::serialize")]
     pub id: u64,
-    /// What to open in a browser; told once, to whoever made it.
+    /// The URL; returned only once, to its creator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link: Option<String>,
-    /// How many may register by it.
+    /// Maximum number of uses.
     #[serde(default)]
     pub uses: u32,
-    /// How many have.
+    /// Number of uses so far.
     #[serde(default)]
     pub used: u32,
-    /// When it ends.
+    /// The expiry time.
     #[serde(default)]
     pub expires: String,
-    /// The channels that they are in from the start.
+    /// The channels that invited users join.
     #[serde(default)]
     pub channels: Vec<String>,
-    /// What else the node tells.
+    /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
 
-/// A link by which an account sets a new password, once.
+/// A single-use password reset link.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct ResetLink {
-    /// What to open in a browser.
+    /// The URL.
     pub link: String,
-    /// When it ends.
+    /// The expiry time.
     #[serde(default)]
     pub expires: String,
-    /// What else the node tells.
+    /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
 
-/// An account with all that the node tells of it.
+/// A user with all profile fields.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Person {
-    /// What each release tells.
+    /// The fields that every release returns.
     #[serde(flatten)]
     pub user: User,
-    /// `display_name`, `status`, `status_until`, `picture`, `suspended`; of a channel's member `runs`.
+    /// `display_name`, `status`, `status_until`, `picture` and `suspended`; for a channel member also `runs` (is a
+    /// moderator).
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
 
-/// An emoji of the team: texts and reactions have it as `:name:`.
+/// A custom emoji, used as `:name:` in messages and reactions.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct TeamEmoji {
-    /// What it is called, without colons.
+    /// The name, without colons.
     pub name: String,
-    /// The file with its picture.
+    /// The file id of its image.
     #[serde(deserialize_with = "decimal::deserialize", serialize_with = "decimal::serialize")]
     pub file: u64,
     /// The user who added it.
     #[serde(default)]
     pub by: String,
-    /// What else the node tells.
+    /// Additional fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
 
-/// How much there is of something, and how much fits.
+/// The usage and limit of one resource.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Usage {
-    /// Of what.
+    /// The resource.
     pub what: String,
-    /// So much.
+    /// The amount in use.
     pub used: u64,
-    /// So much fits.
+    /// The limit.
     pub limit: u64,
 }
 
@@ -90,21 +91,21 @@ pub(crate) struct Preferences {
     pub(crate) items: BTreeMap<String, String>,
 }
 
-/// Something that an owner or an admin did.
+/// An audit log entry.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Audited {
     /// Its id.
     #[serde(deserialize_with = "decimal::deserialize", serialize_with = "decimal::serialize")]
     pub id: u64,
-    /// When.
+    /// The timestamp.
     #[serde(default)]
     pub time: String,
     /// The user who did it.
     #[serde(default)]
     pub by: String,
-    /// What, in one word.
+    /// The action.
     pub act: String,
-    /// To whom, where, and how: what belongs to it.
+    /// The action's details.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }

@@ -1,8 +1,8 @@
-//! The program as a script sees it: streams, exit codes, files, environment.
+//! Black-box tests of the CLI: streams, exit codes, files and environment.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
 mod errors;
+mod fixture;
+mod happy_path;
 mod messages;
-mod program;
-mod scene;

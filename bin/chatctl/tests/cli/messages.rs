@@ -1,8 +1,8 @@
-//! Deleting, changing, marking, the account, and what describes the program.
+//! Deleting, editing and marking messages, account commands, completions and man pages.
 
 use serde_json::{Value, json};
 
-use crate::scene::{Scene, code, message, stderr, stdout, willing};
+use crate::fixture::{Fixture, code, healthy, message, stderr, stdout};
 
 /// Message 7 is alice's own, 8 is bob's, 9 is deleted.
 fn deletable(line: &str, body: &str) -> (u16, Value) {
@@ -41,25 +41,25 @@ fn deletable(line: &str, body: &str) -> (u16, Value) {
             (200, json!({"items": [login(3, true), login(4711, false)], "next": null}))
         }
         "DELETE /v1/me/sessions/3" | "DELETE /v1/me/sessions/4711" => (204, Value::Null),
-        _ => willing(line, body),
+        _ => healthy(line, body),
     }
 }
 
-fn scene() -> Scene {
-    let scene = Scene::new(deletable);
-    scene.login();
-    scene
+fn fixture() -> Fixture {
+    let fixture = Fixture::new(deletable);
+    fixture.login();
+    fixture
 }
 
 #[test]
-fn each_deleted_message_is_told_apart() {
-    let scene = scene();
-    let output = scene.run(&["delete", "7", "8", "9"]);
+fn delete_reports_each_message_separately() {
+    let fixture = fixture();
+    let output = fixture.run(&["delete", "7", "8", "9"]);
     let wanted = "7 #general deleted for everyone\n\
-                  8 #general hidden for you\n\
-                  9 #general was deleted already\n";
+                 8 #general hidden for you\n\
+                 9 #general was already deleted\n";
     assert_eq!((stdout(&output).as_str(), stderr(&output).as_str()), (wanted, ""));
-    let some = scene.run(&["delete", "10", "8", "-o", "json"]);
+    let some = fixture.run(&["delete", "10", "8", "-o", "json"]);
     assert_eq!(code(&some), 1);
     let object: Value = serde_json::from_str(&stdout(&some)).unwrap();
     assert_eq!((&object["id"], &object["deleted_for"]), (&json!("8"), &json!("you")));
@@ -68,19 +68,19 @@ fn each_deleted_message_is_told_apart() {
 }
 
 #[test]
-fn an_edit_shows_the_message_after_it() {
-    let scene = scene();
-    let output = scene.run(&["edit", "7", "better"]);
+fn edit_prints_the_updated_message() {
+    let fixture = fixture();
+    let output = fixture.run(&["edit", "7", "better"]);
     let wanted = "7 2026-01-31 12:00:00 #general alice: better (edited)\n";
     assert_eq!((stdout(&output).as_str(), stderr(&output).as_str()), (wanted, ""));
 }
 
 #[test]
-fn a_conversation_is_marked_up_to_its_end_or_a_place() {
-    let scene = scene();
-    assert_eq!(stdout(&scene.run(&["mark", "@bob"])), "@bob is read up to 5\n");
-    assert_eq!(stdout(&scene.run(&["mark", "@bob", "--upto", "2"])), "@bob is read up to 2\n");
-    let seen = scene.seen.lock().unwrap();
+fn mark_reads_up_to_the_end_or_a_sequence_number() {
+    let fixture = fixture();
+    assert_eq!(stdout(&fixture.run(&["mark", "@bob"])), "@bob is read up to 5\n");
+    assert_eq!(stdout(&fixture.run(&["mark", "@bob", "--upto", "2"])), "@bob is read up to 2\n");
+    let seen = fixture.seen.lock().unwrap();
     let marks: Vec<_> = seen.iter().filter(|line| line.contains("/read ")).collect();
     let wanted =
         [r#"POST /v1/direct/bob/read {"upto":5}"#, r#"POST /v1/direct/bob/read {"upto":2}"#];
@@ -89,86 +89,86 @@ fn a_conversation_is_marked_up_to_its_end_or_a_place() {
 
 #[test]
 fn a_password_is_changed_from_two_lines() {
-    let scene = scene();
+    let fixture = fixture();
     let output =
-        scene.run_with_stdin(&["passwd", "--password-stdin"], "secret word\nanother word\n");
+        fixture.run_with_stdin(&["passwd", "--password-stdin"], "secret word\nanother word\n");
     assert_eq!((code(&output), stderr(&output).as_str()), (0, ""));
-    let one = scene.run_with_stdin(&["passwd", "--password-stdin"], "secret word\n");
+    let one = fixture.run_with_stdin(&["passwd", "--password-stdin"], "secret word\n");
     assert_eq!(code(&one), 2);
     assert!(stderr(&one).contains("second line"), "{}", stderr(&one));
-    let nobody = scene.run(&["passwd"]);
-    assert_eq!(code(&nobody), 2);
-    assert!(stderr(&nobody).contains("--password-stdin"), "{}", stderr(&nobody));
+    let anonymous = fixture.run(&["passwd"]);
+    assert_eq!(code(&anonymous), 2);
+    assert!(stderr(&anonymous).contains("--password-stdin"), "{}", stderr(&anonymous));
 }
 
 #[test]
-fn logins_are_listed_and_ended() {
-    let scene = scene();
-    let list = stdout(&scene.run(&["account", "sessions"]));
+fn sessions_are_listed_and_logged_out() {
+    let fixture = fixture();
+    let list = stdout(&fixture.run(&["account", "sessions"]));
     let wanted = "id    since                until\n\
-                  3     2026-01-31 12:00:00  2026-03-01 00:00:00  this one\n\
-                  4711  2026-01-31 12:00:00  2026-03-01 00:00:00\n";
+                 3     2026-01-31 12:00:00  2026-03-01 00:00:00  current\n\
+                 4711  2026-01-31 12:00:00  2026-03-01 00:00:00\n";
     assert_eq!(list, wanted);
     assert_eq!(
-        stdout(&scene.run(&["account", "sessions", "--end", "4711"])),
-        "the login 4711 has ended\n"
+        stdout(&fixture.run(&["account", "sessions", "--end", "4711"])),
+        "logged out session 4711\n"
     );
-    assert!(scene.token_file().exists());
+    assert!(fixture.token_file().exists());
     assert_eq!(
-        stdout(&scene.run(&["account", "sessions", "--end", "3"])),
-        "this login has ended\n"
+        stdout(&fixture.run(&["account", "sessions", "--end", "3"])),
+        "logged out this session\n"
     );
-    assert!(!scene.token_file().exists());
+    assert!(!fixture.token_file().exists());
 }
 
 #[test]
-fn an_account_is_deleted_only_when_that_is_meant() {
-    let scene = scene();
+fn account_deletion_requires_confirmation() {
+    let fixture = fixture();
     for args in [
         &["account", "delete"][..],
         &["account", "delete", "--no-input"],
         &["account", "delete", "--password-stdin"],
     ] {
-        let output = scene.run_with_stdin(args, "secret word\n");
+        let output = fixture.run_with_stdin(args, "secret word\n");
         assert_eq!(code(&output), 2, "{args:?}");
         assert!(stderr(&output).contains("--yes"), "{}", stderr(&output));
     }
     let wrong =
-        scene.run_with_stdin(&["account", "delete", "--yes", "--password-stdin"], "wrong\n");
+        fixture.run_with_stdin(&["account", "delete", "--yes", "--password-stdin"], "wrong\n");
     assert_eq!(code(&wrong), 1);
     assert!(stderr(&wrong).contains("wrong password"), "{}", stderr(&wrong));
     assert!(!stderr(&wrong).contains("log in again"), "{}", stderr(&wrong));
-    assert!(scene.token_file().exists());
+    assert!(fixture.token_file().exists());
 
     let args = ["account", "delete", "--erase-messages", "--yes", "--password-stdin", "--no-input"];
-    let output = scene.run_with_stdin(&args, "secret word\n");
-    assert_eq!((code(&output), stdout(&output).as_str()), (0, "the account alice is deleted\n"));
-    for said in
-        ["2 messages are unread", "deleted, for everyone", "Nobody can ever register as alice"]
+    let output = fixture.run_with_stdin(&args, "secret word\n");
+    assert_eq!((code(&output), stdout(&output).as_str()), (0, "deleted the account alice\n"));
+    for expected in
+        ["2 messages are unread", "deleted for everyone", "alice can never be registered again"]
     {
-        assert!(stderr(&output).contains(said), "{said}: {}", stderr(&output));
+        assert!(stderr(&output).contains(expected), "{expected}: {}", stderr(&output));
     }
-    assert!(!scene.token_file().exists());
-    let seen = scene.seen.lock().unwrap();
+    assert!(!fixture.token_file().exists());
+    let seen = fixture.seen.lock().unwrap();
     let last = seen.iter().rfind(|line| line.starts_with("DELETE /v1/me ")).unwrap();
     assert!(last.contains(r#""erase_messages":true"#), "{last}");
 }
 
 #[test]
-fn completions_and_manual_need_no_node() {
-    let scene = Scene::new(willing);
+fn completions_and_man_pages_need_no_node() {
+    let fixture = Fixture::new(healthy);
     for (shell, word) in
         [("bash", "_chatctl"), ("zsh", "#compdef chatctl"), ("fish", "complete -c chatctl")]
     {
-        let output = scene.run(&["completions", shell, "--config", "/nowhere.toml"]);
+        let output = fixture.run(&["completions", shell, "--config", "/nowhere.toml"]);
         assert_eq!((code(&output), stderr(&output).as_str()), (0, ""));
         assert!(stdout(&output).contains(word), "{shell}");
     }
-    let page = stdout(&scene.run(&["man"]));
+    let page = stdout(&fixture.run(&["man"]));
     assert!(page.contains(".TH chatctl 1") && page.contains("Example"), "{page}");
-    let dir = scene.home.path().join("man1");
+    let dir = fixture.home.path().join("man1");
     std::fs::create_dir(&dir).unwrap();
-    assert_eq!(code(&scene.run(&["man", dir.to_str().unwrap()])), 0);
+    assert_eq!(code(&fixture.run(&["man", dir.to_str().unwrap()])), 0);
     assert!(dir.join("chatctl-bench-send.1").exists());
-    assert!(scene.seen.lock().unwrap().is_empty());
+    assert!(fixture.seen.lock().unwrap().is_empty());
 }

@@ -1,4 +1,4 @@
-//! Streams of lines: in order, once, as slowly as they are read, and no longer than they last.
+//! Message streams: ordering, exactly-once delivery, backpressure and termination.
 
 use std::time::Instant;
 
@@ -45,7 +45,7 @@ async fn a_stream_arrives_once_and_in_order_over_lost_connections() {
 }
 
 #[tokio::test]
-async fn a_stream_stops_at_a_refusal() {
+async fn a_stream_stops_at_a_rejection() {
     let log = Arc::new(Mutex::new(Log::default()));
     let endpoint = chat_node(Arc::clone(&log), 100_000, "line 20").await;
     let lines: Vec<String> = (0..100).map(|number| format!("line {number}")).collect();
@@ -65,8 +65,8 @@ async fn a_stream_without_nodes_did_nothing() {
     assert_eq!(summary.stopped.unwrap().error.exit_code(), 3);
 }
 
-/// A node that greets, tells of a message of somebody else now and then, and takes what is sent.
-async fn lively_node(log: Arc<Mutex<Log>>) -> Endpoint {
+/// A node that accepts every send and emits unrelated events when idle.
+async fn noisy_node(log: Arc<Mutex<Log>>) -> Endpoint {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
     tokio::spawn(async move {
@@ -81,7 +81,7 @@ async fn lively_node(log: Arc<Mutex<Log>>) -> Endpoint {
 async fn converse(mut ws: WebSocketStream<TcpStream>, log: Arc<Mutex<Log>>) {
     let noise = json!({"type": "resync", "cursor": "1"}).to_string();
     loop {
-        let said = match timeout(Duration::from_millis(50), ws.next()).await {
+        let reply = match timeout(Duration::from_millis(50), ws.next()).await {
             Ok(Some(Ok(Frame::Text(text)))) => {
                 let frame: Value = serde_json::from_str(&text).unwrap();
                 if frame["type"] == "hello" {
@@ -93,51 +93,52 @@ async fn converse(mut ws: WebSocketStream<TcpStream>, log: Arc<Mutex<Log>>) {
             Ok(_) => return,
             Err(_elapsed) => noise.clone(),
         };
-        if ws.send(Frame::text(said)).await.is_err() {
+        if ws.send(Frame::text(reply)).await.is_err() {
             return;
         }
     }
 }
 
-/// A client that knows the time, of a node like that.
-async fn lively_client(log: &Arc<Mutex<Log>>, timeout_ms: u64) -> Client {
-    let client = client(vec![lively_node(Arc::clone(log)).await], timeout_ms);
+/// A client of such a node, with a known clock offset.
+async fn noisy_client(log: &Arc<Mutex<Log>>, timeout_ms: u64) -> Client {
+    let client = client(vec![noisy_node(Arc::clone(log)).await], timeout_ms);
     client.inner.ids.learn(&jiff::Timestamp::now().to_string());
     client
 }
 
 #[tokio::test]
-async fn whoever_reads_slowly_only_slows_it_down() {
+async fn a_slow_consumer_applies_backpressure_without_timeouts() {
     let log = Arc::new(Mutex::new(Log::default()));
-    let client = lively_client(&log, 300).await;
+    let client = noisy_client(&log, 300).await;
     let (sender, lines) = mpsc::channel(1_000);
     for number in 0..1_000 {
         sender.try_send(format!("line {number}")).unwrap();
     }
     drop(sender);
-    let (told, mut acknowledged) = mpsc::channel::<Message>(1);
+    let (acks, mut acknowledged) = mpsc::channel::<Message>(1);
     let reader = tokio::spawn(async move {
         let mut texts = Vec::new();
         while let Some(message) = acknowledged.recv().await {
             texts.extend(message.text);
             if texts.len() == 10 {
-                // Three times as long as an answer may take.
+                // Three times the timeout.
                 sleep(Duration::from_millis(1_000)).await;
             }
         }
         texts
     });
     let to = "#general".parse().unwrap();
-    let end = client.stream(&to, (client.request_id(), true), lines, told).await;
+    let end =
+        client.stream(&to, crate::client::StreamStart::New(client.request_id()), lines, acks).await;
     assert!(end.summary.stopped.is_none(), "{:?}", end.summary);
     assert_eq!((end.summary.acknowledged, end.summary.reconnects), (1_000, 0));
     assert_eq!(reader.await.unwrap(), log.lock().unwrap().texts);
 }
 
 #[tokio::test]
-async fn an_input_that_rests_is_no_silent_node() {
+async fn idle_input_does_not_time_out() {
     let log = Arc::new(Mutex::new(Log::default()));
-    let client = lively_client(&log, 200).await;
+    let client = noisy_client(&log, 200).await;
     let (sender, lines) = mpsc::channel(1);
     tokio::spawn(async move {
         for text in ["one", "two"] {
@@ -151,7 +152,7 @@ async fn an_input_that_rests_is_no_silent_node() {
 }
 
 #[tokio::test]
-async fn no_input_ends_at_once() {
+async fn empty_input_finishes_immediately() {
     let client = client(vec![chat_node(Arc::default(), 100_000, "").await], 60_000);
     client.inner.ids.learn(&jiff::Timestamp::now().to_string());
     let (sender, lines) = mpsc::channel::<String>(1);
@@ -162,8 +163,8 @@ async fn no_input_ends_at_once() {
 }
 
 #[tokio::test]
-async fn every_client_of_a_load_gets_its_share() {
-    let client = lively_client(&Arc::default(), 10_000).await;
+async fn load_is_fair_across_connections() {
+    let client = noisy_client(&Arc::default(), 10_000).await;
     let load = Load {
         to: "#general".parse().unwrap(),
         clients: 8,

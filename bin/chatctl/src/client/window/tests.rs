@@ -1,4 +1,4 @@
-//! The window alone: order, bound, rewinding.
+//! Send window tests: ordering, size limit and retries.
 
 use super::*;
 
@@ -31,7 +31,7 @@ fn drain(window: &mut Window) -> Vec<String> {
 }
 
 #[test]
-fn frames_are_chained_to_the_one_before() {
+fn frames_are_chained_to_their_predecessor() {
     let mut window = window(2);
     let first: serde_json::Value = serde_json::from_str(&window.next_frame("@b").unwrap()).unwrap();
     let second: serde_json::Value =
@@ -42,18 +42,18 @@ fn frames_are_chained_to_the_one_before() {
 }
 
 #[test]
-fn the_window_has_a_bound() {
+fn the_window_size_is_limited() {
     let mut window = window(MESSAGES_IN_FLIGHT_MAX as u128);
-    assert!(!window.has_room());
+    assert!(!window.has_capacity());
     assert_eq!(drain(&mut window).len(), MESSAGES_IN_FLIGHT_MAX);
     window.sent(id(1), message(1));
-    assert!(!window.has_room(), "only what was handed out makes room");
+    assert!(!window.has_capacity(), "only delivering an outcome frees capacity");
     window.pop().unwrap().unwrap();
-    assert!(window.has_room());
+    assert!(window.has_capacity());
 }
 
 #[test]
-fn outcomes_are_handed_out_in_order() {
+fn outcomes_are_delivered_in_order() {
     let mut window = window(3);
     drain(&mut window);
     window.sent(id(2), message(2));
@@ -66,14 +66,14 @@ fn outcomes_are_handed_out_in_order() {
 }
 
 #[test]
-fn a_retry_waits_for_all_answers_and_resends_what_has_none() {
+fn a_retry_waits_for_all_responses_and_resends_the_rest() {
     let mut window = window(4);
     drain(&mut window);
     window.sent(id(1), message(1));
     window.failed(id(2), refused("no_leader"), true);
     window.failed(id(3), refused("out_of_order"), false);
     window.push(id(5), 0, "text 5".to_owned());
-    assert!(window.next_frame("@b").is_none(), "nothing new overtakes what is to be sent again");
+    assert!(window.next_frame("@b").is_none(), "new messages do not overtake retries");
     assert!(!window.must_rewind());
     window.sent(id(4), message(4));
     assert!(window.must_rewind());
@@ -82,17 +82,17 @@ fn a_retry_waits_for_all_answers_and_resends_what_has_none() {
 }
 
 #[test]
-fn a_lost_connection_resends_everything_unanswered() {
+fn a_lost_connection_resends_all_unacknowledged_messages() {
     let mut window = window(3);
     drain(&mut window);
     window.sent(id(1), message(1));
     window.rewind();
     assert_eq!(drain(&mut window), ["text 2", "text 3"]);
-    assert!(window.awaits_answers());
+    assert!(window.awaits_responses());
 }
 
 #[test]
-fn answers_to_nothing_are_ignored() {
+fn unexpected_responses_are_ignored() {
     let mut window = window(2);
     window.sent(id(1), message(1));
     assert!(window.pop().is_none(), "it was never sent");
@@ -101,14 +101,14 @@ fn answers_to_nothing_are_ignored() {
     window.sent(id(1), message(1));
     window.sent(id(1), message(1));
     window.sent(id(2), message(2));
-    assert!(!window.awaits_answers());
+    assert!(!window.awaits_responses());
     assert_eq!(window.pop().unwrap().unwrap().id, 1);
     assert_eq!(window.pop().unwrap().unwrap().id, 2);
     assert!(window.is_empty());
 }
 
 #[test]
-fn only_what_nobody_may_have_taken_gets_a_new_id() {
+fn only_messages_known_to_be_unaccepted_get_new_ids() {
     let mut window = window(4);
     drain(&mut window);
     window.sent(id(1), message(1));
@@ -120,9 +120,9 @@ fn only_what_nobody_may_have_taken_gets_a_new_id() {
     window.rewind();
     let first: serde_json::Value = serde_json::from_str(&window.next_frame("@b").unwrap()).unwrap();
     assert_eq!(first["request_id"], id(101).to_string());
-    assert!(first.get("after_request").is_none(), "what is before it is settled");
+    assert!(first.get("after_request").is_none(), "its predecessor already has an outcome");
     window.rewind();
-    assert!(window.is_unknown(), "its answer was lost");
+    assert!(window.is_unknown(), "its response was lost");
     drain(&mut window);
     window.failed(id(101), refused("outcome_unknown"), true);
     assert!(window.is_unknown());

@@ -118,7 +118,7 @@ pub(super) async fn fence(
     let failed = |finding, message, hint: String| {
         Err(ClientError::Found { finding, message, hint: Some(hint) })
     };
-    match drill_result(&client, (by, number), limit).await? {
+    match drill_result(&client, by, number, limit).await? {
         Some(Drill { error: None, .. }) => app.output.done(
             &json!({"change": "fence", "node": node, "by": by}),
             &format!("node {by} switched node {node} off: start it again"),
@@ -138,10 +138,11 @@ pub(super) async fn fence(
     }
 }
 
-/// Polls the cluster status until the drill has ended. Returns none after `limit`.
+/// Polls the cluster status until the drill has ended. Returns `None` after `limit`.
 async fn drill_result(
     client: &Client,
-    (by, number): (u64, u64),
+    by: u64,
+    number: u64,
     limit: Duration,
 ) -> Result<Option<Drill>, ClientError> {
     let deadline = Instant::now() + limit;

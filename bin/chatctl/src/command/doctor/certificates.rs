@@ -23,7 +23,7 @@ impl PublicCertificate {
     }
 }
 
-/// Asks every reachable node, since each has its own files.
+/// Queries every reachable node, since each has its own files.
 pub(super) async fn check(client: &Client, status: &ClusterStatus) -> Vec<Line> {
     let nodes = status.nodes.iter().filter(|node| node.reachable).map(async |node| {
         let endpoint: Endpoint = node.client.as_deref()?.parse().ok()?;
@@ -43,9 +43,9 @@ fn lines(subject: &str, status: &ClusterStatus, now: Timestamp) -> Vec<Line> {
         let expiry = format!("the public certificate expires in {days} days");
         lines.push(if days < 0 {
             let detail = format!("the public certificate expired at {}", public.expires);
-            line("public", Verdict::Fail, &detail).mend(renew)
+            line("public", Verdict::Fail, &detail).fix(renew)
         } else if days < EXPIRY_DAYS_WARN {
-            line("public", Verdict::Warn, &expiry).mend(renew)
+            line("public", Verdict::Warn, &expiry).fix(renew)
         } else {
             line("public", Verdict::Pass, &expiry)
         });
@@ -53,12 +53,12 @@ fn lines(subject: &str, status: &ClusterStatus, now: Timestamp) -> Vec<Line> {
             let detail =
                 "the public certificate is served without its chain, so some clients reject it";
             let fix = "use fullchain.pem, or append the issuer's certificate to the file";
-            lines.push(line("chain", Verdict::Warn, detail).mend(fix));
+            lines.push(line("chain", Verdict::Warn, detail).fix(fix));
         }
     }
     if let Some(error) = status.more.get("certificate_fault").and_then(Value::as_str) {
         let fix = "correct the file; the node retries every 5 s";
-        lines.push(line("reload", Verdict::Warn, error).mend(fix));
+        lines.push(line("reload", Verdict::Warn, error).fix(fix));
     }
     lines
 }

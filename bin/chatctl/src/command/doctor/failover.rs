@@ -14,7 +14,7 @@ pub(super) fn check_nodes(status: &ClusterStatus) -> Vec<Line> {
     for node in &status.nodes {
         let subject = format!("node {}", node.id);
         if let Some(gap) = clock_gap(node) {
-            lines.push(Line::new("clock", &subject, Verdict::Warn, gap).mend(CLOCK_GAP_FIX));
+            lines.push(Line::new("clock", &subject, Verdict::Warn, gap).fix(CLOCK_GAP_FIX));
         }
         let Some(fence) = Fence::of(node) else { continue };
         let line = |verdict, detail| Line::new("fence", &subject, verdict, detail);
@@ -23,7 +23,7 @@ pub(super) fn check_nodes(status: &ClusterStatus) -> Vec<Line> {
                 let detail = format!("the fence command failed against node {target} ({error})");
                 let fix =
                     format!("fix it, then run: chatctl cluster fence {target} --from {}", node.id);
-                lines.push(line(Verdict::Fail, detail).mend(fix));
+                lines.push(line(Verdict::Fail, detail).fix(fix));
             }
         }
         match fence.timeout_ms {
@@ -31,7 +31,7 @@ pub(super) fn check_nodes(status: &ClusterStatus) -> Vec<Line> {
                 let detail = "fence_timeout_ms is not set: a fence command that takes longer than 2 s can \
                               switch off both nodes of a partitioned pair";
                 let fix = "set it under [cluster] in node.toml, above the command's slowest run";
-                lines.push(line(Verdict::Warn, detail.to_owned()).mend(fix));
+                lines.push(line(Verdict::Warn, detail.to_owned()).fix(fix));
             }
             Some(ms) if fence.failures.is_empty() => {
                 lines.push(line(Verdict::Pass, format!("configured, with a timeout of {ms} ms")));
@@ -49,7 +49,7 @@ pub(super) fn check_delays(settings: &Value) -> Vec<Line> {
         let (ms, least_ms) = (number(&format!("{name}_ms"))?, number("min_delay_ms")?);
         let detail = format!("{name} is {ms} ms, so healthy nodes can count as failed");
         let fix = format!("set it to at least {least_ms} ms with `chatctl cluster set {name}`");
-        (ms < least_ms).then(|| Line::new("settings", "cluster", Verdict::Warn, detail).mend(fix))
+        (ms < least_ms).then(|| Line::new("settings", "cluster", Verdict::Warn, detail).fix(fix))
     };
     ["dead_after", "solo_after"].into_iter().filter_map(check).collect()
 }

@@ -11,9 +11,9 @@ pub(super) fn lines(status: &ClusterStatus) -> impl Iterator<Item = Line> {
     forks.filter_map(|fork| {
         let (node, index) = (fork["node"].as_u64()?, fork["index"].as_u64()?);
         let detail = format!(
-            "node {node} has a forked history: it committed other entries than the cluster, at index {index}"
+            "node {node} has a forked history: its committed entries differ from the cluster's at index {index}"
         );
-        Some(Line::new("history", "cluster", Verdict::Fail, detail).mend(format!(
+        Some(Line::new("history", "cluster", Verdict::Fail, detail).fix(format!(
             "on node {node}, save its messages with `node salvage` and replace its data directory with an empty \
              one; then run `chatctl cluster replace {node}` and start it"
         )))

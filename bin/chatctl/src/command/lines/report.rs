@@ -1,4 +1,4 @@
-//! What a stream of lines tells: each message as it arrives, the sum, and how to go on after an early end.
+//! Output of `send --lines`: each acknowledged message, a summary, and how to resume after an interruption.
 
 use std::{ffi::OsString, time::Duration};
 
@@ -10,15 +10,15 @@ use crate::{
     ClientError, Message, Stop, Target, client::StreamEnd, command::app::App, output::Output,
 };
 
-/// What was written to the output.
+/// The result of writing the output.
 #[derive(Debug, Default)]
 pub(super) struct Written {
-    /// The first and the last message.
+    /// The ids of the first and last message.
     ids: Option<(u64, u64)>,
     pub(super) failure: Option<ClientError>,
 }
 
-/// Writes every message until no more come. If writing fails, the messages are still taken.
+/// Prints messages until the channel closes. Keeps draining it after a write error.
 pub(super) fn write(
     output: &Output,
     progress: &ProgressBar,
@@ -42,12 +42,12 @@ pub(super) fn summary(to: &Target, end: &StreamEnd, written: &Written, took: Dur
         1 => ", 1 reconnect".to_owned(),
         more => format!(", {more} reconnects"),
     };
-    let untold = match end.untold {
+    let skipped = match end.skipped {
         0 => String::new(),
-        lines => format!("; {lines} before them were sent earlier"),
+        lines => format!("; {lines} more were sent by an earlier run"),
     };
     format!(
-        "{} messages sent to {to} in {:.1} s{ids}{reconnects}{untold}",
+        "{} messages sent to {to} in {:.1} s{ids}{reconnects}{skipped}",
         end.summary.acknowledged,
         took.as_secs_f64(),
     )
@@ -59,13 +59,13 @@ pub(super) fn conclude(
     end: StreamEnd,
     other: Option<ClientError>,
 ) -> Result<(), ClientError> {
-    let id = end.goes_on_as;
+    let id = end.resume_id;
     let Some(Stop { position, error }) = end.summary.stopped else {
         return match other {
-            // Lines were sent before the one that is not text.
+            // Some lines were sent before the invalid one.
             Some(error @ ClientError::Usage { .. }) if end.summary.acknowledged > 0 => {
                 let message = error.to_string();
-                Err(interrupted(message, Some("mend that line".to_owned()), id, error))
+                Err(interrupted(message, Some("fix that line".to_owned()), id, error))
             }
             other => other.map_or(Ok(()), Err),
         };
@@ -77,11 +77,11 @@ pub(super) fn conclude(
             status: 409,
             code: error.code().to_owned(),
             message: format!(
-                "line {line} of stdin is not what was sent under this id: {error}; nothing new was sent"
+                "line {line} of stdin differs from what was sent with this id: {error}; nothing new was sent"
             ),
             hint: Some(
-                "give the same input and conversation as the first time; leave --request-id out to \
-                 send something else"
+                "use the same input and conversation as the first time, or omit --request-id to send \
+                 something else"
                     .to_owned(),
             ),
         });
@@ -91,7 +91,7 @@ pub(super) fn conclude(
     }
     let before = match position - 1 {
         0 => String::new(),
-        before => format!(" (the {before} messages before it are done)"),
+        before => format!(" (the {before} messages before it were sent)"),
     };
     let message = format!("line {line} of stdin: {error}{before}");
     let hint = if matches!(error, ClientError::Unknown { .. }) { None } else { error.hint() };
@@ -105,15 +105,15 @@ fn interrupted(
     cause: ClientError,
 ) -> ClientError {
     let first = first.map_or(String::new(), |hint| format!("{hint}; then "));
-    let command = typed_again(std::env::args_os(), request_id);
+    let command = resume_command(std::env::args_os(), request_id);
     let hint = format!(
-        "{first}give the same input again to this, which sends nothing twice and leaves nothing out:\n{command}"
+        "{first}resume by running this with the same input; no line is sent twice or skipped:\n{command}"
     );
     ClientError::Interrupted { message, hint, request_id, cause: Box::new(cause) }
 }
 
-/// The command as it was typed, with this id added.
-fn typed_again(words: impl IntoIterator<Item = OsString>, id: Uuid) -> String {
+/// The original command line, with this request id added.
+fn resume_command(words: impl IntoIterator<Item = OsString>, id: Uuid) -> String {
     let mut typed = Vec::new();
     let mut words = words.into_iter().map(|word| word.to_string_lossy().into_owned());
     while let Some(word) = words.next() {
@@ -129,7 +129,7 @@ fn typed_again(words: impl IntoIterator<Item = OsString>, id: Uuid) -> String {
     typed.join(" ")
 }
 
-/// A word as a shell takes it.
+/// Quotes an argument for the shell.
 fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
     if !word.is_empty() && word.chars().all(plain) {
@@ -144,9 +144,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_is_told_as_it_is_to_be_typed() {
+    fn the_resume_command_is_shell_quoted() {
         let id = Uuid::from_u128(7);
-        let again = |words: &[&str]| typed_again(words.iter().map(OsString::from), id);
+        let again = |words: &[&str]| resume_command(words.iter().map(OsString::from), id);
         let wanted =
             format!("./chatctl -o json send '#y' --lines --request-id {id} --ca 'it'\\''s'");
         assert_eq!(

@@ -67,7 +67,7 @@ async fn compare_with(
     results
 }
 
-/// The page, or the final result for a node that has none to compare.
+/// Returns the digest, or the final result for a node that has none to compare.
 fn usable(response: Result<BodyDigest, ClientError>, after: u64) -> Result<BodyDigest, Bodies> {
     match response {
         Ok(BodyDigest { corrupt: Some(_), .. }) => Err(Bodies::Differ),
@@ -90,7 +90,7 @@ fn usable(response: Result<BodyDigest, ClientError>, after: u64) -> Result<BodyD
 mod tests {
     use super::*;
 
-    /// Three nodes with pages of at most 10 entries. `body` gives an entry on a node, or `None` if it is deleted.
+    /// Three nodes with pages of at most 10 entries. `body` returns an entry on a node, or `None` if it is deleted.
     async fn compared(body: impl Fn(u64, u64) -> Option<char>) -> Vec<Bodies> {
         let digest = async |node, after: u64, upto: u64| {
             let upto = upto.min(after + 10);
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_deletion_between_the_requests_is_no_difference_and_hides_none() {
+    async fn a_concurrent_deletion_neither_causes_nor_hides_a_difference() {
         let deleted = |node, index| node == 1 && index == 14;
         let same = compared(|node, index| (!deleted(node, index)).then_some('a')).await;
         assert_eq!(same, [Bodies::Same, Bodies::Same, Bodies::Same]);

@@ -1,18 +1,24 @@
-//! The command line of both programs, as their help tells it: commands, flags, values, defaults.
+//! Contract of both command lines, from their help output: commands, flags, values and defaults.
 //!
-//! How a value is called, and in which order flags stand, is no part of the contract.
+//! Value names and the order of flags are not part of the contract.
 
-use std::process::Command;
+use std::{collections::BTreeSet, process::Command};
 
 use crate::fact::{Facts, Meaning};
 
-/// What `program` takes, all of its commands included.
-pub(crate) fn facts(name: &str, program: &str) -> Facts {
+/// Extracts the facts of `program` and all its subcommands. Also probes every command in `contract`, because the
+/// help omits hidden aliases.
+pub(crate) fn facts(name: &str, program: &str, contract: &Facts) -> Facts {
     let mut facts = Facts::new();
     let mut commands = vec![Vec::new()];
+    commands.extend(recorded_commands(name, contract));
+    let mut visited = BTreeSet::new();
     while let Some(command) = commands.pop() {
+        if !visited.insert(command.clone()) {
+            continue;
+        }
         let help = Command::new(program).args(&command).arg("-h").output().unwrap();
-        assert!(help.status.success(), "{command:?} has a help");
+        assert!(help.status.success(), "{name} {command:?} is not a command");
         let help = String::from_utf8(help.stdout).unwrap();
         let below =
             describe(&help, &[&[name.to_owned()], &command[..]].concat().join(" "), &mut facts);
@@ -21,7 +27,15 @@ pub(crate) fn facts(name: &str, program: &str) -> Facts {
     facts
 }
 
-/// Put down what a help says of one command; gives the commands below it.
+/// Lists the subcommands of the program `name` that the contract records.
+fn recorded_commands(name: &str, contract: &Facts) -> Vec<Vec<String>> {
+    let prefix = format!("takes {name} ");
+    let commands = contract.iter().filter(|(_, meaning)| meaning.kinds.contains("command"));
+    let paths = commands.filter_map(|(key, _)| key.strip_prefix(&prefix));
+    paths.map(|path| path.split(' ').map(str::to_owned).collect()).collect()
+}
+
+/// Records the facts in one command's help, and returns its subcommands.
 fn describe(help: &str, command: &str, facts: &mut Facts) -> Vec<String> {
     facts.insert(format!("takes {command}"), Meaning::of("command"));
     let usage = needed_words(help);
@@ -38,11 +52,11 @@ fn describe(help: &str, command: &str, facts: &mut Facts) -> Vec<String> {
             "Arguments:" => {
                 arguments += 1;
                 let mut meaning = value(line);
-                meaning.is_sure = line.starts_with('<');
+                meaning.is_required = line.starts_with('<');
                 facts.insert(format!("takes {command} argument {arguments}"), meaning);
             }
             "Options:" => flag(line, command, &usage, facts),
-            // Told once, and taken by every command.
+            // Recorded once, since every command accepts them.
             "Global options:" if !command.contains(' ') => flag(line, command, &usage, facts),
             _ => {}
         }
@@ -56,7 +70,7 @@ fn flag(line: &str, command: &str, needed: &[String], facts: &mut Facts) {
     for name in names.split([' ', ',']).filter(|word| word.starts_with('-')) {
         let place = format!("takes {command} {name}");
         let mut meaning = if names.contains('<') { value(line) } else { Meaning::of("flag") };
-        meaning.is_sure = needed.iter().any(|word| word == name);
+        meaning.is_required = needed.iter().any(|word| word == name);
         facts.insert(place.clone(), meaning);
         for one in bracketed(line, "possible values: ").iter().flat_map(|all| all.split(", ")) {
             facts.insert(format!("{place} = {one}"), Meaning::of("value"));
@@ -76,13 +90,13 @@ fn value(line: &str) -> Meaning {
     Meaning { default: bracketed(line, "default: "), ..Meaning::of(many) }
 }
 
-/// What `[default: ` and the like say.
+/// The value of an annotation such as `[default: 10s]`.
 fn bracketed(line: &str, what: &str) -> Option<String> {
     let (_, rest) = line.split_once(&format!("[{what}"))?;
     rest.split(']').next().map(str::to_owned)
 }
 
-/// The words of the usage that stand in no brackets.
+/// The words of the usage line that are outside brackets.
 fn needed_words(help: &str) -> Vec<String> {
     let usage = help.lines().find_map(|line| line.strip_prefix("Usage: ")).unwrap_or_default();
     let mut depth = 0_i32;
@@ -98,7 +112,7 @@ fn needed_words(help: &str) -> Vec<String> {
     words.split([' ', '>', ']']).map(str::to_owned).collect()
 }
 
-/// The lines, each with what was wrapped after it.
+/// Splits the help into lines, joining wrapped ones.
 fn items(help: &str) -> Vec<String> {
     let mut items: Vec<String> = Vec::new();
     for line in help.lines() {
@@ -115,7 +129,7 @@ fn items(help: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_help_is_understood() {
+fn parses_help_output() {
     const HELP: &str = "\
 Send a message
 

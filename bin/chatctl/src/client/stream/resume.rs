@@ -1,4 +1,4 @@
-//! How far an earlier run of a stream came, asked without doing anything.
+//! Finds the progress of an earlier run of a stream, without side effects.
 
 use uuid::Uuid;
 
@@ -11,12 +11,12 @@ use crate::{
     types::Target,
 };
 
-/// A request that nobody can have made: it is of the year 10889.
+/// A request id that cannot exist: its timestamp is in the year 10889.
 const NEVER: Uuid = Uuid::from_u128(0xffff_ffff_ffff_7000_8000_0000_0000_0000);
 
 impl Client {
-    /// How many lines of a stream have an outcome. These are the first ones, since each line waits for the one
-    /// before it.
+    /// Counts the lines that have an outcome, by binary search. They form a prefix, since each line depends on its
+    /// predecessor.
     pub(super) async fn lines_used(&self, to: &Target, ids: &LineIds) -> Result<u64, ClientError> {
         let (mut used, mut free) = (0, 1);
         while self.is_used(to, ids.of(free)).await? {
@@ -37,8 +37,8 @@ impl Client {
         Ok(used)
     }
 
-    /// Asks for a message that must follow one that never comes: an id without an outcome is out of order,
-    /// and any other was used for something else.
+    /// Probes an id with a message that depends on an impossible request. An unused id fails with `out_of_order`; a
+    /// used one conflicts.
     async fn is_used(&self, to: &Target, id: Uuid) -> Result<bool, ClientError> {
         let asked = Outgoing {
             to: to.clone(),
@@ -55,7 +55,7 @@ impl Client {
             {
                 Ok(true)
             }
-            // The request can have done nothing, whatever became of it.
+            // The probe never has an effect, whatever its outcome.
             Err(ClientError::Unknown { detail, .. }) => Err(ClientError::Unavailable { detail }),
             Err(error) => Err(error),
         }
@@ -67,13 +67,13 @@ fn forgotten(to: &Target) -> ClientError {
         status: 409,
         code: "request_id_expired".to_owned(),
         message: format!(
-            "what was sent under this id is forgotten: the cluster remembers it for {} hours, and the \
-             last {} requests of an account",
+            "this stream can no longer be resumed: the cluster remembers request ids for {} hours, and only \
+             an account's last {}",
             chat::limits::REQUEST_REMEMBERED_US / chat::limits::SECOND_US / 3600,
             chat::limits::REQUESTS_MAX,
         ),
         hint: Some(format!(
-            "see with `chatctl read '{to}'` which line was the last, and send those behind it without \
+            "find the last line sent with `chatctl read '{to}'`, then send the remaining lines without \
              --request-id"
         )),
     }

@@ -1,18 +1,19 @@
-//! Do the times of messages stand, because clocks were wrong?
+//! The check for message timestamps that are frozen after a clock correction.
 
 use super::{Line, Verdict};
 use crate::ClusterStatus;
 
-/// The line about times that stand still; none while they go on.
+/// A warning if timestamps are frozen.
 pub(super) fn times(status: &ClusterStatus) -> Option<Line> {
     let stand = status.more.get("times_stand")?;
-    let told = |key| stand.get(key)?.as_str();
-    let (since, until) = (told("since")?, told("until")?);
+    let reported = |key| stand.get(key)?.as_str();
+    let (since, until) = (reported("since")?, reported("until")?);
     let detail = format!(
-        "the clocks were ahead and are right since {since}: until {until} new messages have that time"
+        "timestamps are frozen: the clocks were ahead and were corrected at {since}; new messages get that \
+         timestamp until {until}"
     );
     let line = Line::new("times", "cluster", Verdict::Warn, detail);
-    Some(line.mend("nothing: they are sent and kept in order, and their times go on by themselves"))
+    Some(line.fix("no action needed: messages are still delivered in order, and timestamps resume automatically"))
 }
 
 #[cfg(test)]
@@ -20,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_that_stand_are_told_with_their_end() {
+    fn frozen_timestamps_are_reported_with_their_end() {
         let status = |more: &str| -> ClusterStatus {
             serde_json::from_str(&format!(r#"{{"cluster":"x"{more}}}"#)).unwrap()
         };
@@ -29,7 +30,7 @@ mod tests {
             r#","times_stand":{"since":"2026-12-23T09:00:00Z","until":"2026-12-25T09:00:00Z"}"#;
         let line = times(&status(stand)).unwrap();
         assert_eq!(line.verdict, Verdict::Warn);
-        assert!(line.detail.contains("right since 2026-12-23T09:00:00Z"), "{}", line.detail);
+        assert!(line.detail.contains("corrected at 2026-12-23T09:00:00Z"), "{}", line.detail);
         assert!(line.detail.contains("until 2026-12-25T09:00:00Z"), "{}", line.detail);
     }
 }

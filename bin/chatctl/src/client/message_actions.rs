@@ -1,44 +1,45 @@
-//! What people do with messages beside writing them.
+//! Reactions, pins, saved messages and marking as unread.
 
 use reqwest::Method;
 
-use super::{Client, call::Key, page_query};
+use super::{Client, call::IdempotencyKey, page_query};
 use crate::{
     ClientError,
     types::{Message, Page, Target},
 };
 
 impl Client {
-    /// Reacts to a message with an emoji, or takes that back; gives the message after it.
+    /// Adds or removes a reaction and returns the updated message.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn react(&self, id: u64, emoji: &str, given: bool) -> Result<Message, ClientError> {
         let (id, method) = (id.to_string(), if given { Method::PUT } else { Method::DELETE });
         let path = vec!["messages", &id, "reactions", emoji];
-        self.write(method, path, None, Key::Fresh).await?.json()
+        self.write(method, path, None, IdempotencyKey::Fresh).await?.json()
     }
 
-    /// Counts a message and all after it in its conversation as not read.
+    /// Marks a message and all later ones in its conversation as unread.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn unread_from(&self, id: u64) -> Result<(), ClientError> {
         let id = id.to_string();
-        self.write(Method::POST, vec!["messages", &id, "unread"], None, Key::Fresh).await?;
+        self.write(Method::POST, vec!["messages", &id, "unread"], None, IdempotencyKey::Fresh)
+            .await?;
         Ok(())
     }
 
-    /// Pins a message to its conversation, or takes it off; gives the message after it.
+    /// Pins or unpins a message and returns the updated message.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn pin(&self, id: u64, pinned: bool) -> Result<Message, ClientError> {
         let (id, method) = (id.to_string(), if pinned { Method::PUT } else { Method::DELETE });
-        self.write(method, vec!["messages", &id, "pin"], None, Key::Fresh).await?.json()
+        self.write(method, vec!["messages", &id, "pin"], None, IdempotencyKey::Fresh).await?.json()
     }
 
-    /// The messages that are pinned to a conversation.
+    /// Lists a conversation's pinned messages.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -48,17 +49,17 @@ impl Client {
         Ok(page.items)
     }
 
-    /// Puts a message on the own list of saved ones, or takes it off.
+    /// Adds a message to the user's saved messages, or removes it.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn save(&self, id: u64, saved: bool) -> Result<(), ClientError> {
         let (id, method) = (id.to_string(), if saved { Method::PUT } else { Method::DELETE });
-        self.write(method, vec!["messages", &id, "saved"], None, Key::Fresh).await?;
+        self.write(method, vec!["messages", &id, "saved"], None, IdempotencyKey::Fresh).await?;
         Ok(())
     }
 
-    /// The saved messages, newest first; `after` is the `next` of the page before.
+    /// Lists the saved messages, newest first; `after` is the previous page's `next`.
     ///
     /// # Errors
     /// See [`ClientError`].

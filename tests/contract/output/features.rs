@@ -4,16 +4,16 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::Desk;
+use super::Recorder;
 
-impl Desk {
+impl Recorder {
     /// Runs `chatctl COMMAND ARGUMENTS` and records its output under the command's name.
     fn run(&mut self, profile: &str, command: &str, arguments: &[&str]) -> Value {
         let words: Vec<&str> = command.split(' ').chain(arguments.iter().copied()).collect();
-        self.told(profile, &format!("chatctl {command}"), &words)
+        self.record(profile, &format!("chatctl {command}"), &words)
     }
 
-    pub(super) fn administers_the_team(&mut self) {
+    pub(super) fn run_administration(&mut self) {
         let invite = self.run("alice", "admin invite", &["--uses", "2", "--channel", "general"]);
         self.run("dave", "register", &["dave", "--invite", text(&invite["link"])]);
         self.run("alice", "admin invites", &[]);
@@ -49,7 +49,7 @@ impl Desk {
         self.run("alice", "admin audit", &[]);
     }
 
-    pub(super) fn reacts_and_shares_files(&mut self) {
+    pub(super) fn run_reactions_and_files(&mut self) {
         fs::write(self.home.path().join("dot.gif"), b"GIF89a").unwrap();
         let sent = self.run("alice", "send", &["#general", "plan for @dave", "--file", "dot.gif"]);
         let id = text(&sent["id"]);
@@ -71,7 +71,7 @@ impl Desk {
         self.run("alice", "admin files", &["--retention", "90d"]);
     }
 
-    pub(super) fn changes_the_cluster(&mut self) {
+    pub(super) fn run_cluster_changes(&mut self) {
         self.run("alice", "cluster set", &["dead_after", "10s"]);
         self.run("alice", "cluster transfer", &["1"]);
         self.run("alice", "cluster drain", &["3"]);

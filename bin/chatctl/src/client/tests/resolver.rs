@@ -1,13 +1,13 @@
-//! Names with several addresses, of which the first ones do not answer.
+//! Hosts with several addresses, the first of which are unresponsive.
 
 use std::net::IpAddr;
 
 use tokio::{net::TcpSocket, time::timeout};
 
-use super::{super::dial::Names, *};
+use super::{super::resolver::Resolver, *};
 
-/// Takes no connection: its line is short, and full. What fills it is to be kept.
-async fn deaf(address: &str) -> (TcpListener, Vec<TcpStream>) {
+/// A listener whose backlog is full. The caller must keep the returned connections open.
+async fn unresponsive_listener(address: &str) -> (TcpListener, Vec<TcpStream>) {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind(address.parse().unwrap()).unwrap();
     let listener = socket.listen(1).unwrap();
@@ -19,26 +19,28 @@ async fn deaf(address: &str) -> (TcpListener, Vec<TcpStream>) {
     (listener, waiting)
 }
 
-/// A client that finds three deaf addresses before the one of this node.
-fn misled(endpoint: &Endpoint) -> Client {
+/// A client whose resolver lists unresponsive addresses before this node's.
+fn client_with_dead_addresses(endpoint: &Endpoint) -> Client {
     let endpoint: Endpoint = format!("http://localhost:{}", endpoint.port()).parse().unwrap();
     let endpoints = Endpoints::new(vec![endpoint.clone()]).unwrap();
     let addresses: Vec<IpAddr> =
         ["127.0.0.2", "127.0.0.3", "127.0.0.1"].map(|ip| ip.parse().unwrap()).to_vec();
-    let names = Names::of(&endpoints, [("localhost".to_owned(), addresses)].into());
+    let resolver = Resolver::of(&endpoints, [("localhost".to_owned(), addresses)].into());
     let options = Options { token: Some("t".to_owned()), ..Options::new(vec![endpoint]) };
-    Client::with_names(options, endpoints, names).unwrap()
+    Client::with_resolver(options, endpoints, resolver).unwrap()
 }
 
 #[tokio::test]
-async fn an_address_that_does_not_answer_holds_up_neither_http_nor_a_websocket() {
+async fn an_unresponsive_address_delays_neither_http_nor_websockets() {
     let script = vec![json!({"type": "ready", "cursor": "1"})];
     let events = event_node(vec![script], Arc::default()).await;
     let http = Node::start(|_, _| Reply::Answer(200, message(7))).await.endpoint;
     for port in [events.port(), http.port()] {
-        let _deaf =
-            [deaf(&format!("127.0.0.2:{port}")).await, deaf(&format!("127.0.0.3:{port}")).await];
-        let client = misled(if port == http.port() { &http } else { &events });
+        let _deaf = [
+            unresponsive_listener(&format!("127.0.0.2:{port}")).await,
+            unresponsive_listener(&format!("127.0.0.3:{port}")).await,
+        ];
+        let client = client_with_dead_addresses(if port == http.port() { &http } else { &events });
         let begun = std::time::Instant::now();
         if port == http.port() {
             assert_eq!(client.send(&hello()).await.unwrap().id, 7);

@@ -1,12 +1,12 @@
-//! The JSON of the API is written twice in Rust: strictly in the node, leniently in the client library. What a
-//! node answers goes through both here, so neither can drift from the other.
+//! JSON round trips. The API types are defined twice: strictly in the node and leniently in the client library.
+//! These tests parse real responses with the client library, so that the two cannot drift apart.
 
 mod frames;
 
 use chatctl::{
     Attachment, Audited, Channel, ClusterStatus, Conversation, Found, History, Invitation, Login,
-    Me, Message, Outgoing, Page, Person, ResetLink, Settings, Signed, StateHash, Target, TeamEmoji,
-    Usage, User,
+    LoginResponse, Me, Message, Outgoing, Page, Person, ResetLink, Settings, StateHash, Target,
+    TeamEmoji, Usage, User,
 };
 use reqwest::RequestBuilder;
 use serde::{Serialize, de::DeserializeOwned};
@@ -17,13 +17,13 @@ use uuid::Uuid;
 use super::PROGRAMS;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_node_and_the_client_library_mean_the_same() {
+async fn core_responses_round_trip() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, Some("talk")).await.unwrap();
     let general: Target = "#general".parse().unwrap();
-    let first = owner.send(&said(&general, "one")).await.unwrap();
-    owner.send(&said(&general, "two")).await.unwrap();
+    let first = owner.send(&outgoing(&general, "one")).await.unwrap();
+    owner.send(&outgoing(&general, "two")).await.unwrap();
     owner.delete(first.id).await.unwrap();
     let reader = Reader { cluster: &cluster, token: owner.token().unwrap() };
     reader.reads::<Me>("/v1/me").await;
@@ -40,7 +40,7 @@ async fn the_node_and_the_client_library_mean_the_same() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_about_a_team_mean_the_same() {
+async fn team_responses_round_trip() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
@@ -50,28 +50,28 @@ async fn answers_about_a_team_mean_the_same() {
 
     let bob = json!({"name": "bob", "password": PASSWORD});
     for path in ["/v1/register", "/v1/login"] {
-        let told = answer(reader.post(path).json(&bob)).await;
-        // It holds a token, and so the library does not serialize it.
-        let Signed { user, token, expires, unread } = read(path, &told);
-        let signed = json!({"user": user, "token": token, "expires": expires, "unread": unread});
-        same(path, &told, &signed);
+        let json = answer(reader.post(path).json(&bob)).await;
+        // The library does not serialize this type, because it holds a token.
+        let LoginResponse { user, token, expires, unread } = read(path, &json);
+        let response = json!({"user": user, "token": token, "expires": expires, "unread": unread});
+        same(path, &json, &response);
     }
     let invite = json!({"uses": 2, "channels": ["general"]});
     let invite = reader.post("/v1/admin/invites").bearer_auth(&reader.token).json(&invite);
-    read_whole::<Invitation>("a new invitation", invite).await;
+    read_whole::<Invitation>("a new invite", invite).await;
     let reset = reader.post("/v1/admin/users/bob/reset").bearer_auth(&reader.token);
-    read_whole::<ResetLink>("a link to a new password", reset).await;
+    read_whole::<ResetLink>("a password reset link", reset).await;
     reader.lists::<Invitation>("/v1/admin/invites").await;
     reader.lists::<Audited>("/v1/admin/audit").await;
     reader.lists::<Usage>("/v1/admin/usage").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_about_files_threads_and_searches_mean_the_same() {
+async fn file_thread_and_search_responses_round_trip() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
-    owner.add_emoji("ship", frames::picture(&cluster, &owner).await).await.unwrap();
+    owner.add_emoji("ship", frames::upload_image(&cluster, &owner).await).await.unwrap();
     let reader = Reader { cluster: &cluster, token: owner.token().unwrap() };
     reader.lists::<TeamEmoji>("/v1/emoji").await;
 
@@ -83,10 +83,10 @@ async fn answers_about_files_threads_and_searches_mean_the_same() {
     assert_eq!((file.width, file.height), (Some(2), Some(3)));
 
     let general: Target = "#general".parse().unwrap();
-    let first = owner.send_files(&said(&general, "harbour"), &[file.id]).await.unwrap();
+    let first = owner.send_files(&outgoing(&general, "harbour"), &[file.id]).await.unwrap();
     owner.react(first.id, "\u{1f44d}", true).await.unwrap();
     owner.pin(first.id, true).await.unwrap();
-    let reply = Outgoing { reply_to: Some(first.id), ..said(&general, "@all look") };
+    let reply = Outgoing { reply_to: Some(first.id), ..outgoing(&general, "@all look") };
     let reply = owner.send(&reply).await.unwrap();
     let began: Message = reader.reads(&format!("/v1/messages/{}", first.id)).await;
     assert_eq!((began.reactions.len(), began.replies, began.pinned), (1, 1, true));
@@ -97,7 +97,7 @@ async fn answers_about_files_threads_and_searches_mean_the_same() {
     reader.reads::<StateHash>(&format!("/v1/cluster/hash?index={}", reply.id)).await;
 }
 
-fn said(to: &Target, text: &str) -> Outgoing {
+fn outgoing(to: &Target, text: &str) -> Outgoing {
     let (to, text) = (to.clone(), text.to_owned());
     Outgoing { to, text, reply_to: None, after_request: None, request_id: None }
 }
@@ -113,7 +113,7 @@ impl Reader<'_> {
         read_whole(path, self.cluster.http().get(url).bearer_auth(&self.token)).await
     }
 
-    /// Reads a list. An empty one would say nothing about its items.
+    /// Round-trips a list, which must not be empty or its item type would go untested.
     async fn lists<T: DeserializeOwned + Serialize>(&self, path: &str) {
         let page: Page<T> = self.reads(path).await;
         assert!(!page.items.is_empty(), "{path} lists nothing");
@@ -126,58 +126,55 @@ impl Reader<'_> {
     }
 }
 
-/// The JSON of an answer that is no refusal.
+/// Returns the JSON of a successful response.
 async fn answer(request: RequestBuilder) -> Value {
     let response = request.send().await.unwrap();
     let (status, url) = (response.status(), response.url().clone());
-    let told: Value = response.json().await.unwrap();
-    assert!(status.is_success(), "{url}: {status} {told}");
-    told
+    let json: Value = response.json().await.unwrap();
+    assert!(status.is_success(), "{url}: {status} {json}");
+    json
 }
 
-/// Asserts that the client library reads all of the answer, and gives what it read.
+/// Asserts that the client library parses the whole response, and returns the result.
 async fn read_whole<T: DeserializeOwned + Serialize>(place: &str, request: RequestBuilder) -> T {
-    let told = answer(request).await;
-    same(place, &told, &read_as::<T>(place, &told));
-    read(place, &told)
+    let json = answer(request).await;
+    same(place, &json, &read_as::<T>(place, &json));
+    read(place, &json)
 }
 
-/// What the client library makes of an answer.
-fn read_as<T: DeserializeOwned + Serialize>(place: &str, told: &Value) -> Value {
-    serde_json::to_value(read::<T>(place, told)).unwrap()
+/// Parses a response with the client library and serializes it again.
+fn read_as<T: DeserializeOwned + Serialize>(place: &str, json: &Value) -> Value {
+    serde_json::to_value(read::<T>(place, json)).unwrap()
 }
 
-fn read<T: DeserializeOwned>(place: &str, told: &Value) -> T {
-    serde_json::from_value(told.clone())
-        .unwrap_or_else(|error| panic!("{place}: the client library cannot read {told}: {error}"))
+fn read<T: DeserializeOwned>(place: &str, json: &Value) -> T {
+    serde_json::from_value(json.clone())
+        .unwrap_or_else(|error| panic!("{place}: the client library cannot read {json}: {error}"))
 }
 
-/// What was read is what was told: nothing is missing, nothing is made up.
-fn same(place: &str, told: &Value, read: &Value) {
-    match (told, read) {
-        (Value::Object(told), Value::Object(read)) => {
-            for (key, value) in told {
+/// Asserts that the round trip neither dropped nor added anything.
+fn same(place: &str, json: &Value, read: &Value) {
+    match (json, read) {
+        (Value::Object(json), Value::Object(read)) => {
+            for (key, value) in json {
                 let place = format!("{place} {key}");
-                same(&place, value, read.get(key).unwrap_or_else(|| panic!("{place} is not read")));
+                same(&place, value, read.get(key).unwrap_or_else(|| panic!("{place} was dropped")));
             }
             for (key, value) in read {
                 let is_nothing = [Value::Null, Value::Bool(false)].contains(value);
-                assert!(
-                    is_nothing || told.contains_key(key),
-                    "{place}: {key} = {value} is made up"
-                );
+                assert!(is_nothing || json.contains_key(key), "{place}: {key} = {value} was added");
             }
         }
-        (Value::Array(told), Value::Array(read)) => {
-            assert_eq!(told.len(), read.len(), "{place}");
-            for (told, read) in told.iter().zip(read) {
-                same(place, told, read);
+        (Value::Array(json), Value::Array(read)) => {
+            assert_eq!(json.len(), read.len(), "{place}");
+            for (json, read) in json.iter().zip(read) {
+                same(place, json, read);
             }
         }
-        // An id is text in one, and may be a number in the other.
-        (told, read) => {
+        // An id may be a string on one side and a number on the other.
+        (json, read) => {
             let plain = |value: &Value| value.to_string().trim_matches('"').to_owned();
-            assert_eq!(plain(told), plain(read), "{place}");
+            assert_eq!(plain(json), plain(read), "{place}");
         }
     }
 }

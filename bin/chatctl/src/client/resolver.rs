@@ -1,7 +1,7 @@
-//! TCP to a name: its addresses are tried side by side, each a little after the one before it (RFC 8305).
+//! Happy Eyeballs (RFC 8305): staggered parallel connection attempts to a host's addresses.
 //!
-//! An address that is announced and does not answer costs a moment only, for HTTP and WebSockets alike. The
-//! address that answered first is remembered, and tried first from then on.
+//! An unresponsive address causes only a short delay, for both HTTP and WebSockets. The address that connected is
+//! remembered and tried first afterwards.
 
 use std::{
     collections::BTreeMap,
@@ -20,49 +20,49 @@ use tokio::{
 
 use super::{CONNECT_LIMIT, endpoint::Endpoints};
 
-/// How long one address is tried alone.
+/// Delay before the next address is tried.
 const HEAD_START: Duration = Duration::from_millis(250);
-/// Further addresses of a name are not tried.
+/// Maximum number of addresses tried per host.
 const ADDRESSES_MAX: usize = 16;
 
-/// The names of one client's nodes, and what is known of them.
+/// DNS resolver that remembers which address of each host works.
 #[derive(Clone, Debug)]
-pub(super) struct Names {
-    /// The port that shows whether an address answers.
+pub(super) struct Resolver {
+    /// The port to probe on each host.
     ports: BTreeMap<String, u16>,
-    /// For each name, the address that answered first.
+    /// The address that connected first, per host.
     answered: Arc<Mutex<BTreeMap<String, IpAddr>>>,
-    /// Addresses that are known without asking the system.
-    book: BTreeMap<String, Vec<IpAddr>>,
+    /// Static addresses that bypass DNS.
+    static_hosts: BTreeMap<String, Vec<IpAddr>>,
 }
 
-impl Names {
-    pub(super) fn of(endpoints: &Endpoints, book: BTreeMap<String, Vec<IpAddr>>) -> Self {
+impl Resolver {
+    pub(super) fn of(endpoints: &Endpoints, static_hosts: BTreeMap<String, Vec<IpAddr>>) -> Self {
         let ports = endpoints.order().map(|at| endpoints.get(at));
         Self {
             ports: ports.map(|one| (one.host().to_owned(), one.port())).collect(),
             answered: Arc::default(),
-            book,
+            static_hosts,
         }
     }
 
-    /// The addresses of a name in the order in which they are to be tried.
+    /// Resolves a host to its addresses, in connection order.
     pub(super) async fn look_up(&self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-        let found: Vec<SocketAddr> = match self.book.get(host) {
+        let found: Vec<SocketAddr> = match self.static_hosts.get(host) {
             Some(known) => known.iter().map(|address| (*address, port).into()).collect(),
             None => lookup_host((host, port)).await?.collect(),
         };
         if found.is_empty() {
-            return Err(io::Error::other("the name has no address"));
+            return Err(io::Error::other("the host name has no address"));
         }
-        let mut ordered = in_turn(&found);
+        let mut ordered = interleave(&found);
         if let Some(first) = self.known(host) {
             ordered.sort_by_key(|address| address.ip() != first);
         }
         Ok(ordered)
     }
 
-    /// A connection to the first address that takes one.
+    /// Connects to the first address that accepts.
     pub(super) async fn connect(&self, host: &str, port: u16) -> io::Result<TcpStream> {
         let tcp = connect(&self.look_up(host, port).await?).await?;
         self.remember(host, &tcp)?;
@@ -70,7 +70,7 @@ impl Names {
         Ok(tcp)
     }
 
-    /// The addresses of a host with which a connection comes up, for HTTP, which makes its own connections.
+    /// Resolves a host to working addresses for the HTTP client, which opens its own connections.
     async fn for_http(self, host: String) -> io::Result<Vec<SocketAddr>> {
         let port = self.ports.get(&host).copied().unwrap_or(443);
         let addresses = self.look_up(&host, port).await?;
@@ -82,7 +82,7 @@ impl Names {
                 self.remember(&host, &tcp)?;
                 Ok(vec![tcp.peer_addr()?])
             }
-            // The HTTP client says best itself why no connection comes up.
+            // Let the HTTP client report the connection error.
             Err(_none) => Ok(addresses),
         }
     }
@@ -91,7 +91,7 @@ impl Names {
         self.answered.lock().unwrap_or_else(PoisonError::into_inner).get(host).copied()
     }
 
-    /// Remember which address of a host answered. There are at most as many hosts as endpoints.
+    /// Records the address that connected. There are at most as many hosts as endpoints.
     fn remember(&self, host: &str, tcp: &TcpStream) -> io::Result<()> {
         let address = tcp.peer_addr()?.ip();
         let mut answered = self.answered.lock().unwrap_or_else(PoisonError::into_inner);
@@ -100,7 +100,7 @@ impl Names {
     }
 }
 
-impl Resolve for Names {
+impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
         let found = self.clone().for_http(name.as_str().to_owned());
         Box::pin(async move {
@@ -110,9 +110,9 @@ impl Resolve for Names {
     }
 }
 
-/// Sorts addresses by turns of the two families, beginning with that of the first; within each family the system's
-/// order stays.
-fn in_turn(found: &[SocketAddr]) -> Vec<SocketAddr> {
+/// Interleaves IPv4 and IPv6 addresses, starting with the family of the first and keeping the order within each
+/// family.
+fn interleave(found: &[SocketAddr]) -> Vec<SocketAddr> {
     let is_first = |address: &&SocketAddr| address.is_ipv6() == found[0].is_ipv6();
     let mut others = found.iter().filter(|address| !is_first(address));
     let mut ordered = Vec::new();
@@ -125,12 +125,12 @@ fn in_turn(found: &[SocketAddr]) -> Vec<SocketAddr> {
     ordered
 }
 
-/// Connects to the first of these that answers. The next address is tried when the one before it has failed or had
-/// its head start, and each has its whole time.
+/// Connects to the first address that accepts. Each attempt starts when the previous one has failed or had its head
+/// start, and gets the full connect timeout.
 pub(super) async fn connect(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     let mut waiting = addresses.iter().copied();
     let mut tries = FuturesUnordered::new();
-    let mut reason = io::Error::other("there is no address");
+    let mut reason = io::Error::other("no address to connect to");
     loop {
         if let Some(address) = waiting.next() {
             tries.push(timeout(CONNECT_LIMIT, TcpStream::connect(address)));
@@ -140,7 +140,7 @@ pub(super) async fn connect(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
             Ok(Some(Ok(Ok(tcp)))) => return Ok(tcp),
             Ok(Some(Ok(Err(error)))) => reason = error,
             Ok(Some(Err(_elapsed))) => {
-                reason = io::Error::other(format!("no answer within {CONNECT_LIMIT:?}"));
+                reason = io::Error::other(format!("no response within {CONNECT_LIMIT:?}"));
             }
             Ok(None) => return Err(reason),
             Err(_elapsed) => {}
@@ -153,13 +153,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_families_take_turns() {
+    fn address_families_are_interleaved() {
         let all = |addresses: &[&str]| -> Vec<SocketAddr> {
             addresses.iter().map(|address| address.parse().unwrap()).collect()
         };
         let found = all(&["[::1]:1", "[::2]:1", "[::3]:1", "1.1.1.1:1"]);
-        assert_eq!(in_turn(&found), all(&["[::1]:1", "1.1.1.1:1", "[::2]:1", "[::3]:1"]));
+        assert_eq!(interleave(&found), all(&["[::1]:1", "1.1.1.1:1", "[::2]:1", "[::3]:1"]));
         let found = all(&["1.1.1.1:1", "[::1]:1", "[::2]:1"]);
-        assert_eq!(in_turn(&found), all(&["1.1.1.1:1", "[::1]:1", "[::2]:1"]));
+        assert_eq!(interleave(&found), all(&["1.1.1.1:1", "[::1]:1", "[::2]:1"]));
     }
 }

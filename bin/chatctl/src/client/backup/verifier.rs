@@ -1,5 +1,4 @@
-//! Checks a backup while it arrives: is it whole, and what does it hold? The format is described where nodes write
-//! it (`bin/node/src/backup.rs`).
+//! Streaming backup verification. The format is documented in `bin/node/src/backup.rs`.
 
 use sha2::{Digest, Sha256};
 
@@ -10,76 +9,76 @@ const HEAD: u8 = 1;
 const ENTRY: u8 = 3;
 const END: u8 = 4;
 
-/// What a whole backup holds.
+/// Summary of a complete backup.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Backed {
+pub struct BackupSummary {
     /// The last entry of the log that is in the backup.
     pub index: u64,
-    /// Log time at that entry, in microseconds since 1970.
+    /// Log time of that entry, in Unix microseconds.
     pub time_us: u64,
-    /// How many texts are in the backup.
+    /// Number of message bodies.
     pub entries: u64,
-    /// How many bytes the backup has.
+    /// Size in bytes.
     pub bytes: u64,
-    /// The SHA-256 at its end.
+    /// The trailing SHA-256 digest.
     pub digest: [u8; 32],
 }
 
-/// Checks the bytes that have come so far.
+/// Verifies a backup incrementally.
 #[derive(Debug)]
-pub struct Check {
+pub struct BackupVerifier {
     digest: Sha256,
     bytes: u64,
     entries: u64,
-    /// What has come of a part that is looked at as a whole.
+    /// Buffer for the header or record being parsed.
     part: Vec<u8>,
-    next: Next,
+    next: Expected,
     head: Option<[u64; 4]>,
 }
 
-/// What comes next.
+/// Parser state: the next expected input.
 #[derive(Clone, Copy, Debug)]
-enum Next {
+enum Expected {
     Start,
     Record,
-    /// The body of a record of this type that is looked at, and how many bytes it has.
+    /// A record body to parse: its type and length.
     Body(u8, usize),
-    /// Bytes that are passed over.
-    Passed(usize),
-    Nothing([u8; 32]),
+    /// Bytes to skip.
+    Skip(usize),
+    End([u8; 32]),
 }
 
-impl Default for Check {
+impl Default for BackupVerifier {
     fn default() -> Self {
         let (digest, part) = (Sha256::new(), Vec::new());
-        Self { digest, bytes: 0, entries: 0, part, next: Next::Start, head: None }
+        Self { digest, bytes: 0, entries: 0, part, next: Expected::Start, head: None }
     }
 }
 
-impl Check {
-    /// How many texts have come, and how many there are, as soon as that is known.
+impl BackupVerifier {
+    /// Returns the number of message bodies received, and the total once it is known.
     #[must_use]
     pub fn progress(&self) -> (u64, Option<u64>) {
         (self.entries, self.head.map(|[.., entries]| entries))
     }
 
-    /// How many bytes have come.
+    /// Returns the number of bytes received.
     #[must_use]
     pub const fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// The next bytes.
+    /// Consumes the next chunk.
     ///
     /// # Errors
-    /// Why this is no backup that this version knows.
+    /// Fails if the data is corrupt or not in a supported backup format.
     pub fn push(&mut self, mut bytes: &[u8]) -> Result<(), String> {
         while !bytes.is_empty() {
             let wanted = match self.next {
-                Next::Start => START.len(),
-                Next::Record => RECORD_HEAD_BYTES,
-                Next::Body(_, length) => length,
-                Next::Passed(left) => {
+                Expected::Start => START.len(),
+                Expected::Record => RECORD_HEAD_BYTES,
+                Expected::Body(_, length) => length,
+                Expected::Skip(left) => {
                     let (passed, rest) = bytes.split_at(left.min(bytes.len()));
                     self.digest.update(passed);
                     self.bytes += passed.len() as u64;
@@ -87,7 +86,9 @@ impl Check {
                     self.next = following(left - passed.len());
                     continue;
                 }
-                Next::Nothing(_) => return Err("something follows its end".to_owned()),
+                Expected::End(_) => {
+                    return Err("unexpected data after the end of the backup".to_owned());
+                }
             };
             let (taken, rest) = bytes.split_at((wanted - self.part.len()).min(bytes.len()));
             self.part.extend_from_slice(taken);
@@ -101,63 +102,63 @@ impl Check {
         Ok(())
     }
 
-    /// Takes a part that has come as a whole, and says what is next.
-    fn read(&mut self, part: &[u8]) -> Result<Next, String> {
+    /// Parses a complete header or record body and returns the next state.
+    fn read(&mut self, part: &[u8]) -> Result<Expected, String> {
         match self.next {
-            Next::Start if part != START => {
-                return Err("it is no backup, or of a later version".to_owned());
+            Expected::Start if part != START => {
+                return Err("not a backup, or written by a newer version".to_owned());
             }
-            Next::Record => {
+            Expected::Record => {
                 let length = part.first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
                 let length = usize::try_from(length).unwrap_or(usize::MAX);
                 let kind = part.last().copied().unwrap_or(0);
                 if length > RECORD_BYTES_MAX {
-                    return Err(format!("a length cannot be, at byte {}", self.bytes));
+                    return Err(format!("invalid record length at byte {}", self.bytes));
                 }
                 self.entries += u64::from(kind == ENTRY);
                 if kind == END && length == 32 {
-                    return Ok(Next::Body(END, length));
+                    return Ok(Expected::Body(END, length));
                 }
                 self.digest.update(part);
                 let is_head = kind == HEAD && length > 0;
-                return Ok(if is_head { Next::Body(HEAD, length) } else { following(length) });
+                return Ok(if is_head { Expected::Body(HEAD, length) } else { following(length) });
             }
-            Next::Body(END, _) => {
+            Expected::Body(END, _) => {
                 let digest: [u8; 32] = self.digest.clone().finalize().into();
                 let holds = digest[..] == *part;
                 return holds
-                    .then_some(Next::Nothing(digest))
-                    .ok_or_else(|| "its checksum does not hold".to_owned());
+                    .then_some(Expected::End(digest))
+                    .ok_or_else(|| "checksum mismatch".to_owned());
             }
-            Next::Body(..) => {
+            Expected::Body(..) => {
                 let (numbers, _) = part.as_chunks::<8>();
                 let head = numbers.first_chunk::<4>();
                 self.head = head.map(|numbers| numbers.map(u64::from_le_bytes));
             }
-            Next::Start | Next::Passed(_) | Next::Nothing(_) => {}
+            Expected::Start | Expected::Skip(_) | Expected::End(_) => {}
         }
         self.digest.update(part);
-        Ok(Next::Record)
+        Ok(Expected::Record)
     }
 
-    /// The last byte has come.
+    /// Finishes verification after the last chunk.
     ///
     /// # Errors
-    /// It is not whole.
-    pub fn end(self) -> Result<Backed, String> {
+    /// Fails if the backup is incomplete.
+    pub fn end(self) -> Result<BackupSummary, String> {
         match (self.next, self.head) {
-            (Next::Nothing(digest), Some([index, _, time_us, entries]))
+            (Expected::End(digest), Some([index, _, time_us, entries]))
                 if entries == self.entries =>
             {
-                Ok(Backed { index, time_us, entries, bytes: self.bytes, digest })
+                Ok(BackupSummary { index, time_us, entries, bytes: self.bytes, digest })
             }
-            _ => Err(format!("it ends at byte {}, in the middle", self.bytes)),
+            _ => Err(format!("truncated at byte {}", self.bytes)),
         }
     }
 }
 
-const fn following(left: usize) -> Next {
-    if left == 0 { Next::Record } else { Next::Passed(left) }
+const fn following(left: usize) -> Expected {
+    if left == 0 { Expected::Record } else { Expected::Skip(left) }
 }
 
 #[cfg(test)]
@@ -172,34 +173,34 @@ mod tests {
         digits.chunks(2).map(byte).collect()
     }
 
-    fn look(bytes: &[u8], piece_bytes: usize) -> Result<Backed, String> {
-        let mut check = Check::default();
-        bytes.chunks(piece_bytes).try_for_each(|piece| check.push(piece))?;
-        check.end()
+    fn verify(bytes: &[u8], chunk_bytes: usize) -> Result<BackupSummary, String> {
+        let mut verifier = BackupVerifier::default();
+        bytes.chunks(chunk_bytes).try_for_each(|piece| verifier.push(piece))?;
+        verifier.end()
     }
 
     #[test]
-    fn what_a_node_writes_is_known_in_pieces_of_any_size() {
+    fn verifies_a_backup_in_chunks_of_any_size() {
         let bytes = golden();
-        for piece_bytes in [1, 7, 50, usize::MAX] {
-            let backed = look(&bytes, piece_bytes).unwrap();
-            assert_eq!((backed.index, backed.entries), (9, 2));
-            assert_eq!(backed.bytes, bytes.len() as u64);
-            assert_eq!(backed.digest[..], bytes[bytes.len() - 32..]);
+        for chunk_bytes in [1, 7, 50, usize::MAX] {
+            let summary = verify(&bytes, chunk_bytes).unwrap();
+            assert_eq!((summary.index, summary.entries), (9, 2));
+            assert_eq!(summary.bytes, bytes.len() as u64);
+            assert_eq!(summary.digest[..], bytes[bytes.len() - 32..]);
         }
     }
 
     #[test]
-    fn what_is_cut_or_changed_is_found_out() {
+    fn detects_truncation_and_corruption() {
         let bytes = golden();
         for at in 0..bytes.len() {
-            assert!(look(&bytes[..at], 64).is_err(), "cut at {at}");
+            assert!(verify(&bytes[..at], 64).is_err(), "truncated at {at}");
             let mut changed = bytes.clone();
             changed[at] ^= 1;
-            // The checksum of the last record covers less than the digest that the record holds.
+            // The last record's checksum is not verified: the digest in that record covers more.
             let is_spare = (bytes.len() - 37..bytes.len() - 33).contains(&at);
-            assert_eq!(look(&changed, 64).is_err(), !is_spare, "changed at {at}");
+            assert_eq!(verify(&changed, 64).is_err(), !is_spare, "changed at {at}");
         }
-        look(&[&bytes[..], b"x"].concat(), 64).unwrap_err();
+        verify(&[&bytes[..], b"x"].concat(), 64).unwrap_err();
     }
 }

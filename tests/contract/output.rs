@@ -1,4 +1,5 @@
-//! What programs hear from a real node: the JSON of `chatctl` and `node wal`, exit codes, metrics.
+//! Contract of machine-readable output, from a real cluster: the JSON of `chatctl` and `node wal`, exit codes and
+//! metrics.
 
 mod features;
 
@@ -18,42 +19,42 @@ use crate::{
     fact::{Facts, Meaning},
 };
 
-/// Somebody at the command line, with every key of `chatctl.toml` in use.
-struct Desk {
+/// Runs commands and records their output, using every key of `chatctl.toml`.
+struct Recorder {
     home: TempDir,
     facts: Facts,
 }
 
-/// A walk through the commands, on three nodes.
+/// Runs the commands against a three-node cluster.
 pub(crate) async fn facts() -> Facts {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    let mut desk = Desk::new(&cluster);
-    desk.talks(&cluster.owner_token());
-    desk.administers_the_team();
-    desk.reacts_and_shares_files();
-    desk.looks_after_it();
-    desk.is_refused();
-    let session = desk.home.path().join(".local/state/holdfast/alice.json");
+    let mut recorder = Recorder::new(&cluster);
+    recorder.run_messaging(&cluster.owner_token());
+    recorder.run_administration();
+    recorder.run_reactions_and_files();
+    recorder.run_inspection();
+    recorder.run_rejected();
+    let session = recorder.home.path().join(".local/state/holdfast/alice.json");
     let session: Value = serde_json::from_slice(&fs::read(session).unwrap()).unwrap();
-    // Some are the leader's.
+    // Some metrics exist only on the leader.
     for id in cluster.ids() {
         let url = format!("{}/metrics", cluster.url(id));
         let answer = cluster.http().get(url).bearer_auth(session["token"].as_str().unwrap()).send();
-        metrics(&answer.await.unwrap().text().await.unwrap(), &mut desk.facts);
+        metrics(&answer.await.unwrap().text().await.unwrap(), &mut recorder.facts);
     }
-    desk.changes_the_cluster();
-    // Node 1 leads now. With nobody to hand over to, it stays in the term in which it voted for itself, so the
-    // vote that `node wal inspect` shows is never null.
+    recorder.run_cluster_changes();
+    // Node 1 is now the leader. With no node to transfer leadership to, it stays in the term in which it voted for
+    // itself, so the vote that `node wal inspect` shows is never null.
     cluster.kill_all(&[2, 3]);
     cluster.terminate(1).await;
-    let mut login = desk.command("bob", &["--timeout", "1s", "login", "alice"]);
+    let mut login = recorder.command("bob", &["--timeout", "1s", "login", "alice"]);
     login.env("HOLDFAST_ENDPOINTS", cluster.url(1));
-    desk.ends("without a node", &mut login);
-    desk.opens_the_log(&cluster);
-    desk.facts
+    recorder.record_failure("without a node", &mut login);
+    recorder.run_wal_commands(&cluster);
+    recorder.facts
 }
 
-impl Desk {
+impl Recorder {
     fn new(cluster: &Cluster) -> Self {
         let home = tempfile::tempdir().unwrap();
         fs::copy(cluster.ca(), home.path().join("ca.pem")).unwrap();
@@ -79,70 +80,74 @@ impl Desk {
         command
     }
 
-    /// Do it, put down what is told as `name`, and give the last of it.
-    fn told(&mut self, profile: &str, name: &str, words: &[&str]) -> Value {
+    /// Runs a command, records its output as `name`, and returns the last object.
+    fn record(&mut self, profile: &str, name: &str, words: &[&str]) -> Value {
         let output = self.command(profile, words).output().unwrap();
-        self.heard(name, &output)
+        self.record_output(name, &output)
     }
 
-    fn heard(&mut self, name: &str, output: &Output) -> Value {
+    fn record_output(&mut self, name: &str, output: &Output) -> Value {
         let complaint = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(0), "{name}: {complaint}");
         let text = String::from_utf8_lossy(&output.stdout);
         let mut last = Value::Null;
         for line in text.lines() {
             last = serde_json::from_str(line).unwrap_or_else(|_| panic!("{name}: {line}"));
-            see(&format!("gives {name}"), &last, &mut self.facts);
+            record_types(&format!("gives {name}"), &last, &mut self.facts);
         }
         last
     }
 
-    fn ends(&mut self, name: &str, command: &mut Command) {
+    fn record_failure(&mut self, name: &str, command: &mut Command) {
         let output = command.output().unwrap();
         let complaint = String::from_utf8(output.stderr).unwrap();
-        let last = complaint.lines().last().unwrap_or_else(|| panic!("{name}: it says nothing"));
+        let last = complaint.lines().last().unwrap_or_else(|| panic!("{name}: stderr is empty"));
         let error: Value = serde_json::from_str(last).unwrap_or_else(|_| panic!("{name}: {last}"));
-        see("gives chatctl error", &error, &mut self.facts);
+        record_types("gives chatctl error", &error, &mut self.facts);
         let (exit, code) =
             (output.status.code().unwrap(), error["error"]["code"].as_str().unwrap());
         self.facts.insert(format!("is exit {name}"), Meaning::of(format!("{exit} {code}")));
     }
 
-    fn talks(&mut self, invite: &str) {
-        self.told("alice", "chatctl register", &["register", "alice", "--invite", invite]);
-        self.told("bob", "chatctl register", &["register", "bob"]);
-        self.told(
+    fn run_messaging(&mut self, invite: &str) {
+        self.record("alice", "chatctl register", &["register", "alice", "--invite", invite]);
+        self.record("bob", "chatctl register", &["register", "bob"]);
+        self.record(
             "alice",
             "chatctl channel create",
             &["channel", "create", "general", "--topic", "all"],
         );
-        self.told("bob", "chatctl channel join", &["channel", "join", "general"]);
-        self.told("alice", "chatctl channel invite", &["channel", "invite", "general", "@bob"]);
-        self.told("alice", "chatctl channel members", &["channel", "members", "general"]);
-        let sent = self.told("alice", "chatctl send", &["send", "#general", "one"]);
+        self.record("bob", "chatctl channel join", &["channel", "join", "general"]);
+        self.record("alice", "chatctl channel invite", &["channel", "invite", "general", "@bob"]);
+        self.record("alice", "chatctl channel members", &["channel", "members", "general"]);
+        let sent = self.record("alice", "chatctl send", &["send", "#general", "one"]);
         let id = sent["id"].as_str().unwrap().to_owned();
-        self.told("bob", "chatctl send", &["send", "#general", "two", "--reply-to", &id]);
+        self.record("bob", "chatctl send", &["send", "#general", "two", "--reply-to", &id]);
         let mut lines = self.command("bob", &["send", "@alice", "--lines"]);
         let mut lines = lines.stdin(Stdio::piped()).spawn().unwrap();
         lines.stdin.take().unwrap().write_all(b"three\nfour\n").unwrap();
         let output = lines.wait_with_output().unwrap();
-        self.heard("chatctl send --lines", &output);
-        self.told("alice", "chatctl inbox", &["inbox"]);
-        self.told("alice", "chatctl read", &["read"]);
-        self.told("alice", "chatctl mark", &["mark", "@bob"]);
-        self.told("alice", "chatctl edit", &["edit", &id, "first"]);
-        self.told("alice", "chatctl read", &["read", "#general"]);
+        self.record_output("chatctl send --lines", &output);
+        self.record("alice", "chatctl inbox", &["inbox"]);
+        self.record("alice", "chatctl read", &["read"]);
+        self.record("alice", "chatctl mark", &["mark", "@bob"]);
+        self.record("alice", "chatctl edit", &["edit", &id, "first"]);
+        self.record("alice", "chatctl read", &["read", "#general"]);
         let mut follow = self.command("bob", &["follow", "--since", "0"]).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(follow.stdout.take().unwrap()).read_line(&mut line).unwrap();
         follow.kill().unwrap();
         follow.wait().unwrap();
-        see("gives chatctl follow", &serde_json::from_str(&line).unwrap(), &mut self.facts);
-        self.told("alice", "chatctl delete", &["delete", &id]);
-        self.told("bob", "chatctl channel leave", &["channel", "leave", "general"]);
+        record_types(
+            "gives chatctl follow",
+            &serde_json::from_str(&line).unwrap(),
+            &mut self.facts,
+        );
+        self.record("alice", "chatctl delete", &["delete", &id]);
+        self.record("bob", "chatctl channel leave", &["channel", "leave", "general"]);
     }
 
-    fn looks_after_it(&mut self) {
+    fn run_inspection(&mut self) {
         for words in [
             &["whoami"][..],
             &["users"],
@@ -156,19 +161,19 @@ impl Desk {
         ] {
             let name = words.iter().take_while(|word| !word.contains(['-', '.']));
             let name: Vec<&str> = name.copied().collect();
-            self.told("alice", &format!("chatctl {}", name.join(" ")), words);
+            self.record("alice", &format!("chatctl {}", name.join(" ")), words);
         }
-        // Whether all is well is another matter.
+        // Only the output format matters, not whether the checks pass.
         let output = self.command("alice", &["doctor"]).output().unwrap();
         for line in String::from_utf8(output.stdout).unwrap().lines() {
             let check: Value = serde_json::from_str(line).unwrap();
             let name = check["check"].as_str().unwrap();
             self.facts.insert(format!("gives chatctl doctor {name}"), Meaning::of("check"));
-            see("gives chatctl doctor", &check, &mut self.facts);
+            record_types("gives chatctl doctor", &check, &mut self.facts);
         }
     }
 
-    fn is_refused(&mut self) {
+    fn run_rejected(&mut self) {
         for (name, profile, words) in [
             ("of a name that is taken", "carol", &["register", "bob"][..]),
             ("without a login", "carol", &["whoami"]),
@@ -178,19 +183,19 @@ impl Desk {
             ("without such a message", "bob", &["edit", "999999", "x"]),
         ] {
             let mut command = self.command(profile, words);
-            self.ends(name, &mut command);
+            self.record_failure(name, &mut command);
         }
-        self.told("bob", "chatctl account delete", &["account", "delete", "--yes"]);
-        self.told("alice", "chatctl logout", &["logout"]);
-        self.told("alice", "chatctl login", &["login", "alice"]);
+        self.record("bob", "chatctl account delete", &["account", "delete", "--yes"]);
+        self.record("alice", "chatctl logout", &["logout"]);
+        self.record("alice", "chatctl login", &["login", "alice"]);
     }
 
-    fn opens_the_log(&mut self, cluster: &Cluster) {
+    fn run_wal_commands(&mut self, cluster: &Cluster) {
         let data = cluster.node_dir(1).join("data");
         for words in [&["inspect"][..], &["verify"], &["repair", "--dry-run"]] {
             let mut command = Command::new(PROGRAMS.node);
             let output = command.arg("wal").args(words).arg("--json").arg(&data).output().unwrap();
-            self.heard(&format!("node wal {}", words[0]), &output);
+            self.record_output(&format!("node wal {}", words[0]), &output);
         }
         for (name, words) in [
             ("of node without a file", &["--config", "/nowhere/node.toml"][..]),
@@ -201,7 +206,7 @@ impl Desk {
             let code = status.code().unwrap().to_string();
             self.facts.insert(format!("is exit {name}"), Meaning::of(code));
         }
-        // In the middle of what was acknowledged.
+        // Corrupt the middle of the acknowledged data.
         let segment = data.join("seg-00000000000000000001.wal");
         let segment = File::options().write(true).open(segment).unwrap();
         segment.write_all_at(&[7; 4096], 8192).unwrap();
@@ -211,8 +216,8 @@ impl Desk {
     }
 }
 
-/// Put down what a value is made of. That something is null says nothing of what it may be.
-fn see(place: &str, value: &Value, facts: &mut Facts) {
+/// Records the types in a value. A null does not constrain the type.
+fn record_types(place: &str, value: &Value, facts: &mut Facts) {
     let kind = match value {
         Value::Null => None,
         Value::Bool(_) => Some("boolean"),
@@ -227,14 +232,14 @@ fn see(place: &str, value: &Value, facts: &mut Facts) {
         meaning.kinds.insert(kind.to_owned());
     }
     for item in value.as_array().into_iter().flatten() {
-        see(&format!("{place}[]"), item, facts);
+        record_types(&format!("{place}[]"), item, facts);
     }
     for (name, field) in value.as_object().into_iter().flatten() {
-        see(&format!("{place}.{name}"), field, facts);
+        record_types(&format!("{place}.{name}"), field, facts);
     }
 }
 
-/// Names with their kinds, and the names of labels.
+/// Records metric names, types and label names.
 fn metrics(text: &str, facts: &mut Facts) {
     for line in text.lines() {
         if let Some((name, kind)) =
@@ -252,7 +257,7 @@ fn metrics(text: &str, facts: &mut Facts) {
 }
 
 #[test]
-fn metrics_are_understood() {
+fn parses_metric_names_and_labels() {
     let mut facts = Facts::new();
     metrics(
         "# HELP a_b It.\n# TYPE a_b counter\na_b_total{peer=\"2\",kind=\"x\"} 1\n# EOF\n",

@@ -1,4 +1,4 @@
-//! A node played by a small server that answers by method and path, and one user's home.
+//! Test fixture: a mock node that routes by method and path, and a temporary home directory.
 
 use std::{
     io::{Read, Write},
@@ -12,16 +12,16 @@ use std::{
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-/// A node, and one user's home.
-pub(super) struct Scene {
+/// A mock node and one user's home directory.
+pub(super) struct Fixture {
     pub(super) home: TempDir,
     pub(super) endpoint: String,
     pub(super) seen: Arc<Mutex<Vec<String>>>,
 }
 
-impl Scene {
-    /// A node that answers by "METHOD /path" and body with status and body. `SELF` in an answer is its
-    /// own address.
+impl Fixture {
+    /// Starts a node whose handler maps "METHOD /path" and body to status and body. `SELF` in a response is
+    /// replaced by the node's address.
     pub(super) fn new(answers: impl Fn(&str, &str) -> (u16, Value) + Send + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let endpoint = format!("http://{}", listener.local_addr().unwrap());
@@ -137,8 +137,8 @@ pub(super) fn cluster() -> Value {
         "nodes": [node(1, "leader", true), node(2, "follower", true), node(3, "follower", false)]})
 }
 
-/// A node where everything goes well.
-pub(super) fn willing(line: &str, body: &str) -> (u16, Value) {
+/// A handler for a healthy node.
+pub(super) fn healthy(line: &str, body: &str) -> (u16, Value) {
     let user = json!({"name": "alice", "role": "member"});
     match line {
         "POST /v1/register" | "POST /v1/login" => {

@@ -1,4 +1,4 @@
-//! What is wrong with a command line, and what to write instead.
+//! Hints for usage errors, and support for message text that starts with a dash.
 
 use std::{error::Error as _, ffi::OsString};
 
@@ -7,9 +7,9 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use crate::ClientError;
 
 const COMMENT: &str =
-    "a shell takes an unquoted # for the start of a comment: write '#general', with its quotes";
+    "the shell treats an unquoted # as the start of a comment: write '#general' in quotes";
 
-/// What to do about a command line that is not understood, when there is more to say than its usage.
+/// Returns a hint for a parse error, if there is one beyond the usage line.
 pub(crate) fn hint(wrong: &clap::Error) -> Option<String> {
     if wrong.kind() == ErrorKind::MissingRequiredArgument {
         return misses_a_channel(wrong).then(|| COMMENT.to_owned());
@@ -17,7 +17,7 @@ pub(crate) fn hint(wrong: &clap::Error) -> Option<String> {
     wrong.source()?.downcast_ref::<ClientError>()?.hint()
 }
 
-/// Could a channel be missing that was there before the shell read the line?
+/// Whether the missing argument may be an unquoted `#channel` that the shell dropped.
 fn misses_a_channel(wrong: &clap::Error) -> bool {
     let Some(ContextValue::Strings(missing)) = wrong.get(ContextKind::InvalidArg) else {
         return false;
@@ -26,7 +26,7 @@ fn misses_a_channel(wrong: &clap::Error) -> bool {
     missing.iter().any(|name| name == "<TO>" || is_of_channels && name == "<NAME>")
 }
 
-/// Is there a word that begins with a dash and can only be a text? `- buy milk`, `-5 degrees`, `->`.
+/// Whether an argument starts with a dash but cannot be an option: `- buy milk`, `-5 degrees`, `->`.
 pub(super) fn has_dashed_text(words: &[OsString]) -> bool {
     words.iter().filter_map(|word| word.to_str()?.strip_prefix('-')).any(|rest| {
         let is_option = rest.trim_start_matches('-').starts_with(|c: char| c.is_ascii_alphabetic());
@@ -34,7 +34,7 @@ pub(super) fn has_dashed_text(words: &[OsString]) -> bool {
     })
 }
 
-/// The commands, changed so that a word that begins with a dash and is no option counts as a text.
+/// Lets the message text of `send` and `edit` start with a dash.
 pub(super) fn with_dashed_texts(command: clap::Command) -> clap::Command {
     let dashed =
         |command: clap::Command| command.mut_arg("text", |text| text.allow_hyphen_values(true));
@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_that_begins_with_a_dash_is_a_text() {
+    fn message_text_may_start_with_a_dash() {
         for dashed in ["- buy milk", "-5 degrees", "--- a/file", "->", "-oh no", "--lines are fine"]
         {
             let Command::Send(send) = parsed(&["send", "#general", dashed]).unwrap().command else {
@@ -64,7 +64,7 @@ mod tests {
             };
             assert_eq!(text, dashed);
         }
-        // A word that only misspells an option is sent to nobody.
+        // A misspelled option must not be sent as a message.
         for wrong in ["--line", "--reply", "-x"] {
             assert_eq!(
                 parsed(&["send", "@bob", wrong]).unwrap_err().kind(),
@@ -76,8 +76,8 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_word_is_answered_with_the_right_one() {
-        for (words, told) in [
+    fn usage_errors_suggest_the_correct_form() {
+        for (words, expected) in [
             (&["register", "Zo\u{eb}"][..], "a name is 1 to 32"),
             (&["send", "bob", "hello"], "write @bob"),
             (&["mark", "bob"], "write @bob"),
@@ -89,7 +89,7 @@ mod tests {
             (&["channel", "join"], "'#general'"),
         ] {
             let hint = hint(&parsed(words).unwrap_err()).unwrap_or_default();
-            assert!(hint.contains(told), "{words:?}: {hint:?}");
+            assert!(hint.contains(expected), "{words:?}: {hint:?}");
         }
         assert_eq!(hint(&parsed(&["login"]).unwrap_err()), None);
     }

@@ -1,4 +1,4 @@
-//! One node by itself: asked alone, or looked at from outside without a login.
+//! Single-node requests and unauthenticated health probes.
 
 use std::{
     net::{SocketAddr, TcpStream as BlockingStream},
@@ -17,49 +17,48 @@ use webpki::{EndEntityCert, KeyUsage};
 
 use super::{
     CONNECT_LIMIT, Client, Endpoint, Inner,
-    call::{TRY_MIN, root_cause},
-    dial::connect,
+    call::{ATTEMPT_TIMEOUT_MIN, root_cause},
+    connect_error,
     endpoint::Endpoints,
-    fault,
     request_id::RequestIds,
+    resolver::connect,
 };
 use crate::{ClientError, types::StateHash};
 
-/// A node that is not ready is asked again, this many times in all, with a pause between.
-const ASKED_MAX: usize = 3;
-const ASKED_PAUSE: Duration = Duration::from_millis(300);
+/// Total readiness probes for a node that is not ready.
+const READY_PROBES_MAX: usize = 3;
+const READY_PROBE_INTERVAL: Duration = Duration::from_millis(300);
 
-/// What a node looks like from outside. A step is tried only when the one before it went well, and is none
-/// otherwise.
+/// The result of probing a node. Each step is `None` if an earlier one failed.
 #[derive(Debug)]
 pub struct Probe {
-    /// The addresses of the node's name.
+    /// The resolved addresses.
     pub addresses: Result<Vec<SocketAddr>, String>,
-    /// The address that took a connection.
+    /// The address that accepted a connection.
     pub connected: Option<Result<SocketAddr, String>>,
-    /// When the first certificate of the node's chain expires; none for plain HTTP too.
+    /// The earliest expiry in the node's certificate chain; `None` for plain HTTP.
     pub expires: Option<Result<Timestamp, String>>,
-    /// What the node says over HTTP.
+    /// The response to the readiness probe.
     pub answer: Option<Result<ProbeAnswer, String>>,
 }
 
-/// What a node says to anybody.
+/// A node's response to the readiness probe.
 #[derive(Clone, Copy, Debug)]
 pub struct ProbeAnswer {
     /// Whether the node knows a leader and has caught up.
     pub is_ready: bool,
-    /// The node's clock minus this machine's, as far as that can be told over a network; none when the node does
-    /// not tell its time.
+    /// The node's clock minus this machine's, estimated over the network. `None` if the node does not report its
+    /// time.
     pub ahead: Option<SignedDuration>,
 }
 
 impl Client {
-    /// A client in the same session that asks this node and no other.
+    /// Returns a client with the same session that uses only this node.
     #[must_use]
     pub fn only(&self, endpoint: &Endpoint) -> Self {
         let inner = Inner {
             endpoints: Endpoints::one(endpoint.clone()),
-            names: self.inner.names.clone(),
+            resolver: self.inner.resolver.clone(),
             http: self.inner.http.clone(),
             tls: Arc::clone(&self.inner.tls),
             token: Mutex::new(self.token()),
@@ -67,12 +66,12 @@ impl Client {
             index: AtomicU64::new(self.inner.index.load(Ordering::Relaxed)),
             timeout: self.inner.timeout,
             read: self.inner.read,
-            hasty: AtomicBool::new(self.inner.is_hasty()),
+            fail_fast: AtomicBool::new(self.inner.fails_fast()),
         };
         Self { inner: Arc::new(inner) }
     }
 
-    /// The state of the node that answers, at one index; a node that is behind gets there first.
+    /// Returns the responding node's state hash at `index`, once it has applied that index.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -87,7 +86,7 @@ impl Client {
         endpoints.order().map(|at| endpoints.get(at).clone()).collect()
     }
 
-    /// Looks at a node from outside, step by step.
+    /// Probes a node: DNS, TCP, TLS, then readiness.
     pub async fn probe(&self, endpoint: &Endpoint) -> Probe {
         let mut probe = Probe {
             addresses: self.addresses(endpoint).await,
@@ -111,12 +110,12 @@ impl Client {
                 return probe;
             }
         }
-        let mut answer = self.ask(endpoint).await;
-        for _ in 1..ASKED_MAX {
+        let mut answer = self.probe_readiness(endpoint).await;
+        for _ in 1..READY_PROBES_MAX {
             if answer.as_ref().is_ok_and(|answer| !answer.is_ready) {
-                // The node may be applying entries that were just committed, or hold an election.
-                sleep(ASKED_PAUSE).await;
-                answer = self.ask(endpoint).await;
+                // The node may be applying newly committed entries, or be in an election.
+                sleep(READY_PROBE_INTERVAL).await;
+                answer = self.probe_readiness(endpoint).await;
             }
         }
         probe.answer = Some(answer);
@@ -124,28 +123,28 @@ impl Client {
     }
 
     async fn addresses(&self, endpoint: &Endpoint) -> Result<Vec<SocketAddr>, String> {
-        let found = self.inner.names.look_up(endpoint.host(), endpoint.port());
-        let found = timeout(TRY_MIN, found).await;
+        let found = self.inner.resolver.look_up(endpoint.host(), endpoint.port());
+        let found = timeout(ATTEMPT_TIMEOUT_MIN, found).await;
         found
-            .map_err(|_elapsed| "no answer from the name server".to_owned())?
+            .map_err(|_elapsed| "DNS lookup timed out".to_owned())?
             .map_err(|error| error.to_string())
     }
 
-    async fn ask(&self, endpoint: &Endpoint) -> Result<ProbeAnswer, String> {
+    async fn probe_readiness(&self, endpoint: &Endpoint) -> Result<ProbeAnswer, String> {
         let before = Timestamp::now();
-        let request = self.inner.http.get(endpoint.readiness()).timeout(TRY_MIN);
+        let request = self.inner.http.get(endpoint.readiness()).timeout(ATTEMPT_TIMEOUT_MIN);
         let response = request.send().await.map_err(|error| root_cause(&error))?;
         let took = before.until(Timestamp::now()).unwrap_or_default();
         let middle = SignedDuration::try_from(took).unwrap_or_default() / 2;
         let time = |name| response.headers().get(name)?.to_str().ok()?.parse::<Timestamp>().ok();
-        // An older node tells no time but the one for request ids, which log time may have moved.
+        // Older nodes only report the time for request ids, which may have been advanced to log time.
         let there = time("holdfast-host-time").or_else(|| time("holdfast-time"));
         let ahead = there.map(|there| there.duration_since(before) - middle);
         Ok(ProbeAnswer { is_ready: response.status().is_success(), ahead })
     }
 }
 
-/// Shakes hands, with every check that a request makes, and looks at the certificates.
+/// Performs a fully verified TLS handshake and returns the earliest expiry in the chain.
 async fn expires(
     tls: &Arc<ClientConfig>,
     host: String,
@@ -153,10 +152,10 @@ async fn expires(
 ) -> Result<Timestamp, String> {
     let tls = Arc::clone(tls);
     let shaken = tokio::task::spawn_blocking(move || handshake(tls, host, address));
-    match timeout(2 * TRY_MIN, shaken).await {
+    match timeout(2 * ATTEMPT_TIMEOUT_MIN, shaken).await {
         Ok(Ok(result)) => result,
         Ok(Err(error)) => Err(error.to_string()),
-        Err(_elapsed) => Err("no answer to the TLS handshake".to_owned()),
+        Err(_elapsed) => Err("TLS handshake timed out".to_owned()),
     }
 }
 
@@ -171,19 +170,19 @@ fn handshake(
     let mut tcp = BlockingStream::connect_timeout(&address, CONNECT_LIMIT).map_err(text)?;
     tcp.set_read_timeout(Some(Duration::from_secs(1))).map_err(text)?;
     tcp.set_write_timeout(Some(Duration::from_secs(1))).map_err(text)?;
-    connection.complete_io(&mut tcp).map_err(|error| fault::in_words(&error))?;
+    connection.complete_io(&mut tcp).map_err(|error| connect_error::describe(&error))?;
     let chain = connection.peer_certificates().unwrap_or_default();
-    let first = chain.iter().filter_map(end_of).min();
-    first.ok_or_else(|| "the node shows no certificate".to_owned())
+    let first = chain.iter().filter_map(expiry_of).min();
+    first.ok_or_else(|| "the node presented no certificate".to_owned())
 }
 
-/// When a certificate expires; none for one that can be in no chain. `webpki` tells the date only in a refusal.
-fn end_of(certificate: &CertificateDer<'_>) -> Option<Timestamp> {
+/// Returns a certificate's expiry, or `None` if it is malformed. `webpki` exposes the date only in an error.
+fn expiry_of(certificate: &CertificateDer<'_>) -> Option<Timestamp> {
     let certificate = EndEntityCert::try_from(certificate).ok()?;
     let never = UnixTime::since_unix_epoch(Duration::MAX);
-    let judged =
+    let result =
         certificate.verify_for_usage(&[], &[], &[], never, KeyUsage::server_auth(), None, None);
-    let Err(webpki::Error::CertExpired { not_after, .. }) = judged else { return None };
+    let Err(webpki::Error::CertExpired { not_after, .. }) = result else { return None };
     let end = Timestamp::from_second(i64::try_from(not_after.as_secs()).ok()?);
     Some(end.unwrap_or(Timestamp::MAX))
 }
@@ -193,15 +192,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_end_of_a_certificate_is_read_in_both_forms_of_a_date() {
+    fn expiry_is_parsed_from_utc_time_and_generalized_time() {
         let key = rcgen::KeyPair::generate().unwrap();
         for (year, end_s) in [(2049, 2_493_072_000), (2050, 2_524_608_000)] {
             let mut params = rcgen::CertificateParams::default();
             params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
             params.not_after = rcgen::date_time_ymd(year, 1, 1);
             let certificate = params.self_signed(&key).unwrap();
-            assert_eq!(end_of(certificate.der()).map(Timestamp::as_second), Some(end_s));
-            assert_eq!(end_of(&certificate.der()[..100].into()), None);
+            assert_eq!(expiry_of(certificate.der()).map(Timestamp::as_second), Some(end_s));
+            assert_eq!(expiry_of(&certificate.der()[..100].into()), None);
         }
     }
 }

@@ -1,26 +1,26 @@
-//! Pictures of people, and the team's own emoji. Each begins as a file that was [brought](Client::upload).
+//! Avatars and custom emoji. Both start as an [uploaded](Client::upload) file.
 
 use reqwest::Method;
 use serde_json::json;
 
-use super::{Client, call::Key};
+use super::{Client, call::IdempotencyKey};
 use crate::{
     ClientError,
     types::{Me, Page, TeamEmoji},
 };
 
 impl Client {
-    /// Makes a file the picture of the account, or has none any more.
+    /// Sets the avatar to an uploaded file, or removes it.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn set_picture(&self, file: Option<u64>) -> Result<Me, ClientError> {
         let method = if file.is_some() { Method::PUT } else { Method::DELETE };
         let body = file.map(|file| json!({"file": file.to_string()}));
-        self.write(method, vec!["me", "picture"], body, Key::Fresh).await?.json()
+        self.write(method, vec!["me", "picture"], body, IdempotencyKey::Fresh).await?.json()
     }
 
-    /// The team's own emoji, by name.
+    /// Lists the custom emoji, sorted by name.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -29,29 +29,29 @@ impl Client {
         Ok(page.items)
     }
 
-    /// Makes a file an emoji of the team.
+    /// Adds an uploaded file as a custom emoji.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn add_emoji(&self, name: &str, file: u64) -> Result<TeamEmoji, ClientError> {
         let body = Some(json!({"file": file.to_string()}));
-        self.write(Method::PUT, vec!["emoji", name], body, Key::Fresh).await?.json()
+        self.write(Method::PUT, vec!["emoji", name], body, IdempotencyKey::Fresh).await?.json()
     }
 
-    /// Takes an emoji away from the team.
+    /// Removes a custom emoji.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn remove_emoji(&self, name: &str) -> Result<(), ClientError> {
-        self.write(Method::DELETE, vec!["emoji", name], None, Key::Fresh).await.map(drop)
+        self.write(Method::DELETE, vec!["emoji", name], None, IdempotencyKey::Fresh).await.map(drop)
     }
 
-    /// Gives up a file that was brought and that nothing uses.
+    /// Discards an unused upload.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn drop_file(&self, id: u64) -> Result<(), ClientError> {
         let id = id.to_string();
-        self.write(Method::DELETE, vec!["files", &id], None, Key::Fresh).await.map(drop)
+        self.write(Method::DELETE, vec!["files", &id], None, IdempotencyKey::Fresh).await.map(drop)
     }
 }

@@ -1,0 +1,252 @@
+//! Connection errors that retrying cannot fix: an untrusted, expired or mismatched certificate, or the wrong URL
+//! scheme.
+
+use std::{error::Error, io};
+
+use rustls::{CertificateError, Error as TlsError, InvalidMessage};
+
+/// A permanent connection error. Failure reasons are strings, so it is recognized by its description.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum ConnectError {
+    /// The certificate was not issued by a trusted CA.
+    Authority,
+    Expired,
+    Early,
+    Name,
+    /// The URL is https, but the server uses plain HTTP.
+    Plain,
+    /// The URL is http, but the server uses TLS.
+    Secure,
+}
+
+const ALL: [ConnectError; 6] = [
+    ConnectError::Authority,
+    ConnectError::Expired,
+    ConnectError::Early,
+    ConnectError::Name,
+    ConnectError::Plain,
+    ConnectError::Secure,
+];
+
+impl ConnectError {
+    const fn description(self) -> &'static str {
+        match self {
+            Self::Authority => {
+                "its certificate is from an authority that is not trusted on this machine"
+            }
+            Self::Expired => "its certificate has expired",
+            Self::Early => "its certificate is not valid yet",
+            Self::Name => "its certificate is not valid for this host name",
+            Self::Plain => "this port uses http, not https",
+            Self::Secure => "this port uses https, not http",
+        }
+    }
+
+    /// The suggested fix.
+    pub(crate) const fn fix(self) -> &'static str {
+        match self {
+            Self::Authority => {
+                "pass the cluster's ca.pem with --ca FILE, or set `ca` in the configuration"
+            }
+            Self::Expired => {
+                "check this machine's clock; if it is correct, run `node certs renew --dir DIR` on the host \
+                 with the cluster's CA"
+            }
+            Self::Early => {
+                "correct the clock of this machine, or of the host with the cluster's CA"
+            }
+            Self::Name => "use a host name from the certificate in --endpoint or the configuration",
+            Self::Plain => {
+                "write http:// for a local node with `client = \"off\"`, or check that the port does not \
+                 belong to another service"
+            }
+            Self::Secure => "write https:// in --endpoint or the configuration",
+        }
+    }
+
+    /// Returns the error whose description occurs in `reason`.
+    pub(crate) fn from_reason(reason: &str) -> Option<Self> {
+        ALL.into_iter().find(|fault| reason.contains(fault.description()))
+    }
+
+    fn of(error: &TlsError) -> Option<Self> {
+        use CertificateError as Bad;
+        let TlsError::InvalidCertificate(bad) = error else {
+            let plain =
+                matches!(error, TlsError::InvalidMessage(InvalidMessage::InvalidContentType));
+            return plain.then_some(Self::Plain);
+        };
+        // A CA with the same name but another key causes a bad signature.
+        if matches!(bad, Bad::UnknownIssuer | Bad::BadSignature) {
+            Some(Self::Authority)
+        } else if matches!(bad, Bad::Expired | Bad::ExpiredContext { .. }) {
+            Some(Self::Expired)
+        } else if matches!(bad, Bad::NotValidYet | Bad::NotValidYetContext { .. }) {
+            Some(Self::Early)
+        } else if matches!(bad, Bad::NotValidForName | Bad::NotValidForNameContext { .. }) {
+            Some(Self::Name)
+        } else {
+            None
+        }
+    }
+}
+
+/// Prefix of a node's message for an outage that lasts until an operator starts another node.
+const OUTAGE: &str = "chat is down: ";
+
+/// Returns the hint for a request that had no effect.
+pub(crate) fn hint(detail: &str) -> &'static str {
+    match ConnectError::from_reason(detail) {
+        Some(fault) => fault.fix(),
+        // Matches the disk-full message of both current and older nodes.
+        None if detail.contains("the leader's disk") => {
+            "free up disk space; `chatctl cluster status` shows which nodes are full"
+        }
+        None if detail.contains("`node recover") => "an operator has to recover the cluster",
+        None if detail.contains(OUTAGE) => {
+            "once that is done, chat resumes automatically and you can retry"
+        }
+        None => "check the endpoints, and that a majority of the nodes is running",
+    }
+}
+
+/// Describes a permanent connection error, or else returns the innermost cause.
+pub(super) fn describe(error: &(dyn Error + 'static)) -> String {
+    let mut cause = error;
+    loop {
+        if let Some(tls) = tls_error(cause) {
+            return match (ConnectError::of(tls), tls) {
+                (Some(ConnectError::Name), TlsError::InvalidCertificate(bad)) => {
+                    format!("{}{}", ConnectError::Name.description(), names(bad))
+                }
+                (Some(fault), _) => fault.description().to_owned(),
+                (None, _) => tls.to_string(),
+            };
+        }
+        match cause.source() {
+            Some(source) => cause = source,
+            None => break,
+        }
+    }
+    let text = cause.to_string();
+    // The HTTP client's error when a TLS server responds to a plaintext request.
+    if text == "invalid HTTP version parsed" {
+        ConnectError::Secure.description().to_owned()
+    } else {
+        text
+    }
+}
+
+/// Extracts the TLS error from a transport error; `source` skips it.
+fn tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a TlsError> {
+    if let Some(tls) = error.downcast_ref::<TlsError>() {
+        return Some(tls);
+    }
+    tls_error(error.downcast_ref::<io::Error>()?.get_ref()?)
+}
+
+/// Lists the host names in the certificate.
+fn names(bad: &CertificateError) -> String {
+    let CertificateError::NotValidForNameContext { presented, .. } = bad else {
+        return String::new();
+    };
+    // Names are formatted as `DnsName("chat1.example.org")` or `IpAddress(10.0.0.1)`. Other kinds are irrelevant to
+    // clients.
+    let names = presented.iter().filter_map(|name| {
+        let name = name.strip_prefix("DnsName(").or_else(|| name.strip_prefix("IpAddress("))?;
+        Some(name.trim_end_matches(')').trim_matches('"'))
+    });
+    let names: Vec<&str> = names.collect();
+    if names.is_empty() { String::new() } else { format!(", only for {}", names.join(", ")) }
+}
+
+/// Whether retrying is pointless: every node failed permanently, or one failed because of this machine's
+/// configuration and the rest are unreachable.
+pub(super) fn is_permanent(reasons: &[&str]) -> bool {
+    let faults = || reasons.iter().filter_map(|reason| ConnectError::from_reason(reason));
+    let is_ours = |fault| {
+        matches!(fault, ConnectError::Authority | ConnectError::Plain | ConnectError::Secure)
+    };
+    let silent = reasons.iter().filter(|reason| is_unreachable(reason)).count();
+    let faulty = faults().count();
+    faulty > 0
+        && (faulty == reasons.len() || faults().any(is_ours) && faulty + silent == reasons.len())
+}
+
+/// Whether the node is unreachable: connection refused, no route, unknown host or timeout.
+fn is_unreachable(reason: &str) -> bool {
+    ["os error", "no response", "timed out"].iter().any(|end| reason.contains(end))
+}
+
+/// Returns the outage message if every responding node reports one. A single partitioned node may report an outage
+/// while the others are serving.
+pub(super) fn outage<'a>(reasons: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let (down, others): (Vec<_>, Vec<_>) = reasons.partition(|reason| reason.starts_with(OUTAGE));
+    down.first().copied().filter(|_| others.into_iter().all(is_unreachable))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn describe_tls(error: TlsError) -> String {
+        // Wrap the error as reqwest and the WebSocket library do.
+        describe(&io::Error::other(io::Error::other(error)))
+    }
+
+    #[test]
+    fn each_error_is_recognized_by_its_description_and_has_a_hint() {
+        let bad = TlsError::InvalidCertificate;
+        for (error, fault) in [
+            (bad(CertificateError::UnknownIssuer), ConnectError::Authority),
+            (bad(CertificateError::BadSignature), ConnectError::Authority),
+            (bad(CertificateError::Expired), ConnectError::Expired),
+            (bad(CertificateError::NotValidYet), ConnectError::Early),
+            (bad(CertificateError::NotValidForName), ConnectError::Name),
+            (InvalidMessage::InvalidContentType.into(), ConnectError::Plain),
+        ] {
+            assert_eq!(
+                ConnectError::from_reason(&format!("https://a:1: {}", describe_tls(error))),
+                Some(fault)
+            );
+        }
+        assert!(hint(ConnectError::Authority.description()).contains("--ca"));
+        assert!(hint("https://a:1: the leader's disk is full").contains("space"));
+        assert_eq!(ConnectError::from_reason(&describe_tls(TlsError::DecryptError)), None);
+    }
+
+    #[test]
+    fn a_host_name_mismatch_lists_the_valid_names() {
+        let bad = CertificateError::NotValidForNameContext {
+            expected: "localhost".try_into().unwrap(),
+            presented: vec![
+                "UniformResourceIdentifier(\"holdfast://1/node/1\")".to_owned(),
+                "DnsName(\"chat1.example.org\")".to_owned(),
+                "IpAddress(10.0.0.1)".to_owned(),
+            ],
+        };
+        let describe_tls = describe_tls(TlsError::InvalidCertificate(bad));
+        let wanted =
+            "its certificate is not valid for this host name, only for chat1.example.org, 10.0.0.1";
+        assert_eq!(describe_tls, wanted);
+    }
+
+    #[test]
+    fn retries_continue_while_any_node_may_recover() {
+        let (ours, theirs) =
+            (ConnectError::Authority.description(), ConnectError::Expired.description());
+        let down = "Connection refused (os error 111)";
+        for all in [&[ours, ours][..], &[theirs, ours], &[theirs, theirs], &[down, ours]] {
+            assert!(is_permanent(all), "{all:?}");
+        }
+        let outage = |all: &[&'static str]| outage(all.iter().copied());
+        let start = "chat is down: start node 3";
+        assert_eq!(outage(&[down, start]), Some(start));
+        assert_eq!(outage(&[start, "the outcome is unknown"]), None, "that node may be the leader");
+        assert_eq!(outage(&[down]), None);
+        let election = "no leader confirmed itself in time";
+        for all in [&[ours, election][..], &[down, theirs], &[down, down], &[]] {
+            assert!(!is_permanent(all), "{all:?}");
+        }
+    }
+}
