@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::{
     app::{App, Pagination},
-    delete_account, face, password, team,
+    avatar_emoji, delete_account, password, team,
 };
 use crate::{
     Client, ClientError, LoginResponse, Target,

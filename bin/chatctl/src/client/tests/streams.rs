@@ -128,8 +128,7 @@ async fn a_slow_consumer_applies_backpressure_without_timeouts() {
         texts
     });
     let to = "#general".parse().unwrap();
-    let end =
-        client.stream(&to, crate::client::StreamStart::New(client.request_id()), lines, acks).await;
+    let end = client.stream(&to, StreamStart::New(client.request_id()), lines, acks).await;
     assert!(end.summary.stopped.is_none(), "{:?}", end.summary);
     assert_eq!((end.summary.acknowledged, end.summary.reconnects), (1_000, 0));
     assert_eq!(reader.await.unwrap(), log.lock().unwrap().texts);

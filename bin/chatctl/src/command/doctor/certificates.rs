@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::{Line, SECONDS_PER_DAY, Verdict};
+use super::{CheckResult, SECONDS_PER_DAY, Verdict};
 use crate::{Client, ClusterStatus, Endpoint};
 
 /// A public certificate with fewer days left is reported. ACME clients renew before that.
@@ -24,7 +24,7 @@ impl PublicCertificate {
 }
 
 /// Queries every reachable node, since each has its own files.
-pub(super) async fn check(client: &Client, status: &ClusterStatus) -> Vec<Line> {
+pub(super) async fn check(client: &Client, status: &ClusterStatus) -> Vec<CheckResult> {
     let nodes = status.nodes.iter().filter(|node| node.reachable).map(async |node| {
         let endpoint: Endpoint = node.client.as_deref()?.parse().ok()?;
         let status = client.only(&endpoint).cluster().await.ok()?;
@@ -33,8 +33,9 @@ pub(super) async fn check(client: &Client, status: &ClusterStatus) -> Vec<Line> 
     join_all(nodes).await.into_iter().flatten().flatten().collect()
 }
 
-fn lines(subject: &str, status: &ClusterStatus, now: Timestamp) -> Vec<Line> {
-    let line = |check, verdict, detail: &str| Line::new(check, subject, verdict, detail.to_owned());
+fn lines(subject: &str, status: &ClusterStatus, now: Timestamp) -> Vec<CheckResult> {
+    let line =
+        |check, verdict, detail: &str| CheckResult::new(check, subject, verdict, detail.to_owned());
     let mut lines = Vec::new();
     let public = status.more.get("public_certificate");
     if let Some(public) = public.and_then(PublicCertificate::parse) {

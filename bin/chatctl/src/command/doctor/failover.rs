@@ -4,20 +4,20 @@ use serde_json::Value;
 
 use super::{
     super::cluster::failover::{CLOCK_GAP_FIX, Fence, FenceFailure, clock_gap},
-    Line, Verdict,
+    CheckResult, Verdict,
 };
 use crate::ClusterStatus;
 
 /// Checks each node's fence command and clock.
-pub(super) fn check_nodes(status: &ClusterStatus) -> Vec<Line> {
+pub(super) fn check_nodes(status: &ClusterStatus) -> Vec<CheckResult> {
     let mut lines = Vec::new();
     for node in &status.nodes {
         let subject = format!("node {}", node.id);
         if let Some(gap) = clock_gap(node) {
-            lines.push(Line::new("clock", &subject, Verdict::Warn, gap).fix(CLOCK_GAP_FIX));
+            lines.push(CheckResult::new("clock", &subject, Verdict::Warn, gap).fix(CLOCK_GAP_FIX));
         }
         let Some(fence) = Fence::of(node) else { continue };
-        let line = |verdict, detail| Line::new("fence", &subject, verdict, detail);
+        let line = |verdict, detail| CheckResult::new("fence", &subject, verdict, detail);
         for FenceFailure { node: target, error } in &fence.failures {
             if status.nodes.iter().any(|known| known.id == *target) {
                 let detail = format!("the fence command failed against node {target} ({error})");
@@ -43,13 +43,14 @@ pub(super) fn check_nodes(status: &ClusterStatus) -> Vec<Line> {
 }
 
 /// Warns about stored delays that the heartbeat cannot support. Older releases accepted them.
-pub(super) fn check_delays(settings: &Value) -> Vec<Line> {
+pub(super) fn check_delays(settings: &Value) -> Vec<CheckResult> {
     let number = |key: &str| settings.get(key).and_then(Value::as_u64);
     let check = |name: &str| {
         let (ms, least_ms) = (number(&format!("{name}_ms"))?, number("min_delay_ms")?);
         let detail = format!("{name} is {ms} ms, so healthy nodes can count as failed");
         let fix = format!("set it to at least {least_ms} ms with `chatctl cluster set {name}`");
-        (ms < least_ms).then(|| Line::new("settings", "cluster", Verdict::Warn, detail).fix(fix))
+        (ms < least_ms)
+            .then(|| CheckResult::new("settings", "cluster", Verdict::Warn, detail).fix(fix))
     };
     ["dead_after", "solo_after"].into_iter().filter_map(check).collect()
 }

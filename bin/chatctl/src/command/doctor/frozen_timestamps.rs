@@ -1,10 +1,10 @@
 //! The check for message timestamps that are frozen after a clock correction.
 
-use super::{Line, Verdict};
+use super::{CheckResult, Verdict};
 use crate::ClusterStatus;
 
 /// A warning if timestamps are frozen.
-pub(super) fn times(status: &ClusterStatus) -> Option<Line> {
+pub(super) fn times(status: &ClusterStatus) -> Option<CheckResult> {
     let stand = status.more.get("times_stand")?;
     let reported = |key| stand.get(key)?.as_str();
     let (since, until) = (reported("since")?, reported("until")?);
@@ -12,7 +12,7 @@ pub(super) fn times(status: &ClusterStatus) -> Option<Line> {
         "timestamps are frozen: the clocks were ahead and were corrected at {since}; new messages get that \
          timestamp until {until}"
     );
-    let line = Line::new("times", "cluster", Verdict::Warn, detail);
+    let line = CheckResult::new("times", "cluster", Verdict::Warn, detail);
     Some(line.fix("no action needed: messages are still delivered in order, and timestamps resume automatically"))
 }
 
