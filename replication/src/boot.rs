@@ -1,4 +1,4 @@
-//! What a replica starts with: what its disk holds, how long things take, and how much there may be of them.
+//! Startup parameters of a replica: persistent state, timing and limits.
 
 use std::collections::BTreeMap;
 
@@ -10,79 +10,79 @@ use crate::{
     codec::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, PAYLOAD_BYTES_MAX},
 };
 
-/// What a node finds in its data directory when it starts.
+/// The state that a node loads from its data directory at startup.
 #[derive(Clone, Debug)]
 pub struct Boot {
-    /// This node and its disk.
+    /// This node's id and store id.
     pub me: VoterId,
     /// The configuration at index 0, as `node init` wrote it.
     pub genesis: ClusterConfig,
     /// Term and vote.
     pub hard_state: HardState,
-    /// Which node is which disk, as remembered by `Op::Bind`. A node that finds itself in here is
-    /// bound; one that does not is at its first start and asks the others before it votes.
+    /// Store bindings recorded by `Op::Bind`. A node that is listed here is bound. Otherwise this is its first
+    /// start, and it must be bound by its peers before it votes.
     pub bindings: BTreeMap<NodeId, StoreId>,
-    /// Whether this directory joined a cluster that had been founded: it got the genesis from a peer and holds
-    /// nothing else of what was before. Such a node has no part in the genesis, whatever its number: it binds
-    /// nobody there, nobody binds it, and it waits until a later configuration names it.
+    /// Whether this data directory joined an existing cluster, with only the genesis copied from a peer. Such a
+    /// node is not a genesis voter, whatever its id: it neither binds nor is bound, and waits until a later
+    /// configuration names it.
     pub joined: bool,
-    /// The first entry that the log can still be asked for; 1 in a log that was never purged.
+    /// The first index still in the log; 1 if the log was never purged.
     pub first: Index,
-    /// What is committed for certain: the entry at which the fold's first state stands. At least the entry before
-    /// the first; 0 where the fold starts from nothing.
+    /// The index of the fold's initial state, which is known to be committed. At least `first - 1`; 0 if the fold
+    /// starts empty.
     pub commit: Index,
-    /// The newest entry that this node knew to be committed, and durable here, when it last wrote that
-    /// down; a lower one, or none, costs nothing but time.
+    /// The last persisted hint of the newest entry that is committed and durable here. A stale or missing hint only
+    /// costs time.
     pub committed: EntryId,
-    /// Which start of the data directory this is, of all that peers saw: see [`Seen::run`](crate::Seen::run).
+    /// The start counter of this data directory: see [`Seen::run`](crate::Seen::run).
     pub run: u64,
     /// The last entry of the log; term 0 and index 0 when there is none.
     pub last: EntryId,
     /// The first index of each run of entries of one term, from the entry before `first` on, ascending.
     pub term_runs: Vec<(Index, Term)>,
-    /// All configuration entries that ever were in the log, ascending: also those before `first`.
+    /// Every configuration entry, including those before `first`, ascending.
     pub configs: Vec<(Index, ClusterConfig)>,
     /// The epochs of the checkpoint and of the log after it.
     pub lineage: Lineage,
-    /// What the log holds and cannot read, as opening it found.
+    /// The unreadable ranges found when the log was opened.
     pub faulty: Vec<FaultyRange>,
     /// The newest durable ticket; the first operation gets the next one.
     pub ticket: Ticket,
-    /// The seed of everything that the replica draws at random; another one at each start.
+    /// The seed of the replica's random number generator. Differs at each start.
     pub seed: u64,
     /// The newest feature level that this build understands.
     pub level: u16,
-    /// How long things take.
+    /// Timeouts and intervals.
     pub timing: Timing,
-    /// How much there may be of messages, entries and requests.
+    /// Size and queue limits.
     pub limits: Limits,
 }
 
-/// How long things take.
+/// Timeouts and intervals.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Timing {
-    /// From one heartbeat to the next.
+    /// The heartbeat interval.
     pub heartbeat: Micros,
-    /// Silence of the leader after which a follower of rank 0 asks for an election; also the span in
-    /// which a voter that heard the leader refuses to elect another.
+    /// The time without a message from the leader after which a follower of rank 0 campaigns. A voter also refuses
+    /// votes for this long after a message from the leader.
     pub election_timeout: Micros,
-    /// Ranks stand for election this much apart.
+    /// The delay between the campaigns of successive ranks.
     pub slot: Micros,
-    /// At most this much is added at random.
+    /// The maximum random delay added to a campaign.
     pub jitter: Micros,
-    /// A leader that for so long has not heard an election quorum steps down.
+    /// A leader steps down if no election quorum has responded for this long.
     pub quorum_silence: Micros,
-    /// An append unanswered for so long is probed for again.
+    /// The timeout after which an unacknowledged append is retried as a probe.
     pub append_retry: Micros,
-    /// A question to a leader unanswered for so long is given up.
+    /// The timeout of a request to the leader.
     pub answer: Micros,
-    /// A leader whose disk made nothing durable for so long steps down (trap 32).
+    /// A leader steps down if its disk completes no write for this long (trap 32).
     pub disk_stall: Micros,
-    /// A learner that has kept up for so long becomes a voter (trap 25).
+    /// A learner is promoted to voter after keeping up for this long (trap 25).
     pub promote_after: Micros,
 }
 
-/// How much there may be. Sizes count payload and [`crate::ENTRY_OVERHEAD_BYTES`] per entry.
+/// Size and queue limits. Sizes count the payload plus [`crate::ENTRY_OVERHEAD_BYTES`] per entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Limits {
     /// Payload bytes of one entry, the stamp included.
@@ -138,12 +138,12 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Checks that all limits are within the bounds of a frame, and none is so small that nothing would ever move.
+    /// Asserts that all limits fit in a frame and are large enough to allow progress.
     pub(crate) fn check(&self) {
         assert!(self.append_bytes_max <= APPEND_BYTES_MAX, "an append fits a frame");
         assert!(self.append_entries_max <= APPEND_ENTRIES_MAX, "an append fits a frame");
         assert!(self.entry_bytes_max <= PAYLOAD_BYTES_MAX, "an entry fits a frame");
         let windows = [self.append_entries_max, self.inflight_bytes_max, self.inflight_appends_max];
-        assert!(windows.iter().all(|max| *max > 0), "a window lets something through");
+        assert!(windows.iter().all(|max| *max > 0), "flow control windows must not be zero");
     }
 }

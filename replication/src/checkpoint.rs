@@ -1,14 +1,13 @@
-//! The head of a checkpoint, which precedes the state: all configurations that ever were in the log, and the lineage.
+//! The checkpoint header, which precedes the state and holds every configuration so far and the lineage.
 //!
 //! ```text
 //! | length u32 LE | format u8 | postcard of the configurations | format 2: postcard of the epochs | the state ...
 //!                 `------------------------------ `length` bytes --------------------------------'
 //! ```
 //!
-//! A head without epoch ids is written in format 1, so checkpoints stay identical during a rolling upgrade.
+//! A header without epoch ids is written in format 1, so checkpoints stay identical during a rolling upgrade.
 //!
-//! A log that begins behind a checkpoint no longer holds these configurations, and they say who is a member, and
-//! which disks were ever struck out.
+//! A purged log no longer holds these configurations, but they define the current members and the removed stores.
 
 use bytes::{Bytes, BytesMut};
 use election::{EntryId, Index};
@@ -17,15 +16,15 @@ use wal::{Entry, EntryKind, Log, Recovery};
 
 use crate::{ClusterConfig, DecodeError, EpochId, Lineage};
 
-/// What errors call these bytes.
+/// The name of this structure in error messages.
 const WHAT: &str = "the head of a checkpoint";
-/// The newest format. Older ones are read for ever.
+/// The newest format. Older formats always remain readable.
 const FORMAT: u8 = 2;
 const LENGTH_BYTES: usize = 4;
 /// Bytes read at once.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// The head of a checkpoint.
+/// The header of a checkpoint (Raft's snapshot).
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct CheckpointHead {
     /// Every configuration entry up to the checkpoint's index, ascending.
@@ -34,7 +33,7 @@ pub struct CheckpointHead {
     pub lineage: Lineage,
 }
 
-/// Frozen: what changes gets a new format.
+/// Frozen: any change needs a new format.
 #[derive(Deserialize, Serialize)]
 struct ConfigV1<'a> {
     index: u64,
@@ -44,7 +43,7 @@ struct ConfigV1<'a> {
 }
 
 impl CheckpointHead {
-    /// Advances the head over the next committed entry.
+    /// Updates the header with the next committed entry.
     pub fn record(&mut self, entry: &Entry) {
         self.lineage.record(entry);
         if entry.kind == EntryKind::Config {
@@ -90,10 +89,10 @@ impl CheckpointHead {
         Ok((log, recovery, lineage))
     }
 
-    /// The bytes with which the checkpoint begins.
+    /// Encodes the header.
     ///
     /// # Panics
-    /// When the configurations take 4 GiB.
+    /// If the configurations exceed 4 GiB.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let config = |entry| {
@@ -112,11 +111,10 @@ impl CheckpointHead {
         bytes
     }
 
-    /// All configurations of a log that goes on from the checkpoint at `at`: those in this head, and those that
-    /// follow in the log.
+    /// Returns the configurations in this header up to `at`, followed by the later ones in `log`.
     ///
     /// # Errors
-    /// The index of one that this version cannot read.
+    /// The index of a configuration that this version cannot decode.
     pub fn configs_with(
         &self,
         at: Index,
@@ -131,12 +129,12 @@ impl CheckpointHead {
         decoded.collect()
     }
 
-    /// Read the head through `read`, which gives some bytes from an offset on, or none behind the end. Returns the
-    /// head with the offset at which the state begins, or why the bytes are no head: [`DecodeError::Newer`] when a
-    /// newer version wrote them.
+    /// Reads the header through `read`, which returns bytes from an offset, or none at the end of the file. Returns
+    /// the header and the offset of the state, or a decode error ([`DecodeError::Newer`] if a newer version wrote
+    /// it).
     ///
     /// # Errors
-    /// What `read` says.
+    /// Any error from `read`.
     pub fn read<E>(
         read: impl Fn(u64, usize) -> Result<Bytes, E>,
     ) -> Result<Result<(Self, u64), DecodeError>, E> {
@@ -180,7 +178,7 @@ const fn malformed(source: postcard::Error) -> DecodeError {
     DecodeError::Malformed { what: WHAT, source }
 }
 
-/// All bytes from an offset on, as `read` gives them.
+/// Iterates over the chunks that `read` returns, starting at `offset`.
 pub fn pieces<E>(
     read: impl Fn(u64, usize) -> Result<Bytes, E>,
     mut offset: u64,
@@ -201,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_head_is_read_whatever_the_pieces_and_the_state_follows() {
+    fn header_round_trips_at_any_chunk_size() {
         let config = |index| Entry::new(index, 2, EntryKind::Config, Bytes::from_static(b"who"));
         let head_of = |entries: &[Entry]| {
             let mut head = CheckpointHead::default();
@@ -235,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_head_is_none() {
+    fn invalid_headers_are_rejected() {
         let read_all = |bytes: &'static [u8]| {
             let read = |offset: u64, _: usize| {
                 let from = usize::try_from(offset).unwrap().min(bytes.len());

@@ -1,13 +1,12 @@
-//! Packets and their bytes: what travels on a stream between two nodes.
+//! The wire format of packets between nodes.
 //!
 //! ```text
 //! frame = length u32 LE | 0x48 | format u8 | postcard of the packet in that format
 //!         `-- counts all that follows
 //! ```
-//! Decoding is total: any bytes give a packet or an error, never a panic, and never more memory than
-//! a small multiple of the frame. A frame holds exactly one packet, in its one canonical encoding,
-//! and every entry in it is dense and intact. A format is frozen once released: what changes gets a
-//! new one, and `codec/v1.rs` stays.
+//! Decoding never panics, and never allocates more than a small multiple of the frame size. A frame holds exactly
+//! one packet in canonical encoding, and its entries are contiguous and have valid checksums. A released format is
+//! frozen: a change needs a new format, and `codec/v1.rs` stays.
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 use bytes::{Buf, Bytes, BytesMut};
@@ -20,29 +19,28 @@ use crate::{
 mod blob;
 mod v1;
 
-/// The most bytes that the entries of one append may have, each counted as its payload plus
-/// [`ENTRY_OVERHEAD_BYTES`].
+/// The maximum size of the entries in one append, each counted as its payload plus [`ENTRY_OVERHEAD_BYTES`].
 pub const APPEND_BYTES_MAX: usize = 1024 * 1024;
 
-/// The most entries in one append.
+/// The maximum number of entries in one append.
 pub const APPEND_ENTRIES_MAX: usize = 8192;
 
-/// What an entry counts beside its payload; no encoded entry takes more.
+/// An upper bound on the encoded size of an entry, excluding its payload.
 pub const ENTRY_OVERHEAD_BYTES: usize = 32;
 
-/// The longest payload of an entry: one that fills an append by itself.
+/// The maximum payload size: an entry of this size fills an append.
 pub const PAYLOAD_BYTES_MAX: usize = APPEND_BYTES_MAX - ENTRY_OVERHEAD_BYTES;
 
-/// The longest body of a command: a payload without the leader's stamp.
+/// The maximum size of a command body, which is the payload without the leader's timestamp.
 pub const BODY_BYTES_MAX: usize = PAYLOAD_BYTES_MAX - STAMP_BYTES;
 
-/// The longest report of a driver.
+/// The maximum size of a driver report.
 pub const REPORT_BYTES_MAX: usize = 4 * 1024;
 
-/// The longest genesis.
+/// The maximum size of the genesis.
 pub const GENESIS_BYTES_MAX: usize = 32 * 1024;
 
-/// The longest frame behind its length.
+/// The maximum size of a frame, excluding the length prefix.
 pub const FRAME_BYTES_MAX: usize = APPEND_BYTES_MAX + 256;
 
 /// The format written, and the newest read.
@@ -55,26 +53,26 @@ pub(crate) const LINEAGE_VERSION: u16 = 4;
 const MAGIC: u8 = 0x48;
 const LENGTH_BYTES: usize = 4;
 const HEADER_BYTES: usize = 2;
-/// Room for the fixed part of any packet.
+/// Buffer capacity for the fixed part of any packet.
 const SMALL_BYTES: usize = 128;
 const WHAT: &str = "frame";
 
-/// What one node sends another.
+/// A packet between two nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Packet {
     /// The first packet of a connection, in both directions.
     Hello(Hello),
-    /// From core to core.
+    /// A consensus message.
     Core(Message),
-    /// From driver to driver: a small report on the sender, opaque here.
+    /// A small status report from the sender's driver, opaque to this crate.
     Report(Bytes),
-    /// From a node that is to join: what did the cluster start from?
+    /// A joining node's request for the genesis.
     GenesisQuestion,
-    /// The answer to [`Packet::GenesisQuestion`], opaque here.
+    /// The response to [`Packet::GenesisQuestion`], opaque to this crate.
     Genesis(Bytes),
-    /// From a node that takes a checkpoint or mends its history.
+    /// A request for state transfer or history repair.
     Want(Want),
-    /// The answer to [`Packet::Want`].
+    /// The response to [`Packet::Want`].
     Given(Given),
 }
 
@@ -105,7 +103,7 @@ impl Packet {
     }
 }
 
-/// The sender's identity and protocol versions. This packet keeps its encoding in every format to come.
+/// The sender's identity and protocol versions. Its encoding is the same in all formats.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Hello {
     /// The oldest protocol version that the sender speaks.
@@ -116,28 +114,31 @@ pub struct Hello {
     pub cluster: u128,
     /// The sender.
     pub from: VoterId,
-    /// Which run of the sender's process: a later one has a greater number, and two copies of one data
-    /// directory have different ones.
+    /// Identifies the sender's process. It increases with each restart, and differs between copies of a data
+    /// directory.
     pub epoch: u64,
 }
 
-/// A packet beyond its bounds: a bug of whoever made it.
+/// A packet exceeds a size limit, which is a bug in the sender.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("{what}: {found} is more than the {max} allowed in a frame")]
+#[error("{what}: {found} exceeds the frame limit of {max}")]
 pub struct TooLarge {
-    /// What is bounded.
+    /// The quantity that is limited.
     pub what: &'static str,
-    /// How much there is.
+    /// The actual value.
     pub found: usize,
-    /// How much may be.
+    /// The limit.
     pub max: usize,
 }
 
-/// The whole frame of a packet, its length included.
+/// Encodes a packet as a frame, including the length prefix.
 ///
 /// # Errors
-/// When the packet is beyond its bounds.
-#[expect(clippy::missing_panics_doc, reason = "only a broken bound of this module could panic")]
+/// If the packet exceeds a size limit.
+#[expect(
+    clippy::missing_panics_doc,
+    reason = "panics only if this module's limits are inconsistent"
+)]
 pub fn encode(packet: &Packet) -> Result<Bytes, TooLarge> {
     let bytes = check_bounds(packet)?;
     let wire = v1::Packet::from(packet);
@@ -146,33 +147,33 @@ pub fn encode(packet: &Packet) -> Result<Bytes, TooLarge> {
     let mut frame =
         postcard::to_extend(&wire, frame).expect("plain structs always encode into memory");
     let found = frame.len().saturating_sub(LENGTH_BYTES);
-    assert!(found <= FRAME_BYTES_MAX, "the bounds of the parts keep the whole in bounds");
+    assert!(found <= FRAME_BYTES_MAX, "the limits on the parts keep the frame within its limit");
     let length = u32::try_from(found).expect("a frame is far shorter than 4 GiB");
     let (prefix, _) = frame.split_first_chunk_mut().expect("the frame starts with its length");
     *prefix = length.to_le_bytes();
     Ok(frame.into())
 }
 
-/// Take the next whole frame, its length included, off the front of a stream; none while more bytes
-/// are needed. A length out of bounds is refused before anything is stored for it.
+/// Removes the next frame, including its length prefix, from the stream. Returns `None` if it is incomplete. The
+/// length is validated before any allocation.
 ///
 /// # Errors
-/// When no frame has such a length.
+/// If the length is invalid.
 pub fn split(stream: &mut BytesMut) -> Result<Option<Bytes>, DecodeError> {
     let Some(prefix) = stream.first_chunk::<LENGTH_BYTES>() else { return Ok(None) };
     let total = body_bytes(*prefix)?.saturating_add(LENGTH_BYTES);
     if stream.len() < total {
-        // Room for the whole frame at once, and for no more than the bound.
+        // Reserve the whole frame at once. The length was validated above.
         stream.reserve(total.saturating_sub(stream.len()));
         return Ok(None);
     }
     Ok(Some(stream.split_to(total).freeze()))
 }
 
-/// Read a whole frame, its length included. Payloads share the memory of the frame.
+/// Decodes a frame, including its length prefix. Payloads share the frame's memory.
 ///
 /// # Errors
-/// When it is anything but exactly one packet within its bounds, with intact entries.
+/// Unless the frame is exactly one packet within the size limits, with intact entries.
 pub fn decode(mut frame: Bytes) -> Result<Packet, DecodeError> {
     let short =
         DecodeError::Malformed { what: WHAT, source: postcard::Error::DeserializeUnexpectedEnd };
@@ -197,7 +198,7 @@ pub fn decode(mut frame: Bytes) -> Result<Packet, DecodeError> {
     }
 }
 
-/// The length of a frame behind its prefix, within its bounds.
+/// Parses and validates the length prefix.
 fn body_bytes(prefix: [u8; LENGTH_BYTES]) -> Result<usize, DecodeError> {
     let found = usize::try_from(u32::from_le_bytes(prefix)).unwrap_or(usize::MAX);
     if found > FRAME_BYTES_MAX {
@@ -209,8 +210,8 @@ fn body_bytes(prefix: [u8; LENGTH_BYTES]) -> Result<usize, DecodeError> {
     Ok(found)
 }
 
-/// The bounds of a packet, the same in both directions. Gives how many bytes its variable part takes at
-/// most.
+/// Checks a packet's size limits, for both encoding and decoding. Returns an upper bound on the size of its
+/// variable part.
 fn check_bounds(packet: &Packet) -> Result<usize, TooLarge> {
     let within = |what, found, max| {
         if found > max { Err(TooLarge { what, found, max }) } else { Ok(found) }

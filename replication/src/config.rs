@@ -1,10 +1,9 @@
-//! The configuration entry: who votes, how many must, and who else is known.
+//! The cluster configuration: voters, learners, known nodes and the quorum mode.
 //!
-//! The entry takes effect when appended and is undone by truncation (Raft §6; trap 22). The genesis is the
-//! configuration at index 0, written by `node init`.
+//! A configuration entry takes effect when appended and is undone by truncation (Raft §6; trap 22). The genesis is
+//! the configuration at index 0, written by `node init`.
 //!
-//! Its bytes are postcard inside `enum V1`, canonical: one value, one encoding. A configuration that
-//! decodes is within every bound of [`ClusterConfig::check`].
+//! The encoding is canonical postcard. Every configuration that decodes passes [`ClusterConfig::check`].
 
 use std::collections::BTreeSet;
 
@@ -21,13 +20,13 @@ pub(crate) use settings::SettingV1;
 pub use settings::{MIN_COPIES_MAX, SETTINGS_LEVEL, SPAN_MAX, Setting, Settings, SettingsV1};
 pub(crate) use wire::MemberV1;
 
-/// How many nodes a configuration may name: voters, learners and known together.
+/// The maximum number of voters, learners and known nodes together.
 pub const MEMBERS_MAX: usize = 16;
 
-/// How long an address may be, in bytes.
+/// The maximum length of an address, in bytes.
 pub const ADDRESS_BYTES_MAX: usize = 255;
 
-/// How long an encoded configuration may be, in bytes: 16 members with two addresses each.
+/// The maximum size of an encoded configuration: enough for 16 members with two addresses each.
 pub const CONFIG_BYTES_MAX: usize = 16 * 1024;
 
 const WHAT: &str = "cluster configuration";
@@ -35,20 +34,20 @@ const WHAT: &str = "cluster configuration";
 /// A node in the configuration.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Member {
-    /// Its number.
+    /// The node id.
     pub node: NodeId,
-    /// Its disk; none until a genesis node has been started and bound.
+    /// The store id; `None` until the node has started and been bound.
     pub store: Option<StoreId>,
-    /// Where its peers reach it: `HOST:PORT` (QUIC, UDP).
+    /// The peer address: `HOST:PORT` (QUIC over UDP).
     pub peer: String,
-    /// Where its clients reach it: a URL.
+    /// The client URL.
     pub client: String,
 }
 
-/// The members of the cluster, and the part of each.
+/// The members of the cluster and their roles.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ClusterConfig {
-    /// The quorums in force.
+    /// The quorum mode.
     pub mode: Mode,
     /// The voters, ascending by node.
     pub voters: Vec<Member>,
@@ -56,21 +55,20 @@ pub struct ClusterConfig {
     pub learners: Vec<Member>,
     /// The nodes removed by a shrink, who rejoin by themselves when they return, ascending by node.
     pub known: Vec<Member>,
-    /// How many voters the cluster wants to have.
+    /// The target number of voters.
     pub target_size: u8,
     /// The index of the configuration that this one follows (compare-and-set; trap 24).
     pub predecessor: Index,
-    /// The feature level: no entry stands behind this one that a node of this level does not
-    /// understand. Never falls along the log.
+    /// The feature level. A node of this level understands every later entry. It never decreases along the log.
     pub level: u16,
-    /// What the cluster does by itself when voters fall silent.
+    /// The settings for automatic reconfiguration.
     pub settings: Settings,
     /// The epoch that this entry starts, from [`LINEAGE_LEVEL`](crate::LINEAGE_LEVEL) on.
     pub epoch: Option<EpochId>,
 }
 
 impl ClusterConfig {
-    /// The configuration with which a cluster of these voters begins.
+    /// Creates the initial configuration for these voters.
     #[must_use]
     pub fn genesis(voters: Vec<Member>, settings: Settings) -> Self {
         Self {
@@ -87,26 +85,26 @@ impl ClusterConfig {
         }
     }
 
-    /// The member with this number, in whatever part.
+    /// Finds a member, whatever its role.
     #[must_use]
     pub fn member(&self, node: NodeId) -> Option<&Member> {
         let lists = [&self.voters, &self.learners, &self.known];
         lists.into_iter().flatten().find(|member| member.node == node)
     }
 
-    /// Is every voter's disk written here? Always so after the genesis.
+    /// Whether every voter's store id is recorded. Always true after the genesis.
     #[must_use]
     pub fn names_all_voters(&self) -> bool {
         self.voters.iter().all(|member| member.store.is_some())
     }
 
-    /// Is there one node alone, and none that learns or was left out? Then nobody could give back what it loses.
+    /// Whether the cluster has a single member, so that no peer could repair lost data.
     #[must_use]
     pub fn names_one_node(&self) -> bool {
         self.voters.len() == 1 && self.learners.is_empty() && self.known.is_empty()
     }
 
-    /// Can this voter be the only one by the next configuration, without a word from any other?
+    /// Whether this voter may become the sole voter in the next configuration without another voter's consent.
     pub(crate) fn may_go_alone(&self, node: NodeId) -> bool {
         match self.mode {
             Mode::Armed { survivor } => survivor == node,
@@ -116,10 +114,10 @@ impl ClusterConfig {
         }
     }
 
-    /// The configuration's bytes.
+    /// Encodes the configuration.
     ///
     /// # Panics
-    /// When it is out of bounds: whoever makes a configuration from foreign values checks it first.
+    /// If it fails [`Self::check`]. Validate configurations built from external input first.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let checked = self.check();
@@ -127,10 +125,10 @@ impl ClusterConfig {
         wire::encode(self)
     }
 
-    /// Read a configuration. Total: any bytes give a configuration within its bounds, or an error.
+    /// Decodes and validates a configuration. Never panics.
     ///
     /// # Errors
-    /// When the bytes are no configuration, not canonical, or out of bounds.
+    /// If the bytes are malformed, not canonical, or exceed a limit.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         if bytes.len() > CONFIG_BYTES_MAX {
             let found = bytes.len();
@@ -144,11 +142,10 @@ impl ClusterConfig {
         Ok(config)
     }
 
-    /// Is the configuration within the bounds of the encoding? That says nothing about whether its quorums make
-    /// sense.
+    /// Checks the limits of the encoding. Does not check that the quorums are valid.
     ///
     /// # Errors
-    /// With too many members, an address too long, or members out of order or named twice.
+    /// If there are too many members, an address is too long, or members are unsorted or duplicated.
     pub fn check(&self) -> Result<(), DecodeError> {
         let found = self.voters.len() + self.learners.len() + self.known.len();
         if found > MEMBERS_MAX {
@@ -176,7 +173,7 @@ impl ClusterConfig {
     }
 }
 
-/// The mode of so many voters that nobody has prepared for going on alone.
+/// The default quorum mode for this number of voters: neither armed nor fenced.
 const fn usual_mode(voters: usize) -> Mode {
     match voters {
         1 => Mode::Solo,

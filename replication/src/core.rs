@@ -1,10 +1,10 @@
-//! The log's side of a replica: matching, commit, reads, proposals, and who is who. `election` decides who leads,
-//! and tells the core.
+//! The Raft core: log matching, commit, reads, proposals and membership. The `election` crate chooses the leader
+//! and notifies the core.
 //!
-//! What always holds:
-//! - tickets are dense, and everything a message promises is older than the ticket it waits for;
-//! - nothing at or below `commit` is ever cut;
-//! - only the leader of a term makes entries of it.
+//! Invariants:
+//! - tickets are contiguous, and a message waits for a ticket that covers everything it promises;
+//! - nothing at or below `commit` is ever truncated;
+//! - only the leader of a term creates entries of that term.
 
 use std::collections::BTreeMap;
 
@@ -65,28 +65,28 @@ pub(crate) struct Core {
     pub(crate) log: Log,
     pub(crate) tickets: Tickets,
     pub(crate) commit: Index,
-    /// The fold was told that everything up to here is committed.
+    /// The commit index last published to the fold (Raft's state machine apply).
     shown: Index,
-    /// This log equals that of the current term's leader up to here.
+    /// The local log matches that of the current leader up to this index.
     verified: Index,
     pub(crate) role: Role,
     pub(crate) term: Term,
     pub(crate) leader: Option<NodeId>,
-    /// The leader's disk, once the leader was heard.
+    /// The leader's store id, once a message from it has arrived.
     pub(crate) leader_store: Option<StoreId>,
     /// The term in which the role was last decided.
     role_term: Term,
-    /// The part of a leader, while leading.
+    /// Leader state, while this node leads.
     pub(crate) lead: Option<Leader>,
     pub(crate) electorate: Electorate,
-    /// The election has not been told of the newest electorate yet.
+    /// Whether the election still has to receive the latest electorate.
     pub(crate) electorate_changed: bool,
     pub(crate) binding: Binding,
     links: BTreeMap<NodeId, Link>,
     proposals: Proposals,
-    /// Answers to forwards, to be sent with the appends that they are about.
+    /// Responses to forwarded proposals, sent together with the corresponding appends.
     answers: Vec<(NodeId, Message)>,
-    /// The newest append to this log; while it is the last effect of this turn, the next own entry joins it.
+    /// The latest local append. While it is the last effect of this batch, new local entries are added to it.
     pub(crate) open_append: Option<OpenAppend>,
     questions: Questions,
     repair: Repair,
@@ -97,25 +97,25 @@ pub(crate) struct Core {
     returns: Returns,
     /// The leader that this node followed last.
     led_by: Option<NodeId>,
-    /// When this process began.
+    /// The start time of this process.
     began: Micros,
-    /// The newest names of forwards from each peer: a copy of a message is not a second request.
+    /// Recent request ids of forwarded proposals from each peer, for deduplication.
     forwards_seen: forward::Seen,
-    /// The newest name given to a question to other nodes. Names start at a drawn number, so that an answer to an
-    /// earlier run of this node fits no question of this one.
+    /// The last request id issued. Ids start at a random number, so a response to an earlier process matches no
+    /// request of this one.
     names: u64,
     fetches: u64,
     pub(crate) room: Room,
-    /// The process is to stop.
+    /// Whether a graceful shutdown is in progress.
     pub(crate) leaving: bool,
-    /// Since when this node waits for the others to go on without it; none when it need not wait.
+    /// The time at which this node began waiting to be removed before shutdown; `None` if it need not wait.
     pub(crate) waits_since: Option<Micros>,
-    /// This node is to lead no more before it is started again.
+    /// Whether this node is drained: it must not lead until it restarts.
     pub(crate) draining: bool,
     pub(crate) halted: bool,
 }
 
-/// An append to this log that was made in this turn, and may take more entries.
+/// A local append in the current batch that can take more entries.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OpenAppend {
     entries: usize,
@@ -127,7 +127,7 @@ impl OpenAppend {
         Self { entries: 1, bytes: log::size_bytes(first) }
     }
 
-    /// Counts one more entry, if there is room for it.
+    /// Counts one more entry if it fits within the limits. Returns whether it did.
     fn takes(&mut self, entry: &wal::Entry, limits: &Limits) -> bool {
         let (entries, bytes) = (self.entries + 1, self.bytes + log::size_bytes(entry));
         let fits = entries <= limits.append_entries_max && bytes <= limits.append_bytes_max;
@@ -138,12 +138,12 @@ impl OpenAppend {
     }
 }
 
-/// What is known of the link to a peer.
+/// The state of the link to a peer.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Link {
     id: VoterId,
     up: bool,
-    /// The peer said that it goes when it closed the link.
+    /// Whether the peer announced its shutdown when it closed the link.
     left: bool,
     since: Micros,
     heard: Micros,
@@ -161,7 +161,7 @@ impl Core {
         let Boot { me, genesis, hard_state, bindings, first, last, commit, term_runs, .. } = boot;
         assert!(
             first <= commit.next() && commit <= last.index,
-            "what was known to be committed reaches from the log's beginning into it"
+            "the commit index must lie within the log"
         );
         let mut configs = vec![(Index(0), genesis)];
         configs.extend(boot.configs);
@@ -213,13 +213,13 @@ impl Core {
         }
     }
 
-    /// Send what this input made possible, once, after all of it was taken in.
+    /// Runs the work that follows each batch of inputs, and sends the resulting messages.
     pub(crate) fn flush(&mut self, now: Now, effects: &mut Effects) {
         // The report goes first: the peer may need it before it accepts anything else.
         self.report_lineage(now, effects);
         for (to, answer) in std::mem::take(&mut self.answers) {
-            // No other entry will ever stand at that place in this term, so the answer waits for the term alone:
-            // the entry may be committed before this disk has it.
+            // No other entry can have this index and term, so the response waits only for the term to be durable.
+            // The entry may commit before it is on the local disk.
             self.send(to, answer, self.tickets.hard_state, effects);
         }
         if self.lead.is_some() {
@@ -241,14 +241,14 @@ impl Core {
         self.go_if_spared(now, effects);
     }
 
-    /// The election wants term and vote written.
+    /// Persists the term and vote for the election.
     pub(crate) fn persist_hard_state(
         &mut self,
         now: Now,
         hard_state: HardState,
         effects: &mut Effects,
     ) {
-        assert!(hard_state.term >= self.term, "a term never goes back");
+        assert!(hard_state.term >= self.term, "the term never decreases");
         self.term = hard_state.term;
         let vote = |id: VoterId| wal::Vote { node: id.node.0, store: id.store.0 };
         let voted_for = hard_state.voted_for.map(vote);
@@ -256,7 +256,7 @@ impl Core {
         self.tickets.hard_state = self.persist(now, op, effects);
     }
 
-    /// The election decided which part this node plays.
+    /// Applies a role change from the election.
     pub(crate) fn set_role(
         &mut self,
         now: Now,
@@ -265,8 +265,8 @@ impl Core {
         effects: &mut Effects,
     ) {
         if self.term != self.role_term || leader.is_some() && leader != self.led_by {
-            // Within a term there is one leader, whose log only grows: what matched still does. After a fork
-            // there can be two.
+            // A term has one leader whose log only grows, so matched entries still match. After a fork, a term can
+            // have two leaders.
             self.verified = self.commit;
         }
         if (self.term, leader) != (self.role_term, self.leader) {
@@ -285,13 +285,13 @@ impl Core {
         }
     }
 
-    /// The log on the disk begins after `base` from now on.
+    /// Records that the log on disk now starts after `base`.
     pub(crate) fn purged(&mut self, base: EntryId) {
-        assert!(base.index <= self.commit, "only what is committed is purged");
+        assert!(base.index <= self.commit, "only committed entries are purged");
         self.log.purge(base);
     }
 
-    /// Everything up to `ticket` is durable. Says whether the newest hard state is.
+    /// Records that everything up to `ticket` is durable. Returns whether that includes the latest hard state.
     pub(crate) fn durable(&mut self, now: Now, ticket: Ticket, effects: &mut Effects) -> bool {
         self.tickets.durable_up_to(ticket, now.monotonic);
         self.log.durable_up_to(self.tickets.durable);
@@ -299,7 +299,7 @@ impl Core {
         self.tickets.hard_state <= self.tickets.durable
     }
 
-    /// The leader of this node's term, and the link to it is not known to be down.
+    /// The current leader, unless the link to it is known to be down.
     fn reachable_leader(&self) -> Option<NodeId> {
         let leader = self.leader.filter(|leader| *leader != self.me.node)?;
         self.links.get(&leader).is_none_or(|link| link.up).then_some(leader)
@@ -323,7 +323,7 @@ impl Core {
         }
     }
 
-    /// The link to a peer is lost; `left` when the peer said that it goes.
+    /// Handles a lost link. `left` is set if the peer announced its shutdown.
     pub(crate) fn link_lost(&mut self, peer: NodeId, left: bool, effects: &mut Effects) {
         if let Some(link) = self.links.get_mut(&peer) {
             (link.up, link.left) = (false, left);
@@ -394,7 +394,7 @@ impl Core {
         ticket
     }
 
-    /// Send once `after` is durable. Nothing is sent while the receiver's disk is unknown.
+    /// Sends a message once `after` is durable. Drops it if the receiver's store id is unknown.
     pub(crate) fn send(&self, to: NodeId, message: Message, after: Ticket, effects: &mut Effects) {
         if let Some(to) = self.identity(to) {
             self.send_to(to, message, after, effects);
@@ -406,7 +406,7 @@ impl Core {
         self.names
     }
 
-    /// Another configuration is in force now.
+    /// Applies a change of the active configuration.
     fn config_changed(&mut self, effects: &mut Effects) {
         let config = self.log.config();
         self.electorate = electorate(config).expect("configurations are checked before an append");

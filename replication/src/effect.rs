@@ -1,4 +1,4 @@
-//! What a [`Replica`](crate) wants done, in order.
+//! The outputs of a [`Replica`](crate): ordered effects for the driver to execute.
 
 use bytes::Bytes;
 use election::{EntryId, Index, NodeId, Term, Ticket, VoterId};
@@ -11,7 +11,7 @@ pub type Effects = Vec<Effect>;
 /// Streams to a peer. Lanes share no order with each other.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Lane {
-    /// Heartbeats, votes, reads: small, and never behind bulk data or an fsync.
+    /// Heartbeats, votes and reads. Small, and never queued after bulk data or an fsync.
     Control,
     /// Appends and forwarded proposals.
     Log,
@@ -19,14 +19,14 @@ pub enum Lane {
     Bulk,
 }
 
-/// The part a node plays.
+/// A node's Raft role.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Role {
     /// Follows a leader, or waits for one.
     Follower,
-    /// Asks whether an election could be won.
+    /// Runs a pre-vote.
     PreCandidate,
-    /// Asks for votes.
+    /// Requests votes.
     Candidate,
     /// Leads its term.
     Leader,
@@ -34,79 +34,77 @@ pub enum Role {
     Learner,
 }
 
-/// What became of a proposal.
+/// The outcome of a proposal.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Outcome {
-    /// Committed at this index; the fold there decides what it does.
+    /// Committed at this index. The fold determines its result.
     Committed(Index),
-    /// Provably not in the log, nor ever will be: there is no leader, or it refused. Try again
-    /// when there is one.
+    /// Not in the log, and never will be: there is no leader, or it rejected the proposal. Safe to retry.
     NotAccepted(Refusal),
-    /// The command may be in the log, or come into it: leadership changed or the link broke. The same request id
-    /// asked again finds out.
+    /// The command may or may not commit, because the leader changed or the link broke. Retry with the same request
+    /// id to find out.
     Unknown,
 }
 
-/// Why a proposal was refused before it got an index.
+/// The reason why a proposal was rejected before it was appended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Refusal {
-    /// No leader is known, or it has not heard the clocks of a majority yet.
+    /// No leader is known, or it does not know the clocks of a majority yet.
     NoLeader,
-    /// Too many bytes wait for commit.
+    /// Too much data is waiting to be committed.
     Busy,
     /// The leader's disk is full.
     NoSpace,
-    /// The node is stopping or handing leadership over.
+    /// The node is shutting down or transferring leadership.
     Draining,
-    /// Larger than an entry may be.
+    /// The entry exceeds the size limit.
     TooLarge,
-    /// Nobody may lead in this leader's place now: the node asked for, or every other voter, is out
-    /// of reach, stalled, draining, or has no room.
+    /// There is no eligible successor: the requested node, or every other voter, is unreachable, stalled, draining
+    /// or out of disk space.
     NoSuccessor,
-    /// A change of the configuration waits for the one before it, or for the leader to be sure of the
-    /// one in force. Try again.
+    /// The previous configuration change, or the leader's first entry, is not committed yet. Try again.
     ConfigPending,
-    /// A node with this number is in the configuration already.
+    /// The node id is already in the configuration.
     AlreadyMember,
-    /// No node with this number is in the configuration.
+    /// The node id is not in the configuration.
     NotMember,
     /// The only voter can be neither removed nor replaced.
     LastVoter,
-    /// As many voters or members as there may be are in the configuration.
+    /// The configuration has the maximum number of voters or members.
     Full,
-    /// Quorums before and after the change would not all meet.
+    /// The quorums before and after the change would not all intersect.
     WouldSplit,
-    /// Too few of the voters that remain have answered lately: nothing would be committed any more.
+    /// Too few of the remaining voters have responded recently to commit anything.
     NoQuorum,
-    /// A node of an older build would not understand it, or it is out of bounds.
+    /// An older build would not support the change, or a value is out of range.
     NotUnderstood,
 }
 
-/// Why a node must stop for good.
+/// The reason why a node must stop permanently.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Halt {
-    /// A peer knows this node number with another disk: this disk was started elsewhere before, or was wiped. The
-    /// remedy is `chatctl cluster replace N`.
+    /// A peer has bound this node id to another store: the node was started elsewhere before, or its disk was
+    /// wiped. The fix is `chatctl cluster replace N`.
     BoundElsewhere {
-        /// The node that knows the number with another disk.
+        /// The node that reported the conflict.
         by: NodeId,
-        /// The disk that holds the identity.
+        /// The store that owns the node id.
         bound: election::StoreId,
     },
     /// The cluster removed this identity.
     Removed,
-    /// The cluster went on to a feature level that this build does not understand. Nothing of it was
-    /// taken: a newer build goes on from here.
+    /// The cluster uses a feature level that this build does not support. Nothing of that level was written, so a
+    /// newer build can continue from here.
     TooOld {
         /// The level of the cluster.
         level: u16,
     },
-    /// A leader's log contradicts an entry that is committed here: two histories, which must never
-    /// be. Nothing more may be written; keep the data directory for inspection.
+    /// A leader's log conflicts with a locally committed entry, so there are two histories. Nothing more may be
+    /// written. Keep the data directory for inspection.
     Diverged {
         /// The leader, which lacks that entry.
         by: NodeId,
-        /// The committed index in question.
+        /// The index of the conflict.
         at: Index,
     },
     /// A peer serves another history, and this node has no working leader of its own.
@@ -121,11 +119,11 @@ pub enum Halt {
         /// The peer that refused this process.
         by: NodeId,
     },
-    /// The only voter would lead on an older copy of its disk. Nothing was changed.
+    /// The sole voter's data directory was restored from an older copy. Nothing was changed.
     Older {
-        /// The node that saw more on this disk.
+        /// The node that reported the rollback.
         by: NodeId,
-        /// A committed entry that the disk held then.
+        /// A committed entry that the store used to hold.
         held: EntryId,
     },
 }
@@ -146,93 +144,92 @@ impl Halt {
     }
 }
 
-/// One effect.
+/// An action for the driver to execute.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
     /// Put `op` into the log, in ticket order.
     Persist {
-        /// Its place in the order; dense, from the boot ticket + 1.
+        /// The sequence number, contiguous from the boot ticket + 1.
         ticket: Ticket,
-        /// What to write.
+        /// The operation to write.
         op: wal::Op,
     },
     /// Send `message` once everything up to `after` is durable.
     Send {
-        /// To whom. The transport drops it when the connected peer has another identity.
+        /// The receiver. The transport drops the message if the connected peer has another identity.
         to: VoterId,
-        /// On which stream.
+        /// The stream to use.
         lane: Lane,
-        /// What.
+        /// The message.
         message: Message,
-        /// Not before this ticket is durable.
+        /// The ticket that must be durable first.
         after: Ticket,
     },
     /// Role, term or known leader changed.
     Role {
-        /// The part played now.
+        /// The new role.
         role: Role,
-        /// In this term.
+        /// The current term.
         term: Term,
-        /// Under this leader, if one is known (itself, when leading).
+        /// The leader, if known. It may be this node.
         leader: Option<NodeId>,
     },
-    /// Everything up to here is committed and present in the local log, though the last of it may
-    /// not be durable here yet: a quorum elsewhere holds it. Never goes back.
+    /// The commit index, which never decreases. The entries are in the local log, but the last ones may so far be
+    /// durable only on a quorum of other nodes.
     Commit(Index),
-    /// The read may be answered once the fold has applied `index`.
+    /// The read may be served once the fold has applied `index`.
     ReadReady {
-        /// Which read.
+        /// The read's id.
         id: ReadId,
         /// Apply at least this far first.
         index: Index,
     },
-    /// The read cannot be answered now: no leader confirmed itself. Nothing was done.
+    /// The read failed because no leader could confirm its leadership. It had no effect.
     ReadFailed {
-        /// Which read.
+        /// The read's id.
         id: ReadId,
     },
-    /// The one answer to a proposal.
+    /// The outcome of a proposal, reported exactly once.
     Reply {
-        /// Which proposal.
+        /// The proposal's id.
         id: ProposalId,
-        /// What became of it.
+        /// The outcome.
         outcome: Outcome,
     },
     /// Read entries `[first, last]` of the local log, at most `bytes_max` payload bytes (at least
     /// one entry), and feed them back as `Fetched`.
     Fetch {
-        /// The name to answer under.
+        /// The id to use in the response.
         fetch: FetchId,
         /// The first entry.
         first: Index,
         /// The last entry.
         last: Index,
-        /// Stop after about so many bytes.
+        /// The approximate size limit.
         bytes_max: u32,
     },
-    /// The leader's log begins behind the end of this one, or another log begins behind what this one cannot read.
-    /// If a checkpoint here is behind that, purge the log up to it; else take one from a peer, and start again
-    /// from there. Said again and again until that is done.
+    /// This node needs entries that a peer has purged. If a local checkpoint covers them, purge the log up to it.
+    /// Otherwise fetch a checkpoint from a peer and restart from it. Repeated until that is done.
     Transfer {
         /// The leader.
         from: VoterId,
     },
-    /// The configuration in force changed: connect to these.
+    /// The active configuration changed: connect to its members.
     Config(ClusterConfig),
-    /// Find out whether this node is off, as soon as possible and until told otherwise, and tell by
-    /// [`Input::Off`](crate::Input::Off); keep it off where that can be done. None: stop asking, and let go of
-    /// what was held.
+    /// Fence this node: keep trying to prove that it is down, report success with
+    /// [`Input::Off`](crate::Input::Off), and keep it down if possible. `None` cancels the request and releases any
+    /// lock.
     Prove(Option<NodeId>),
-    /// This process is to stop, and the others go on without it.
+    /// The cluster can continue without this node, so its shutdown may proceed.
     Spared,
     /// Stop the process; nothing more may be sent or written.
     Halt(Halt),
 }
 
-/// The leader's time stamp in front of a command's body: log entry payload = stamp, then body.
+/// The size of the leader's timestamp, which precedes the body in a command's payload.
 pub const STAMP_BYTES: usize = 8;
 
-/// Take a command entry's payload apart: the leader's stamp in microseconds since 1970, and the body.
+/// Splits a command's payload into the leader's timestamp (microseconds since 1970) and the body.
 #[must_use]
 pub fn split_stamp(payload: &Bytes) -> Option<(u64, Bytes)> {
     let stamp = payload.first_chunk::<STAMP_BYTES>()?;

@@ -1,58 +1,58 @@
-//! What can be wrong with bytes that came from a disk or from a peer.
+//! Errors from decoding bytes read from disk or received from a peer.
 
-/// Bytes that are not what they should be. Decoding is total: any bytes give a value or one of these.
+/// A decoding failure. Decoders return one of these for any invalid input, and never panic.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum DecodeError {
-    /// Not in the encoding of the format.
+    /// The bytes do not follow the format.
     #[error("malformed {what}")]
     Malformed {
-        /// What was expected.
+        /// The structure being decoded.
         what: &'static str,
-        /// What the decoder said.
+        /// The decoder's error.
         source: postcard::Error,
     },
-    /// Bytes are left over behind the value.
-    #[error("{bytes} trailing bytes behind a {what}")]
+    /// Bytes remain after the value.
+    #[error("{bytes} trailing bytes after a {what}")]
     Trailing {
-        /// What was expected.
+        /// The structure being decoded.
         what: &'static str,
-        /// How many are left over.
+        /// The number of extra bytes.
         bytes: usize,
     },
-    /// The bytes are another encoding of a value that has a shorter one, or stand in another order.
+    /// The value has a shorter encoding, or its elements are out of order.
     #[error("{what} is not in its canonical encoding")]
     NotCanonical {
-        /// What was expected.
+        /// The structure being decoded.
         what: &'static str,
     },
-    /// Larger than its bound.
-    #[error("{what}: {found} is more than the {max} allowed")]
+    /// A size limit is exceeded.
+    #[error("{what}: {found} exceeds the limit of {max}")]
     TooLarge {
-        /// What is bounded.
+        /// The quantity that is limited.
         what: &'static str,
-        /// How much there is.
+        /// The actual value.
         found: usize,
-        /// How much may be.
+        /// The limit.
         max: usize,
     },
-    /// A value without a meaning.
-    #[error("{what} has a value that means nothing here")]
+    /// A field has an invalid value.
+    #[error("{what} is invalid")]
     Invalid {
-        /// Where.
+        /// The field.
         what: &'static str,
     },
-    /// An entry whose checksum does not hold.
-    #[error("the checksum of entry {index} does not hold: it was damaged on its way")]
+    /// An entry's checksum does not match.
+    #[error("checksum mismatch in entry {index}: it was corrupted in transit")]
     Damaged {
         /// The entry's index.
         index: u64,
     },
-    /// Made by a newer version of this program.
+    /// A newer version of this program wrote the data.
     #[error(
         "{what} has format {found}, newer than {known}, the newest known here: upgrade this node"
     )]
     Newer {
-        /// What it is.
+        /// The structure being decoded.
         what: &'static str,
         /// Its format.
         found: u8,

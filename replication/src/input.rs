@@ -1,4 +1,4 @@
-//! What the world tells a [`Replica`](crate).
+//! The inputs of a [`Replica`](crate).
 
 use bytes::Bytes;
 use election::{EntryId, Micros, NodeId, StoreId, Ticket, VoterId};
@@ -9,130 +9,127 @@ use crate::{Fork, Member, Message, Proof, Setting};
 /// The two clocks at the moment of an input, read by the driver.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Now {
-    /// Never goes back; timers run on it.
+    /// The monotonic clock, used for timers.
     pub monotonic: Micros,
-    /// Microseconds since 1970 on this node's wall clock; only log time is made of it.
+    /// The wall clock in microseconds since 1970, used only for timestamps and epoch ids.
     pub wall: Micros,
 }
 
-/// The driver's name for a proposal; unique while the process lives.
+/// The driver's id for a proposal, unique within the process.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct ProposalId(pub u64);
 
-/// The driver's name for a linearizable read; unique while the process lives.
+/// The driver's id for a linearizable read, unique within the process.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct ReadId(pub u64);
 
-/// The core's name for a read of old log entries.
+/// The core's id for a disk read of old log entries.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct FetchId(pub u64);
 
-/// A change of who is in the cluster, or of who leads it. Each is one step. A change that is asked for again once
-/// it is made changes nothing.
+/// A single-step change of membership, leadership or settings. Changes are idempotent.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Change {
-    /// A new node: a learner, whose disk becomes known when it asks, and a voter once it has caught
-    /// up. The cluster wants one voter more. A disk that is given with it is ignored.
+    /// Adds a node as a learner, and raises the target size by one. Its store id is recorded when it connects, and
+    /// it is promoted once it has caught up. A store id given here is ignored.
     Add(Member),
-    /// The node leaves for good. The cluster wants one voter less.
+    /// Removes the node permanently, and lowers the target size by one.
     Remove(NodeId),
-    /// The node's disk is lost: it is struck out, and the number is a learner's with another disk. A disk given
-    /// with it is the one to strike out: when the number has another by now, the change was made before.
+    /// Removes the node's lost store, and makes the node a learner that awaits a new one. If a store id is given
+    /// and the node already has a different one, the change counts as done.
     Replace(NodeId, Option<StoreId>),
-    /// Leadership goes to this voter, or to whichever is best; nobody joins or leaves.
+    /// Transfers leadership to this voter, or to the best successor.
     Transfer(Option<NodeId>),
-    /// The cluster goes by this setting from now on.
+    /// Changes a setting.
     Set(Setting),
 }
 
-/// How much room a log has. What a leader has taken finds room with followers whose disks fill up like
-/// its own.
+/// The free disk space for the log. The levels are staggered so that followers whose disks fill at the same rate
+/// can still store what the leader accepted.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Room {
-    /// Enough to lead with.
+    /// Enough to lead.
     Enough,
-    /// Enough to take what a leader took, and to refuse commands in time.
+    /// Enough to follow, but a leader rejects new commands.
     Low,
-    /// No room for commands; what goes on without them goes on.
+    /// No space for commands. Other operations continue.
     None,
 }
 
-/// What happened to the link to a peer.
+/// A change in the link to a peer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LinkEvent {
     /// Connected, and the peer's certificate and hello name this identity. Whatever was in flight on
     /// an earlier connection is lost: the core probes again.
     Up(VoterId),
-    /// Lost, for whatever reason. A suspicion, no proof of death.
+    /// Lost for any reason. This does not prove that the peer is down.
     Lost,
-    /// The peer closed it, authenticated, because it steps down or stops: a leader that says so will not lead on,
-    /// so an election may start at once.
+    /// The peer closed the link, authenticated, because it is stepping down or stopping. An election may start
+    /// immediately.
     SteppedDown,
 }
 
-/// One input. `handle` is total: no input, in any order, makes it panic, and a peer's least of all.
+/// An input to the replica. No sequence of inputs, especially from peers, makes `handle` panic.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
     /// The deadline has passed (or not: an early wake does nothing).
     Wake,
-    /// A message came in from a peer whose identity the transport has verified. Also from one that
-    /// is in no configuration known here: it may be in one that this node has yet to learn of.
+    /// A message from a peer that the transport has authenticated. The peer may be in a configuration that has not
+    /// arrived here yet.
     Message {
         /// The sender.
         from: VoterId,
-        /// What it says.
+        /// The message.
         message: Message,
     },
-    /// A client of this node wants `body` in the log. Answered by one [`Effect::Reply`](crate::Effect::Reply).
+    /// A local client's proposal. Results in one [`Effect::Reply`](crate::Effect::Reply).
     Propose {
-        /// The driver's name for it.
+        /// The proposal's id.
         id: ProposalId,
-        /// The command's bytes; the leader puts its time stamp in front.
+        /// The command. The leader prepends its timestamp.
         body: Bytes,
     },
-    /// The operator of this node wants the cluster changed. Answered by one
-    /// [`Effect::Reply`](crate::Effect::Reply), with the index of the configuration entry.
+    /// An operator's change. Results in one [`Effect::Reply`](crate::Effect::Reply), with the index of the
+    /// configuration entry.
     Reconfigure {
-        /// The driver's name for it.
+        /// The proposal's id.
         id: ProposalId,
-        /// What is to change.
+        /// The change.
         change: Change,
     },
-    /// A client of this node wants to read what is committed by now. Answered by one
-    /// [`Effect::ReadReady`](crate::Effect::ReadReady) or [`Effect::ReadFailed`](crate::Effect::ReadFailed).
+    /// A local client's linearizable read. Results in one [`Effect::ReadReady`](crate::Effect::ReadReady) or
+    /// [`Effect::ReadFailed`](crate::Effect::ReadFailed).
     Read {
-        /// The driver's name for it.
+        /// The read's id.
         id: ReadId,
     },
     /// Every persist operation up to this ticket is fsynced.
     Durable(Ticket),
-    /// The answer to [`Effect::Fetch`](crate::Effect::Fetch): consecutive entries from the asked index on; fewer than
-    /// asked is fine, none means that they are no longer there.
+    /// The result of [`Effect::Fetch`](crate::Effect::Fetch): consecutive entries from the requested index. There
+    /// may be fewer than requested, and none if they are no longer available.
     Fetched {
-        /// Which fetch.
+        /// The id of the fetch.
         fetch: FetchId,
         /// The entries.
         entries: Vec<Entry>,
     },
-    /// All that the log is known to hold and cannot read, when more of it was found than at the start.
+    /// All unreadable ranges of the log, sent when new ones are found after startup.
     Damaged {
         /// Ascending and disjoint, as the log lists it.
         ranges: Vec<FaultyRange>,
     },
-    /// The log on the disk begins after this entry from now on: what stood up to there is in a
-    /// checkpoint, and committed.
+    /// The log on disk now starts after `base`. Earlier entries are committed and in a checkpoint.
     Purged {
-        /// The last entry that is gone.
+        /// The last purged entry.
         base: EntryId,
     },
-    /// It is time for a checkpoint: a leader puts an entry into the log that has every node take one there. Other
-    /// nodes do nothing.
+    /// A checkpoint is due. The leader appends an entry at which every node takes one; other nodes ignore this.
     Checkpoint,
     /// The link to a peer changed.
     Link {
-        /// The peer's number.
+        /// The peer.
         peer: NodeId,
-        /// What happened.
+        /// The change.
         event: LinkEvent,
     },
     /// The process at the other end of a new link speaks a protocol version that cannot compare lineages.
@@ -147,20 +144,19 @@ pub enum Input {
     /// Fresh random bits for epoch ids. The driver renews them often, so that a virtual machine that is resumed
     /// twice from one snapshot does not use the same id twice.
     Entropy(u128),
-    /// How much room the log has for more entries.
+    /// The free disk space for the log.
     Space(Room),
-    /// The process is asked to stop: hand leadership over and take no more proposals.
+    /// Starts a graceful shutdown: transfer leadership and stop accepting proposals.
     Leave,
-    /// An operator asks that a node leads no more: it hands leadership over, and neither stands for election nor
-    /// takes a hand-over before that is undone, or it is started again. If the node is another one, this one
-    /// passes the request on.
+    /// Drains a node. It transfers leadership, and neither campaigns nor accepts a transfer until this is undone or
+    /// it restarts. A request for another node is forwarded.
     Drain {
         /// The node.
         node: NodeId,
-        /// The node may lead again.
+        /// Whether to undo the drain.
         undo: bool,
     },
-    /// The nodes that this node could now prove to be off, each with the kind of proof.
+    /// The nodes that this node can currently fence, each with the method.
     Proves(Vec<(NodeId, Proof)>),
     /// Fence commands between this node and a peer are killed after `timeout`, so the two can take turns.
     FenceTimeout {
@@ -169,11 +165,11 @@ pub enum Input {
         /// The longer of the two nodes' timeouts.
         timeout: Micros,
     },
-    /// The answer to [`Effect::Prove`](crate::Effect::Prove): the node is off, or was after it was asked about.
+    /// The result of [`Effect::Prove`](crate::Effect::Prove): the node was down at some time after the request.
     Off(NodeId),
-    /// The command that was run about this node proves nothing.
+    /// The fence command for this node failed.
     Unproven(NodeId),
-    /// How quick the world is, as the driver measured it; election timeouts follow.
+    /// The measured network and disk latency, to which election timeouts adapt.
     Pace {
         /// The 99th percentile of the round-trip time to the other voters.
         rtt: Micros,

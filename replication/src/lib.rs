@@ -1,11 +1,11 @@
-//! Log matching, commit, membership and transport.
+//! Raft log replication, commit, membership and transport.
 //!
 //! ```text
 //!   client's node                 leader                         followers
 //!        │  Forward{body}           │                                │
 //!        ├─────────────────────────►│ Persist(Append)  Append{..}    │
 //!        │                          ├───────────────────────────────►│ Persist(Append)
-//!        │  Forwarded{place}        │ own fsync          own fsync   │
+//!        │  Forwarded{entry id}     │ own fsync          own fsync   │
 //!        │◄─────────────────────────┤◄───────────────────────────────┤
 //!        │                          │      Appended{matched}         │
 //!        │                          │ a commit quorum holds it:      │
@@ -14,19 +14,18 @@
 //!   Reply{Committed}                │ Heartbeat{commit}         Commit
 //! ```
 //!
-//! [`Replica`] is all of consensus as one machine without clock, disk or network: `election` decides
-//! who leads, `core` keeps the log, and both speak through [`Input`] and [`Effect`]. [`codec`] turns
-//! messages into frames and back; `quic` carries them.
+//! [`Replica`] is the whole consensus protocol as a sans-I/O state machine, driven through [`Input`] and
+//! [`Effect`]. `election` chooses the leader, and `core` replicates the log. [`codec`] encodes messages as frames,
+//! and `quic` carries them.
 //!
-//! The driver's contract, in whole:
-//! 1. [`Effect::Persist`] operations go to one log, in ticket order;
-//! 2. an effect with `after = n` leaves when everything up to ticket `n` is durable, and
-//!    [`Input::Durable`] says so;
-//! 3. an I/O error ends the process; nothing is tried again after a failed fsync.
+//! The driver must:
+//! 1. write [`Effect::Persist`] operations to one log, in ticket order;
+//! 2. hold back an effect with `after = n` until everything up to ticket `n` is durable, and report durability with
+//!    [`Input::Durable`];
+//! 3. end the process on an I/O error, and never retry a failed fsync.
 //!
-//! What always holds is listed at the head of each file of `core`. A promise that needs more than
-//! one of them: nothing is answered as committed, by any node, that is not durable on a commit
-//! quorum of the configuration in force.
+//! Each file in `core` lists its invariants. Together they guarantee that no node reports an entry as committed
+//! unless it is durable on a commit quorum of the active configuration.
 
 mod boot;
 mod checkpoint;

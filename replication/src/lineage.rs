@@ -58,7 +58,7 @@ pub struct EpochSpan {
 }
 
 impl EpochSpan {
-    /// This span, cut off after `last`.
+    /// Limits this span to end at `last`.
     #[must_use]
     pub fn up_to(self, last: Index) -> Self {
         Self { last: self.last.min(last), ..self }
@@ -151,7 +151,7 @@ pub struct LineageReport {
     /// The sender's epoch at the lower of the two commit indexes, as far as it knows the receiver's. After a fork
     /// was found, it can be the epoch before the fork, so that the two nodes step back to their last common entry.
     pub span: Option<EpochSpan>,
-    /// The sender cannot read the epoch that the receiver needs, so asking again is useless.
+    /// Whether the sender cannot read the epoch that the receiver needs, so that a retry is useless.
     pub is_unknown: bool,
     /// The sender has not finished its comparison and needs a report in return.
     pub needs_reply: bool,

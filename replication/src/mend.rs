@@ -1,21 +1,21 @@
-//! Mending what rots in checkpoints and history: another node gives it back.
+//! Repair of corrupt checkpoints and history files from another node.
 //!
-//! What always holds: nothing is believed that the checksums do not confirm.
+//! Invariant: data is accepted only if its checksum matches.
 
 use election::Index;
 use wal::{Archive, CHUNK_BYTES, IndexSet, RottenPart};
 
 use crate::{Given, Want};
 
-/// Lost entries with fewer others than this between them are asked for together.
+/// Lost entries at most this far apart are requested together.
 const GAP_MAX: u64 = 64;
 
-/// Put a damaged part back as `ask` has it from another node: it gives the [answer](Want::is_answered_by) to the
-/// question. Says how many chunks or entries were put back. What the other node does not have of the history is
-/// erased, or lost there too. Entries are in memory until a compaction.
+/// Repairs a corrupt part of the archive. `ask` sends a request to another node and returns its
+/// [response](Want::is_answered_by). Returns the number of chunks or entries repaired. History that the other node
+/// lacks was erased, or is lost there too. Repaired entries stay in memory until a compaction.
 ///
 /// # Errors
-/// When the disk cannot be written.
+/// If the disk cannot be written.
 pub fn mend(
     archive: &Archive,
     part: RottenPart,
@@ -50,7 +50,7 @@ pub fn mend(
     }
 }
 
-/// What of these entries is to be asked for together: the first and the last of neighbours.
+/// Groups nearby lost entries into inclusive ranges, each of which is one request.
 #[must_use]
 pub fn stretches(lost: &IndexSet) -> Vec<(u64, u64)> {
     let mut stretches: Vec<(u64, u64)> = Vec::new();

@@ -1,4 +1,4 @@
-//! What replicas say to each other. Encoding and bounds are the codec's.
+//! Messages between replicas. The codec defines their encoding and size limits.
 
 use bytes::Bytes;
 use election::{EntryId, Index, Micros, NodeId, StoreId, Term};
@@ -6,41 +6,41 @@ use wal::Entry;
 
 use crate::{Change, EpochSpan, Lane, LineageReport, Refusal, Seen, Survival};
 
-/// The newest term that is believed: a thousand elections a second reach it after a hundred million years.
+/// The highest term accepted. A thousand elections a second would reach it in a hundred million years.
 pub const TERM_MAX: Term = Term(1 << 62);
 
-/// The round of a heartbeat that asks for no answer.
+/// The round number of a heartbeat that needs no response.
 pub const NO_ROUND: u64 = 0;
 
 /// A message between replicas. The sender's identity comes from the transport, never from here.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Message {
-    /// About who leads. A refusal carries the refuser's term, and the asker adopts a higher one (trap 29).
+    /// A vote or pre-vote message. A rejection carries the sender's term, which the candidate adopts if it is
+    /// higher (trap 29).
     Election(election::Message),
-    /// I lead `term`.
+    /// The leader's heartbeat.
     Heartbeat {
         /// The leader's term.
         term: Term,
-        /// Committed, as far as the leader knows that the receiver's log matches (trap 37).
+        /// The commit index, capped at the receiver's match index (trap 37).
         commit: Index,
-        /// The round, counted from 1 by the leader within its term; answers name it. Where it is
-        /// [`NO_ROUND`], only `commit` is news, and nobody waits for an answer.
+        /// The round number, from 1 in each term, which the response repeats. With [`NO_ROUND`] the heartbeat only
+        /// carries `commit`, and needs no response.
         round: u64,
-        /// Up to where the leader counts on the receiver's log, by what the receiver acknowledged in this
-        /// term.
+        /// The receiver's match index, from its acknowledgements in this term.
         matched: Index,
     },
-    /// The answer to a heartbeat.
+    /// The response to a heartbeat.
     HeartbeatAnswer {
-        /// The answerer's term; when it is higher the leader steps down.
+        /// The responder's term. If it is higher, the leader steps down.
         term: Term,
-        /// The round answered.
+        /// The heartbeat's round number.
         round: u64,
-        /// The answerer's wall clock, microseconds since 1970.
+        /// The responder's wall clock, in microseconds since 1970.
         wall: Micros,
-        /// How fit the answerer is to lead.
+        /// The responder's fitness to lead.
         fitness: Fitness,
-        /// The newest feature level that the answerer's build understands.
+        /// The newest feature level that the responder supports.
         level: u16,
     },
     /// Append `entries` after `previous` (Raft §5.3).
@@ -51,178 +51,177 @@ pub enum Message {
         previous: EntryId,
         /// The leader's commit index.
         commit: Index,
-        /// Dense, ascending; empty is a probe.
+        /// Contiguous entries; empty in a probe.
         entries: Vec<Entry>,
-        /// The leader's epoch up to `previous`. It tells entries of the same index and term in two histories apart.
+        /// The leader's epoch up to `previous`. It distinguishes entries with the same index and term in two
+        /// histories.
         epoch: Option<EpochSpan>,
     },
-    /// The answer to an append: the log matches the leader's up to `matched`, durably.
+    /// Acknowledges an append: the log is durable and matches the leader's up to `matched`.
     Appended {
-        /// The answerer's term.
+        /// The responder's term.
         term: Term,
         /// Durable and matching up to here.
         matched: Index,
     },
-    /// The answer to an append that does not fit: where to try next (Raft §5.3, fast back-up).
+    /// Rejects an append, with a hint for the next probe (Raft §5.3, fast back-up).
     Conflict {
-        /// The answerer's term.
+        /// The responder's term.
         term: Term,
         /// The `previous` that did not match.
         refused: EntryId,
-        /// The answerer's entry at or below the refused index from which to go on: the last entry of a term not above the refused one.
+        /// The responder's last entry whose index and term are not above those of `refused`.
         hint: EntryId,
     },
-    /// The leader's log begins after `base`, and the receiver's does not hold that entry: only a checkpoint
-    /// brings it on.
+    /// The leader's log starts after `base`, which the receiver lacks, so the receiver needs a checkpoint.
     Behind {
         /// The leader's term.
         term: Term,
         /// The entry before the leader's first.
         base: EntryId,
     },
-    /// Put `body` into the log for me.
+    /// A proposal forwarded to the leader.
     Forward {
-        /// The asker's name for it.
+        /// The request id.
         id: u64,
         /// The command.
         body: Bytes,
     },
-    /// Change the cluster for me; answered like [`Message::Forward`].
+    /// A change forwarded to the leader. The response is the same as for [`Message::Forward`].
     Reconfigure {
-        /// The asker's name for it.
+        /// The request id.
         id: u64,
-        /// What is to change.
+        /// The change.
         change: Change,
     },
-    /// The answer to a forward: the entry stands at this place of the leader's log, or was refused.
+    /// The response to a forwarded proposal or change.
     Forwarded {
-        /// The asker's name for it.
+        /// The request id.
         id: u64,
-        /// Where the entry stands.
+        /// The entry's position in the leader's log, or the reason for rejecting it.
         outcome: Result<EntryId, Refusal>,
     },
-    /// What is committed now? (`ReadIndex`, Raft thesis §6.4.)
+    /// A `ReadIndex` request (Raft thesis §6.4).
     Read {
-        /// The asker's name for it.
+        /// The request id.
         id: u64,
     },
-    /// The answer to [`Message::Read`], after a quorum round that started after the question came.
+    /// The response to [`Message::Read`], after a quorum round that started after the request arrived.
     ReadAnswer {
-        /// The asker's name for it.
+        /// The request id.
         id: u64,
-        /// Apply at least this far; none when the answerer does not lead.
+        /// The index to apply before reading; `None` if the responder is not the leader.
         index: Option<Index>,
     },
-    /// Lead from now on: start an election in `term + 1` at once (Raft thesis §3.10).
+    /// Leadership transfer: the receiver campaigns in `term + 1` immediately (Raft thesis §3.10).
     TimeoutNow {
-        /// The term of the leader that hands over.
+        /// The current leader's term.
         term: Term,
     },
-    /// Hand leadership over, and neither stand for election nor take a hand-over before this is undone
-    /// or you are started again.
+    /// Drains the receiver. It transfers leadership, and neither campaigns nor accepts a transfer until this is
+    /// undone or it restarts.
     Drain {
-        /// You may lead again.
+        /// Whether to undo the drain.
         undo: bool,
     },
-    /// My log ends before what the leader of this term counts on: what I acknowledged is lost here.
+    /// The sender has lost entries that it acknowledged to the current leader.
     Regressed {
         /// That leader's term.
         term: Term,
-        /// What it counted on.
+        /// The match index that the leader had recorded.
         matched: Index,
-        /// Up to here my log is sure of what it holds.
+        /// The last index whose term the sender still knows.
         end: Index,
     },
-    /// I cannot read some of my entries. What have you of these, if you hold `anchor`?
+    /// Requests entries that the sender cannot read, from a log that has `anchor`.
     Mend {
-        /// The asker's name for the question.
+        /// The request id.
         id: u64,
-        /// The first entry wanted.
+        /// The first entry requested.
         first: Index,
-        /// The last one; below `first` when only the end of the log is asked for.
+        /// The last entry requested. It is below `first` if only the end of the log is requested.
         last: Index,
-        /// An entry at or above the last one whose term the asker knows: in two logs that both hold it,
-        /// all entries below it are the same (log matching).
+        /// An entry at or after `last` whose term the sender knows. Two logs that both have it are equal up to it
+        /// (log matching).
         anchor: EntryId,
-        /// The asker's newest known epoch up to the anchor. A log that contradicts it does not hold the anchor.
+        /// The sender's newest known epoch up to the anchor. A log that contradicts it does not have the anchor.
         epoch: Option<EpochSpan>,
     },
-    /// The answer to [`Message::Mend`].
+    /// The response to [`Message::Mend`].
     Mended {
-        /// The asker's name for the question.
+        /// The request id.
         id: u64,
-        /// The answerer's term.
+        /// The responder's term.
         term: Term,
-        /// The end of the answerer's log, if it leads that term.
+        /// The end of the responder's log, if it is the leader.
         end: Option<Index>,
-        /// Does the answerer hold the anchor?
+        /// Whether the responder has the anchor.
         holds: bool,
         /// The index of the first of the entries.
         first: Index,
-        /// What it could read of what was asked for, dense; nothing when it does not hold the anchor.
+        /// The requested entries that are readable, contiguous. Empty if the responder lacks the anchor.
         entries: Vec<Entry>,
     },
-    /// The end of my log may be lost, and I hear no leader. How far can you read yours? Asked of every
-    /// voter, in a term that asker and answerer are to persist first.
+    /// Asks how far the receiver can read its log. A damaged node without a leader sends it to every voter. Both
+    /// sides persist the term first.
     Recall {
-        /// The asker's name for the question.
+        /// The request id.
         id: u64,
-        /// The asker's term.
+        /// The sender's term.
         term: Term,
     },
-    /// The answer to [`Message::Recall`]: all that the answerer was ever told in a term before this one is
-    /// in its log by now.
+    /// The response to [`Message::Recall`]. Everything that the responder accepted in earlier terms is in its log
+    /// by now.
     Recalled {
-        /// The asker's name for the question.
+        /// The request id.
         id: u64,
-        /// The answerer's term.
+        /// The responder's term.
         term: Term,
-        /// Does the answerer hear a leader? Then that leader will repair the asker, and no term was adopted.
+        /// Whether the responder has a leader. If so, it adopted no term, and that leader will do the repair.
         hears: bool,
-        /// The last entry that the answerer can read.
+        /// The last entry that the responder can read.
         readable: EntryId,
-        /// The last entry that was on its disk for certain, whether it can be read or not.
+        /// The last entry known to have been on its disk, readable or not.
         held: EntryId,
-        /// Where the configuration in force stands in its log.
+        /// The index of its active configuration.
         config_index: Index,
-        /// That configuration, as it is encoded there.
+        /// That configuration, encoded.
         config: Bytes,
     },
-    /// Remember durably that I am this disk (first start; see the crate's documentation on genesis), or
-    /// say who I am by now.
+    /// Requests a durable binding of the sender's store to its node id, or the current binding (see
+    /// `core::binding`).
     Bind {
-        /// The asker came after the genesis, and is to be bound by nobody.
+        /// Whether the sender joined after the genesis, and so must not get a genesis binding.
         joined: bool,
     },
-    /// What is bound to the asker's node number here, durably.
+    /// The responder's durable binding for the requester's node id.
     Bound {
-        /// The asker's node number.
+        /// The requester's node id.
         node: NodeId,
-        /// The disk bound to it.
+        /// The store bound to it.
         store: StoreId,
     },
-    /// The answer to [`Message::Bind`] after the genesis: a configuration entry names the asker, disk
-    /// and all, so what a leader sends it is for it.
+    /// The response to [`Message::Bind`] after the genesis: a configuration names the requester's store, so it may
+    /// accept a leader's messages.
     Named {
-        /// The asker's disk, as it is written there.
+        /// The requester's store id in that configuration.
         store: StoreId,
-        /// Where that configuration stands.
+        /// The position of that configuration.
         at: EntryId,
     },
-    /// The configuration in force at a committed entry names the receiver no longer.
+    /// The receiver is no longer a member as of a committed entry.
     Removed {
         /// That committed entry.
         committed: EntryId,
     },
-    /// This is what the receiver's disk was seen to be, at an earlier start or in this one.
+    /// The sender's watermark for the receiver's store, from this start or an earlier one.
     Seen(Seen),
-    /// The answer to [`Message::Seen`] when the disk holds less than that by now: it was put back from an older
-    /// copy.
+    /// The response to [`Message::Seen`] if the store now holds less, because it was restored from an older copy.
     Lacks {
-        /// What the receiver said that it held.
+        /// The entry that the receiver reported.
         held: EntryId,
     },
-    /// About who may go on when others die.
+    /// A message about shrinking the cluster or becoming sole voter.
     Survival(Survival),
     /// The sender's committed history, for fork detection.
     Lineage(LineageReport),
@@ -234,26 +233,26 @@ impl From<election::Message> for Message {
     }
 }
 
-/// How fit a node is to lead, as it says itself with every answer to a heartbeat.
+/// A node's fitness to lead, which it reports in every heartbeat response.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Fitness {
-    /// Its log has room for more entries.
+    /// Whether its disk has enough free space.
     pub has_space: bool,
-    /// The node's disk has made nothing durable for too long.
+    /// Whether its disk has completed no write for too long.
     pub stalled: bool,
-    /// The node is to lead no more: an operator asked so, or it cannot read all of its log.
+    /// Whether it must not lead, because it is drained, shutting down or has a damaged log.
     pub draining: bool,
 }
 
 impl Default for Fitness {
-    /// The fitness of a node against which nothing speaks.
+    /// The fitness of a healthy node.
     fn default() -> Self {
         Self { has_space: true, stalled: false, draining: false }
     }
 }
 
 impl Message {
-    /// The stream on which the message travels: what must never wait is apart from what may be large.
+    /// The stream for this message. Urgent messages are kept apart from large ones.
     #[must_use]
     pub const fn lane(&self) -> Lane {
         match self {
@@ -286,8 +285,8 @@ impl Message {
         }
     }
 
-    /// Is the message's term one that a cluster can reach? Terms are counted up one by one; a number beyond this
-    /// is an error of its sender, and adopting it would end all elections.
+    /// Whether the message's term is reachable. Terms increase one at a time, so a larger value is a sender bug,
+    /// and adopting it would end all elections.
     pub(crate) fn is_plausible(&self) -> bool {
         let term = match self {
             Self::Election(said) => said.term(),
@@ -321,13 +320,13 @@ impl Message {
         term <= TERM_MAX
     }
 
-    /// Is the message an answer to a candidate?
+    /// Whether this is a vote or pre-vote response.
     pub(crate) const fn is_ballot_answer(&self) -> bool {
         matches!(self, Self::Election(said) if said.is_answer())
     }
 
-    /// May the message go to a node of which the sender has yet to learn? So may what a leader or a candidate
-    /// says, and what answers a question to one.
+    /// Whether the message is accepted from an unknown identity. That applies to messages from a leader or
+    /// candidate, including their responses.
     pub(crate) const fn is_for_strangers(&self) -> bool {
         self.is_about_binding()
             || matches!(self, Self::Election(said) if !said.is_answer())
@@ -344,7 +343,7 @@ impl Message {
             )
     }
 
-    /// The only messages that a node takes before it is bound, or from one that it does not know.
+    /// Whether the message concerns identity. Only these are accepted before this node is bound.
     pub(crate) const fn is_about_binding(&self) -> bool {
         matches!(
             self,

@@ -1,9 +1,9 @@
-//! The transport between nodes: QUIC with mutual TLS. The only module that names quinn or rustls.
+//! The transport between nodes: QUIC with mutual TLS. No other module uses quinn or rustls.
 //!
-//! One connection per pair of nodes, one one-way stream per lane and direction. A message arrives
-//! once, in the order of its lane, or its connection is lost and a [`LinkEvent`] says so; nothing is
-//! sent again. Who a message is from is proved by the certificate and the hello of its connection.
-//! Every queue and every frame has a bound; no peer, and no stranger, can make this module panic.
+//! There is one connection per pair of nodes, and one unidirectional stream per lane and direction. A message
+//! arrives once and in lane order, or a [`LinkEvent`] reports that its connection was lost; nothing is resent. The
+//! certificate and hello of a connection authenticate the sender. Every queue and frame has a size limit, and no
+//! remote input can make this module panic.
 
 use core::fmt;
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
@@ -26,47 +26,47 @@ mod peer;
 pub use error::{StartError, TlsError};
 pub use peer::GUESTS_MAX;
 
-/// What the transport tells the driver.
+/// An event from the transport to the driver.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
     /// From the peer's core.
     Message {
-        /// Proved by certificate and hello.
+        /// The authenticated sender.
         from: VoterId,
-        /// What it says.
+        /// The message.
         message: Message,
     },
     /// From the peer's driver.
     Report {
-        /// Proved by certificate and hello.
+        /// The authenticated sender.
         from: VoterId,
-        /// What it says, at most [`REPORT_BYTES_MAX`](crate::codec::REPORT_BYTES_MAX).
+        /// The report, at most [`REPORT_BYTES_MAX`](crate::codec::REPORT_BYTES_MAX) long.
         bytes: Bytes,
     },
-    /// A node that is to join, mostly a guest, asks what the cluster started from.
+    /// A joining node, usually a guest, requests the genesis.
     GenesisQuestion {
-        /// Proved by certificate and hello.
+        /// The authenticated sender.
         from: VoterId,
     },
-    /// A peer's answer to that question.
+    /// A peer's response to a genesis request.
     Genesis {
-        /// Proved by certificate and hello.
+        /// The authenticated sender.
         from: VoterId,
-        /// What it says, at most [`GENESIS_BYTES_MAX`](crate::codec::GENESIS_BYTES_MAX).
+        /// The genesis, at most [`GENESIS_BYTES_MAX`](crate::codec::GENESIS_BYTES_MAX) long.
         bytes: Bytes,
     },
-    /// A peer takes a checkpoint or mends its history: see [`answer`](crate::answer).
+    /// A peer's request for state transfer or history repair: see [`answer`](crate::answer).
     Want {
-        /// Proved by certificate and hello.
+        /// The authenticated sender.
         from: VoterId,
-        /// What it asks.
+        /// The request.
         want: Want,
     },
-    /// A peer's answer to such a question of this node.
+    /// A peer's response to such a request from this node.
     Given {
-        /// Proved by certificate and hello.
+        /// The authenticated sender.
         from: VoterId,
-        /// What it says.
+        /// The response.
         given: Given,
     },
     /// A new link's peer speaks a protocol version that cannot compare lineages. This follows the link's
@@ -75,7 +75,7 @@ pub enum Event {
         /// The peer.
         from: VoterId,
     },
-    /// A peer refused this process: another one runs with a copy of its data directory, or it has one.
+    /// A peer rejected this process, because two processes are running from copies of one data directory.
     Twin {
         /// The peer that refused it.
         by: NodeId,
@@ -83,19 +83,19 @@ pub enum Event {
     /// The link to a peer changed. Between `Up` and the event after it, every message of that peer
     /// is from the identity that `Up` named.
     Link {
-        /// The peer's number.
+        /// The peer.
         peer: NodeId,
-        /// What happened.
+        /// The change.
         event: LinkEvent,
     },
 }
 
-/// The certificates as PEM text; reading the files is the caller's.
+/// The certificates and key as PEM text. The caller reads the files.
 #[derive(Clone)]
 pub struct TlsOptions {
     /// The cluster's certificate authority.
     pub ca_pem: Vec<u8>,
-    /// This node's certificate, and any between it and the authority.
+    /// This node's certificate and any intermediates.
     pub cert_pem: Vec<u8>,
     /// This node's private key.
     pub key_pem: Vec<u8>,
@@ -107,33 +107,32 @@ impl fmt::Debug for TlsOptions {
     }
 }
 
-/// What a transport needs to start.
+/// The options for starting a transport.
 #[derive(Debug)]
 pub struct Options {
     /// This node.
     pub me: VoterId,
     /// Its cluster.
     pub cluster: u128,
-    /// Where peers reach it (UDP).
+    /// The UDP address to listen on.
     pub listen: SocketAddr,
     /// Its certificates.
     pub tls: TlsOptions,
-    /// Which run of the process this is: greater than at every earlier start of this data directory, and
-    /// another one than that of any copy of it. A connection of a later run replaces one of an earlier
-    /// whose process is dead.
+    /// Identifies this process. It must be greater than at every earlier start of this data directory, and differ
+    /// from that of any copy. A connection with a later epoch replaces that of a dead earlier process.
     pub epoch: u64,
-    /// Where events go. While it is full the transport stops reading, and the peers' lanes fill: give
-    /// it room for [`EVENTS_MAX`].
+    /// The channel for events, with a capacity of [`EVENTS_MAX`]. While it is full, the transport stops reading,
+    /// which applies backpressure to the peers.
     pub events: mpsc::Sender<Event>,
-    /// How much may wait in each lane to each peer.
+    /// The send queue limits for each lane and peer.
     pub queues: QueueBounds,
 }
 
-/// How many events may wait for the driver.
+/// The capacity of the event channel.
 pub const EVENTS_MAX: usize = 256;
 
-/// The most bytes of frames that may wait to be sent to one peer. A lane that would hold more is
-/// reset: the connection is closed and dialled again, and both cores are told.
+/// The send queue limits for one peer, in bytes. If a lane overflows, the connection is closed and redialled, and
+/// both cores are notified.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct QueueBounds {
     /// In [`Lane::Control`].
@@ -151,16 +150,16 @@ pub struct Transport {
 }
 
 impl Transport {
-    /// Bind the port and listen. Nobody is dialled or let in before [`Self::set_peers`]. Must be
-    /// called within a tokio runtime, which then runs the connections.
+    /// Binds the port and listens. No connection is made or accepted before [`Self::set_peers`]. Must be called
+    /// within a tokio runtime, which then runs the connections.
     ///
     /// # Errors
-    /// When the port cannot be had or the certificates are not fit for this node.
+    /// If the port cannot be bound or the certificates are not valid for this node.
     pub fn start(options: Options) -> Result<Self, StartError> {
         Self::start_on(options, endpoint::bind)
     }
 
-    /// Start on the socket that `bind` gives for the port.
+    /// Starts on the socket that `bind` returns.
     fn start_on(
         options: Options,
         bind: impl FnOnce(SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>>,
@@ -173,27 +172,27 @@ impl Transport {
         Ok(Self { node })
     }
 
-    /// Dial these (`HOST:PORT`) and let them in. Connections to nodes that are no longer named are
-    /// closed. This node itself may be among them.
+    /// Sets the peers (`HOST:PORT`) to dial and accept, and closes connections to former peers. The list may
+    /// include this node.
     ///
-    /// Other nodes of the cluster may come as guests, [`GUESTS_MAX`] at a time: whoever wants to join,
-    /// was removed, or joined while this node was away. A guest may ask for the genesis, and be heard
-    /// and answered by the core; no link event speaks of it, and its proposals, reads and reports are
-    /// dropped. It is a peer from the moment it is named.
+    /// Up to [`GUESTS_MAX`] other nodes of the cluster may connect as guests: nodes that are joining, were removed,
+    /// or joined while this node was down. A guest may request the genesis and exchange messages with the core. It
+    /// causes no link events, and its proposals, reads and reports are dropped. It becomes a peer as soon as it is
+    /// listed here.
     pub fn set_peers(&self, peers: Vec<(NodeId, String)>) {
         self.node.set_peers(peers);
     }
 
-    /// Send, or drop: when there is no connection, when the peer is another identity than `to`, or
-    /// when the lane is full. Never blocks.
+    /// Sends a packet without blocking. Drops it if there is no connection, the peer's identity is not `to`, or the
+    /// lane is full.
     pub fn send(&self, to: VoterId, lane: Lane, packet: Packet) {
         self.node.send(to, lane, &packet);
     }
 
-    /// Take new certificates for all connections from now on; those that stand are kept.
+    /// Replaces the certificates for new connections. Existing connections are kept.
     ///
     /// # Errors
-    /// When they are not fit for this node; then the old ones stay.
+    /// If they are not valid for this node. The old ones then stay in use.
     pub fn set_tls(&self, tls: &TlsOptions) -> Result<(), StartError> {
         let credentials = Credentials::load(tls, self.node.cluster, self.node.me.node)?;
         self.node.endpoint.set_server_config(Some(endpoint::server_config(&credentials)?));
@@ -201,15 +200,15 @@ impl Transport {
         Ok(())
     }
 
-    /// Close every connection and say why; with `stepped_down` the peers get
-    /// [`LinkEvent::SteppedDown`], else [`LinkEvent::Lost`]. Nothing is sent or delivered after.
-    /// [`Self::closed`] waits until the peers have been told.
+    /// Closes every connection. Peers get [`LinkEvent::SteppedDown`] if `stepped_down` is set, otherwise
+    /// [`LinkEvent::Lost`]. Nothing is sent or delivered afterwards. [`Self::closed`] waits until the peers are
+    /// notified.
     pub fn close(&self, stepped_down: bool) {
         self.node.close(if stepped_down { CloseCode::SteppedDown } else { CloseCode::Stopped });
     }
 
-    /// Wait, after [`Self::close`], until the peers have been told or cannot be reached. Takes three
-    /// probe timeouts at most; give it a deadline.
+    /// Waits, after [`Self::close`], until the peers are notified or unreachable. This can take three probe
+    /// timeouts, so use a deadline.
     pub fn closed(&self) -> impl Future<Output = ()> + Send + use<> {
         let endpoint = self.node.endpoint.clone();
         async move { endpoint.wait_idle().await }
@@ -221,7 +220,7 @@ impl Transport {
         Some(self.node.link(peer)?.connection.rtt())
     }
 
-    /// Where it listens: the port that was chosen when port 0 was asked for.
+    /// The local address, with the assigned port if port 0 was requested.
     #[must_use]
     pub fn local_addr(&self) -> SocketAddr {
         self.node.local

@@ -1,8 +1,8 @@
-//! One voter as one machine: `election` and the log's core composed.
+//! The replica: `election` and the Raft core combined into one state machine.
 //!
-//! The replica is all that the driver and the simulator know of consensus. The contract is three lines
-//! (`Effect::Persist` in ticket order; an effect with `after` waits for `Durable`; an I/O error ends the process),
-//! and everything else follows from the inputs alone: no clock, randomness, file, socket, thread or hash order.
+//! It is the only consensus interface of the driver and the simulator. The driver writes `Effect::Persist` in
+//! ticket order, holds an effect with `after` until `Durable`, and ends the process on an I/O error. Everything
+//! else is determined by the inputs: there is no clock, randomness, file, socket, thread or hash order.
 
 use election::{Election, EntryId, Index, Micros, NodeId, Term, VoterId};
 
@@ -12,13 +12,13 @@ use crate::{
     core::{Core, fork::TrustChange, repair::Answer},
 };
 
-/// One voter.
+/// The consensus state machine of one node.
 #[derive(Debug)]
 pub struct Replica {
     core: Core,
     election: Election,
     started: bool,
-    /// Whether this node may stand, as the election was told last.
+    /// Whether this node may campaign, as last reported to the election.
     electable: bool,
     patient: bool,
     /// The time of the last batch of inputs.
@@ -26,11 +26,11 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Start from what the data directory holds. The first [`Replica::deadline`] is `now`: at the first wake the
-    /// replica says what it wants.
+    /// Creates a replica from the persistent state. The first [`Replica::deadline`] is immediate, and the first
+    /// wake produces the initial effects.
     ///
     /// # Panics
-    /// When what was found contradicts itself: the log's owner checks it first.
+    /// If `boot` is inconsistent. The caller validates it first.
     #[must_use]
     pub fn new(now: Now, boot: Boot) -> Self {
         let (me, hard_state, seed) = (boot.me, boot.hard_state, boot.seed);
@@ -46,18 +46,17 @@ impl Replica {
         Self { core, election, started: false, electable: false, patient: false, last_run }
     }
 
-    /// Take one input; append what is to be done about it to `effects`, in order.
+    /// Handles one input, and appends the resulting effects to `effects`.
     ///
-    /// After [`Effect::Halt`] nothing has any effect.
+    /// Does nothing after [`Effect::Halt`].
     pub fn handle(&mut self, now: Now, input: Input, effects: &mut Effects) {
         self.handle_all(now, [input], effects);
     }
 
-    /// Take inputs that came together, in their order. What they make possible is sent once, after the last of
-    /// them, and proposals in a row become one operation of the log: batching sends and writes less, with the same
-    /// meaning.
+    /// Handles a batch of inputs in order. Messages are sent once, after the last input, and consecutive proposals
+    /// share one log operation. The result is equivalent to single inputs, with fewer sends and writes.
     ///
-    /// After [`Effect::Halt`] nothing has any effect.
+    /// Does nothing after [`Effect::Halt`].
     pub fn handle_all(
         &mut self,
         now: Now,
@@ -90,7 +89,7 @@ impl Replica {
         self.sync_election(now, effects);
     }
 
-    /// When to wake the replica at the latest, on the monotonic clock; `u64::MAX` is never.
+    /// The latest time at which to wake the replica, on the monotonic clock; `u64::MAX` means never.
     #[must_use]
     pub fn deadline(&self) -> Micros {
         if self.core.halted {
@@ -102,13 +101,13 @@ impl Replica {
         }
     }
 
-    /// What the replica knows now.
+    /// A snapshot of the replica's state.
     #[must_use]
     pub fn status(&self) -> Status {
         self.core.status()
     }
 
-    /// What this disk durably holds by now: for the peers to remember, and for its own next start.
+    /// This store's durable watermark, for its peers and its own next start.
     #[must_use]
     pub fn seen(&self) -> Seen {
         self.core.seen()
@@ -133,20 +132,19 @@ impl Replica {
         self.core.committed()
     }
 
-    /// The feature level that every leader from now on knows of: a command that needs a higher one must not be
-    /// proposed, to this node or any other.
+    /// The committed feature level. A command that needs a higher one must not be proposed at any node.
     #[must_use]
     pub fn level(&self) -> u16 {
         self.core.level()
     }
 
-    /// What a leader would stamp an entry with: the median of the voters' clocks, in microseconds since 1970.
+    /// The leader's timestamp: the median of the voters' clocks, in microseconds since 1970. `None` on other nodes.
     #[must_use]
     pub fn clock_us(&self, now: Now) -> Option<u64> {
         self.core.lead.as_ref().and_then(|_| self.core.whole_median(now))
     }
 
-    /// Does any configuration name this disk, be it one that its own log has yet to come to?
+    /// Whether a configuration names this store, even one that is not in the local log yet.
     #[must_use]
     pub fn is_named(&self) -> bool {
         self.core.am_named() || self.core.binding.is_joining()
@@ -241,7 +239,7 @@ impl Replica {
         self.elect(now, election::Input::LinkLost(peer), effects);
     }
 
-    /// Passes a message through fork detection before anything in it counts.
+    /// Passes a message through fork detection before handling it.
     fn receive(&mut self, now: Now, from: VoterId, message: Message, effects: &mut Effects) {
         if from.node == self.core.me.node {
             return;
@@ -345,8 +343,8 @@ impl Replica {
         }
     }
 
-    /// Take what followers answer to appends.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "only what is about appends is")]
+    /// Handles responses to appends.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the caller passes only append responses")]
     fn about_appends(&mut self, now: Now, from: VoterId, message: &Message, effects: &mut Effects) {
         let (Message::Appended { term, .. }
         | Message::Conflict { term, .. }
@@ -369,7 +367,7 @@ impl Replica {
         }
     }
 
-    /// Take what nodes say about who goes on when others die.
+    /// Handles messages about shrinking and becoming sole voter.
     fn about_survival(&mut self, now: Now, from: VoterId, said: Survival, effects: &mut Effects) {
         match said {
             Survival::Fenced { term, at } => {
@@ -387,8 +385,8 @@ impl Replica {
         }
     }
 
-    /// Take what nodes say about which disk is whose, and what it holds.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "only what is about disks is")]
+    /// Handles messages about store identity and rollback.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the caller passes only identity messages")]
     fn about_disks(&mut self, now: Now, from: VoterId, message: &Message, effects: &mut Effects) {
         match *message {
             Message::Bind { joined } => self.core.on_bind(now, from, joined, effects),
@@ -401,13 +399,13 @@ impl Replica {
                 self.elect(now, election::Input::TermSeen(seen.term), effects);
                 self.core.on_older(now, from, seen, effects);
             }
-            // The driver tells the operator what a disk lacks.
+            // The driver reports `Lacks` to the operator.
             _ => {}
         }
     }
 
-    /// Take what nodes say about logs that cannot be read.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "only what is about damage is")]
+    /// Handles messages about damaged logs.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the caller passes only repair messages")]
     fn about_damage(&mut self, now: Now, from: VoterId, message: Message, effects: &mut Effects) {
         match message {
             Message::Mend { id, first, epoch: Some(epoch), .. }
@@ -436,7 +434,7 @@ impl Replica {
         }
     }
 
-    /// Ask about an end that is in doubt while nobody leads; in a newer term if need be.
+    /// Runs leaderless recovery, adopting a newer term if it needs one.
     fn recall(&mut self, now: Now, effects: &mut Effects) {
         let hears = self.election.hears_leader(now.monotonic);
         if let Some(term) = self.core.recall(now, hears, effects) {
@@ -451,8 +449,8 @@ impl Replica {
         }
     }
 
-    /// A leader of `term` speaks: does this node follow it from now on? Not when the term is an older one, nor
-    /// when this node leads the term itself.
+    /// Handles contact from a leader of `term`, and returns whether this node follows it. It does not if the term
+    /// is older, or if this node leads it.
     fn follows(&mut self, now: Now, leader: VoterId, term: Term, effects: &mut Effects) -> bool {
         self.elect(now, election::Input::LeaderHeard { leader, term }, effects);
         let follows = term == self.core.term && self.core.leader == Some(leader.node);
@@ -462,8 +460,8 @@ impl Replica {
         follows
     }
 
-    /// Is this an answer to the leader that this node is, in its term? A higher term is adopted from
-    /// any answer.
+    /// Whether this is a response to this node as leader of the current term. A higher term is adopted from any
+    /// response.
     fn answers_me(&mut self, now: Now, from: VoterId, term: Term, effects: &mut Effects) -> bool {
         self.elect(now, election::Input::TermSeen(term), effects);
         let mine = term == self.core.term && self.core.lead.is_some();
@@ -473,7 +471,7 @@ impl Replica {
         mine
     }
 
-    /// Let the election decide something, and do what it decided.
+    /// Passes an input to the election, and applies its effects.
     fn elect(&mut self, now: Now, input: election::Input, effects: &mut Effects) {
         let mut decided = Vec::new();
         let last = election::Input::Last(self.core.last());
@@ -490,28 +488,30 @@ impl Replica {
                     self.core.persist_hard_state(now, hard_state, effects);
                 }
                 election::Effect::Send { to, message } => {
-                    // A candidate asks for votes while its own is written: what it says of its log is
-                    // durable, and without its own vote it does not lead.
+                    // A candidate requests votes while its own is being written. The log that it advertises is
+                    // durable, and it does not lead until its own vote is.
                     let is_question = matches!(message, election::Message::Vote { .. });
                     let after = if is_question { before } else { self.core.tickets.issued };
                     let message = Message::Election(message);
-                    // An answer goes to the candidate that asked, which the configuration may not know yet.
+                    // A response goes to the requesting candidate, which may not be in the configuration yet.
                     match asker.filter(|asker| asker.node == to && message.is_ballot_answer()) {
                         Some(asker) => self.core.send_to(asker, message, after, effects),
                         None => self.core.send(to, message, after, effects),
                     }
                 }
                 election::Effect::Role { role, term, leader } => {
-                    assert_eq!(term, self.core.term, "a term is written before a part is played");
+                    assert_eq!(
+                        term, self.core.term,
+                        "the term is persisted before the role changes"
+                    );
                     self.core.set_role(now, self.role(role), leader, effects);
                 }
             }
         }
     }
 
-    /// Tell the election what it has to know: who votes, and whether this node may be elected. A
-    /// node that is not bound, that is to lead no more, that cannot read all of its log (trap 13), or
-    /// whose disk is stalled (trap 32) may not.
+    /// Updates the election's electorate, and whether this node is electable. It is not if it is unbound, draining,
+    /// has a damaged log (trap 13) or a stalled disk (trap 32).
     fn sync_election(&mut self, now: Now, effects: &mut Effects) {
         if self.core.electorate_changed {
             self.core.electorate_changed = false;
@@ -534,7 +534,7 @@ impl Replica {
         }
     }
 
-    /// A configuration may make a learner of a follower, and the other way round.
+    /// Reports a change between follower and learner caused by a configuration.
     fn announce_part(&mut self, now: Now, effects: &mut Effects) {
         let role = self.role(self.election.role());
         if role != self.core.role {

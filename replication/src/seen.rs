@@ -1,13 +1,12 @@
-//! What a node remembers of the disks that it was linked to, and how far it knew its own log to be
-//! committed.
+//! Durable watermarks of peers' stores, and the local commit hint.
 //!
-//! A disk that is put back from an older copy has forgotten votes and entries that counted, and cannot know it.
-//! The others do. Each node says with its reports what its disk holds for good ([`Seen`]); they keep the newest of
-//! it on disk ([`Memory`]), and tell it when they are linked again ([`Message::Seen`](crate::Message)). A node
-//! that so learns that its disk has held more treats its log as one that lost its end (`core/older.rs`).
+//! A store restored from an older copy has lost votes and entries that counted, and cannot detect that itself. So
+//! each node reports its durable state ([`Seen`]). Its peers persist the highest values ([`Memory`]), and send them
+//! back when it reconnects ([`Message::Seen`](crate::Message)). A node that learns that its store once held more
+//! treats its log as having lost its end (`core/disk_rollback.rs`).
 //!
-//! What always holds: all that is kept of a disk was durable on it, and committed, or a term that it had written.
-//! So a disk that has lost nothing is never told otherwise.
+//! Invariant: every recorded term was durable on that store, and every recorded entry was durable and committed. So
+//! an intact store is never reported as rolled back.
 
 use std::collections::BTreeMap;
 
@@ -16,26 +15,26 @@ use serde::{Deserialize, Serialize};
 
 use crate::MEMBERS_MAX;
 
-/// The most disks that are remembered: several generations of the largest cluster.
+/// The maximum number of stores remembered: several generations of the largest cluster.
 pub const DISKS_MAX: usize = 64;
 
 /// The format written, and the newest read.
 const FORMAT: u8 = 1;
 
-/// What was seen of a disk.
+/// The durable state that a store is known to have reached.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Seen {
-    /// Which start of the data directory that was: how often the directory had been opened, above 32 bits that
-    /// were drawn then, so that two copies of one directory differ. 0 when that is not known.
+    /// Identifies a start of the data directory. The high 32 bits count its starts, and the low 32 are random, so
+    /// that two copies differ. 0 if unknown.
     pub run: u64,
-    /// A term that the disk had written.
+    /// A term that the store had persisted.
     pub term: Term,
-    /// An entry that the disk held durably, and that was committed.
+    /// A committed entry that the store held durably.
     pub held: EntryId,
 }
 
 impl Seen {
-    /// Append these values to `bytes`: they are a part of a driver's report.
+    /// Appends the encoded values to `bytes`, as part of a driver's report.
     #[must_use]
     #[expect(clippy::missing_panics_doc, reason = "plain structs always encode into memory")]
     pub fn append_to(self, bytes: Vec<u8>) -> Vec<u8> {
@@ -43,35 +42,36 @@ impl Seen {
             .expect("plain structs always encode into memory")
     }
 
-    /// Read what [`Self::append_to`] wrote, and give what follows it.
+    /// Decodes what [`Self::append_to`] wrote. Also returns the remaining bytes.
     #[must_use]
     pub fn read_from(bytes: &[u8]) -> Option<(Self, &[u8])> {
         postcard::take_from_bytes::<SeenV1>(bytes).ok().map(|(seen, rest)| (seen.into(), rest))
     }
 
-    /// Was this another start than `run`, and no earlier one? Then `run` is the start of an older copy.
+    /// Whether this watermark is from a different start than `run`, and not an earlier one. If so, `run` belongs to
+    /// an older copy.
     pub(crate) fn is_no_earlier_than(&self, run: u64) -> bool {
         let opened = |run: u64| run >> 32;
         opened(self.run) > 0 && self.run != run && opened(self.run) >= opened(run)
     }
 }
 
-/// What a node remembers from one start to the next.
+/// The watermarks and hints that a node persists across restarts.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Memory {
     /// The newest entry that was known to be committed, and durable here.
     pub committed: EntryId,
-    /// How far the median of the cluster's clocks was ahead of this host's, in seconds.
+    /// The offset of the cluster's median clock from this host's, in seconds.
     pub clock_ahead_s: i64,
     /// The last trusted time at which the node ran, in microseconds since 1970; 0 if unknown.
     pub last_ran_us: u64,
     disks: BTreeMap<VoterId, Seen>,
-    /// The disks that were found to hold another history, with an index at which it differs.
+    /// The stores that were found to hold another history, with an index at which it differs.
     forks: BTreeMap<NodeId, (StoreId, Index)>,
 }
 
 impl Memory {
-    /// A disk says what it holds. Returns whether that is news.
+    /// Merges a store's reported watermark. Returns whether anything changed.
     pub fn hear(&mut self, disk: VoterId, now: Seen) -> bool {
         let before = self.disks.get(&disk).copied();
         let known = before.unwrap_or_default();
@@ -84,7 +84,7 @@ impl Memory {
             return false;
         }
         if before.is_none() && self.disks.len() >= DISKS_MAX {
-            // The disk that was left behind longest is forgotten.
+            // Evict the store with the oldest entry.
             let oldest = self.disks.iter().min_by_key(|(_, seen)| seen.held).map(|(disk, _)| *disk);
             oldest.and_then(|disk| self.disks.remove(&disk));
         }
@@ -92,13 +92,13 @@ impl Memory {
         true
     }
 
-    /// What was last seen of this disk, if anything.
+    /// The watermark of this store, if any.
     #[must_use]
     pub fn of(&self, disk: VoterId) -> Option<Seen> {
         self.disks.get(&disk).copied()
     }
 
-    /// All disks that are remembered, with what was seen of them.
+    /// All remembered stores and their watermarks.
     pub fn disks(&self) -> impl Iterator<Item = (VoterId, Seen)> {
         self.disks.iter().map(|(disk, seen)| (*disk, *seen))
     }
@@ -116,7 +116,7 @@ impl Memory {
         self.forks.iter().map(|(&node, &(store, index))| (VoterId { node, store }, index))
     }
 
-    /// The memory as bytes, with their format in front.
+    /// Encodes the watermarks, with a leading format byte.
     #[must_use]
     #[expect(clippy::missing_panics_doc, reason = "plain structs always encode into memory")]
     pub fn encode(&self) -> Vec<u8> {
@@ -128,7 +128,7 @@ impl Memory {
         let EntryId { term, index } = self.committed;
         let memory = MemoryV1 { committed: (term.0, index.0), disks: disks.collect() };
         let bytes = postcard::to_extend(&memory, vec![FORMAT]);
-        // Builds that do not know the clock skip it.
+        // Older builds ignore the clock offset and what follows it.
         let bytes = bytes.and_then(|bytes| postcard::to_extend(&self.clock_ahead_s, bytes));
         let forks =
             self.forks().map(|(disk, index)| (disk.node.0, disk.store.0.to_be_bytes(), index.0));
@@ -138,7 +138,7 @@ impl Memory {
         bytes.expect("plain structs always encode into memory")
     }
 
-    /// The reverse of [`Self::encode`]; none for what this version cannot read.
+    /// The inverse of [`Self::encode`]. Returns `None` if this version cannot read the bytes.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (_, body) = bytes.split_first().filter(|(format, _)| **format == FORMAT)?;
@@ -164,7 +164,7 @@ impl Memory {
     }
 }
 
-/// The values as they are written, to peers and to disk. Frozen.
+/// The wire and disk format. Frozen.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct SeenV1 {
     run: u64,
@@ -214,24 +214,24 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_of_a_disk_is_kept_and_the_start_heard_last() {
+    fn keeps_the_highest_watermark_and_the_last_reported_start() {
         let mut memory = Memory::default();
         assert!(memory.hear(disk(1), seen(2 << 32, 3, 10)));
-        assert!(!memory.hear(disk(1), seen(2 << 32, 2, 9)), "less is no news");
-        assert!(memory.hear(disk(1), seen(1 << 32, 2, 9)), "another start is");
+        assert!(!memory.hear(disk(1), seen(2 << 32, 2, 9)), "lower values change nothing");
+        assert!(memory.hear(disk(1), seen(1 << 32, 2, 9)), "a different start is a change");
         assert_eq!(memory.of(disk(1)), Some(seen(1 << 32, 3, 10)));
-        assert!(!memory.hear(disk(1), seen(0, 1, 1)), "an older build does not say which start");
+        assert!(!memory.hear(disk(1), seen(0, 1, 1)), "an older build reports no start");
         assert_eq!(memory.of(disk(2)), None);
     }
 
     #[test]
-    fn a_start_is_older_than_one_that_came_as_late_or_later() {
+    fn start_is_stale_if_another_has_an_equal_or_higher_counter() {
         let start = |opened: u64, drawn: u64| opened << 32 | drawn;
         let is_older = |run, seen_run| seen(seen_run, 1, 1).is_no_earlier_than(run);
         assert!(is_older(start(3, 7), start(3, 8)), "two copies of one directory");
         assert!(is_older(start(3, 7), start(4, 1)));
         assert!(!is_older(start(3, 7), start(3, 7)), "the same process");
-        assert!(!is_older(start(3, 7), start(2, 9)), "as it should be");
+        assert!(!is_older(start(3, 7), start(2, 9)), "a normal restart");
         assert!(!is_older(start(3, 7), 0), "not known");
     }
 
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_than_the_bound_are_remembered_and_the_bytes_are_read_back() {
+    fn stores_are_limited_and_the_encoding_round_trips() {
         let committed = seen(0, 4, 77).held;
         let mut memory = Memory { committed, clock_ahead_s: -1, ..Memory::default() };
         for store in 0..=DISKS_MAX as u64 {
@@ -266,7 +266,7 @@ mod tests {
         assert_eq!(Memory::decode(&with_time.encode()), Some(with_time));
         let older = &bytes[..bytes.len() - 3];
         let without_clock = Memory { clock_ahead_s: 0, ..memory };
-        assert_eq!(Memory::decode(older), Some(without_clock), "as it was written before");
+        assert_eq!(Memory::decode(older), Some(without_clock), "the older format still decodes");
         let newer = [&[FORMAT + 1], &bytes[1..]].concat();
         for wrong in [&older[..older.len() - 1], &newer, &[]] {
             assert_eq!(Memory::decode(wrong), None);

@@ -1,82 +1,81 @@
-//! What a replica tells of itself.
+//! Status snapshots of a replica.
 
 use election::{EntryId, Index, Micros, NodeId, StoreId, Term, VoterId};
 use wal::FaultyRange;
 
 use crate::{ClusterConfig, Role};
 
-/// What a replica knows of itself, for pages, health checks and tests.
+/// A snapshot of a replica's state, for status pages, health checks and tests.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Status {
-    /// This node and its disk.
+    /// This node's id and store id.
     pub me: VoterId,
-    /// The part it plays.
+    /// The current role.
     pub role: Role,
-    /// The newest term it has seen.
+    /// The current term.
     pub term: Term,
-    /// The leader that it follows, if any; itself when leading.
+    /// The leader, if known. It may be this node.
     pub leader: Option<NodeId>,
-    /// Committed up to here, as far as it knows.
+    /// The commit index.
     pub commit: Index,
-    /// The last entry of its log.
+    /// The last entry of the log.
     pub last: EntryId,
-    /// Its log is durable up to here.
+    /// The last durable index.
     pub durable: Index,
-    /// What it holds and cannot read.
+    /// The unreadable ranges of the log.
     pub faulty: Vec<FaultyRange>,
-    /// Lost entries that no voter could give, where every linked voter was asked. For the only voter: that no
-    /// other known node could give.
+    /// Lost entries that no connected voter could supply. For a sole voter, those that no other known node could
+    /// supply.
     pub unread: Vec<Unread>,
-    /// From here on entries were given up in this run: they may have been lost here, no voter could read them, and
-    /// so none of them was ever committed.
+    /// The index from which this process discarded entries. No voter could read them, so they were never committed.
     pub given_up: Option<Index>,
-    /// The configuration in force.
+    /// The active configuration.
     pub config: ClusterConfig,
-    /// Where that stands in the log; 0 is the genesis.
+    /// The index of that configuration; 0 is the genesis.
     pub config_index: Index,
     /// The feature level of the newest committed configuration.
     pub level: u16,
-    /// Whether the cluster knows this disk, so that it may vote.
+    /// Whether the cluster knows this store, so that it may vote.
     pub bound: bool,
-    /// Whether it may go on alone, with proof that the other one of a fenced pair is off.
+    /// Whether this node may become sole voter once the other voter of its fenced pair is proved down.
     pub may_go_alone: bool,
-    /// Whether it is to lead no more before it is started again.
+    /// Whether this node is drained or shutting down, and so must not lead.
     pub draining: bool,
-    /// How long it bears a leader's silence now, rank and jitter aside.
+    /// The current election timeout, excluding rank and jitter.
     pub election_timeout: Micros,
-    /// The other members; progress and hearing only at the leader.
+    /// The other members. Only the leader knows their progress.
     pub peers: Vec<PeerStatus>,
 }
 
-/// Entries that this node lost, and nobody could give.
+/// A range of lost entries that no other node could supply.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Unread {
-    /// The first.
+    /// The first lost index.
     pub first: Index,
-    /// The last; none when nobody knows up to where there were any.
+    /// The last lost index; `None` if the end is unknown.
     pub last: Option<Index>,
-    /// The nodes that were asked and cannot read them.
+    /// The nodes that were queried and cannot read the entries.
     pub asked: Vec<NodeId>,
 }
 
-/// What a replica knows of another member.
+/// A replica's view of another member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct PeerStatus {
-    /// Its number.
+    /// The node id.
     pub node: NodeId,
     /// Whether it votes; if not, it is a learner.
     pub voter: bool,
-    /// Its disk, when known.
+    /// The store id, if known.
     pub store: Option<StoreId>,
     /// Whether the link to it is up.
     pub connected: bool,
-    /// Durable and matching up to here; only the leader knows.
+    /// The match index. Only the leader knows it.
     pub matched: Option<Index>,
-    /// When it last answered (monotonic); only the leader knows.
+    /// The monotonic time of its last response. Only the leader knows it.
     pub heard: Option<Micros>,
-    /// Since when a learner keeps up (monotonic): after `Timing::promote_after` of it, it becomes a
-    /// voter, if one is wanted. Only the leader knows.
+    /// The monotonic time since which a learner has kept up. It is promoted after `Timing::promote_after` if the
+    /// cluster is below its target size. Only the leader knows it.
     pub keeps_up_since: Option<Micros>,
-    /// Whether it may go on alone, with proof that this node is off. Only the leader knows.
+    /// Whether it may become sole voter once this node is proved down. Only the leader knows it.
     pub may_go_alone: bool,
 }

@@ -1,30 +1,30 @@
-//! A wall clock that a leap of some seconds does not move.
+//! A wall clock that ignores brief jumps.
 //!
-//! Wall clocks are set: by a time service, by hand, by a host that has slept. Log time is made of them and never
-//! goes back, so a clock that is two days ahead for three seconds would spoil it for two days. A clock that is
-//! never set tells a leap from time that went by. A leap counts when it has lasted; until then this clock goes on
-//! as it did before.
+//! Wall clocks are set by time services, by hand, or after a suspend. Log time derives from them and never goes
+//! back, so a clock that is two days ahead for three seconds would spoil it for two days. Comparison with a
+//! monotonic clock reveals such a jump. The jump is accepted only once it has lasted; until then this clock keeps
+//! its old offset.
 
 use election::Micros;
 
 use crate::core::stamp::offset;
 
-/// A smaller step is followed at once: time services make such steps, and they spoil nothing.
+/// Smaller steps are followed immediately: time services make them, and they are harmless.
 const LEAP_US_MIN: u64 = 10_000_000;
-/// A leap that has lasted so long is taken for a clock that was set right.
+/// A jump that lasts this long is accepted as a correction.
 const LASTS: Micros = Micros::from_millis(30_000);
 /// Two clocks drift apart by less than one part in this many.
 const DRIFT: u64 = 8;
 
-/// Judges one wall clock, reading by reading.
+/// Filters jumps out of a sequence of wall clock readings.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SteadyClock {
     counts: Option<Reading>,
-    /// What the wall clock shows since its leap, and since when.
+    /// The time of a pending jump, and the latest reading since.
     leapt: Option<(Micros, Reading)>,
 }
 
-/// How far the wall clock was ahead of the steady one, and when.
+/// The wall clock's offset from the monotonic clock, and the time of the reading.
 #[derive(Clone, Copy, Debug)]
 struct Reading {
     ahead_us: i64,
@@ -32,7 +32,7 @@ struct Reading {
 }
 
 impl SteadyClock {
-    /// What counts as the time when the wall clock shows `wall`, and one that is never set `steady`.
+    /// Returns the filtered time, given the monotonic clock `steady` and the wall clock `wall`.
     pub fn read(&mut self, steady: Micros, wall: Micros) -> Micros {
         let seen = Reading { ahead_us: offset(wall, steady), at: steady };
         let counts = match self.counts {
@@ -51,7 +51,7 @@ impl SteadyClock {
         Micros(steady.0.saturating_add_signed(counts.ahead_us))
     }
 
-    /// By how much the wall clock has leapt, in microseconds, while that does not count.
+    /// The size of a jump that is currently being ignored, in microseconds.
     #[must_use]
     pub fn leapt_us(&self) -> Option<i64> {
         let (counts, (_, leapt)) = (self.counts?, self.leapt?);
@@ -74,7 +74,7 @@ mod tests {
     const DAY_US: u64 = 86_400 * SECOND_US;
     const START_US: u64 = 20_000 * DAY_US;
 
-    /// What counts, less what is right, each second, for a clock that is ahead by so many seconds.
+    /// The filtered clock's error in each second, for a wall clock that is ahead by these numbers of seconds.
     fn off(ahead_s: impl IntoIterator<Item = i64>) -> Vec<i64> {
         let mut clock = SteadyClock::default();
         let read = |(second, ahead_s): (u64, i64)| {
@@ -87,19 +87,19 @@ mod tests {
     }
 
     #[test]
-    fn a_leap_of_some_seconds_leaves_no_trace() {
+    fn brief_jump_is_ignored() {
         for days in [2, -2] {
             let two_days = days * 86_400;
             let leap = [vec![0; 5], vec![two_days; 3], vec![0; 5]].concat();
             assert_eq!(off(leap), [0; 13]);
-            // Nor do many of them, each to somewhere else.
+            // So are many jumps to different times.
             let wild = (0..200).map(|second| second % 7 * two_days);
             assert_eq!(off(wild), [0; 200]);
         }
     }
 
     #[test]
-    fn a_clock_that_is_set_for_good_is_followed_within_a_minute() {
+    fn permanent_change_is_followed_within_a_minute() {
         for ahead_s in [86_400, -86_400] {
             let seen = off([vec![ahead_s; 5], vec![0; 60]].concat());
             assert_eq!(seen[..5], [ahead_s; 5], "the first reading counts");
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leap_is_told_while_it_does_not_count() {
+    fn jump_is_reported_while_it_is_ignored() {
         let mut clock = SteadyClock::default();
         let mut read = |second: u64, ahead_us: u64| {
             clock.read(Micros(second * SECOND_US), Micros(START_US + ahead_us));

@@ -1,59 +1,59 @@
-//! What the voters of a small cluster tell each other about who may go on when the other one dies.
+//! Messages about shrinking the cluster and continuing as sole voter.
 
 use election::{Index, NodeId, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::MEMBERS_MAX;
 
-/// How a node can prove that another one is off.
+/// A method of proving that another node is down.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Proof {
-    /// By the lock of the other node's data directory, on the same machine: it can be tried at any time, and while
-    /// it is held the other node cannot start.
+    /// Locking the other node's data directory on the same host. This can be tried at any time, and the other node
+    /// cannot start while the lock is held.
     Lock,
-    /// By a command that switches the other node off.
+    /// Running a fence command that powers the other node off.
     Command,
 }
 
-/// A message about who may go on alone.
+/// A message about shrinking the cluster or continuing as sole voter.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Survival {
-    /// The leader: this configuration, a fenced pair, is in force with me and committed.
+    /// From the leader: this fenced configuration is active and committed.
     Fenced {
         /// The leader's term.
         term: Term,
-        /// Where the configuration stands.
+        /// The index of the configuration.
         at: Index,
     },
-    /// A follower's part, sent with its answers to heartbeats.
+    /// A follower's fencing and shutdown state, sent with its heartbeat responses.
     Part {
-        /// The nodes that the follower could prove to be off.
+        /// The nodes that the follower can fence.
         proves: Vec<NodeId>,
-        /// The fenced configuration under which the follower may go on alone; 0 is none.
+        /// The index of the fenced configuration under which the follower may become sole voter; 0 if none.
         alone: Index,
-        /// The follower's process is to stop as soon as it can be spared.
+        /// Whether the follower is waiting to shut down.
         leaving: bool,
     },
-    /// The leader, to whoever is to stop: the others go on without you.
+    /// From the leader: the cluster can continue without the receiver.
     Spared {
         /// The leader's term.
         term: Term,
     },
-    /// From one of a fenced pair to the other: if you make nothing durable, give up your right to go on alone.
+    /// Asks the other voter of a fenced pair to give up its sole-voter right if its disk is stalled or full.
     GiveUp {
-        /// Where the configuration stands.
+        /// The index of the configuration.
         at: Index,
     },
-    /// The answer to [`Survival::GiveUp`] of a voter that makes nothing durable: it has no such right under this
-    /// configuration before its next start.
+    /// Consent to [`Survival::GiveUp`]: the sender has no sole-voter right under this configuration until it
+    /// restarts.
     GaveUp {
-        /// Where the configuration stands.
+        /// The index of the configuration.
         at: Index,
     },
 }
 
 impl Survival {
-    /// Is the message within its bounds?
+    /// Whether the message is within its size limits.
     pub(crate) fn is_plausible(&self) -> bool {
         match self {
             Self::Part { proves, .. } => proves.len() <= MEMBERS_MAX,
@@ -65,7 +65,7 @@ impl Survival {
     }
 }
 
-/// The message as it is sent. Frozen.
+/// The wire format. Frozen.
 #[derive(Deserialize, Serialize)]
 pub(crate) enum SurvivalV1 {
     Fenced { term: u64, at: u64 },

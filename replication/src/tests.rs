@@ -1,5 +1,5 @@
-//! Several replicas in memory, with simulated disks, clocks and links: scenarios as transcripts, one
-//! test per trap, ordered effects by equality, and random histories.
+//! In-memory tests with simulated disks, clocks and links: transcripts, one test per trap, exact effect sequences,
+//! and random histories.
 
 #![expect(clippy::cast_possible_truncation, reason = "logs of tests are short")]
 #![expect(clippy::wildcard_enum_match_arm, reason = "tests look for one effect among many")]

@@ -1,26 +1,26 @@
-//! State transfer: how a node whose log the others' logs no longer reach takes a checkpoint, and of the
-//! history before it what it lacks.
+//! State transfer: a node that is behind the others' purged logs fetches a checkpoint and the history that it
+//! lacks.
 //!
 //! ```text
-//!   taker                                  any node
+//!   receiver                               any node
 //!     │ Want::Checkpoint                      │
 //!     ├──────────────────────────────────────►│
-//!     │ Want::Chunk{offset}  .. until whole   │   checkpoints are the same on all nodes
+//!     │ Want::Chunk{offset}  .. to the end    │   checkpoints are the same on all nodes
 //!     ├──────────────────────────────────────►│
-//!     │  what of the history is live? what of that is in the own log?
+//!     │  find the live entries, and those of them in the local log
 //!     │ Want::History, only to compare        │   unless the lineage proves one history (`reuse`)
 //!     ├──────────────────────────────────────►│
-//!     │ Want::History{after} .. up to it      │   whatever the other one keeps
+//!     │ Want::History{after} .. up to it      │   whatever the sender has kept
 //!     ├──────────────────────────────────────►│
 //!     │  adopt
 //! ```
 //!
 //! Invariants:
-//! - one request is in flight at a time, and no response counts unless its checksums hold;
+//! - one request is in flight at a time, and a response counts only if its checksums match;
 //! - the checkpoint and its history come from one node, because two nodes may have forked: the caller calls
-//!   [`Transfer::leave`] before it turns to another;
+//!   [`Transfer::leave`] before it switches to another;
 //! - local and already staged entries are reused only after they were checked against that node's history;
-//! - nothing counts before everything is on disk, and what is on disk survives a restart.
+//! - nothing is adopted until everything is on disk, and staged data survives a restart.
 
 mod reuse;
 
@@ -35,59 +35,60 @@ use crate::{
     codec::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX},
 };
 
-/// Bytes of the own log that are looked through in one step.
+/// The bytes of the local log scanned in one step.
 const COPY_BYTES: usize = 4 << 20;
-/// Bytes of a checkpoint that are taken between two syncs, at most: after a crash they are sent again.
+/// The maximum checkpoint bytes received between two syncs. A crash loses at most this much progress.
 const UNSETTLED_BYTES_MAX: usize = 64 << 20;
 
-/// What a node asks for that takes a checkpoint, or mends its history.
+/// A request for state transfer or history repair.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Want {
-    /// Which is your newest checkpoint?
+    /// Requests the id of the newest checkpoint.
     Checkpoint,
-    /// The bytes of this checkpoint from an offset on.
+    /// Requests the bytes of a checkpoint, starting at an offset.
     Chunk {
         /// The checkpoint.
         id: CheckpointId,
-        /// Where to begin, in bytes.
+        /// The byte offset.
         offset: u64,
     },
-    /// What do you have of the entries after `after`, up to `upto`?
+    /// Requests the entries after `after`, up to `upto`.
     History {
-        /// The entry before the first that is wanted.
+        /// The index before the first requested entry.
         after: Index,
-        /// The last one that is wanted.
+        /// The last requested index.
         upto: Index,
     },
 }
 
-/// The answer to a [`Want`]: as much as fits a frame.
+/// The response to a [`Want`], limited to one frame.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Given {
     /// The newest checkpoint, if there is one.
     Checkpoint(Option<CheckpointId>),
-    /// Some bytes; none when this checkpoint is not kept any more, or cannot be read there.
+    /// Checkpoint bytes. Empty if the checkpoint was deleted or is unreadable at that offset.
     Chunk {
         /// The checkpoint.
         id: CheckpointId,
-        /// Where they begin.
+        /// The byte offset.
         offset: u64,
         /// Never more than [`APPEND_BYTES_MAX`].
         bytes: Bytes,
     },
-    /// All that the answerer has after `after` up to `upto`, ascending; nothing is said of what follows.
+    /// All entries that the responder has after `after` up to `upto`, ascending. It implies nothing about later
+    /// ones.
     History {
-        /// As in the question.
+        /// The same as in the request.
         after: Index,
-        /// Where the answer ends; at least `after`.
+        /// The end of the range covered; at least `after`.
         upto: Index,
-        /// The entries; those that are erased, or of no use to anyone, may be missing.
+        /// The entries. Erased and obsolete ones may be missing.
         entries: Vec<Entry>,
     },
 }
 
 impl Want {
-    /// Is this an answer to the question, whoever gave it?
+    /// Whether `given` is a response to this request, from any node.
     #[must_use]
     pub fn is_answered_by(&self, given: &Given) -> bool {
         match (*self, given) {
@@ -103,20 +104,20 @@ impl Want {
     }
 }
 
-/// What the taker does next.
+/// The receiver's next step.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Next {
-    /// Ask the node that offered the checkpoint; for [`Want::Checkpoint`], any node.
+    /// Send this request to the node that offered the checkpoint, or to any node for [`Want::Checkpoint`].
     Ask(Want),
-    /// Read the state in [`Transfer::checkpoint`], and pass its head and live entries to [`Transfer::sifted`].
+    /// Read the state in [`Transfer::checkpoint`], and pass its header and live entries to [`Transfer::sifted`].
     Sift,
     /// The checkpoint belongs to another history. Nothing was adopted.
     Forked(Fork),
-    /// The checkpoint is adopted: start again from there.
+    /// The checkpoint is adopted: restart from it.
     Done,
 }
 
-/// A checkpoint and history on their way here.
+/// The receiving side of a state transfer.
 #[derive(Debug)]
 pub struct Transfer {
     store: Store,
@@ -133,10 +134,10 @@ struct Taken {
     unsettled_bytes: usize,
 }
 
-/// Answer a question from what is on this disk. Nothing that is damaged here is given.
+/// Serves a request from the local disk. Corrupt data is never sent.
 ///
 /// # Errors
-/// When the system refuses, or the log has failed.
+/// On an I/O error, or if the log has failed.
 pub fn answer(archive: &Archive, reader: &Reader, want: Want) -> Result<Given, wal::Error> {
     Ok(match want {
         Want::Checkpoint => Given::Checkpoint(archive.checkpoints().first().copied()),
@@ -149,7 +150,7 @@ pub fn answer(archive: &Archive, reader: &Reader, want: Want) -> Result<Given, w
             let found = if is_history {
                 archive.entries(after.0, end, APPEND_BYTES_MAX)
             } else {
-                // Only what is committed for certain is given: the end of the log may yet be overwritten.
+                // Send only entries that are certainly committed: the end of the log may still be overwritten.
                 let folded = archive.checkpoints().first().map_or(0, |newest| newest.index);
                 let end = end.min(reader.bounds().1).min(folded);
                 if after.0 < end {
@@ -171,7 +172,7 @@ pub fn answer(archive: &Archive, reader: &Reader, want: Want) -> Result<Given, w
     })
 }
 
-/// Other errors leave the answerer well: it just cannot read, or no longer has, what was asked for.
+/// Whether an error is fatal. Other errors only mean that the requested data is unreadable or gone.
 const fn is_fatal(error: &wal::Error) -> bool {
     matches!(error, wal::Error::Io { .. } | wal::Error::Poisoned)
 }
@@ -190,16 +191,16 @@ fn chunks(archive: &Archive, id: CheckpointId, offset: u64) -> Result<Bytes, wal
 }
 
 impl Transfer {
-    /// Begin, or go on with what an earlier run of this node has staged.
+    /// Starts a transfer, or resumes one that an earlier process staged.
     #[must_use]
     pub const fn new(store: Store, committed: Committed) -> Self {
         Self { store, committed, taken: None }
     }
 
-    /// What to do now. Asked again without an answer in between, it says the same.
+    /// Returns the next step. It stays the same until a response arrives.
     ///
     /// # Errors
-    /// When the disk cannot be read or written.
+    /// If the disk cannot be read or written.
     pub fn go_on(&mut self) -> Result<Next, wal::Error> {
         self.forget_unwanted();
         let Some(Taken { id, staging, sifted, .. }) = &mut self.taken else {
@@ -223,10 +224,10 @@ impl Transfer {
         Ok(if is_adopted { Next::Done } else { Next::Ask(Want::Checkpoint) })
     }
 
-    /// Take an answer. Says whether it brought anything: if not, ask somebody else, or later.
+    /// Handles a response, and returns whether it made progress. If not, retry later or with another node.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If the disk cannot be written.
     pub fn take(&mut self, given: Given) -> Result<bool, wal::Error> {
         self.forget_unwanted();
         match given {
@@ -271,7 +272,8 @@ impl Transfer {
                     Some(_) | None => return Ok(false),
                 };
                 if !is_news {
-                    // Something that this checkpoint still needs may be erased: then there is a newer one.
+                    // An entry that this checkpoint needs may have been erased, in which case a newer checkpoint
+                    // exists.
                     self.leave()?;
                 }
                 Ok(is_news)
@@ -279,25 +281,25 @@ impl Transfer {
         }
     }
 
-    /// Look for the newest checkpoint again, next time. The part that has come stays on the disk, and is used
-    /// again if the checkpoint is still the newest, or helps to make that.
+    /// Abandons the current checkpoint, so that the next step requests the newest one again. Staged data stays on
+    /// disk, and is reused where it still applies.
     ///
     /// # Errors
-    /// When the disk cannot be written.
+    /// If the disk cannot be written.
     pub fn leave(&mut self) -> Result<(), wal::Error> {
         self.taken.take().map_or(Ok(()), |mut taken| taken.staging.settle())
     }
 
-    /// Bytes of the checkpoint, from an offset on; nothing before it is whole.
+    /// Reads the staged checkpoint from an offset. Returns nothing until it is complete.
     ///
     /// # Errors
-    /// When the disk cannot be read.
+    /// If the disk cannot be read.
     pub fn checkpoint(&self, offset: u64, bytes_max: usize) -> Result<Bytes, wal::Error> {
         let taken = self.taken.as_ref();
         taken.map_or(Ok(Bytes::new()), |taken| taken.staging.read_checkpoint(offset, bytes_max))
     }
 
-    /// Takes the head of the checkpoint, and the entries that are live in its state.
+    /// Supplies the checkpoint's header and the entries that are live in its state.
     pub fn sifted(&mut self, head: &CheckpointHead, live: IndexSet) {
         if let Some(taken) = &mut self.taken {
             let archived = self.store.archive.upto();
@@ -309,12 +311,12 @@ impl Transfer {
         }
     }
 
-    /// The node may write a checkpoint of its own meanwhile, which overtakes the one on its way.
+    /// Drops the transfer if a local checkpoint has overtaken it.
     fn forget_unwanted(&mut self) {
         self.taken.take_if(|taken| !taken.staging.is_wanted());
     }
 
-    /// Is this checkpoint newer than the one here, with no gap between it and the log?
+    /// Whether this checkpoint is newer than the local state, and leaves no gap before the log.
     fn is_wanted(&self, id: &CheckpointId) -> bool {
         let own = self.store.archive.checkpoints();
         id.index > self.committed.index.0

@@ -1,4 +1,4 @@
-//! Bytes and bounded lists as postcard writes them, without a copy and without trust in a length.
+//! Zero-copy byte strings and size-limited lists for postcard. Declared lengths are not trusted.
 
 use core::fmt;
 use std::marker::PhantomData;
@@ -20,7 +20,7 @@ impl Serialize for Blob<'_> {
     }
 }
 
-/// Bytes in one piece; serde would write a slice byte by byte.
+/// Serializes a slice in one call; serde's default writes it byte by byte.
 struct Raw<'a>(&'a [u8]);
 
 impl Serialize for Raw<'_> {

@@ -1,8 +1,8 @@
-//! Frames: golden bytes per message, bounds, and refusal of everything else.
+//! Codec tests: golden bytes, size limits and invalid input.
 #![expect(
     clippy::indexing_slicing,
     clippy::arithmetic_side_effects,
-    reason = "the bytes are the test's own"
+    reason = "the test controls the bytes"
 )]
 
 use bytes::{BufMut, Bytes, BytesMut};
@@ -40,7 +40,7 @@ fn member(peer: &str, client: &str) -> Member {
     Member { node: NodeId(4), store: None, peer, client }
 }
 
-/// What is said about a change of members, with the bytes it has had since format 1.
+/// Membership messages with their format 1 encoding.
 fn golden_members() -> Vec<(Message, &'static str)> {
     vec![
         (Message::Forwarded { id: 8, outcome: Err(Refusal::ConfigPending) }, "010a080106"),
@@ -67,7 +67,7 @@ fn golden_members() -> Vec<(Message, &'static str)> {
     ]
 }
 
-/// What is said about who goes on when others die.
+/// Shrink and sole-voter messages with their encoding.
 fn golden_survival() -> Vec<(Message, &'static str)> {
     let (proves, at) = (vec![NodeId(4)], Index(128));
     let said = [
@@ -103,7 +103,7 @@ fn hello() -> Hello {
     Hello { version_min: 1, version_max: 300, cluster: 0xab, from, epoch: 129 }
 }
 
-/// One of each, with the bytes it has had since format 1.
+/// State transfer packets with their format 1 encoding.
 fn golden_transfer() -> Vec<(Packet, &'static str)> {
     vec![
         (Packet::Want(Want::Checkpoint), "0500"),
@@ -249,7 +249,7 @@ fn payloads_share_the_memory_of_the_frame() {
 }
 
 #[test]
-fn bounds_hold_on_both_sides() {
+fn size_limits_apply_to_encoding_and_decoding() {
     let blob = |bytes| Bytes::from(vec![7; bytes]);
     let one = |bytes| append(vec![Entry::new(129, u64::MAX, EntryKind::Command, blob(bytes))]);
     let many = |count: usize| append((129..129 + count as u64).map(|i| entry(i, b"")).collect());
@@ -294,9 +294,9 @@ fn bounds_hold_on_both_sides() {
     }
 }
 
-/// The largest numbers do not take an entry beyond what it is counted.
+/// `ENTRY_OVERHEAD_BYTES` holds even for the largest index and term.
 #[test]
-fn no_entry_has_more_overhead_than_it_is_counted() {
+fn entry_overhead_is_an_upper_bound() {
     let largest = Entry::new(u64::MAX, u64::MAX, EntryKind::Config, Bytes::from(vec![0; 70_000]));
     let encoded = postcard::to_allocvec(&super::v1::EntryV1::from(&largest)).unwrap();
     assert!(encoded.len() <= 70_000 + ENTRY_OVERHEAD_BYTES, "{}", encoded.len());
@@ -305,7 +305,7 @@ fn no_entry_has_more_overhead_than_it_is_counted() {
 }
 
 #[test]
-fn lengths_are_refused_before_anything_is_stored() {
+fn invalid_lengths_are_rejected_before_allocating() {
     for length in [0, 1, 2, FRAME_BYTES_MAX + 1, 0xffff_ffff] {
         let mut stream = BytesMut::new();
         stream.put_u32_le(u32::try_from(length).unwrap());
@@ -320,7 +320,7 @@ fn lengths_are_refused_before_anything_is_stored() {
 }
 
 #[test]
-fn frames_are_split_wherever_the_stream_is_cut() {
+fn frames_are_split_at_any_chunk_size() {
     let packets: Vec<Packet> = golden().into_iter().map(|(packet, _)| packet).collect();
     let bytes: Vec<u8> = packets.iter().flat_map(|packet| encode(packet).unwrap()).collect();
     for step in [1, 2, 3, 7, 50, bytes.len()] {
@@ -337,10 +337,10 @@ fn frames_are_split_wherever_the_stream_is_cut() {
 }
 
 #[test]
-fn what_is_no_frame_is_refused() {
+fn invalid_frames_are_rejected() {
     let good = encode(&append(vec![entry(129, b"hi")])).unwrap();
     for cut in 0..good.len() {
-        assert!(decode(good.slice(..cut)).is_err(), "cut at {cut}");
+        assert!(decode(good.slice(..cut)).is_err(), "truncated at {cut}");
     }
     let changed = |at: usize, value: u8| {
         let mut bytes = good.to_vec();
@@ -368,9 +368,9 @@ fn what_is_no_frame_is_refused() {
     assert!(matches!(padded, Err(DecodeError::NotCanonical { .. })), "{padded:?}");
 }
 
-/// An append that claims 2^64 - 1 entries of any size is refused, and reserves nothing for them.
+/// An append that declares 2^64 - 1 entries is rejected without allocating for them.
 #[test]
-fn a_claimed_length_reserves_nothing() {
+fn declared_length_does_not_allocate() {
     let mut body = vec![1, 6, 1, 0, 0, 0];
     body.extend_from_slice(&[0xff; 9]);
     body.push(1);
@@ -387,7 +387,7 @@ proptest! {
         }
     }
 
-    /// A good frame with some bytes changed never makes decoding panic.
+    /// Decoding a corrupted frame never panics.
     #[test]
     fn changed_frames_never_panic(
         which in 0_usize..100,
@@ -405,7 +405,7 @@ proptest! {
         }
     }
 
-    /// Any stream: frames or an error, never more memory than one frame ahead.
+    /// Any stream yields frames or an error, and reserves at most one frame ahead.
     #[test]
     fn splitting_is_total(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
         let mut stream = BytesMut::from(&bytes[..]);

@@ -1,6 +1,5 @@
-//! Format 1: the packets as postcard writes them. Frozen: never reorder, drop or change anything
-//! here. A message that older nodes need not know is a new variant at the end; anything else is a new
-//! format.
+//! Wire format 1, encoded with postcard. Frozen: never reorder, remove or change anything here. A message that
+//! older nodes can do without is a new variant at the end; any other change needs a new format.
 
 mod change;
 mod transfer;
@@ -27,7 +26,7 @@ use crate::{
     survival::SurvivalV1,
 };
 
-/// Read the packet that fills `body` exactly.
+/// Decodes a packet that must fill `body` exactly.
 pub(super) fn decode(body: &Bytes) -> Result<super::Packet, DecodeError> {
     let malformed = |source| DecodeError::Malformed { what: WHAT, source };
     let (wire, rest) = postcard::take_from_bytes::<Packet<'_>>(body).map_err(malformed)?;
@@ -258,7 +257,7 @@ impl<'a> From<&'a super::Packet> for Packet<'a> {
 }
 
 impl Packet<'_> {
-    /// The packet, its byte strings shared with `body`, from which it was read.
+    /// Converts to a packet whose byte strings share the memory of `body`.
     fn take(self, body: &Bytes) -> Result<super::Packet, DecodeError> {
         Ok(match self {
             Self::Hello(hello) => super::Packet::Hello(hello.into()),
@@ -462,7 +461,7 @@ impl MessageV1<'_> {
     }
 }
 
-/// The entries behind `previous`: dense, of a known kind, and intact.
+/// Decodes the entries after `previous`, which must be contiguous, intact and of a known kind.
 fn take_entries(
     entries: List<EntryV1<'_>>,
     previous: Index,

@@ -1,7 +1,6 @@
-//! What a configuration becomes by one change. Whether the change may be made now is the leader's to judge.
+//! Derives the next configuration from a change. The leader decides whether the change is allowed now.
 //!
-//! What always holds: the target size follows what the operator asked for; the mode follows the number
-//! of voters.
+//! Invariants: the target size follows the operator's requests, and the mode follows the number of voters.
 
 use election::{Index, NodeId, VOTERS_MAX};
 
@@ -9,7 +8,7 @@ use super::{ADDRESS_BYTES_MAX, ClusterConfig, MEMBERS_MAX, Member, usual_mode};
 use crate::{Change, Refusal};
 
 impl ClusterConfig {
-    /// This configuration, which stands at `index`, after a change.
+    /// Applies a change to this configuration, which is at `index`.
     pub(crate) fn changed(&self, index: Index, change: Change) -> Result<Self, Refusal> {
         let mut next = Self { predecessor: index, ..self.clone() };
         match change {
@@ -35,7 +34,7 @@ impl ClusterConfig {
         Ok(next)
     }
 
-    /// Make a voter of a learner.
+    /// Promotes a learner to voter.
     pub(crate) fn promote(&mut self, node: NodeId) {
         let before = self.clone();
         if let Some(at) = self.learners.iter().position(|member| member.node == node) {
@@ -45,7 +44,7 @@ impl ClusterConfig {
         self.fit_mode(&before);
     }
 
-    /// This configuration, which stands at `index`, without a silent voter: it stays known.
+    /// Moves an unresponsive voter to the known nodes. This configuration is at `index`.
     pub(crate) fn without(&self, index: Index, node: NodeId) -> Self {
         let mut next = Self { predecessor: index, ..self.clone() };
         if let Some(member) = next.take(node) {
@@ -55,7 +54,7 @@ impl ClusterConfig {
         next
     }
 
-    /// This configuration with a known node that learns again.
+    /// Re-adds a known node as a learner.
     pub(crate) fn taking_back(&self, index: Index, node: NodeId) -> Self {
         let mut next = Self { predecessor: index, ..self.clone() };
         if let Some(member) = next.take(node) {
@@ -80,7 +79,7 @@ impl ClusterConfig {
         Ok(())
     }
 
-    /// Take a member out, in whatever part it is.
+    /// Removes a member, whatever its role.
     fn take(&mut self, node: NodeId) -> Option<Member> {
         [&mut self.voters, &mut self.learners, &mut self.known].into_iter().find_map(|list| {
             let at = list.iter().position(|member| member.node == node)?;
@@ -88,7 +87,7 @@ impl ClusterConfig {
         })
     }
 
-    /// Choose the mode by the number of voters; as many voters as before keep theirs.
+    /// Resets the mode if the number of voters changed.
     fn fit_mode(&mut self, before: &Self) {
         if self.voters.len() != before.voters.len() {
             self.mode = usual_mode(self.voters.len());

@@ -1,36 +1,36 @@
-//! What a cluster does by itself when voters fall silent, as its operator set it.
+//! Operator settings for automatic reconfiguration when voters stop responding.
 
 use election::Micros;
 use serde::{Deserialize, Serialize};
 
 use crate::DecodeError;
 
-/// The feature level from which on nodes understand configurations with settings.
+/// The first feature level that supports settings in a configuration.
 pub const SETTINGS_LEVEL: u16 = 3;
 
-/// The longest span that can be set.
+/// The maximum duration in a setting.
 pub const SPAN_MAX: Micros = Micros::from_millis(3_600_000);
 
-/// The most copies that can be asked for. One node alone never has more than one.
+/// The maximum value of `min_copies`. A sole voter only ever has one copy.
 pub const MIN_COPIES_MAX: u8 = 2;
 
 /// A delay of fewer heartbeats than this mistakes ordinary jitter for a failure.
 const DELAY_HEARTBEATS_MIN: u64 = 4;
 
-/// Settings that stand in the log, so that all nodes go by the same.
+/// Cluster-wide settings. They are stored in the log, so all nodes agree on them.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Settings {
-    /// Go on with fewer voters when some are silent, and take them back when they return.
+    /// Whether to remove unresponsive voters, and re-add them when they return.
     pub auto_shrink: bool,
-    /// A voter that is silent for so long is left out. Whole milliseconds.
+    /// A voter that does not respond for this long is removed. Whole milliseconds.
     pub dead_after: Micros,
-    /// A voter that may go on alone does so when the other one is silent for so long. Whole milliseconds.
+    /// An eligible voter continues as sole voter when the other does not respond for this long. Whole milliseconds.
     pub solo_after: Micros,
-    /// On how many disks an acknowledged write is at least: a lone node refuses writes where this is 2.
+    /// The minimum number of disks that hold an acknowledged write. If it is 2, a sole voter rejects writes.
     pub min_copies: u8,
 }
 
-/// One of the settings, to be set.
+/// A new value for one setting.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Setting {
     /// [`Settings::auto_shrink`].
@@ -44,7 +44,7 @@ pub enum Setting {
 }
 
 impl Default for Settings {
-    /// The settings of a cluster that was never told any: nothing happens by itself.
+    /// The defaults, with automatic reconfiguration off.
     fn default() -> Self {
         Self {
             auto_shrink: false,
@@ -63,7 +63,7 @@ impl Settings {
         Micros(heartbeat.0.saturating_mul(DELAY_HEARTBEATS_MIN))
     }
 
-    /// The settings, with one set anew.
+    /// Returns the settings with one value replaced.
     #[must_use]
     pub const fn with(mut self, setting: Setting) -> Self {
         match setting {
@@ -75,16 +75,16 @@ impl Settings {
         self
     }
 
-    /// Can the settings be written?
+    /// Validates the settings.
     ///
     /// # Errors
-    /// With a span that is none, too long or no whole number of milliseconds, or too many copies.
+    /// If a duration is zero, too long or not in whole milliseconds, or `min_copies` is out of range.
     pub fn check(&self) -> Result<(), DecodeError> {
         let is_span = |span: Micros| {
             (Micros::from_millis(1)..=SPAN_MAX).contains(&span) && span.0.is_multiple_of(1_000)
         };
         if !is_span(self.dead_after) || !is_span(self.solo_after) {
-            return Err(DecodeError::Invalid { what: "a span in the settings" });
+            return Err(DecodeError::Invalid { what: "a duration in the settings" });
         }
         if !(1..=MIN_COPIES_MAX).contains(&self.min_copies) {
             return Err(DecodeError::Invalid { what: "the number of copies in the settings" });
@@ -93,7 +93,7 @@ impl Settings {
     }
 }
 
-/// One setting as it is sent. Frozen. Spans in microseconds: what is out of bounds is the leader's to refuse.
+/// Wire format of one setting. Frozen. Durations are in microseconds, and the leader validates them.
 #[derive(Deserialize, Serialize)]
 pub(crate) enum SettingV1 {
     AutoShrink(bool),
@@ -124,7 +124,7 @@ impl From<SettingV1> for Setting {
     }
 }
 
-/// All settings as they are written, in a configuration and in a genesis. Frozen. Spans in milliseconds.
+/// Stored format of the settings, in a configuration or the genesis. Frozen. Durations are in milliseconds.
 #[derive(Debug, Deserialize, Serialize)]
 pub struct SettingsV1 {
     auto_shrink: bool,

@@ -1,4 +1,4 @@
-//! The encoding of a configuration: frozen bytes, bounds, and refusal of everything else.
+//! Configuration encoding tests: golden bytes, limits and invalid input.
 
 use election::{Index, NodeId, StoreId};
 use proptest::prelude::*;
@@ -96,15 +96,15 @@ fn members_are_ascending_and_named_once() {
 }
 
 #[test]
-fn what_is_no_configuration_is_refused() {
+fn invalid_configurations_are_rejected() {
     let good = sample().encode();
     for cut in 0..good.len() {
-        assert!(ClusterConfig::decode(&good[..cut]).is_err(), "cut at {cut}");
+        assert!(ClusterConfig::decode(&good[..cut]).is_err(), "truncated at {cut}");
     }
     let trailing = [good.as_slice(), &[0]].concat();
     assert!(matches!(ClusterConfig::decode(&trailing), Err(DecodeError::Trailing { .. })));
 
-    // The target size and predecessor of before, the latter with a longer varint than it needs.
+    // Replace the last field by a varint that is longer than necessary.
     let mut padded = good[..good.len() - 1].to_vec();
     padded.extend_from_slice(&[0x82, 0]);
     assert!(matches!(ClusterConfig::decode(&padded), Err(DecodeError::NotCanonical { .. })));

@@ -1,7 +1,6 @@
-//! The bytes of a configuration. Frozen: a new field means a new variant of [`Wire`].
+//! The encoding of a configuration. Frozen: a new field needs a new variant of [`Wire`].
 //!
-//! A configuration that an older build could have written is written as that build would: so it can read every
-//! configuration of a cluster that uses nothing newer.
+//! The oldest variant that fits is used, so older builds can read the log until the cluster uses a newer feature.
 
 use election::{Index, NodeId, StoreId};
 use serde::{Deserialize, Serialize};
@@ -22,7 +21,7 @@ pub(super) fn encode(config: &ClusterConfig) -> Vec<u8> {
         .expect("plain structs of numbers and text always encode into memory")
 }
 
-/// Anything that has the shape of a configuration. Bounds and canonical form are the caller's.
+/// Decodes without validation. The caller checks the limits and the canonical form.
 pub(super) fn decode(bytes: &[u8]) -> Result<ClusterConfig, DecodeError> {
     let (wire, rest) = postcard::take_from_bytes::<Wire>(bytes)
         .map_err(|source| DecodeError::Malformed { what: WHAT, source })?;
@@ -48,7 +47,7 @@ enum Wire {
 #[derive(Deserialize, Serialize)]
 struct ConfigV2 {
     config: ConfigV1,
-    /// The pair is fenced; `config` then says that its mode is a plain pair.
+    /// Whether the pair is fenced. If so, the mode in `config` is `Pair`.
     is_fenced: bool,
     settings: SettingsV1,
 }

@@ -1,14 +1,14 @@
-//! A voter goes on alone: the survivor of an armed pair, the leader of a committed pair, and whoever of a
-//! fenced pair has proof that the other one is off.
+//! Continuing as sole voter. This is allowed for the survivor of an armed pair, the leader of a committed pair, and
+//! either voter of a fenced pair that has proof that the other is down.
 //!
-//! Either voter of a fenced pair may go on, so the log cannot say which one did. What always holds:
-//! - the right to go on alone is a process's, never a disk's: it begins when the leader says that this very
-//!   configuration is in force with it and committed, and ends with the process or the configuration. A voter that
-//!   was off while the other one went on has no right, though its log may end in the same way;
-//! - the right is used only with proof that the other one is off, or was after it was asked about;
-//! - a word from the other one makes the proof void. From the proof until the step is durable nothing is said
-//!   to it or taken from it, and while a command runs that may switch it off, nothing is said to it either:
-//!   else it could get its right back in between.
+//! Either voter of a fenced pair may continue, so the log cannot show which one did. Invariants:
+//! - the right to become sole voter belongs to a process, not a store. It starts when the leader confirms that this
+//!   exact configuration is active and committed, and ends with the process or the configuration. A voter that was
+//!   down while the other continued has no such right, even if its log ends the same way;
+//! - the right is used only with proof that the other voter was down at some time after the proof was requested;
+//! - a message from the other voter cancels the proof. No messages are exchanged with it between the proof and the
+//!   fsync of the new configuration, and none are sent to it while a fence command runs. Otherwise it could regain
+//!   its right in the meantime.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use crate::{Effect, Effects, Mode, Now, Proof};
 #[derive(Debug, Default)]
 pub(crate) struct Alone {
     proves: BTreeMap<NodeId, Proof>,
-    /// The fenced configuration under which this process may go on alone; 0 is none.
+    /// The index of the fenced configuration under which this process may become sole voter; 0 if none.
     right: Index,
     pub(super) asked: Option<Asked>,
     pub(super) schedule: FenceSchedule,
@@ -30,13 +30,13 @@ pub(crate) struct Alone {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Asked {
     pub(super) node: NodeId,
-    /// How the other voter is proved off; none when its own word is the proof, that it makes nothing durable.
+    /// The fencing method; `None` if the proof is the other voter's own consent because its disk has stalled.
     pub(super) by: Option<Proof>,
     pub(super) is_off: bool,
 }
 
 impl Core {
-    /// The other one of two voters, if this node is one of the two.
+    /// The other voter, if this node is one of exactly two.
     pub(crate) fn other_voter(&self) -> Option<NodeId> {
         let [one, two] = *self.electorate.voters() else { return None };
         let other = if one == self.me.node { two } else { one };
@@ -47,13 +47,14 @@ impl Core {
         self.electorate.mode() == Mode::Fenced
     }
 
-    /// Does this node lead on while the other voter is silent? Nobody can be elected without this node then.
+    /// Whether the leader stays in office while the other voter is unresponsive. No election can succeed without
+    /// it.
     pub(crate) fn is_patient(&self) -> bool {
         let config = self.log.config();
         config.settings.auto_shrink && matches!(config.mode, Mode::Pair | Mode::Fenced)
     }
 
-    /// Remember which nodes this one could prove to be off, and how.
+    /// Records which nodes this one can fence, and by which method.
     pub(crate) fn set_proves(&mut self, proves: Vec<(NodeId, Proof)>) {
         self.alone.proves = proves.into_iter().take(crate::MEMBERS_MAX).collect();
     }
@@ -62,55 +63,55 @@ impl Core {
         self.alone.proves.keys().copied()
     }
 
-    /// The fenced configuration under which this process may go on alone, if that is in force.
+    /// The index of the active fenced configuration, if this process may become sole voter under it.
     pub(crate) fn right(&self) -> Option<Index> {
         let at = self.log.config_index();
         let has_right = self.alone.right == at && !self.alone.word.is_given(at);
         (self.is_fenced() && at > Index(0) && has_right).then_some(at)
     }
 
-    /// Another configuration is in force: the right under the one before is gone for good. So is a word that was
-    /// given under it, unless this is the very step that the word was given for.
+    /// Revokes the right when the configuration changes. Consent received under the old configuration expires too,
+    /// unless this is the change it was given for.
     pub(crate) fn end_right(&mut self) {
         self.alone.right = self.right().unwrap_or_default();
         let is_alone = self.is_only_voter();
         self.alone.asked.take_if(|asked| asked.by.is_none() && !is_alone);
     }
 
-    /// The leader of this term says that the configuration at `at` is in force with it and committed.
+    /// Handles the leader's confirmation that the configuration at `at` is active and committed.
     pub(crate) fn on_fenced(&mut self, at: Index) {
         if self.verified >= at && self.log.config_index() == at && self.is_fenced() {
             self.alone.right = at;
         }
     }
 
-    /// The leader's right begins with the commit: if the other voter had gone on without this one, it would have
-    /// had proof that this one is off.
+    /// Grants the leader its right once the configuration commits. The other voter cannot have continued alone,
+    /// because it would have needed proof that this node is down.
     pub(crate) fn keep_right(&mut self) {
         if self.is_fenced() && self.may_reconfigure() {
             self.alone.right = self.log.config_index();
         }
     }
 
-    /// The quorums that elect a leader now: a lone voter with right and proof needs nobody else, whatever the pair
-    /// would need.
+    /// The electorate for elections. A voter with both right and proof can elect itself.
     pub(crate) fn electing(&self) -> Electorate {
         let is_alone = self.right().is_some() && self.alone.asked.is_some_and(|asked| asked.is_off);
         if is_alone {
-            return Electorate::new(Mode::Solo, vec![self.me.node]).expect("one voter is solo");
+            return Electorate::new(Mode::Solo, vec![self.me.node])
+                .expect("one voter is a valid solo electorate");
         }
         self.electorate.clone()
     }
 
-    /// Must this node tell the other one nothing, and leave unread what that one says?
+    /// Whether messages to this node must be suppressed because it is fenced or being fenced.
     pub(crate) fn is_silent_to(&self, node: NodeId) -> bool {
         let is_kept =
             |asked: Asked| asked.node == node && (asked.is_off || asked.by == Some(Proof::Command));
         self.alone.asked.is_some_and(is_kept)
     }
 
-    /// Something came from a peer. Says whether the message may be taken: not between the step to one voter and
-    /// its fsync, nor from a node that lives and makes nothing durable.
+    /// Notes a message from a peer, and returns whether to process it. It is dropped between the switch to sole
+    /// voter and its fsync, or if the sender is running but has consented because its disk has stalled.
     pub(crate) fn hears(&mut self, from: VoterId, effects: &mut Effects) -> bool {
         let Some(asked) = self.alone.asked.filter(|asked| asked.node == from.node) else {
             return true;
@@ -123,7 +124,7 @@ impl Core {
         true
     }
 
-    /// The node asked about is off: this one elects itself.
+    /// Handles proof that the node is down, which lets this node elect itself.
     pub(crate) fn on_off(&mut self, node: NodeId) {
         let asked = self.alone.asked.as_mut().filter(|asked| asked.node == node && !asked.is_off);
         if let Some(asked) = asked {
@@ -132,7 +133,7 @@ impl Core {
         }
     }
 
-    /// The command proves nothing.
+    /// Handles a failed fence command.
     pub(crate) fn on_unproven(&mut self, now: Now, node: NodeId, effects: &mut Effects) {
         if self.alone.asked.is_some_and(|asked| asked.node == node && !asked.is_off) {
             self.note_fence_failure(now, node);
@@ -140,7 +141,7 @@ impl Core {
         }
     }
 
-    /// Ask whether the other one is off when it is silent, and stop asking when it no longer matters.
+    /// Requests fencing of an unresponsive voter, and cancels the request when it is no longer needed.
     pub(crate) fn ask_for_proof(&mut self, now: Now, effects: &mut Effects) {
         self.update_fence_schedule(now);
         let wanted = self.to_prove(now);
@@ -179,12 +180,12 @@ impl Core {
         (is_wanted && self.is_fit_alone(now)).then_some((other, Some(by)))
     }
 
-    /// Could this node serve without any other?
+    /// Whether this node is healthy enough to serve as sole voter.
     pub(crate) fn is_fit_alone(&self, now: Now) -> bool {
         !self.is_damaged() && !self.is_stalled(now) && !self.leaving
     }
 
-    /// At the leader: go on without the other voter, if that is allowed.
+    /// Makes the leader the sole voter, if that is needed and allowed.
     pub(crate) fn go_alone_if_may(&mut self, now: Now, effects: &mut Effects) {
         let Some(other) = self.other_voter().filter(|_| self.lead.is_some()) else { return };
         let config = self.log.config();
@@ -194,8 +195,8 @@ impl Core {
             Mode::Fenced => {
                 self.right().is_some() && self.alone.asked.is_some_and(|asked| asked.is_off)
             }
-            // Only the leader of a committed pair may: the other one could be elected only by both.
-            // A new cluster first has to record the disks of its voters.
+            // Only the leader of a committed pair may do so, since the other voter needs both votes to be elected.
+            // A new cluster must first record its voters' store ids.
             Mode::Pair => {
                 let is_ready = config.names_all_voters() && self.may_append_config();
                 config.settings.auto_shrink && is_gone && is_ready

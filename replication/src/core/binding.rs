@@ -1,20 +1,22 @@
-//! Which node is which disk: at the genesis, and of those who come later.
+//! Binding of node ids to store ids, for genesis voters and for nodes that join later.
 //!
-//! A fresh node draws its store id at its first start. A voter of the genesis asks the other voters
-//! to bind it to its number, until a majority of *them* has done so durably. Any two such majorities
-//! meet, and in each voter the first binding wins: so of two directories with one number, a copied
-//! folder or a wiped disk, at most one ever votes. The other one is told and stops.
+//! A new node generates a random store id at its first start. A genesis voter asks the other voters to bind that
+//! store to its node id, until a majority of *the others* has done so durably. Any two such majorities intersect,
+//! and each voter keeps the first binding. So if two data directories share a node id (a copy, or a wiped disk), at
+//! most one ever votes. The other is notified and halts.
 //!
-//! After the genesis the log says who is who. A node that is added, or comes back with another disk
-//! in place of a lost one, asks as well: the leader writes its disk into the configuration, and the
-//! node is told that it is named. Bindings of the genesis count no longer. Whoever comes before its
-//! number is free waits; it is told to stop only when the other disk is heard as well.
+//! After the genesis, the log defines the bindings. A node that is added, or returns with a replacement disk, also
+//! sends `Bind`. The leader writes its store id into the configuration, and the node receives `Named`. Genesis
+//! bindings no longer apply. A node that arrives before its id is free waits, and is halted only if the other store
+//! is alive too.
 //!
-//! What always holds: a genesis voter answers nothing but `Bind` until it is bound; a binding once answered is
-//! durable and never changes; an identity that was struck out is never written in again; every voter of a
-//! configuration after the genesis is named with its disk; a directory that joined neither binds nor is bound.
-//! Such a directory knows nothing but the genesis, so if several of them could bind each other, they would found a
-//! second history under the numbers of the first one.
+//! Invariants:
+//! - a genesis voter responds only to `Bind` until it is bound;
+//! - a confirmed binding is durable and never changes;
+//! - a removed identity is never added again;
+//! - after the genesis, every voter in a configuration has a store id;
+//! - a data directory that joined later neither binds nor is bound. It knows only the genesis, so several of them
+//!   binding each other would start a second history under the same node ids.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,14 +27,14 @@ use crate::{ClusterConfig, Effect, Effects, Halt, Member, Message, Now};
 
 #[derive(Debug)]
 pub(crate) struct Binding {
-    /// What this disk remembers of the genesis, this node included once it is bound.
+    /// The persisted genesis bindings, including this node's once it is bound.
     known: BTreeMap<NodeId, StoreId>,
     /// The voters that have confirmed this node's own binding.
     confirmed: BTreeSet<NodeId>,
     bound: bool,
-    /// This directory came after the genesis.
+    /// Whether this data directory joined after the genesis.
     joined: bool,
-    /// The newest configuration that is said to name this disk, though this log does not say so yet.
+    /// The newest configuration that, according to a peer, names this store. It may not be in the local log yet.
     named_at: Option<EntryId>,
     ask_at: Micros,
 }
@@ -44,17 +46,17 @@ impl Binding {
         Self { known, confirmed, bound, joined, named_at: None, ask_at: Micros(0) }
     }
 
-    /// Has a majority of the genesis bound this disk?
+    /// Whether a majority of the genesis voters has bound this store.
     pub(crate) const fn is_bound(&self) -> bool {
         self.bound
     }
 
-    /// Is this disk said to be named in a configuration?
+    /// Whether a peer reported that a configuration names this store.
     pub(crate) const fn is_joining(&self) -> bool {
         self.named_at.is_some()
     }
 
-    /// May a majority of the genesis bind this disk yet?
+    /// Whether this store is eligible for a genesis binding.
     pub(crate) const fn may_be_bound(&self) -> bool {
         !self.joined
     }
@@ -69,7 +71,7 @@ impl Core {
         self.asks().then_some(self.binding.ask_at)
     }
 
-    /// At the start: stop if this number is known to be another disk; be bound if nobody is to ask.
+    /// At startup, halts if this node id is bound to another store, or binds it if there are no other voters.
     pub(crate) fn start_binding(&mut self, now: Now, effects: &mut Effects) {
         let remembered = self.binding.store_of(self.me.node);
         match remembered.filter(|store| *store != self.me.store) {
@@ -80,14 +82,13 @@ impl Core {
         }
     }
 
-    /// Does this node ask to be bound? A learner does too: it never campaigns, and would not hear otherwise that
-    /// it was removed while it was away.
+    /// Whether this node sends `Bind` requests. A learner does too: it never campaigns, so it has no other way to
+    /// learn that it was removed while offline.
     fn asks(&self) -> bool {
         !self.am_voter() || self.is_unknown()
     }
 
-    /// Is this disk one that the others do not know yet? In the genesis, a voter that has not bound this disk does
-    /// not count it.
+    /// Whether some genesis voter has not bound this store yet, and so does not count it.
     pub(crate) fn is_unknown(&self) -> bool {
         let voters = self.electorate.voters();
         let is_nameless = |member: &Member| member.node == self.me.node && member.store.is_none();
@@ -96,7 +97,7 @@ impl Core {
             && self.binding.confirmed.len() + 1 < voters.len()
     }
 
-    /// Ask every voter that has not answered, again and again.
+    /// Resends `Bind` to every voter that has not confirmed.
     pub(crate) fn ask_binding_if_due(&mut self, now: Now, effects: &mut Effects) {
         if !self.asks() || now.monotonic < self.binding.ask_at {
             return;
@@ -117,7 +118,7 @@ impl Core {
         self.send_to(of, message, self.tickets.issued, effects);
     }
 
-    /// A node asks to be known under the disk it has.
+    /// Handles a node's request to bind its store.
     pub(crate) fn on_bind(&mut self, now: Now, from: VoterId, joined: bool, effects: &mut Effects) {
         let answer = if self.log.config_index() == Index(0) {
             self.bind(now, from, joined, effects)
@@ -129,7 +130,8 @@ impl Core {
         }
     }
 
-    /// In the genesis the first binding wins, here and for ever. A node that joined later has no part in it.
+    /// Handles `Bind` under the genesis, where the first binding is permanent. Nodes that joined later take no
+    /// part.
     fn bind(
         &mut self,
         now: Now,
@@ -142,8 +144,8 @@ impl Core {
         }
         let member = self.log.config().member(from.node)?;
         let store = match member.store.or_else(|| self.binding.store_of(from.node)) {
-            // Only a leader that knows what is committed speaks against another: the genesis may be long ago, and
-            // the number may belong to another disk by now.
+            // Only a leader that knows the commit index reports a conflict: the genesis may be outdated, and the
+            // node id may belong to another store by now.
             Some(store) if store != from.store && !self.speaks_against(now, from, joined) => {
                 return None;
             }
@@ -160,8 +162,8 @@ impl Core {
         Some(Message::Bound { node: from.node, store })
     }
 
-    /// After the genesis the configuration in force says who is who. Every member tells a node that it is named;
-    /// only a leader that knows what is committed tells it that another disk is: the others may be late.
+    /// Handles `Bind` after the genesis, using the active configuration. Any member can confirm a store. Only a
+    /// leader that knows the commit index reports a conflict, because other nodes may lag.
     fn name_joiner(
         &mut self,
         now: Now,
@@ -170,7 +172,7 @@ impl Core {
         effects: &mut Effects,
     ) -> Option<Message> {
         self.fill_joiner(now, from, effects);
-        // A node that is not named, or not yet with a disk, waits.
+        // A node that is not a member, or has no store id yet, waits.
         let store = self.log.config().member(from.node)?.store?;
         if store == from.store {
             let at = self.log.id_at_least(self.log.config_index());
@@ -180,9 +182,9 @@ impl Core {
         is_told.then_some(Message::Bound { node: from.node, store })
     }
 
-    /// Does this node say that the asker's number is another disk's? Only a leader that knows what is committed
-    /// does. It says so to a node that joined only when the other disk lives: a lost disk will be replaced, and
-    /// today's answer may arrive after that.
+    /// Whether to report that the requester's node id belongs to another store. Only a leader that knows the commit
+    /// index does. For a joining node the other store must also be alive: a lost store will be replaced, and the
+    /// response could arrive after that.
     fn speaks_against(&mut self, now: Now, asker: VoterId, joined: bool) -> bool {
         if !self.may_reconfigure() {
             return false;
@@ -192,7 +194,7 @@ impl Core {
         !joined || holder.is_some_and(|holder| holder.has_rival(now.monotonic, asker.store))
     }
 
-    /// A voter says which disk it knows this node by.
+    /// Handles a voter's report of the store it has bound to `node`.
     pub(crate) fn on_bound(
         &mut self,
         now: Now,
@@ -213,16 +215,16 @@ impl Core {
         }
     }
 
-    /// A configuration names this disk. What a leader sends is for this disk from now on; whether it votes and
-    /// stands is decided by its own log (trap 26).
+    /// Records that a configuration names this store, so the leader's messages are accepted from now on. The local
+    /// log still decides whether this node votes and campaigns (trap 26).
     pub(crate) fn on_named(&mut self, store: StoreId, at: EntryId) {
         if store == self.me.store && at.index > Index(0) {
             self.binding.named_at = self.binding.named_at.max(Some(at));
         }
     }
 
-    /// Where this entry was committed, the configuration in force no longer named this node. A configuration that
-    /// names it, here or in entries yet to come, is a later one, or was overwritten.
+    /// Handles a report that this node was not a member as of `committed`. Halts unless a later configuration names
+    /// it; an earlier one is superseded or was overwritten.
     pub(crate) fn on_removed(&mut self, committed: EntryId, effects: &mut Effects) {
         let mine = self.log.id_at_least(self.log.config_index());
         if Some(committed) > self.binding.named_at && committed >= mine {
@@ -246,8 +248,8 @@ impl Core {
         self.persist(now, wal::Op::Bind { node: me.node.0, store: me.store.0 }, effects);
     }
 
-    /// The leader writes the disks into the configuration once every voter has shown its own. An acknowledged
-    /// append shows a voter's disk: only a bound node acknowledges.
+    /// Writes the voters' store ids into the configuration once each has acknowledged an append, which only a bound
+    /// node does.
     pub(crate) fn fill_stores(&mut self, now: Now, effects: &mut Effects) {
         let config = self.log.config();
         if config.names_all_voters() || !self.may_append_config() {
@@ -259,7 +261,7 @@ impl Core {
         }
     }
 
-    /// The leader writes the disk of a learner into the configuration, the first that asks under its number.
+    /// Writes a learner's store id into the configuration. The first store that requests the node id gets it.
     fn fill_joiner(&mut self, now: Now, from: VoterId, effects: &mut Effects) {
         let waits = |m: &Member| m.node == from.node && m.store.is_none();
         let config = self.log.config();
@@ -274,7 +276,7 @@ impl Core {
         self.append_config(now, &named, effects);
     }
 
-    /// The configuration with the disk of every voter, if all are known.
+    /// Fills in every voter's store id. Returns `None` if one is unknown.
     pub(super) fn with_stores(&self, mut config: ClusterConfig) -> Option<ClusterConfig> {
         for member in config.voters.iter_mut().filter(|member| member.store.is_none()) {
             member.store = Some(self.acting_store(member.node)?);

@@ -1,8 +1,7 @@
-//! When an entry is committed.
+//! Advancing the commit index.
 //!
-//! What always holds: the commit index never goes back; a leader moves it only to an entry of its
-//! own term (Raft §5.4.2, figure 8; trap 33), durable on a commit quorum of the
-//! configuration in force.
+//! Invariants: the commit index never decreases. A leader advances it only to an entry of its own term (Raft
+//! §5.4.2, figure 8; trap 33) that is durable on a commit quorum of the active configuration.
 
 use election::{Index, NodeId};
 
@@ -10,7 +9,7 @@ use super::{Core, progress::Progress};
 use crate::{Effect, Effects};
 
 impl Core {
-    /// Tell how far the log is committed and can be read: the fold goes no further.
+    /// Publishes the index up to which the log is committed and readable. The fold stops there.
     pub(crate) fn show_commit(&mut self, effects: &mut Effects) {
         let shown = self.commit.min(self.log.readable_from(self.shown));
         if shown > self.shown {
@@ -19,7 +18,7 @@ impl Core {
         }
     }
 
-    /// At the leader: commit what a quorum holds by now.
+    /// Advances the leader's commit index to the highest entry that a quorum holds.
     pub(crate) fn advance_commit(&mut self, effects: &mut Effects) {
         let Some(lead) = &self.lead else { return };
         let held = |node: NodeId| {
@@ -37,22 +36,22 @@ impl Core {
         }
     }
 
-    /// Only copies of the own term's entries are counted.
+    /// Replicas are counted only for entries of the current term.
     fn may_count(&self, index: Index) -> bool {
         self.log.term_of(index) == Some(self.term)
     }
 
-    /// The leader's own copy counts like any other: when it is durable, and as far as it can be read.
+    /// The leader's own match index: its copy counts only where it is durable and readable.
     fn own_durable(&self) -> Index {
         self.log.durable().min(self.log.readable_from(self.commit))
     }
 
-    /// Everything up to `index` is committed; older news changes nothing.
+    /// Raises the commit index to `index`. A lower value is ignored.
     pub(crate) fn set_commit(&mut self, index: Index, effects: &mut Effects) {
         if index <= self.commit {
             return;
         }
-        assert!(index <= self.log.last().index, "what is committed here is in the log");
+        assert!(index <= self.log.last().index, "the commit index must not exceed the last index");
         self.commit = index;
         self.show_commit(effects);
         self.proposals.committed(index, &self.log, effects);

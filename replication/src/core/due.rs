@@ -1,12 +1,11 @@
-//! What is due when, and what is done then: one table. Every time is made of the state when it is asked for,
-//! so no timer can be forgotten or left over.
+//! The table of timers. Every deadline is computed from the state on demand, so none can be missed or go stale.
 
 use election::Micros;
 
 use super::{Core, leader::Leader};
 use crate::{Effects, Now};
 
-/// One line of the table.
+/// A deadline and its handler.
 struct Due {
     at: fn(&Core) -> Option<Micros>,
     then: fn(&mut Core, Now, &mut Effects),
@@ -31,17 +30,17 @@ const TABLE: [Due; 10] = [
     Due { at: Core::lineage_deadline, then: in_every_turn },
 ];
 
-/// Does nothing: the row only wakes the replica. The function named above the row runs at the end of every turn.
+/// Does nothing: the timer only wakes the replica. The function named above its row runs after every batch.
 const fn in_every_turn(_: &mut Core, _: Now, _: &mut Effects) {}
 
 impl Core {
-    /// When something is due here, election aside.
+    /// The earliest deadline, excluding the election's.
     pub(crate) fn deadline(&self) -> Micros {
         let due = TABLE.iter().filter_map(|due| (due.at)(self));
         due.min().unwrap_or(Micros(u64::MAX))
     }
 
-    /// Do what is due.
+    /// Runs the timers that are due.
     pub(crate) fn wake(&mut self, now: Now, effects: &mut Effects) {
         for due in &TABLE {
             (due.then)(self, now, effects);

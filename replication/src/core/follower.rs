@@ -1,11 +1,10 @@
-//! The follower's part: make the log equal to the leader's.
+//! Follower side of log replication.
 //!
-//! What always holds:
-//! - entries are cut only where the leader's differ, and never at or below the commit index: a
-//!   stale or repeated append changes nothing (trap 36);
-//! - what is acknowledged is durable by then;
-//! - the commit index follows the leader's only as far as this log is known to equal the leader's
-//!   (trap 37).
+//! Invariants:
+//! - entries are truncated only where they conflict with the leader's, and never at or below the commit index, so a
+//!   stale or duplicate append changes nothing (trap 36);
+//! - entries are durable before they are acknowledged;
+//! - the commit index follows the leader's only as far as the two logs are known to match (trap 37).
 
 use election::{EntryId, Index, Term, Ticket, VoterId};
 use wal::{Entry, EntryKind};
@@ -29,8 +28,8 @@ impl Core {
         self.set_commit(commit.min(self.verified), effects);
     }
 
-    /// Answer a heartbeat, also one of an older term, whose leader so learns of the newer one (trap 29), and one
-    /// of a leader that the configuration here does not know yet.
+    /// Responds to a heartbeat. This includes one from an older term, whose leader thereby learns the new term
+    /// (trap 29), and one from a leader that is not in the local configuration yet.
     pub(crate) fn answer_heartbeat(
         &self,
         now: Now,
@@ -55,7 +54,7 @@ impl Core {
         self.send_to(to, message, self.tickets.issued, effects);
     }
 
-    /// An append of the leader of this term.
+    /// Handles an append from the current leader (Raft's `AppendEntries`).
     pub(crate) fn on_append(
         &mut self,
         now: Now,
@@ -80,8 +79,8 @@ impl Core {
         let (mut end, mut news) = self.mend(now, previous.index, entries, effects);
         let first_command = news.iter().position(|entry| entry.kind == EntryKind::Command);
         if let Some(first_command) = first_command.filter(|_| self.room == Room::None) {
-            // With a full disk, commands are refused, and a new leader's own entry before them is taken: it is
-            // small, comes once a term, and is what reads wait for.
+            // A full disk rejects commands, but accepts a new leader's first entry: it is small, occurs once per
+            // term, and reads wait for it.
             news.truncate(first_command);
             let Some(last) = news.last() else { return };
             end = Index(last.index);
@@ -126,8 +125,8 @@ impl Core {
         }
     }
 
-    /// The leader has no entry up to `base` any more, and believes that this log lacks that entry, or cannot read
-    /// some before it.
+    /// Handles a report that the leader has purged its log up to `base`, and that this node lacks that entry or
+    /// cannot read earlier ones.
     pub(crate) fn on_behind(&self, from: VoterId, base: EntryId, effects: &mut Effects) {
         let lacks = base.index > self.commit && !self.log.holds(base);
         let lost = self.log.faulty().list().first().is_some_and(|lost| lost.first <= base.index.0);
@@ -136,8 +135,8 @@ impl Core {
         }
     }
 
-    /// Take from the leader's entries what stands in the place of lost ones. Gives the last entry that
-    /// is here, and those behind it that are not.
+    /// Repairs lost entries from the leader's append. Returns the index of the last accepted entry, and the entries
+    /// that still have to be appended.
     fn mend(
         &mut self,
         now: Now,
@@ -163,13 +162,13 @@ impl Core {
         (end, news)
     }
 
-    /// The newest ticket covers the entries, also those that an earlier append brought.
+    /// The latest ticket covers the entries, including those from an earlier append.
     fn acknowledge_after(&self) -> Ticket {
         self.tickets.issued
     }
 
-    /// Is an append well formed: dense, of terms that rise no higher than the leader's, intact, its
-    /// configurations sound? Gives the configurations.
+    /// Validates an append: the entries must be contiguous and intact, with non-decreasing terms up to the leader's
+    /// and valid configurations. Returns the configurations.
     fn check(&self, previous: EntryId, entries: &[Entry]) -> Option<Vec<(Index, ClusterConfig)>> {
         let stands = previous.index > Index(0) || previous == EntryId::default();
         if !stands || previous.term > self.term {
@@ -195,9 +194,9 @@ impl Core {
         Some(configs)
     }
 
-    /// The leader's log differs from here on.
+    /// Truncates the entries after `index`, which conflict with the leader's log.
     pub(super) fn truncate_after(&mut self, now: Now, index: Index, effects: &mut Effects) {
-        assert!(index >= self.commit, "what is committed is never cut");
+        assert!(index >= self.commit, "committed entries are never truncated");
         self.persist(now, wal::Op::TruncateAfter(index.0), effects);
         self.verified = self.verified.min(index);
         let reconfigured = self.log.truncate_after(index);

@@ -139,7 +139,7 @@ impl Peer {
 }
 
 impl Core {
-    /// Whether this build compares lineages. An older one only answers.
+    /// Whether this build compares lineages. An older one only responds.
     pub(crate) const fn compares(&self) -> bool {
         self.understands >= LINEAGE_LEVEL
     }
@@ -265,7 +265,7 @@ impl Core {
         }
     }
 
-    /// Tells the peer why this node stops, so that the serving side can name the fork.
+    /// Reports to the peer why this node halts, so that the serving side can show the fork.
     pub(super) fn report_halt(&mut self, why: &Halt, effects: &mut Effects) {
         let Some((by, fork)) = why.fork() else { return };
         let Some(peer) = self.forks.peers.get_mut(&by) else { return };

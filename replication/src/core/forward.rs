@@ -1,4 +1,4 @@
-//! Proposals, from clients of this node and from other nodes.
+//! Proposals from local clients, and their forwarding to the leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,19 +12,19 @@ use crate::{
     STAMP_BYTES,
 };
 
-/// How many names of forwards are remembered per link. A message that this many later ones have overtaken is
-/// dropped: its sender hears nothing, and its client asks again.
+/// The number of request ids remembered per link. A forward that this many later ones have overtaken is dropped
+/// without a response, and its client retries.
 const SEEN_MAX: usize = 256;
 
-/// Which forwards were taken already, so that a repeated message is not a second proposal.
+/// Deduplicates forwarded proposals.
 ///
-/// A sender's names ascend, and no message outlives its link. So the highest names of the link that
-/// stands are enough: what is below all of them counts as taken.
+/// A sender's request ids increase, and no message outlives its link. So it is enough to keep the highest ids of
+/// the current link, and to treat all lower ones as duplicates.
 #[derive(Debug, Default)]
 pub(crate) struct Seen(BTreeMap<NodeId, BTreeSet<u64>>);
 
 impl Seen {
-    /// Does a forward of this name come for the first time?
+    /// Records a request id, and returns whether it is new.
     pub(super) fn is_new(&mut self, from: NodeId, name: u64) -> bool {
         let names = self.0.entry(from).or_default();
         let is_full = names.len() == SEEN_MAX;
@@ -38,14 +38,14 @@ impl Seen {
         is_new
     }
 
-    /// A link to `peer` stands: whatever went over an earlier one arrives no more.
+    /// Forgets the peer's ids on a new link, since messages from the old link can no longer arrive.
     pub(super) fn link_up(&mut self, peer: NodeId) {
         self.0.remove(&peer);
     }
 }
 
 impl Core {
-    /// A client of this node proposes.
+    /// Handles a proposal from a local client.
     pub(crate) fn propose(&mut self, now: Now, id: ProposalId, body: Bytes, effects: &mut Effects) {
         let refusal = if body.len() + STAMP_BYTES > self.limits.entry_bytes_max {
             Some(Refusal::TooLarge)
@@ -66,14 +66,14 @@ impl Core {
             let name = self.name();
             self.proposals.ask(now.monotonic, name, id);
             let message = Message::Forward { id: name, body };
-            // A forward promises nothing, so it waits for no fsync: a slow disk here holds up no client.
+            // A forward promises nothing, so it waits for no fsync, and a slow local disk delays no client.
             self.send(leader, message, self.tickets.hard_state, effects);
         } else {
             reply(id, Outcome::NotAccepted(Refusal::NoLeader), effects);
         }
     }
 
-    /// Another node proposes for its client.
+    /// Handles a proposal forwarded by another node.
     pub(crate) fn on_forward(
         &mut self,
         now: Now,
@@ -88,7 +88,7 @@ impl Core {
         self.answers.push((from.node, Message::Forwarded { id: name, outcome }));
     }
 
-    /// The leader said where the entry stands.
+    /// Handles the leader's response to a forwarded proposal.
     pub(crate) fn on_forwarded(
         &mut self,
         name: u64,
@@ -99,11 +99,11 @@ impl Core {
         self.proposals.committed(self.commit, &self.log, effects);
     }
 
-    /// Take a command into the log, stamped, or say why not.
+    /// Timestamps a command and appends it, or returns the reason for rejecting it.
     fn accept(&mut self, now: Now, body: Bytes, effects: &mut Effects) -> Result<EntryId, Refusal> {
         let lead = self.lead.as_ref().ok_or(Refusal::NoLeader)?;
         let size_bytes = body.len() + STAMP_BYTES;
-        // The successor takes what clients still ask of this node.
+        // During a leadership transfer, new proposals go to the successor.
         if lead.handover.is_some() {
             return Err(Refusal::Draining);
         }
@@ -136,7 +136,7 @@ mod tests {
     const PEER: NodeId = NodeId(2);
 
     #[test]
-    fn a_copy_is_no_second_proposal_however_late_it_comes() {
+    fn late_duplicate_is_not_proposed_again() {
         let mut seen = Seen::default();
         let bound = u64::try_from(SEEN_MAX).unwrap();
         for name in 1..=bound {
@@ -145,14 +145,14 @@ mod tests {
         }
         assert!(!seen.is_new(PEER, 1));
         assert!(seen.is_new(PEER, bound + 2), "one was overtaken");
-        assert!(!seen.is_new(PEER, 1), "no name is remembered for it");
+        assert!(!seen.is_new(PEER, 1), "its id was evicted");
         assert!(seen.is_new(PEER, bound + 1));
         assert!(!seen.is_new(PEER, bound + 1));
         assert_eq!(seen.0[&PEER].len(), SEEN_MAX);
     }
 
     #[test]
-    fn a_peer_that_starts_anew_may_name_lower() {
+    fn restarted_peer_may_use_lower_ids() {
         let mut seen = Seen::default();
         assert!((900..1_900).all(|name| seen.is_new(PEER, name)));
         seen.link_up(PEER);

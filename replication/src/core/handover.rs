@@ -1,13 +1,13 @@
-//! A leader hands over: because it was asked to, because it is to stop, because its disk is stalled,
-//! because it has no room, or because it has no vote (Raft thesis §3.10; traps 32 and 34).
+//! Leadership transfer: on request, at shutdown, when the disk is stalled or full, or when the leader is not a
+//! voter (Raft thesis §3.10; traps 32 and 34).
 //!
-//! Such a leader takes no more proposals, waits until a successor holds its whole log, tells the successor to
-//! stand at once, and leads on until it hears of the new term. What its log holds is committed by then or will be
-//! by the successor. A hand-over that comes to nothing ends after an election timeout: proposals are taken again,
-//! unless the leader must go in any case: then it steps down.
+//! The leader stops accepting proposals, waits until a successor has its whole log, sends it `TimeoutNow`, and
+//! keeps leading until it sees the new term. Its entries are committed by then, or the successor commits them. A
+//! transfer fails after an election timeout. The leader then accepts proposals again, or steps down if it cannot
+//! continue.
 //!
-//! The only voter that is to stop has no successor, but may have an heir: a learner that keeps up. The heir
-//! becomes a voter first, by the usual step (`super::learner`), and then takes over as one of two voters.
+//! A sole voter that shuts down has no successor, but may have an heir: a learner that keeps up. The heir is first
+//! promoted as usual (`super::learner`), and then takes over as one of two voters.
 
 use bytes::Bytes;
 use election::{EntryId, Index, Micros, NodeId};
@@ -16,46 +16,46 @@ use wal::EntryKind;
 use super::Core;
 use crate::{Effects, Fitness, Message, Mode, Now, Refusal, Room};
 
-/// For lack of room alone a leader hands over only after it has led for so long, so that nodes whose
-/// disks are filled in turn do not hand leadership round and round.
+/// The minimum time in office before a leader transfers because its disk is full. It keeps leadership from circling
+/// among nodes whose disks fill up in turn.
 pub(crate) const COOL_DOWN: Micros = Micros::from_millis(10_000);
 
-/// After a hand-over that came to nothing, no other one begins unasked for so long: clients get a turn.
+/// The delay after a failed transfer before the next automatic one, so that clients are served in between.
 pub(crate) const PAUSE: Micros = Micros::from_millis(1_000);
 
-/// The only voter that is to stop waits at most so long until its heir has a vote.
+/// The maximum time that a sole voter waits at shutdown for its heir's promotion.
 const HEIR: Micros = Micros::from_millis(1_000);
 
 #[derive(Debug)]
 pub(crate) struct Handover {
     pub(crate) why: Why,
-    /// The successor asked for; none for the best there is.
+    /// The requested successor; `None` selects the best one.
     to: Option<NodeId>,
-    /// When the hand-over counts as failed.
+    /// The deadline of the transfer.
     pub(crate) until: Micros,
     told: bool,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Why {
-    /// An operator wants another leader.
+    /// An operator requested another leader.
     Asked,
-    /// An operator wants this node to lead no more.
+    /// An operator drained this node.
     Drain,
-    /// The process is to stop.
+    /// The process is shutting down.
     Leave,
-    /// The disk makes nothing durable.
+    /// The disk is stalled.
     Stall,
     /// The disk is full.
     Full,
-    /// The log holds what cannot be read.
+    /// The log has unreadable entries.
     Damage,
-    /// This node has no vote: it leads because no voter had its log.
+    /// This node is a learner, and leads only because no voter had its log.
     Learns,
 }
 
 impl Why {
-    /// Must the leader go, successor or not?
+    /// Whether the leader must step down even without a successor.
     const fn is_final(self) -> bool {
         match self {
             Self::Leave | Self::Stall | Self::Damage => true,
@@ -65,7 +65,7 @@ impl Why {
 }
 
 impl Core {
-    /// The process is to stop.
+    /// Starts a graceful shutdown.
     pub(crate) fn leave(&mut self, now: Now) {
         self.leaving = true;
         self.waits_since.get_or_insert(now.monotonic);
@@ -74,7 +74,7 @@ impl Core {
         }
     }
 
-    /// Is this the only voter, or was it just now, and will another one soon have a vote and this log?
+    /// Whether this node is or just was the sole voter, and another node will soon be an up-to-date voter.
     pub(super) fn waits_for_heir(&self, now: Now) -> bool {
         let is_late = |since: Micros| now.monotonic.since(since) >= HEIR;
         if !self.leaving || self.waits_since.is_none_or(is_late) {
@@ -85,7 +85,7 @@ impl Core {
         self.heir(now).is_some() || is_new && self.lead.is_some() || self.may_have_heir()
     }
 
-    /// A node that the only voter had left out and that is linked again may keep up in a moment.
+    /// Whether a removed node has reconnected to the sole voter, and may catch up soon.
     fn may_have_heir(&self) -> bool {
         let config = self.log.config();
         let back = config.known.iter().chain(&config.learners).map(|member| member.node);
@@ -93,10 +93,10 @@ impl Core {
         may_be && back.into_iter().any(|node| self.is_connected(node))
     }
 
-    /// The learner that could serve in the place of the only voter: it keeps up, and may lead.
+    /// A learner that could replace the sole voter: it keeps up and is fit to lead.
     pub(super) fn heir(&self, now: Now) -> Option<NodeId> {
         let config = self.log.config();
-        // A cluster that does not shrink by itself would become a pair, which stops when this node does.
+        // Without `auto_shrink` the cluster would become a pair, which stops when this node does.
         let may_be = self.is_only_voter() && config.settings.auto_shrink;
         let peers = &self.lead.as_ref().filter(|_| may_be)?.peers;
         let is_ready = |node: &NodeId| {
@@ -110,8 +110,8 @@ impl Core {
         named.map(|member| member.node).find(is_ready)
     }
 
-    /// An operator asks for another leader: for `to`, or for the best there is. Gives the empty entry
-    /// that stands for the request: when that is committed, the hand-over is under way.
+    /// Starts a requested transfer to `to`, or to the best successor. Returns a no-op entry that represents the
+    /// request: once it commits, the transfer is in progress.
     pub(crate) fn transfer(
         &mut self,
         now: Now,
@@ -122,7 +122,7 @@ impl Core {
         if lead.handover.is_some() {
             return Err(Refusal::Draining);
         }
-        // This node may be the one asked for, and leads already.
+        // The requested leader may be this node.
         if to != Some(self.me.node) {
             self.best(now, Why::Asked, to, Index(0)).ok_or(Refusal::NoSuccessor)?;
             self.hand_over(now, Why::Asked, to);
@@ -130,20 +130,20 @@ impl Core {
         Ok(self.append_own(now, EntryKind::NoOp, Bytes::new(), effects))
     }
 
-    /// An operator asks that `node` leads no more, or that it may again.
+    /// Drains `node` so that it no longer leads, or undoes that.
     pub(crate) fn drain(&mut self, now: Now, node: NodeId, undo: bool, effects: &mut Effects) {
         if node != self.me.node {
             return self.send(node, Message::Drain { undo }, self.tickets.hard_state, effects);
         }
         self.draining = !undo;
         if let Some(lead) = self.lead.as_mut().filter(|_| undo) {
-            // A successor that was told already leads next.
+            // Once `TimeoutNow` is sent, the transfer cannot be cancelled.
             lead.handover.take_if(|over| over.why == Why::Drain && !over.told);
         }
         self.hand_over_if_wanted(now);
     }
 
-    /// What a leader is told with every answer to a heartbeat.
+    /// This node's fitness to lead, sent with every heartbeat response.
     pub(crate) fn fitness(&self, now: Now) -> Fitness {
         Fitness {
             has_space: self.room == Room::Enough,
@@ -152,17 +152,17 @@ impl Core {
         }
     }
 
-    /// Has the disk made nothing durable for too long?
+    /// Whether the disk has completed no write for `disk_stall`.
     pub(crate) fn is_stalled(&self, now: Now) -> bool {
         self.tickets.is_stalled(now.monotonic, self.timing.disk_stall)
     }
 
-    /// Begin a hand-over that nobody has to ask for, and end one that came to nothing.
+    /// Starts an automatic transfer if one is needed, and ends one that timed out.
     pub(crate) fn hand_over_if_wanted(&mut self, now: Now) {
         let Some(lead) = &mut self.lead else { return };
         if let Some(over) = lead.handover.take_if(|over| over.until <= now.monotonic) {
             if over.why.is_final() {
-                // The hand-over stays, and the election is told to step down.
+                // Keep the transfer, so that `must_step_down` makes the leader step down.
                 lead.handover = Some(over);
                 return;
             }
@@ -188,7 +188,7 @@ impl Core {
         }
     }
 
-    /// Tell the successor, as soon as one is ready.
+    /// Sends `TimeoutNow` as soon as a successor is ready.
     pub(crate) fn hand_over_if_ready(&mut self, now: Now, effects: &mut Effects) {
         let Some(over) = self.lead.as_ref().and_then(|lead| lead.handover.as_ref()) else { return };
         if over.told {
@@ -198,12 +198,12 @@ impl Core {
         if let Some(over) = self.lead.as_mut().and_then(|lead| lead.handover.as_mut()) {
             over.told = true;
         }
-        // The message promises nothing that this disk must hold, so a stalled one hands over as well.
+        // The message depends on no log write, so a leader with a stalled disk can send it.
         let message = Message::TimeoutNow { term: self.term };
         self.send(node, message, self.tickets.hard_state, effects);
     }
 
-    /// Must a leader whose hand-over came to nothing go in any case?
+    /// Whether the leader must step down without a successor.
     pub(crate) fn must_step_down(&self, now: Now) -> bool {
         let Some(over) = self.lead.as_ref().and_then(|lead| lead.handover.as_ref()) else {
             return false;
@@ -226,8 +226,8 @@ impl Core {
         lead.handover = Some(Handover { why, to, until, told });
     }
 
-    /// The best of the nodes that hold the log up to `index` and may lead next: one with room, and of these the
-    /// one that holds most, and was heard last.
+    /// The best eligible successor that has the log up to `index`. Prefers free disk space, then the highest match
+    /// index, then the latest response.
     fn best(&self, now: Now, why: Why, to: Option<NodeId>, index: Index) -> Option<NodeId> {
         let silence = self.timing.quorum_silence;
         let peers = self.lead.as_ref()?.peers.iter().filter_map(|(node, peer)| {

@@ -1,7 +1,7 @@
-//! The leader's part: entries in, appends and heartbeats out.
+//! Leader side of log replication: appends entries, and sends appends and heartbeats.
 //!
-//! What always holds: all entries of this term were made here; appends do not wait for this node's
-//! own fsync, and its own copy counts only after it (trap 10).
+//! Invariants: all entries of this term were created here. Appends are sent without waiting for the local fsync,
+//! and the local copy counts towards a quorum only after it (trap 10).
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -29,23 +29,22 @@ pub(crate) struct Leader {
     pub(crate) round: u64,
     /// The first entry of this term.
     pub(crate) first_own: Index,
-    /// Own entries that wait for commit, and how many bytes each counts.
+    /// The index and size of each uncommitted entry of this term.
     pub(crate) uncommitted: VecDeque<(Index, usize)>,
     pub(crate) uncommitted_bytes: usize,
     pub(crate) rounds: Rounds,
     pub(crate) handover: Option<Handover>,
-    /// Before this time no hand-over begins unasked.
+    /// No automatic leadership transfer starts before this time.
     pub(crate) rests_until: Micros,
-    /// Before this time a pair is not made ready for a loss.
+    /// A pair is not armed or fenced before this time.
     pub(crate) plain_until: Micros,
-    /// Under which configuration, and when, the leader last looked whether the cluster fits the nodes that are
-    /// there.
+    /// The configuration index and time of the last check whether to resize the cluster.
     pub(crate) looked: (Index, Micros),
-    /// Since when there is a voter to be left out.
+    /// The time at which the pending removal of a voter was decided.
     pub(crate) leaves_out_since: Option<Micros>,
-    /// Since when this node leads.
+    /// The time at which this node became leader.
     pub(crate) since: Micros,
-    /// The last checkpoint entry that this leader made.
+    /// The last checkpoint entry that this leader appended.
     pub(crate) checkpoint: Index,
 }
 
@@ -57,8 +56,8 @@ impl Leader {
 }
 
 impl Core {
-    /// Elected: an entry of the own term first, for nothing older commits without one
-    /// (Raft §5.4.2), and a heartbeat at once.
+    /// Takes office. Appends a no-op, since older entries commit only with one of the current term (Raft §5.4.2),
+    /// and sends a heartbeat.
     pub(crate) fn start_leading(&mut self, now: Now, effects: &mut Effects) {
         let next = self.log.last().index.next();
         self.lead = Some(Leader {
@@ -96,8 +95,7 @@ impl Core {
         }
     }
 
-    /// Track exactly the members of the configuration in force. When a number has another disk now, what was known
-    /// of the old disk is forgotten.
+    /// Syncs the progress table with the active configuration. A node's progress is reset if its store id changed.
     pub(crate) fn meet_members(&mut self) {
         let Some(lead) = &mut self.lead else { return };
         let config = self.log.config();
@@ -114,7 +112,7 @@ impl Core {
         lead.peers = others.map(track).collect();
     }
 
-    /// Make an entry of the own term.
+    /// Appends an entry of the current term.
     pub(crate) fn append_own(
         &mut self,
         now: Now,
@@ -125,7 +123,7 @@ impl Core {
         let index = self.log.last().index.next();
         let entry = Entry::new(index.0, self.term.0, kind, payload);
         let made = id(&entry);
-        let lead = self.lead.as_mut().expect("only a leader makes entries");
+        let lead = self.lead.as_mut().expect("only a leader creates entries");
         lead.uncommitted.push_back((index, size_bytes(&entry)));
         lead.uncommitted_bytes += size_bytes(&entry);
         if kind == EntryKind::Command && self.extend_append(&entry, effects) {
@@ -139,8 +137,7 @@ impl Core {
         made
     }
 
-    /// Put an entry into the append before it, if that was made in this turn, no other effect has followed, and
-    /// there is room.
+    /// Adds an entry to the previous append, if that is the last effect of this batch and the entry fits.
     fn extend_append(&mut self, entry: &Entry, effects: &mut Effects) -> bool {
         let Some(open) = &mut self.open_append else { return false };
         let issued = self.tickets.issued;
@@ -156,7 +153,7 @@ impl Core {
         true
     }
 
-    /// Append to the local log.
+    /// Appends to the local log.
     pub(super) fn append(
         &mut self,
         now: Now,
@@ -167,7 +164,7 @@ impl Core {
         let changed = !configs.is_empty();
         assert!(
             self.may_follow(self.log.last().index, &configs),
-            "each configuration fits the last"
+            "each configuration must be a valid successor of the previous one"
         );
         let ticket = self.persist(now, wal::Op::Append(entries.clone()), effects);
         self.log.append(ticket, entries, configs);
@@ -184,8 +181,8 @@ impl Core {
         self.start_round(now, effects);
     }
 
-    /// Send a heartbeat to everyone, which also confirms the reads that wait. Lost appends are looked for here
-    /// too: with many reads no other heartbeat comes.
+    /// Sends a heartbeat to every peer, which also confirms pending reads. Lost appends are retried here too,
+    /// because under heavy read load no timed heartbeat ever fires.
     pub(super) fn start_round(&mut self, now: Now, effects: &mut Effects) {
         let may_read = self.has_committed_own();
         let Some(lead) = &mut self.lead else { return };
@@ -209,7 +206,7 @@ impl Core {
         self.confirm_reads(effects);
     }
 
-    /// What the peer is told is committed is capped by what it is known to hold (trap 37).
+    /// Sends a heartbeat. Its commit index is capped at the peer's match index (trap 37).
     fn heartbeat(&mut self, to: NodeId, round: u64, effects: &mut Effects) {
         let Some(lead) = &mut self.lead else { return };
         let Some(progress) = lead.peers.get_mut(&to) else { return };
@@ -258,8 +255,8 @@ impl Core {
         self.advance_commit(effects);
     }
 
-    /// The append at `refused` did not fit. Answers to anything but what is under way are stale. When even the
-    /// log's first entry did not fit, the peer lacks what is only in checkpoints.
+    /// Handles a rejected append, ignoring stale responses. If even the first entry of the log was rejected, the
+    /// peer needs a checkpoint.
     pub(crate) fn on_conflict(
         &mut self,
         now: Now,
@@ -286,7 +283,7 @@ impl Core {
         self.tell_behind(from.node, effects);
     }
 
-    /// Tell a peer that only a checkpoint has what it needs.
+    /// Notifies a peer that it needs a state transfer.
     pub(super) fn tell_behind(&self, to: NodeId, effects: &mut Effects) {
         if let Some(base) = self.log.id_of(Index(self.log.first().0 - 1)) {
             let message = Message::Behind { term: self.term, base };
@@ -294,7 +291,7 @@ impl Core {
         }
     }
 
-    /// Have every node take a checkpoint at one entry, unless one is on its way.
+    /// Appends a checkpoint entry, at which every node takes a checkpoint, unless one is already pending.
     pub(crate) fn checkpoint(&mut self, now: Now, effects: &mut Effects) {
         let committed_own = self.has_committed_own();
         let is_free = |lead: &Leader| lead.checkpoint <= self.commit && lead.handover.is_none();
@@ -306,7 +303,7 @@ impl Core {
         }
     }
 
-    /// Fill every open window; tell what is committed to those for whom nothing else is under way.
+    /// Fills every open window, and sends the commit index to idle peers.
     pub(crate) fn send_appends(&mut self, now: Now, effects: &mut Effects) {
         let Some(lead) = &self.lead else { return };
         let peers: Vec<NodeId> = lead.peers.keys().copied().collect();
@@ -321,14 +318,13 @@ impl Core {
         }
     }
 
-    /// Send one append, if there is something to send and the window is open.
+    /// Sends one append if there is something to send and the window is open.
     fn send_append(&mut self, now: Now, to: NodeId, effects: &mut Effects) -> bool {
         let first = self.log.first();
         let Some(lead) = &mut self.lead else { return false };
         let Some(progress) = lead.peers.get_mut(&to) else { return false };
         if progress.next < first {
-            // The entries that the peer needs may be gone: ask whether it holds the one before those that are
-            // left.
+            // The entries that the peer needs may be purged. Probe at the start of the log.
             progress.probe(first);
         }
         let next = progress.next;
@@ -353,7 +349,7 @@ impl Core {
         }
     }
 
-    /// Have older entries read from the disk, for this peer alone; the others go on meanwhile.
+    /// Requests older entries from disk for one peer. Replication to the others continues.
     fn fetch(&mut self, to: NodeId, first: Index, effects: &mut Effects) {
         self.fetches += 1;
         let fetch = FetchId(self.fetches);
@@ -421,7 +417,7 @@ impl Core {
     }
 }
 
-/// How many of these entries one append may carry; at least the first.
+/// The number of these entries that fit in one append. The first always fits.
 pub(super) fn fitting<'a>(entries: impl Iterator<Item = &'a Entry>, limits: &Limits) -> usize {
     let mut bytes = 0;
     let fits = |(nth, entry): &(usize, &Entry)| {

@@ -1,29 +1,31 @@
-//! Learners: they receive the log, count for nothing, and become voters when they keep up.
+//! Learners receive the log, count towards no quorum, and are promoted to voters when they keep up.
 //!
-//! What always holds: a learner is promoted only when it is linked and has reached, again and again for
-//! `Timing::promote_after`, what was committed one election timeout before at the latest; a learner that falls
-//! behind starts anew (trap 25), and so does one whose log lacks something, or may: as a voter it would give no vote
-//! and only raise what the others need. One learner is promoted at a time, and its own log names it a voter by then,
-//! so it knows that it may vote. Only where a lone voter is to stop is it enough that the learner has caught up
-//! (`super::handover`): without it nobody would serve at all.
+//! Invariants:
+//! - a learner is promoted only if it is connected and, throughout `Timing::promote_after`, has never lagged the
+//!   commit index by more than an election timeout;
+//! - the period restarts if the learner falls behind (trap 25) or its log may be damaged: as a voter it would
+//!   enlarge the quorum without granting votes;
+//! - one learner is promoted at a time, and its own log names it by then, so it knows that it may vote;
+//! - when a sole voter shuts down, it is enough that the learner has caught up (`super::handover`), since the
+//!   cluster would otherwise stop.
 
 use election::{Index, Micros, NodeId};
 
 use super::Core;
 use crate::{ClusterConfig, Effects, Mode, Now};
 
-/// How a learner fares, in rounds (Raft thesis §4.2.1): each is over when the learner holds what was
-/// committed when it began.
+/// A learner's catch-up progress, in rounds (Raft thesis §4.2.1). A round ends when the learner has everything that
+/// was committed at its start.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CatchingUp {
-    /// What the learner has to hold, and since when.
+    /// The target index and start time of the current round.
     pub(super) goal: Option<(Index, Micros)>,
-    /// Since when the learner has kept up.
+    /// The time since which the learner has kept up.
     pub(crate) steady_since: Option<Micros>,
 }
 
 impl CatchingUp {
-    /// Look at the learner: it holds `matched`, `commit` is committed, and a round may take `span`.
+    /// Updates the round from the learner's match index. A round may take at most `span`.
     fn look(&mut self, now: Micros, (matched, commit): (Index, Index), span: Micros) {
         if let Some((goal, since)) = self.goal {
             if now.since(since) > span {
@@ -39,10 +41,9 @@ impl CatchingUp {
 }
 
 impl Core {
-    /// At each heartbeat: how do the learners fare?
+    /// Updates every learner's catch-up progress. Called at each heartbeat.
     pub(crate) fn look_at_learners(&mut self, now: Now) {
-        // Before its first own commit a leader does not know what is committed, and every learner would seem to
-        // hold it.
+        // A leader does not know the commit index before its first commit, so every learner would seem caught up.
         if !self.has_committed_own() {
             return;
         }
@@ -53,7 +54,7 @@ impl Core {
             let (commit, span) = (self.commit, self.timing.election_timeout);
             let Some(lead) = &mut self.lead else { return };
             let Some(progress) = lead.peers.get_mut(&node) else { continue };
-            // A learner that lacks entries reports itself as draining, like one that is to lead no more.
+            // A learner with a damaged log also reports itself as draining.
             let may_lead = progress.fitness.is_none_or(|fitness| !fitness.draining);
             if connected && may_lead {
                 progress.catching_up.look(now.monotonic, (progress.matched, commit), span);
@@ -63,7 +64,7 @@ impl Core {
         }
     }
 
-    /// Make a voter of the learner that has kept up for long enough, if one is wanted.
+    /// Promotes a learner that has kept up for long enough, if the cluster is below its target size.
     pub(crate) fn promote_if_ready(&mut self, now: Now, effects: &mut Effects) {
         let config = self.log.config();
         let wanted = config.voters.len() < usize::from(config.target_size);
@@ -74,11 +75,10 @@ impl Core {
         let Some(node) = heir.or_else(|| self.ready_learner(now.monotonic)) else { return };
         let mut next = ClusterConfig { predecessor: self.log.config_index(), ..config.clone() };
         match config.mode {
-            // Three voters may follow on a plain pair only, and a plain pair bears no loss: so it is made at the
-            // last moment.
+            // Only a plain pair can grow to three voters. It tolerates no failure, so switch to it at the last
+            // moment.
             Mode::Armed { .. } | Mode::Fenced => next.mode = Mode::Pair,
-            // A plain pair never follows on one voter: the newcomer's loss would stop a server that was fine
-            // alone.
+            // A sole voter never grows into a plain pair: the new voter's failure would stop a working server.
             Mode::Solo if config.settings.auto_shrink => {
                 next.promote(node);
                 let is_fenced = self.readied(now, node) == Some(Mode::Fenced);
@@ -99,7 +99,7 @@ impl Core {
         self.learners_that_keep_up(now).find(holds)
     }
 
-    /// The learners that could become voters as soon as they hold the configuration in force.
+    /// The learners that can be promoted as soon as they have the active configuration.
     pub(super) fn learners_that_keep_up(&self, now: Micros) -> impl Iterator<Item = NodeId> + '_ {
         let keeps_up = move |node: &NodeId| {
             let peer = self.lead.as_ref().and_then(|lead| lead.peers.get(node));

@@ -1,22 +1,22 @@
-//! The feature level: what every node of the cluster is known to understand.
+//! The feature level that every node in the cluster is known to support.
 //!
-//! What always holds:
-//! - the level stands in the configurations and never falls along the log;
-//! - a leader raises it only when every voter and learner of the configuration in force has said in
-//!   this term that its build understands the new one;
-//! - a build that does not understand the level of a configuration stops before it takes it, at the
-//!   start as well as from a leader, and has changed nothing by then.
+//! Invariants:
+//! - the level is stored in the configurations and never decreases along the log;
+//! - a leader raises it only when every voter and learner of the active configuration has reported, in this term,
+//!   that it supports the new level;
+//! - a build that does not support a configuration's level halts without changing anything, whether it finds the
+//!   configuration at startup or receives it from a leader.
 
 use super::Core;
 use crate::{ClusterConfig, Effects, Halt, Now};
 
 impl Core {
-    /// The level of the newest committed configuration: no later leader's log is without it.
+    /// The level of the newest committed configuration, which every later leader's log contains.
     pub(crate) fn level(&self) -> u16 {
         self.committed_config().map_or(0, |(_, config)| config.level)
     }
 
-    /// The level of one of these configurations that this build does not understand, if there is one.
+    /// The first level among these configurations that this build does not support.
     pub(crate) fn beyond_me<'a>(
         &self,
         mut configs: impl Iterator<Item = &'a ClusterConfig>,
@@ -24,7 +24,7 @@ impl Core {
         configs.find(|config| config.level > self.understands).map(|config| config.level)
     }
 
-    /// At the start: stop if the log has gone on to a level that this build does not understand.
+    /// Halts at startup if the log contains an unsupported feature level.
     pub(crate) fn halt_if_too_old(&mut self, effects: &mut Effects) -> bool {
         let beyond = self.beyond_me(self.log.configs().map(|(_, config)| config));
         if let Some(level) = beyond {
@@ -33,7 +33,7 @@ impl Core {
         beyond.is_some()
     }
 
-    /// At the leader: go on to what everybody understands by now.
+    /// Raises the level to the highest that all members support. Runs on the leader.
     pub(crate) fn raise_level(&mut self, now: Now, effects: &mut Effects) {
         let Some(lead) = &self.lead else { return };
         let config = self.log.config();

@@ -1,14 +1,13 @@
-//! What a replica knows of its log without reading it: identities, configurations, what is durable,
-//! and the most recent entries themselves.
+//! The in-memory view of the log: terms, configurations, the durable index and the most recent entries.
 //!
-//! What always holds:
-//! - indexes are dense from `first` to `last`; terms never fall along them; what stood before `first` is
-//!   committed, and of it the term of the last entry is known;
-//! - the configuration in force is the last one in the log, committed or not;
-//! - a faulty entry counts as held, and its term is told only where it is known for certain;
-//! - the tail is the contiguous end of the log, and holds everything that is not yet durable;
-//! - `durable` is a fold over the operations whose tickets are durable, never over indexes: an
-//!   index written, cut and written again counts when the second writing is durable (trap 9).
+//! Invariants:
+//! - indexes are contiguous from `first` to `last`, and terms never decrease. Entries before `first` are committed,
+//!   and the term of the last of them is known;
+//! - the active configuration is the last one in the log, committed or not;
+//! - a faulty entry counts as held, but its term is reported only if it is known for certain;
+//! - the tail is a contiguous suffix of the log, and contains everything that is not yet durable;
+//! - `durable` is derived from tickets, not indexes: an index that is written, truncated and rewritten counts only
+//!   when the second write is durable (trap 9).
 
 use std::collections::VecDeque;
 
@@ -24,8 +23,8 @@ mod lost;
 pub(crate) struct Log {
     first: Index,
     last: EntryId,
-    /// First index and term of each run, ascending in both. Where a faulty entry's term is not known it
-    /// counts as of the lowest that it can have.
+    /// The first index and the term of each run, both ascending. A faulty entry of unknown term counts with its
+    /// lowest possible term.
     runs: Vec<(Index, Term)>,
     /// The genesis at index 0, and the configuration entries after it.
     configs: Vec<(Index, ClusterConfig)>,
@@ -33,9 +32,9 @@ pub(crate) struct Log {
     /// Up to this index the lineage is complete even where entries are lost.
     lineage_checkpoint: Index,
     faulty: Faulty,
-    /// No entry that the end may have lost is of a later term.
+    /// The highest term of any entry that may be missing from the end of the log.
     doubt_term: Term,
-    /// No entry beyond this one was committed among those that the end may have lost, if that is known.
+    /// The newest entry missing from the end of the log that can have been committed, if known.
     loss_max: Option<EntryId>,
     tail: VecDeque<Entry>,
     tail_bytes: usize,
@@ -45,7 +44,7 @@ pub(crate) struct Log {
     unsynced: VecDeque<(Ticket, Index)>,
 }
 
-/// What an entry counts against a bound in bytes.
+/// The size of an entry for the purpose of byte limits.
 pub(crate) fn size_bytes(entry: &Entry) -> usize {
     entry.payload.len() + ENTRY_OVERHEAD_BYTES
 }
@@ -55,7 +54,7 @@ pub(crate) fn id(entry: &Entry) -> EntryId {
 }
 
 impl Log {
-    /// A log as it was found at the start: all of it durable, none of it in memory.
+    /// Creates the view of the log at startup: fully durable, with no entries in memory.
     pub(crate) fn new(
         first: Index,
         last: EntryId,
@@ -65,8 +64,12 @@ impl Log {
     ) -> Self {
         assert!(first >= Index(1), "the first entry has index 1");
         assert!(!configs.is_empty(), "the genesis is a configuration");
-        assert!(runs.is_sorted_by(|a, b| a.0 < b.0 && a.1 < b.1), "terms rise along the log");
-        assert_eq!(runs.last().map_or(Term(0), |run| run.1), last.term, "the last run is the last");
+        assert!(runs.is_sorted_by(|a, b| a.0 < b.0 && a.1 < b.1), "terms increase along the log");
+        assert_eq!(
+            runs.last().map_or(Term(0), |run| run.1),
+            last.term,
+            "the last run has the last entry's term"
+        );
         Self {
             first,
             last,
@@ -85,7 +88,7 @@ impl Log {
         }
     }
 
-    /// The log with these ranges faulty, in a node that has seen no later term than this one.
+    /// Marks these ranges as faulty. `term` is the newest term that this node has seen.
     pub(crate) fn with_faulty(mut self, ranges: Vec<FaultyRange>, term: Term) -> Self {
         for range in ranges {
             self.faulty.mark(range);
@@ -115,7 +118,7 @@ impl Log {
         self.configs.iter()
     }
 
-    /// The configuration in force where `index` is the last entry, and where it stands.
+    /// The configuration that is active at `index`, and its own index.
     pub(crate) fn config_at(&self, index: Index) -> (Index, &ClusterConfig) {
         let above = self.configs.partition_point(|(at, _)| *at <= index);
         let (at, config) = &self.configs[above.max(1) - 1];
@@ -126,7 +129,7 @@ impl Log {
         self.configs[self.configs.len() - 1].0
     }
 
-    /// The term at an index, unless it is above the end, no longer known, or lost.
+    /// The term at `index`; `None` if it is past the end, purged or lost.
     pub(crate) fn term_of(&self, index: Index) -> Option<Term> {
         if index == Index(0) {
             return Some(Term(0));
@@ -146,7 +149,7 @@ impl Log {
         self.runs[..run].last().map_or(Term(0), |(_, term)| *term)
     }
 
-    /// The entry at an index, in the lowest term that it can have; a purged one gets the term of the base.
+    /// The entry id at `index` with its lowest possible term. A purged entry gets the term of the base.
     pub(crate) fn id_at_least(&self, index: Index) -> EntryId {
         let known = index.max(Index(self.first.0 - 1));
         EntryId { term: self.run_term(known), index }
@@ -176,7 +179,7 @@ impl Log {
         }
     }
 
-    /// Append entries that `ticket` makes durable, and the configurations among them.
+    /// Appends entries, and the configurations among them. `ticket` makes them durable.
     pub(crate) fn append(
         &mut self,
         ticket: Ticket,
@@ -185,8 +188,8 @@ impl Log {
     ) {
         for entry in entries {
             let id = id(&entry);
-            assert_eq!(id.index, self.last.index.next(), "indexes are dense");
-            assert!(id.term >= self.last.term && id.term > Term(0), "terms never fall");
+            assert_eq!(id.index, self.last.index.next(), "indexes are contiguous");
+            assert!(id.term >= self.last.term && id.term > Term(0), "terms never decrease");
             if id.term > self.last.term {
                 self.runs.push((id.index, id.term));
             }
@@ -200,9 +203,9 @@ impl Log {
         self.trim_tail();
     }
 
-    /// The log begins after `base` from now on. Configurations stay: they say who was ever struck out.
+    /// Drops the entries up to `base`. Configurations are kept, because they record the removed identities.
     pub(crate) fn purge(&mut self, base: EntryId) {
-        assert!(base.index <= self.last.index, "only what is there is purged");
+        assert!(base.index <= self.last.index, "cannot purge past the end of the log");
         if base.index < self.first {
             return;
         }
@@ -220,10 +223,10 @@ impl Log {
         }
     }
 
-    /// Drop all entries above `index`. Says whether a configuration went with them.
+    /// Drops all entries after `index`. Returns whether that removed a configuration.
     pub(crate) fn truncate_after(&mut self, index: Index) -> bool {
-        assert!(index < self.last.index, "a truncation takes something away");
-        assert!(index.next() >= self.first, "what is no longer known is not cut");
+        assert!(index < self.last.index, "a truncation removes at least one entry");
+        assert!(index.next() >= self.first, "purged entries cannot be truncated");
         self.last = EntryId { term: self.run_term(index), index };
         self.faulty.truncate_after(index.0);
         self.lineage.truncate_after(index);
@@ -240,22 +243,25 @@ impl Log {
         self.configs.len() < configs
     }
 
-    /// Everything up to `ticket` is durable.
+    /// Records that everything up to `ticket` is durable.
     pub(crate) fn durable_up_to(&mut self, ticket: Ticket) {
         while let Some((_, end)) = self.unsynced.pop_front_if(|(written, _)| *written <= ticket) {
             self.durable = self.durable.max(end);
         }
-        assert!(self.durable <= self.last.index, "what is durable is in the log");
+        assert!(
+            self.durable <= self.last.index,
+            "the durable index must not exceed the last index"
+        );
         self.trim_tail();
     }
 
-    /// Entries from `index` on, unless that one is not in memory, or there is none.
+    /// The in-memory entries from `index` on; `None` if that entry is not in memory.
     pub(crate) fn recent(&self, index: Index) -> Option<impl Iterator<Item = &Entry> + Clone> {
         let skip = usize::try_from(index.0.checked_sub(self.tail.front()?.index)?).ok()?;
         (skip < self.tail.len()).then(|| self.tail.range(skip..))
     }
 
-    /// The first index that is in memory; the one after the end when none is.
+    /// The first index in memory, or the index after the end if there is none.
     pub(crate) fn recent_first(&self) -> Index {
         self.tail.front().map_or_else(|| self.last.index.next(), |entry| Index(entry.index))
     }

@@ -1,14 +1,13 @@
-//! Changes of the configuration: asked for by the operator, here or at another node, and decided by
-//! the leader.
+//! Membership changes, requested by an operator at any node and decided by the leader.
 //!
-//! What always holds:
-//! - a leader appends a configuration only when the one in force and an entry of its own term are
-//!   committed, so that no two are ever under way (traps 20, 24);
-//! - a configuration is in force where it is appended, and until it is cut (trap 22);
-//! - a configuration changes one voter at most, and every two quorums of it and of its predecessor meet: tried on
-//!   all subsets when it is made, and again on every node that appends it (trap 21);
-//! - a leader does not remove or replace itself: it hands over, and its successor does;
-//! - a change that was made already is not made again: an empty entry takes its place.
+//! Invariants:
+//! - a leader appends a configuration only when the active one and an entry of its own term are committed, so at
+//!   most one change is in progress (traps 20, 24);
+//! - a configuration is active from when it is appended until it is truncated (trap 22);
+//! - a configuration changes at most one voter, and all its quorums intersect those of its predecessor. This is
+//!   checked over all subsets on creation, and again on every node that appends it (trap 21);
+//! - a leader never removes or replaces itself: it transfers leadership, and its successor makes the change;
+//! - changes are idempotent: a repeated one appends a no-op instead.
 
 use bytes::Bytes;
 use election::{EntryId, Index, Micros, NodeId, VoterId};
@@ -21,7 +20,7 @@ use crate::{
 };
 
 impl Core {
-    /// The operator of this node wants a change.
+    /// Handles a membership change requested at this node.
     pub(crate) fn reconfigure(
         &mut self,
         now: Now,
@@ -47,7 +46,7 @@ impl Core {
         }
     }
 
-    /// Another node wants a change for its operator.
+    /// Handles a membership change forwarded by another node.
     pub(crate) fn on_reconfigure(
         &mut self,
         now: Now,
@@ -63,7 +62,7 @@ impl Core {
         self.send(from.node, message, self.tickets.hard_state, effects);
     }
 
-    /// Take a change into the log, or say why not.
+    /// Appends a change to the log, or returns the reason for rejecting it.
     fn admit(
         &mut self,
         now: Now,
@@ -81,7 +80,7 @@ impl Core {
             return Err(Refusal::NotUnderstood);
         }
         if self.is_done(&change) {
-            // The change was made by an earlier entry; this empty one is committed after that.
+            // An earlier entry made the change, and this no-op commits after it.
             return Ok(self.append_own(now, EntryKind::NoOp, Bytes::new(), effects));
         }
         let next = self.log.config().changed(self.log.config_index(), change)?;
@@ -95,7 +94,7 @@ impl Core {
         }
         let next = self.with_stores(next).ok_or(Refusal::ConfigPending)?;
         if let Some(pair) = self.to_disarm(&next) {
-            // A voter that may go on alone has to know first that it no longer may.
+            // First revoke the right to become sole voter, in a configuration of its own.
             self.stay_plain(now);
             return Err(self.refusal(now.monotonic, &pair).unwrap_or_else(|| {
                 self.append_config(now, &pair, effects);
@@ -108,7 +107,7 @@ impl Core {
         }
     }
 
-    /// Is the configuration already as `change` wants it? The operator may ask twice.
+    /// Whether `change` has already been applied. The operator may repeat a request.
     fn is_done(&self, change: &Change) -> bool {
         let member = |node: NodeId| self.log.config().member(node);
         match change {
@@ -133,8 +132,8 @@ impl Core {
         }
     }
 
-    /// Why may `next` not follow the configuration in force? The quorums of both have to meet, and the voters that
-    /// commit under `next` have to be there.
+    /// The reason why `next` cannot follow the active configuration, if any. Their quorums must intersect, and a
+    /// commit quorum of `next` must be responding.
     pub(super) fn refusal(&self, now: Micros, next: &ClusterConfig) -> Option<Refusal> {
         let Ok(next) = electorate(next) else { return Some(Refusal::WouldSplit) };
         if !self.electorate.may_become(&next) {
@@ -149,28 +148,31 @@ impl Core {
         (!next.commits(answers)).then_some(Refusal::NoQuorum)
     }
 
-    /// The preconditions of every change of the configuration (trap 20): the one in force
-    /// is committed, and so is an entry of the own term.
+    /// Whether the preconditions of a configuration change hold (trap 20): the active configuration and an entry of
+    /// the current term are committed.
     pub(crate) fn may_reconfigure(&self) -> bool {
         self.log.config_index() <= self.commit && self.has_committed_own()
     }
 
-    /// May a configuration be appended now? Not during a hand-over, which one more entry would hold up; and a
-    /// leader without a vote leaves it to its successor.
+    /// Whether a configuration may be appended now. It would delay a leadership transfer, and a leader that is not
+    /// a voter leaves changes to its successor.
     pub(super) fn may_append_config(&self) -> bool {
         let hands_over = self.lead.as_ref().is_some_and(|lead| lead.handover.is_some());
         self.may_reconfigure() && !hands_over && self.am_voter()
     }
 
-    /// Put a configuration into the log; it is in force from here on.
+    /// Appends a configuration, which takes effect immediately.
     pub(super) fn append_config(
         &mut self,
         now: Now,
         config: &ClusterConfig,
         effects: &mut Effects,
     ) -> EntryId {
-        assert!(self.may_reconfigure(), "one change at a time, and none before an own entry");
-        assert!(config.level >= self.log.config().level, "what was understood once still is");
+        assert!(
+            self.may_reconfigure(),
+            "one change at a time, and only after a commit in this term"
+        );
+        assert!(config.level >= self.log.config().level, "the feature level never decreases");
         self.append_in_new_epoch(now, config, effects)
     }
 
@@ -184,18 +186,18 @@ impl Core {
         self.append_own(now, EntryKind::Config, config.encode().into(), effects)
     }
 
-    /// Append the step to one voter. The other voter cannot commit anything any more, so neither the configuration
-    /// in force nor an entry of this term need be committed before: every quorum of an armed pair has the survivor
-    /// in it, and every quorum of a fenced pair has this node, since the other one is off.
+    /// Appends the sole-voter configuration. The usual preconditions do not apply, because the other voter can no
+    /// longer commit: every quorum of an armed pair contains the survivor, and in a fenced pair the other voter is
+    /// down.
     pub(super) fn append_alone(&mut self, now: Now, config: &ClusterConfig, effects: &mut Effects) {
         let is_me = config.voters.iter().map(|member| member.node).eq([self.me.node]);
-        assert!(is_me && config.mode == Mode::Solo, "a leader goes on alone, and for itself");
+        assert!(is_me && config.mode == Mode::Solo, "a leader can only make itself the sole voter");
         self.append_in_new_epoch(now, config, effects);
     }
 
-    /// May these configurations follow the one in force at `before`, each the one before it? Each names its
-    /// predecessor (trap 24) and every voter's disk, its quorums meet those of its predecessor (trap 21), and the
-    /// feature level never falls.
+    /// Whether these configurations form a valid chain from the one active at `before`. Each must name its
+    /// predecessor (trap 24) and every voter's store, have quorums that intersect its predecessor's (trap 21), and
+    /// not lower the feature level.
     pub(super) fn may_follow(&self, before: Index, configs: &[(Index, ClusterConfig)]) -> bool {
         let (mut index, mut old) = self.log.config_at(before);
         configs.iter().all(|(at, new)| {

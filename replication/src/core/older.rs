@@ -1,40 +1,39 @@
-//! A disk that was put back from an older copy, and a lone voter that has only its own disk to go by.
+//! Detection of a data directory that was restored from an older copy.
 //!
-//! A disk cannot know what it has forgotten: votes that it gave, and entries that it acknowledged and that count
-//! as committed because of it. The nodes that were linked to it remember (`crate::seen`) and say so at every new
-//! link, before they ask for a vote.
+//! A restored store cannot know which votes it granted, or which entries were committed on its acknowledgement. Its
+//! peers remember (`crate::seen`), and report that on every new link before they request a vote.
 //!
-//! What always holds:
-//! - a log that lacks what was seen in it counts as one that lost its end (`super::repair`): this node does
-//!   not stand, gives no vote to a log that may be shorter than its own was, in no term up to the one that
-//!   it was seen in, and is mended by the others;
-//! - the only voter has nobody to mend it, and nobody needs its vote to go on without it: it stops;
-//! - the only voter leads only after it has listened for nodes that know better.
+//! Invariants:
+//! - a log that lacks what a peer saw in it is treated as one that lost its end (`super::repair`). The node does
+//!   not campaign, grants no vote to a log that may be shorter than its own was or in any term up to the one in
+//!   which it was seen, and is repaired by its peers;
+//! - a sole voter halts instead: no peer can repair it, and none needs its vote to continue;
+//! - a sole voter leads only after waiting for reports from its peers.
 
 use election::{EntryId, Micros, Term, Ticket, VoterId};
 
 use super::Core;
 use crate::{Effects, Halt, Message, Now, Seen};
 
-/// For this long after a start the only voter waits for nodes that know more of its disk than it does. A node that
-/// names it dials it at least as often.
+/// The time that a sole voter waits at startup for peers to report a rollback. Peers that know it redial at least
+/// this often.
 pub(crate) const LISTENS: Micros = Micros::from_millis(1_000);
 
 #[derive(Debug)]
 pub(crate) struct Past {
-    /// Which start of the data directory this is.
+    /// The start counter of the data directory.
     run: u64,
-    /// The newest entry that was written down as committed.
+    /// The newest entry that was persisted as committed.
     committed: EntryId,
-    /// When the only voter may lead; none once that time has passed.
+    /// The end of a sole voter's startup wait; `None` once it has passed.
     listens_until: Option<Micros>,
-    /// A peer said in this run that another start of this disk was later: to be told once is enough.
+    /// Whether a peer has already reported a rollback to this process. One report is enough.
     was_told: bool,
 }
 
 impl Past {
     pub(crate) const fn new(now: Now, run: u64, committed: EntryId, last: EntryId) -> Self {
-        // A disk that never held anything cannot have forgotten anything.
+        // An empty store cannot have been rolled back.
         let listens_until =
             if last.index.0 == 0 { None } else { Some(now.monotonic.plus(LISTENS)) };
         Self { run, committed, listens_until, was_told: false }
@@ -42,12 +41,12 @@ impl Past {
 }
 
 impl Core {
-    /// When the only voter has listened long enough.
+    /// The end of the startup wait, if this node is the sole voter.
     pub(crate) fn listening_deadline(&self) -> Option<Micros> {
         self.past.listens_until.filter(|_| self.is_only_voter())
     }
 
-    /// Does the only voter still wait for nodes that know better?
+    /// Whether this sole voter is still waiting for rollback reports.
     pub(crate) fn listens(&mut self, now: Now) -> bool {
         self.past.listens_until.take_if(|until| *until <= now.monotonic);
         self.listening_deadline().is_some()
@@ -57,7 +56,7 @@ impl Core {
         self.electorate.voters() == [self.me.node]
     }
 
-    /// What this disk durably holds by now, for the others to remember.
+    /// This store's durable watermark, for peers to remember.
     pub(crate) fn seen(&self) -> Seen {
         let held = self.commit.min(self.log.durable());
         let is_written = self.tickets.hard_state <= self.tickets.durable;
@@ -68,7 +67,8 @@ impl Core {
         }
     }
 
-    /// An entry that this node knew to be committed is never cut, after a restart either.
+    /// Restores the commit index from the persisted hint, so that a committed entry is not truncated after a
+    /// restart.
     pub(crate) fn know_committed(&mut self, now: Now, effects: &mut Effects) {
         let known = self.past.committed;
         if self.log.holds(known) {
@@ -79,22 +79,22 @@ impl Core {
         }
     }
 
-    /// Is this committed entry missing, and not known to be lost?
+    /// Whether this committed entry is missing and not already known to be lost.
     fn lacks(&self, held: EntryId) -> bool {
         let is_there = held.index <= self.log.last().index && !self.log.contradicts(held);
         held.index > self.commit && !is_there && !self.log.faulty().is_end_in_doubt()
     }
 
-    /// Did this disk hold more, by what was seen of it, than it does now?
+    /// Whether this store holds less than a peer saw it hold.
     pub(crate) fn is_older_than(&self, seen: Seen) -> bool {
         let is_copy = !self.past.was_told && seen.is_no_earlier_than(self.past.run);
         is_copy || seen.term > self.term || self.lacks(seen.held)
     }
 
-    /// A peer saw this disk hold more than it does. The term that it was seen in was adopted.
+    /// Handles a peer's report of a rollback. The reported term has already been adopted.
     pub(crate) fn on_older(&mut self, now: Now, by: VoterId, seen: Seen, effects: &mut Effects) {
         let message = Message::Lacks { held: seen.held };
-        // The message rests on nothing that is still to be written, and may be the last word of this process.
+        // The message waits for no write, and may be the last that this process sends.
         self.send_to(by, message, Ticket(0), effects);
         self.past.was_told = true;
         if self.is_only_voter() {
@@ -104,7 +104,7 @@ impl Core {
         }
     }
 
-    /// The log may have held more than it does, of the present term at the latest.
+    /// Marks the end of the log as in doubt: it may have held more entries, up to the current term.
     pub(super) fn doubt_end(&mut self, now: Now, effects: &mut Effects) {
         if !self.log.faulty().is_end_in_doubt() {
             self.persist(now, wal::Op::Doubt, effects);

@@ -1,13 +1,13 @@
-//! What a leader knows of one other member, and how much it may send to it.
+//! The leader's replication progress and flow control for one peer.
 //!
 //! ```text
-//!           append fits                 conflict, link up, no progress
+//!           append accepted             conflict, link up, no progress
 //!  Probe ────────────────► Stream ────────────────────────────────────► Probe
-//!  one append at a time    a window of appends, bounded in number and bytes
+//!  one append at a time    a window of appends, limited in number and bytes
 //! ```
 //!
-//! What always holds: `matched < next`; `matched` never goes back within a term, unless the peer itself
-//! says that it lost what it had acknowledged.
+//! Invariants: `matched < next`. `matched` never decreases within a term, unless the peer reports that it lost
+//! acknowledged entries.
 
 use std::collections::VecDeque;
 
@@ -18,54 +18,53 @@ use crate::{FetchId, Fitness, Limits};
 
 #[derive(Debug)]
 pub(crate) struct Progress {
-    /// The peer's log is durable and equal to this one up to here.
+    /// The match index: the peer's log is durable and equal to the leader's up to here.
     pub(crate) matched: Index,
-    /// What to send next.
+    /// The next index to send.
     pub(crate) next: Index,
     pub(crate) pace: Pace,
     inflight: VecDeque<Sent>,
     inflight_bytes: usize,
-    /// When the window last moved.
+    /// The time at which the window last advanced.
     moved: Micros,
-    /// Older entries asked from the local log for this peer.
+    /// The pending disk read of older entries for this peer.
     pub(crate) fetch: Option<FetchId>,
-    /// The commit index that the peer was told.
+    /// The commit index last sent to the peer.
     pub(crate) told: Index,
-    /// The newest heartbeat round that the peer answered.
+    /// The newest heartbeat round that the peer acknowledged.
     pub(crate) answered_round: u64,
-    /// When the peer last answered anything.
+    /// The time of the peer's last response.
     pub(crate) heard: Option<Micros>,
-    /// The peer's wall clock less this node's monotonic one, microseconds.
+    /// The peer's wall clock minus this node's monotonic clock, in microseconds.
     pub(crate) wall_offset: Option<i64>,
-    /// How fit the peer is to lead, as it said last.
+    /// The peer's last reported fitness to lead.
     pub(crate) fitness: Option<Fitness>,
-    /// The newest feature level that the peer understands, as it said last in this term; 0 before that.
+    /// The feature level that the peer reported in this term; 0 until it does.
     pub(crate) level: u16,
-    /// The peer lost what it had acknowledged up to here, and counts for nothing until it holds that again.
+    /// The peer lost acknowledged entries up to this index, and counts towards no quorum until it has them again.
     fence: Index,
-    /// The disk that acknowledged an append in this term: only the one bound to the peer's number does.
+    /// The store that acknowledged an append in this term. Only the bound store does.
     pub(crate) acted: Option<StoreId>,
-    /// The disk that the configuration names.
+    /// The store id in the configuration.
     pub(crate) store: Option<StoreId>,
-    /// Another disk that asks under the peer's number, and since when.
+    /// Another store that claims the peer's node id, and the time of its first request.
     rival: Option<(StoreId, Micros)>,
-    /// What the peer has to make durable to count as keeping up, and since when, however far behind it is
-    /// otherwise.
+    /// The index that the peer must make durable to count as responsive, and the time at which it was set.
     pub(crate) keeps_up: (Index, Micros),
-    /// What the peer said of its part in a small cluster.
+    /// The peer's last report on fencing and shutdown.
     pub(crate) part: Part,
-    /// Does a learner keep up?
+    /// Catch-up progress, if the peer is a learner.
     pub(crate) catching_up: CatchingUp,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Pace {
-    /// Finding where the logs meet.
+    /// Searching for the point where the logs match.
     Probe {
-        /// When the one append was sent that may be under way.
+        /// The send time of the outstanding probe.
         sent: Option<Micros>,
     },
-    /// The logs meet; the window is open.
+    /// The logs match, and appends are pipelined.
     Stream,
 }
 
@@ -76,7 +75,7 @@ struct Sent {
 }
 
 impl Progress {
-    /// The progress of a member of which nothing is known in this term.
+    /// The initial progress of a peer in a new term.
     pub(crate) fn new(next: Index) -> Self {
         Self {
             matched: Index(0),
@@ -102,27 +101,27 @@ impl Progress {
         }
     }
 
-    /// Is all this known of that disk? A disk that the genesis did not name is known by having acted, and one that
-    /// is yet to be named has not acted.
+    /// Whether this progress belongs to `store`. A store that the genesis does not name is identified by its
+    /// acknowledgement, and one that is yet to be named has sent none.
     pub(crate) fn is_of(&self, store: Option<StoreId>) -> bool {
         self.store.or(self.acted) == store
     }
 
-    /// Another disk asks under the peer's number. Was the peer heard since then?
+    /// Records that another store claims the peer's node id. Returns whether the peer has responded since.
     pub(crate) fn has_rival(&mut self, now: Micros, store: StoreId) -> bool {
         let known = self.rival.filter(|(rival, _)| *rival == store);
         let (_, since) = *self.rival.insert(known.unwrap_or((store, now)));
         self.heard.is_some_and(|heard| heard > since)
     }
 
-    /// Has the peer made durable what was asked of it? Then the present end of the log is asked for next.
+    /// Moves the peer's target to `last` once it has reached the previous one.
     pub(crate) fn look(&mut self, now: Micros, last: Index) {
         if self.matched >= self.keeps_up.0 {
             self.keeps_up = (last, now);
         }
     }
 
-    /// May another append go out?
+    /// Whether the window allows another append.
     pub(crate) fn is_open(&self, limits: &Limits) -> bool {
         match self.pace {
             Pace::Probe { sent } => sent.is_none(),
@@ -133,12 +132,12 @@ impl Progress {
         }
     }
 
-    /// Is nothing under way to the peer?
+    /// Whether no append is in flight.
     pub(crate) fn is_idle(&self) -> bool {
         self.pace == Pace::Stream && self.inflight.is_empty()
     }
 
-    /// An append went out: entries up to `last`.
+    /// Records a sent append with entries up to `last`.
     pub(crate) fn sent(&mut self, now: Micros, last: Index, bytes: usize) {
         match &mut self.pace {
             Pace::Probe { sent } => *sent = Some(now),
@@ -153,7 +152,7 @@ impl Progress {
         }
     }
 
-    /// The log there is durable and equal up to `matched`.
+    /// Records an acknowledgement up to `matched`.
     pub(crate) fn appended(&mut self, now: Micros, matched: Index) {
         if self.pace != Pace::Stream && matched.next() >= self.next {
             self.pace = Pace::Stream;
@@ -169,19 +168,19 @@ impl Progress {
         }
     }
 
-    /// Up to where the peer's copy counts.
+    /// The match index that counts towards a quorum.
     pub(crate) fn counts(&self) -> Index {
         if self.matched >= self.fence { self.matched } else { Index(0) }
     }
 
-    /// The peer acknowledged entries up to `matched`, and its log is sure only up to `end`.
+    /// Records that the peer acknowledged up to `matched`, but its log is now intact only up to `end`.
     pub(crate) fn regressed(&mut self, matched: Index, end: Index) {
         self.fence = self.fence.max(matched);
         self.matched = Index(0);
         self.probe(end.next());
     }
 
-    /// Look again for where the logs meet, from `next` on.
+    /// Returns to probing, starting at `next`.
     pub(crate) fn probe(&mut self, next: Index) {
         self.next = next.max(self.matched.next());
         self.pace = Pace::Probe { sent: None };
@@ -192,13 +191,13 @@ impl Progress {
         self.told = self.told.min(self.matched);
     }
 
-    /// Whatever was under way is lost.
+    /// Treats all in-flight appends as lost.
     pub(crate) fn restart(&mut self) {
         let next = if self.pace == Pace::Stream { self.matched.next() } else { self.next };
         self.probe(next);
     }
 
-    /// Whatever is under way to a peer that answers otherwise is taken for lost after `span`.
+    /// Treats in-flight appends as lost after `span`, if the peer responds to other messages.
     pub(crate) fn retry(&mut self, now: Micros, span: Micros) {
         let since = match self.pace {
             Pace::Probe { sent } => sent,
@@ -211,7 +210,7 @@ impl Progress {
         }
     }
 
-    /// The entries to send are not to be had now: look again after a while.
+    /// Backs off because the entries to send are unavailable.
     pub(crate) fn pause(&mut self, now: Micros) {
         self.probe(self.next);
         self.pace = Pace::Probe { sent: Some(now) };

@@ -1,8 +1,8 @@
-//! Proposals of this node's clients that wait for their outcome, wherever they were made.
+//! Pending proposals of local clients, whether appended here or forwarded.
 //!
-//! What always holds: each gets one outcome; `Committed` only when this node's own commit index has
-//! passed the very entry; `Unknown` as soon as the entry can no longer be followed, and at the
-//! latest an election after its leader was lost.
+//! Invariants: each gets exactly one outcome. It is `Committed` only when the local commit index has passed that
+//! exact entry. It is `Unknown` as soon as the entry can no longer be tracked, at most one election after its
+//! leader was lost.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,11 @@ use crate::{Effect, Effects, Outcome, ProposalId, Refusal};
 
 #[derive(Debug, Default)]
 pub(crate) struct Proposals {
-    /// Proposals that the leader has not answered, by the name used on the wire, ascending in time.
+    /// Forwarded proposals without a response, by request id and so in time order.
     asked: BTreeMap<u64, (ProposalId, Micros)>,
-    /// Proposals that stand in the leader's log at this place.
+    /// Proposals by their position in the leader's log.
     placed: BTreeMap<(Index, Term), ProposalId>,
-    /// When to give up proposals whose leader is gone; until then they may still turn up committed.
+    /// The deadline for proposals whose leader was lost. Until then they may still commit.
     give_up_at: Option<Micros>,
     /// The term of the newest entry known to be committed.
     committed_term: Term,
@@ -40,7 +40,7 @@ impl Proposals {
         self.placed.insert((at.index, at.term), id);
     }
 
-    /// The leader answered.
+    /// Handles the leader's response.
     pub(crate) fn answered(
         &mut self,
         name: u64,
@@ -50,7 +50,7 @@ impl Proposals {
         let Some((id, _)) = self.asked.remove(&name) else { return };
         match outcome {
             Ok(at) => {
-                // Two proposals cannot stand at one place: a leader that says so is wrong about one of them.
+                // Two proposals cannot share a position, so the leader is wrong about one of them.
                 if let Some(other) = self.placed.insert((at.index, at.term), id) {
                     reply(other, Outcome::Unknown, effects);
                 }
@@ -59,7 +59,7 @@ impl Proposals {
         }
     }
 
-    /// Everything up to `commit` is committed.
+    /// Resolves the proposals up to `commit`.
     pub(crate) fn committed(&mut self, commit: Index, log: &Log, effects: &mut Effects) {
         while let Some(place) = self.placed.first_entry() {
             let (index, term) = *place.key();
@@ -73,8 +73,8 @@ impl Proposals {
         self.superseded(log.term_of(commit).unwrap_or_default(), effects);
     }
 
-    /// An entry of `term` is committed: no entry of an older term will ever be committed after it. So a client
-    /// that waits for a dead leader gets its answer when the next leader has committed its first entry.
+    /// Fails the proposals of terms before `term`, which can never commit after an entry of `term`. So a client of
+    /// a dead leader gets its outcome at the next leader's first commit.
     fn superseded(&mut self, term: Term, effects: &mut Effects) {
         if term <= self.committed_term {
             return;
@@ -85,14 +85,14 @@ impl Proposals {
         }
     }
 
-    /// Entries above `index` were cut from this log.
+    /// Fails the proposals after `index`, which were truncated.
     pub(crate) fn truncated(&mut self, index: Index, effects: &mut Effects) {
         for id in self.placed.split_off(&(index.next(), Term(0))).into_values() {
             reply(id, Outcome::Unknown, effects);
         }
     }
 
-    /// The leader is gone, or was for a while: its answers will not come.
+    /// Handles the loss of the leader, whose responses will not arrive.
     pub(crate) fn leader_lost(&mut self, give_up_at: Micros, effects: &mut Effects) {
         self.answers_lost(effects);
         if !self.placed.is_empty() {
@@ -100,7 +100,7 @@ impl Proposals {
         }
     }
 
-    /// What was asked over the link to the leader is lost with it.
+    /// Fails the forwarded proposals that were in flight on a lost link.
     pub(crate) fn answers_lost(&mut self, effects: &mut Effects) {
         for (id, _) in std::mem::take(&mut self.asked).into_values() {
             reply(id, Outcome::Unknown, effects);
@@ -112,7 +112,7 @@ impl Proposals {
         [asked, self.give_up_at].into_iter().flatten().min()
     }
 
-    /// Give up what has waited too long. `lead` is the term of the leader that is followed now.
+    /// Fails the proposals that timed out. `lead` is the current leader's term.
     pub(crate) fn expire(
         &mut self,
         now: Micros,

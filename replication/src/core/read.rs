@@ -1,9 +1,8 @@
-//! Linearizable reads by read index (Raft thesis §6.4).
+//! Queues for linearizable reads with `ReadIndex` (Raft thesis §6.4).
 //!
-//! What always holds: a read is answered with a commit index that was valid after the question came
-//! to the leader, and only when a commit quorum has confirmed the leader in a heartbeat round that
-//! started after that. A leader that has committed nothing of its own term answers none
-//! (traps 40, 41).
+//! Invariants: a read gets a commit index that was valid after the request reached the leader, and only once a
+//! commit quorum has confirmed the leader in a heartbeat round that started after that. A leader serves no reads
+//! before its first commit (traps 40, 41).
 
 use std::collections::VecDeque;
 
@@ -11,7 +10,7 @@ use election::{Index, Micros, NodeId};
 
 use crate::{Effect, Effects, ReadId};
 
-/// The one that waits for a read at the leader.
+/// The origin of a read that is pending at the leader.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Reader {
     /// A client of this node.
@@ -19,12 +18,12 @@ pub(crate) enum Reader {
     /// Another node.
     Peer {
         node: NodeId,
-        /// The node's name for the question.
+        /// The peer's request id.
         name: u64,
     },
 }
 
-/// The leader's side.
+/// The leader's pending reads, grouped by heartbeat round.
 #[derive(Debug, Default)]
 pub(crate) struct Rounds {
     waiting: Vec<Reader>,
@@ -49,12 +48,12 @@ impl Rounds {
         self.waiting.push(reader);
     }
 
-    /// Should a round start for the reads that wait? One runs at a time, so that many reads share it.
+    /// Whether a round should start for the waiting reads. One runs at a time, so that reads are batched.
     pub(crate) fn wants_round(&self) -> bool {
         !self.waiting.is_empty() && self.started.is_empty()
     }
 
-    /// A round starts now, and answers every read that waits.
+    /// Assigns all waiting reads to the round that starts now.
     pub(crate) fn start(&mut self, round: u64, commit: Index) {
         if !self.waiting.is_empty() {
             let readers = std::mem::take(&mut self.waiting);
@@ -62,7 +61,7 @@ impl Rounds {
         }
     }
 
-    /// Take the reads whose round `is_confirmed`.
+    /// Removes and returns the reads whose round is confirmed.
     pub(crate) fn confirmed(&mut self, is_confirmed: impl Fn(u64) -> bool) -> Vec<(Reader, Index)> {
         let mut answered = Vec::new();
         while let Some(round) = self.started.pop_front_if(|round| is_confirmed(round.round)) {
@@ -72,14 +71,14 @@ impl Rounds {
         answered
     }
 
-    /// Nobody will be answered.
+    /// Returns all pending readers, so that the caller can fail them.
     pub(crate) fn give_up(self) -> Vec<Reader> {
         let started = self.started.into_iter().flat_map(|round| round.readers);
         started.chain(self.waiting).collect()
     }
 }
 
-/// A follower's side: one question at a time stands for all reads that came before it was asked.
+/// A follower's pending reads. One request at a time covers all reads that arrived before it was sent.
 #[derive(Debug, Default)]
 pub(crate) struct Questions {
     waiting: Vec<ReadId>,
@@ -112,7 +111,7 @@ impl Questions {
         self.asked = Some(Question { name, leader, since: now, reads });
     }
 
-    /// The leader answered; an answer to another question is stale.
+    /// Handles the leader's response, ignoring stale ones.
     pub(crate) fn answered(
         &mut self,
         from: NodeId,
@@ -129,7 +128,7 @@ impl Questions {
         }
     }
 
-    /// The question was lost on the way: ask again.
+    /// Requeues the reads of a lost request.
     pub(crate) fn lost(&mut self) {
         if let Some(asked) = self.asked.take() {
             let later = std::mem::replace(&mut self.waiting, asked.reads);
@@ -137,7 +136,7 @@ impl Questions {
         }
     }
 
-    /// Nobody will answer.
+    /// Fails all pending reads.
     pub(crate) fn fail(&mut self, effects: &mut Effects) {
         self.lost();
         for id in std::mem::take(&mut self.waiting) {

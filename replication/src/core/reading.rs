@@ -1,4 +1,4 @@
-//! Linearizable reads: what the core does around [`super::read`].
+//! Handlers for linearizable reads. The queues are in [`super::read`].
 
 use election::{Index, NodeId};
 
@@ -6,7 +6,7 @@ use super::{Core, read::Reader};
 use crate::{Effect, Effects, Message, Now, ReadId};
 
 impl Core {
-    /// A client of this node reads.
+    /// Handles a read from a local client.
     pub(crate) fn read(&mut self, id: ReadId, effects: &mut Effects) {
         if self.lead.is_some() {
             self.wait_for_round(Reader::Own(id), effects);
@@ -19,7 +19,7 @@ impl Core {
         }
     }
 
-    /// Another node reads for its clients.
+    /// Handles a peer's read index request.
     pub(crate) fn on_read(&mut self, from: NodeId, name: u64, effects: &mut Effects) {
         self.wait_for_round(Reader::Peer { node: from, name }, effects);
     }
@@ -34,7 +34,7 @@ impl Core {
         self.questions.answered(from, name, index, effects);
     }
 
-    /// Ask the leader, for all reads that wait.
+    /// Requests a read index from the leader for all waiting reads.
     pub(crate) fn ask_read(&mut self, now: Now, effects: &mut Effects) {
         if !self.questions.wants_to_ask() {
             return;
@@ -53,7 +53,7 @@ impl Core {
         }
     }
 
-    /// Answer the reads of every round that a commit quorum has answered.
+    /// Completes the reads of every round that a commit quorum has acknowledged.
     pub(crate) fn confirm_reads(&mut self, effects: &mut Effects) {
         let Some(lead) = &mut self.lead else { return };
         let (me, peers, electorate) = (self.me.node, &lead.peers, &self.electorate);

@@ -1,54 +1,51 @@
-//! What a log lost and the others may not have, while nobody leads (trap 13).
+//! Recovery of a damaged log while there is no leader (trap 13).
 //!
-//! A node that cannot read all of its log neither stands for election nor votes for a log that may be
-//! shorter than its own was, and with too many of them nobody would ever be elected. Most of them lost
-//! nothing: a write that a power cut tears may leave anything in its sectors, and no log can tell that
-//! from rot of what it had acknowledged. So a node that lost anything asks every voter how far it can
-//! read.
+//! A node that cannot read its whole log neither campaigns nor votes for a log that may be shorter than its own
+//! was. With too many such nodes, no leader would ever be elected. Most of them lost nothing that matters: a write
+//! torn by a power failure can leave arbitrary data, which is indistinguishable from corruption of acknowledged
+//! entries. So a damaged node asks every voter how far it can read.
 //!
 //! ```text
-//!   asker, damaged                                           every voter
-//!     |-- Recall { term } ---------------------------------------->|  hears no leader: adopts the term
+//!   damaged node                                             every voter
+//!     |-- Recall { term } ---------------------------------------->|  has no leader: adopts the term
 //!     |<- Recalled { term, readable, held, configuration } --------|  once term and log are durable
 //! ```
 //!
-//! Let `d` be the newest term in which this disk can have acknowledged what it lost, and `B` the newest
-//! entry that any voter can read. Once all voters, this node among them, are in terms after `d` and
-//! have answered from there, what always holds:
-//! - No answerer acknowledges anything of a term up to `d` any more, to whichever old leader: its newer
-//!   term was durable before it answered. So what was committed in such a term is in logs already.
-//! - Of a lost entry that was committed a voter holds a copy that it can read. It stood on a commit quorum, that
-//!   meets every election quorum, and among the voters that lost nothing durable is such a quorum as long as no
-//!   more failed than the cluster survives. A voter in doubt answers by what it can read alone: what it cannot
-//!   read counts neither as held nor as never had.
-//! - Such a copy also exists of the first entry of the leader that committed it. So `B` is of that term or a later
-//!   one, and the log that ends in `B` holds everything committed up to `d` (leader completeness).
-//! - A candidate whose log ends at `B` or later therefore holds all that was lost here and mattered, and
-//!   may have this vote: that is all that is concluded where others read further than this node.
-//! - Where nobody does, nothing that was lost here behind `B` was ever committed. It is given up: cut in
-//!   the log, its bytes kept in the damaged segment; from then on this node stands like any other.
-//! - A lost entry below others that can be read is given up with all that is above it, when no other
-//!   voter's log reaches it: then it was never committed, and nothing above it was. Nobody else could
-//!   put it back, and nobody be elected over what is above it.
+//! Let `d` be the newest term in which this store can have acknowledged a lost entry, and `B` the newest entry that
+//! any voter can read. Invariants, once all voters (including this node) have responded from terms after `d`:
+//! - No responder will acknowledge anything more in a term up to `d`, because its newer term was durable before it
+//!   responded. So everything committed in those terms is already in the logs.
+//! - Some voter has a readable copy of every lost entry that was committed. The entry was on a commit quorum, which
+//!   intersects every election quorum, and the voters that lost nothing form an election quorum as long as the
+//!   cluster's fault tolerance is not exceeded. A damaged voter reports only what it can read: an unreadable entry
+//!   counts as neither present nor absent.
+//! - The same holds for the first entry of the leader that committed it. So `B` is of that term or a later one, and
+//!   the log that ends in `B` has everything committed up to `d` (leader completeness).
+//! - A candidate whose log ends at or after `B` therefore has every lost entry that matters, and may get this
+//!   node's vote. If another voter can read further than this node, that is the only conclusion.
+//! - Otherwise, no entry lost here after `B` was ever committed. Those entries are truncated, their bytes stay in
+//!   the damaged segment, and the node can campaign again.
+//! - A lost entry that is followed by readable ones is truncated together with them if no other voter's log reaches
+//!   it. Then neither it nor any later entry was committed, no peer could repair it, and the later entries would
+//!   block every election.
 //!
-//! All this rests on one thing: no more voters failed than the cluster survives. Where it is known to be
-//! otherwise nothing is concluded, and the cluster stands until a voter comes that can read what is
-//! missing, or an operator. It is known when something is missing that is known to be committed, and
-//! when as many voters as commit an entry had something behind `B` for certain (`held`) and lost it. So
-//! an acknowledged entry can go only when every disk of a commit quorum lost it, and one of them in such
-//! a way that it looks like a write that never ended. Of two voters one is enough, if it may have gone on
-//! alone: what it lost can hold the step to one voter, which only its own disk ever had.
+//! All this assumes that the fault tolerance was not exceeded. If it is known to be exceeded, nothing is concluded,
+//! and the cluster stays down until a voter with the missing entries returns or an operator intervenes. That is
+//! known when an entry known to be committed is missing, or when a commit quorum certainly had entries after `B`
+//! (`held`) and lost them. So an acknowledged entry can be dropped only if every disk of a commit quorum lost it,
+//! and on one of them the loss looks like a torn write. In a pair, one voter is enough if it may have become sole
+//! voter: its lost entries may include that configuration, which no other disk had.
 //!
-//! The voters asked are those of the newest configuration that any answerer can read. Lost entries may hold one
-//! more, appended and not committed: were it committed, a voter could read it, as above. That one is a step away,
-//! so each of its commit quorums meets every election quorum of this one (`Electorate::may_become`), and so do
-//! those of the one before: the argument stands for all three.
+//! The voters queried are those of the newest configuration that any responder can read. The lost entries may
+//! contain one more, which is uncommitted (otherwise a voter could read it, as above). It is one step away, so its
+//! commit quorums intersect every election quorum of this one (`Electorate::may_become`), as do those of the
+//! previous one. The argument therefore holds for all three.
 //!
-//! There is no second rule for voters that are away and would not matter, because those who never had
-//! an entry meet every commit quorum. With a configuration a step away in the lost part (of four voters
-//! three, and two of these commit) only a majority of them does; they elect one of them without this
-//! node, and that leader repairs it. For the same reason a voter that hears a leader says so and adopts
-//! no term: doubt deposes nobody.
+//! There is deliberately no shortcut for absent voters when those that never had an entry intersect every commit
+//! quorum. The lost part may contain the next configuration (say, from four voters to three, of which two commit),
+//! so only a majority would be enough. That majority can elect a leader without this node, and the leader repairs
+//! it. For the same reason, a voter that has a leader reports this and adopts no term, so a damaged node never
+//! deposes a leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,16 +57,16 @@ use crate::{ClusterConfig, Effects, Message, Now, Unread};
 
 #[derive(Debug, Default)]
 pub(crate) struct Recall {
-    /// Before this time nothing is asked.
+    /// No request is sent before this time.
     ask_at: Micros,
-    /// Questions before this one were asked of another doubt, or before a leader was heard.
+    /// The first valid request id. Earlier ones predate the current damage or the last leader contact.
     first: u64,
-    /// The newest answer of each voter.
+    /// The latest response from each voter.
     answers: BTreeMap<NodeId, Answer>,
     given_up: Option<Index>,
 }
 
-/// What a voter answered.
+/// A voter's response to `Recall`.
 #[derive(Clone, Debug)]
 struct Answer {
     from: VoterId,
@@ -81,7 +78,7 @@ struct Answer {
 }
 
 impl Recall {
-    /// Questions get names later than this one.
+    /// Creates the state. Only request ids above `names` are valid.
     pub(crate) fn new(names: u64) -> Self {
         Self { first: names + 1, ..Self::default() }
     }
@@ -92,11 +89,11 @@ impl Core {
         self.may_recall().then_some(self.recall.ask_at)
     }
 
-    /// Ask, unless a leader is heard. Gives the term to go to when all voters have answered and have to answer
+    /// Queries the voters unless there is a leader. Returns a term to adopt if all have responded, but must respond
     /// again in a newer term.
     pub(crate) fn recall(&mut self, now: Now, hears: bool, effects: &mut Effects) -> Option<Term> {
         if hears || !self.may_recall() {
-            // A leader repairs this log, and knows better than any answer.
+            // The leader will repair this log, which supersedes the responses.
             self.recall.answers.clear();
             self.recall.first = self.names + 1;
             self.recall.ask_at = now.monotonic.plus(self.timing.append_retry);
@@ -117,13 +114,13 @@ impl Core {
         None
     }
 
-    /// Is anything lost, and can anybody be asked about it?
+    /// Whether the log is damaged and there are other voters to query.
     fn may_recall(&self) -> bool {
         self.is_damaged() && self.lead.is_none() && !self.is_only_voter()
     }
 
-    /// Another node's log is damaged, and it asks how far this one can read. Its term was adopted, unless a leader
-    /// is heard.
+    /// Reports to a damaged node how far this log is readable. Its term was already adopted, unless there is a
+    /// leader.
     pub(crate) fn on_recall(&self, from: VoterId, id: u64, hears: bool, effects: &mut Effects) {
         let (term, readable, held) = (self.term, self.log.readable_last(), self.log.held_last());
         let config_index = self.log.config_index();
@@ -132,7 +129,7 @@ impl Core {
         self.send_to(from, message, self.tickets.issued, effects);
     }
 
-    /// A voter says how far it can read; this node hears no leader.
+    /// Handles a voter's response while this node has no leader.
     pub(crate) fn on_recalled(
         &mut self,
         now: Now,
@@ -160,14 +157,14 @@ impl Core {
         }
     }
 
-    /// The newest configuration in this log or that of an answerer.
+    /// The newest configuration in this log or any responder's.
     fn newest_config(&self) -> (Index, &ClusterConfig) {
         let told = self.recall.answers.values().map(|answer| (answer.config_index, &answer.config));
         let own = (self.log.config_index(), self.log.config());
         told.fold(own, |newest, told| if told.0 > newest.0 { told } else { newest })
     }
 
-    /// The other voters of that configuration, as far as their disks are known.
+    /// The other voters of that configuration whose store ids are known.
     fn newest_voters(&self) -> Vec<VoterId> {
         let (_, config) = self.newest_config();
         let others = config.voters.iter().filter(|member| member.node != self.me.node);
@@ -178,7 +175,7 @@ impl Core {
         known.collect()
     }
 
-    /// The newest entry that any voter can read, if every voter has answered from a term after this one.
+    /// The newest entry that any voter can read, if every voter has responded from a term after `term`.
     fn newest_readable(&self, term: Term) -> Option<EntryId> {
         let (index, config) = self.newest_config();
         let mine = (self.me, self.term, self.log.readable_last());
@@ -200,12 +197,12 @@ impl Core {
         let Some(newest) = self.newest_readable(self.log.doubt_term()) else { return };
         let hole = self.log.holes().find(|lost| self.is_held_by_nobody(lost));
         if let Some(lost) = hole {
-            // The other lost ranges are looked at when the others have answered again.
+            // The other lost ranges are handled after the next round of responses.
             self.recall.given_up = Some(Index(lost.first));
             return self.truncate_after(now, Index(lost.first - 1), effects);
         }
         if newest.index < self.commit {
-            // Something committed is still missing, so a voter that can read it is yet to answer.
+            // A committed entry is still missing, so a voter that can read it has not responded yet.
             return;
         }
         let mine = self.log.readable_last();
@@ -226,7 +223,7 @@ impl Core {
         }
     }
 
-    /// Is the lost range not known to be committed, and does no other voter's log reach it?
+    /// Whether the lost range is not known to be committed, and no other voter's log reaches it.
     fn is_held_by_nobody(&self, lost: &FaultyRange) -> bool {
         let (term, index) = (Term(lost.term_min), Index(lost.first));
         let mut ends = self.recall.answers.values().map(|answer| answer.readable);
@@ -235,9 +232,9 @@ impl Core {
             && self.is_survivable(self.log.before(lost), lost.kind == FaultyKind::Corrupt)
     }
 
-    /// Did fewer voters than commit an entry have something behind this one for certain, and lose it?
-    /// `is_lost_here` says whether this node did. One of two voters that lost more entries than the other one ever
-    /// had may have gone on alone, and committed them by itself.
+    /// Whether the voters that certainly lost entries after `newest` are fewer than a commit quorum. `is_lost_here`
+    /// is set if this node is one of them. A voter of a pair that lost more entries than the other ever had may
+    /// have committed them as sole voter.
     fn is_survivable(&self, newest: EntryId, is_lost_here: bool) -> bool {
         let answers = &self.recall.answers;
         let is_lost = |node: NodeId| match answers.get(&node) {
@@ -252,12 +249,12 @@ impl Core {
         !went_on && electorate(config).is_ok_and(|voters| !voters.commits(is_lost))
     }
 
-    /// From here on entries that nobody could read were given up.
+    /// The index from which unrecoverable entries were discarded.
     pub(crate) const fn given_up(&self) -> Option<Index> {
         self.recall.given_up
     }
 
-    /// Lost ranges that no node could give of those that can be asked.
+    /// The lost ranges that no reachable node could supply.
     pub(crate) fn unread(&self) -> Vec<Unread> {
         let voters = self.electorate.voters();
         let is_asked = |node: &NodeId| self.is_only_voter() || voters.contains(node);
@@ -270,7 +267,7 @@ impl Core {
                 let answers = self.recall.answers.values();
                 asked.extend(answers.filter(cannot).map(|answer| answer.from.node));
                 if self.is_only_voter() {
-                    // One node's answer about the end was enough: no other log says where this one ended.
+                    // One response about the end is enough: no other log can show where this one ended.
                     asked.extend(self.refused_end());
                 }
             }

@@ -1,26 +1,26 @@
-//! Repair of a damaged log from the other nodes (traps 11 to 14, 17, 37).
+//! Repair of a damaged log from other nodes (traps 11 to 14, 17, 37).
 //!
-//! A lost entry is put back from any log that provably holds the same one. Two logs that hold one entry of the
-//! same index and term are the same below it (log matching), so the asker names an *anchor*, the first entry at or
-//! above the lost ones whose term it knows, and takes only from who holds that too. An end of unknown terms has no
-//! anchor: there the leader's appends say what belongs in its place (`super::follower`).
+//! A lost entry is restored from any log that provably has the same one. Two logs with an entry of the same index
+//! and term are equal up to it (log matching). So the request names an *anchor*, the first entry at or after the
+//! lost range whose term is known, and only a peer that has the anchor may supply entries. A lost end of unknown
+//! terms has no anchor, and is repaired by the leader's appends (`super::follower`).
 //!
 //! ```text
-//!   asker                                              any member, the leader first
-//!     |-- Mend { first..=last, anchor } ------------------------>|
-//!     |<- Mended { holds: true, entries } -----------------------|  put back, whatever the order
-//!     |<- Mended { holds: false, end } (the leader of the term) -|  the anchor was never committed: cut
-//!     |<- Mended { end } (the leader) ---------------------------|  what lies beyond never was either
+//!   damaged node                                               any member, the leader first
+//!     |-- RepairRequest { first..=last, anchor } ------------------------>|
+//!     |<- RepairResponse { holds: true, entries } ------------------------|  repair, in any order
+//!     |<- RepairResponse { holds: false, end } (the current leader) ------|  anchor uncommitted: truncate
+//!     |<- RepairResponse { end } (the leader) ----------------------------|  nothing after `end` is committed
 //! ```
 //!
-//! What always holds:
-//! - while anything is faulty, or the end in doubt, this node does not stand for election and votes for
-//!   no log that ends before the last entry that it may have lost;
-//! - a faulty entry is repaired by the same entry, or cut because the leader of a term that this disk
-//!   remembers has another one there or none: never dropped for being unreadable;
-//! - the doubt about the end is over only when this log equals that of such a leader up to an end that
-//!   was asked for in this life, after an entry of that term was committed;
-//! - entries that cannot be read are shown to nobody as committed.
+//! Invariants:
+//! - while an entry is faulty or the end is in doubt, this node does not campaign, and votes for no log that ends
+//!   before the last entry it may have lost;
+//! - a faulty entry is replaced by the same entry, or truncated because the leader of a term that this store
+//!   remembers has a different entry or none. It is never dropped just because it is unreadable;
+//! - the end stays in doubt until this log matches such a leader's up to an end that this process requested, and an
+//!   entry of that term is committed;
+//! - unreadable entries are never published as committed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,24 +34,24 @@ use super::{
 };
 use crate::{ClusterConfig, Effect, Effects, FetchId, Halt, Message, Now, Room};
 
-/// The range to ask for when no lost entry has an anchor: empty, so that the answer only says where the other log
-/// ends.
+/// The empty range, requested when no lost entry has an anchor. The response only reports the end of the peer's
+/// log.
 const END_ALONE: (u64, u64) = (1, 0);
 
 #[derive(Debug, Default)]
 pub(crate) struct Repair {
     asked: Option<Asked>,
-    /// Before this time nothing is asked.
+    /// No request is sent before this time.
     ask_at: Micros,
-    /// Where to look for the next range to ask for.
+    /// The index at which the search for the next range starts.
     from: u64,
-    /// How often all ranges were asked for: by this the nodes take turns when there is no leader.
+    /// A counter of failed requests, used to rotate through the peers.
     turn: usize,
-    /// The nodes that could not give a range that was asked for.
+    /// The nodes that could not supply each requested range.
     refused: BTreeMap<(u64, u64), BTreeSet<NodeId>>,
-    /// Where the log of this term's leader ended, as it said.
+    /// The end of the current leader's log, as it reported.
     end: Option<(Term, Index)>,
-    /// Questions of others that wait for the disk.
+    /// Peers' requests that are waiting for a disk read.
     served: BTreeMap<NodeId, Served>,
 }
 
@@ -65,7 +65,7 @@ struct Asked {
     last: u64,
 }
 
-/// A question that is being answered.
+/// A repair request that this node is serving.
 #[derive(Clone, Copy, Debug)]
 struct Served {
     fetch: FetchId,
@@ -80,27 +80,27 @@ impl Repair {
     }
 }
 
-/// An answer to a question for lost entries.
+/// The fields of a repair response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) id: u64,
     pub(crate) term: Term,
     pub(crate) end: Option<Index>,
     pub(crate) holds: bool,
-    /// The index of the first entry; beyond the range asked for when the answerer has purged all of it.
+    /// The index of the first entry. It is past the requested range if the responder has purged all of it.
     pub(crate) first: Index,
     pub(crate) entries: Vec<Entry>,
 }
 
 impl Core {
-    /// When to ask, or to ask another node.
+    /// The time of the next request or retry.
     pub(crate) fn repair_deadline(&self) -> Option<Micros> {
         let is_due = !self.log.is_whole() && self.others().next().is_some();
         let asked = self.repair.asked.map(|asked| asked.since.plus(self.timing.answer));
         is_due.then(|| asked.unwrap_or(self.repair.ask_at))
     }
 
-    /// More of the log was found to be faulty.
+    /// Handles newly found faulty ranges.
     pub(crate) fn damaged(&mut self, now: Now, ranges: &[FaultyRange]) {
         let mut is_news = false;
         for range in ranges {
@@ -109,13 +109,13 @@ impl Core {
         if !is_news {
             return;
         }
-        // The answers so far were about the log before this damage was found.
+        // Earlier responses predate this damage.
         (self.repair.asked, self.repair.end) = (None, None);
         self.repair.refused.clear();
         self.repair.ask_at = now.monotonic;
     }
 
-    /// Ask for what is lost, one question at a time.
+    /// Requests lost entries, one request at a time.
     pub(crate) fn ask_for_repair(&mut self, now: Now, effects: &mut Effects) {
         if self.repair_deadline().is_none_or(|due| now.monotonic < due) {
             return;
@@ -137,7 +137,7 @@ impl Core {
         self.send(to, message, self.tickets.hard_state, effects);
     }
 
-    /// The node to ask: the leader, or else each of the others in turn.
+    /// Chooses the node to query: the leader, or else each peer in turn.
     fn repairer(&self) -> Option<NodeId> {
         let is_other = |node: &NodeId| *node != self.me.node && self.is_connected(*node);
         let leader = self.leader.filter(|_| self.repair.turn.is_multiple_of(2));
@@ -146,8 +146,8 @@ impl Core {
         leader.filter(is_other).or_else(|| turns.copied().take(others.len()).find(is_other))
     }
 
-    /// The nodes that may hold what is lost here: the other voters first, then learners, then those that were left
-    /// out. What makes an answer count is the anchor, so the answerer needs no vote.
+    /// The nodes that may have the lost entries: voters first, then learners, then known nodes. The anchor
+    /// validates a response, so the responder need not be a voter.
     pub(super) fn others(&self) -> impl Iterator<Item = NodeId> {
         let config = self.log.config();
         let members = config.voters.iter().chain(&config.learners).chain(&config.known);
@@ -169,7 +169,7 @@ impl Core {
         later.or_else(|| ranges.iter().find_map(anchored))
     }
 
-    /// Another node cannot read some of its log, and asks for it.
+    /// Serves a peer's repair request.
     pub(crate) fn on_mend(
         &mut self,
         from: VoterId,
@@ -177,7 +177,7 @@ impl Core {
         (first, last, anchor): (Index, Index, EntryId),
         effects: &mut Effects,
     ) {
-        // Purged entries are committed, whatever this log can still say of them: a checkpoint brings them back.
+        // Purged entries are committed, and a checkpoint restores them.
         let is_purged = first <= last && last < self.log.first()
             || anchor != EntryId::default() && anchor.index.0 < self.log.first().0 - 1;
         if is_purged && self.lead.is_some() {
@@ -191,7 +191,7 @@ impl Core {
         let last = last.min(anchor.index).min(self.log.readable_from(Index(first.0 - 1)));
         let mut served = Served { fetch: FetchId(self.fetches + 1), name, anchor, first };
         if !self.log.holds(anchor) || first > last {
-            // An entry that is lost here too is not the same as one that was purged.
+            // An entry that is lost here too must not be reported as purged.
             served.first = there;
             return self.answer_mend(from.node, served, Vec::new(), effects);
         }
@@ -215,7 +215,7 @@ impl Core {
         self.send(to, message, self.tickets.hard_state, effects);
     }
 
-    /// Were these entries read for somebody's repair?
+    /// Completes a repair request if the entries were read for one. Returns whether they were.
     pub(crate) fn on_fetched_for_repair(
         &mut self,
         fetch: FetchId,
@@ -268,14 +268,14 @@ impl Core {
         let before = self.log.faulty().clone();
         let has_none = answer.entries.is_empty();
         if first <= last && last < answer.first.0 && self.leader.is_none() {
-            // A leader says by itself what it has purged (`Message::Behind`); without one, this log may be the
+            // A leader reports purged entries itself (`Message::Behind`). Without a leader, this log may be the
             // only one that can lead.
             effects.push(Effect::Transfer { from });
         }
         if answer.holds {
             self.put_back(now, anchor, answer.entries, effects);
         } else if end.is_some() && self.log.holds(anchor) {
-            // The answerer leads the term that this disk remembers, and so holds whatever is committed.
+            // The responder leads the current term, so it has every committed entry.
             if anchor.index <= self.commit {
                 return self.halt(Halt::Diverged { by: from.node, at: anchor.index }, effects);
             }
@@ -283,7 +283,7 @@ impl Core {
         }
         self.settle_if_sure(now, effects);
         if *self.log.faulty() == before {
-            // Other nodes may have what this one has not.
+            // Another node may have the entries.
             if has_none && (first <= last || self.is_only_voter()) {
                 self.repair.refused.entry((first, last)).or_default().insert(from.node);
             }
@@ -297,17 +297,17 @@ impl Core {
         }
     }
 
-    /// The nodes that had nothing of this range.
+    /// The nodes that could not supply this range.
     pub(super) fn refused(&self, range: &FaultyRange) -> impl Iterator<Item = NodeId> {
         self.repair.refused.get(&(range.first, range.last)).into_iter().flatten().copied()
     }
 
-    /// The nodes that were asked about the end alone, and do not lead.
+    /// The non-leaders that responded to a request for the end of the log.
     pub(super) fn refused_end(&self) -> impl Iterator<Item = NodeId> {
         self.repair.refused.get(&END_ALONE).into_iter().flatten().copied()
     }
 
-    /// Put back entries from a log that holds `anchor`.
+    /// Repairs entries from a log that has `anchor`.
     fn put_back(&mut self, now: Now, anchor: EntryId, entries: Vec<Entry>, effects: &mut Effects) {
         if !self.log.holds(anchor) || self.room == Room::None {
             return;
@@ -319,7 +319,7 @@ impl Core {
         }
     }
 
-    /// Put one entry in its place, if it can stand there.
+    /// Repairs one entry, if it is valid at its index.
     pub(super) fn repair_one(&mut self, now: Now, entry: Entry, effects: &mut Effects) {
         let config = match entry.kind {
             EntryKind::Config => match ClusterConfig::decode(&entry.payload) {
@@ -337,7 +337,7 @@ impl Core {
         }
     }
 
-    /// The leader must not count on lost entries: tell it, and the fold, what can be read again.
+    /// Reports the newly readable entries to the fold and to the leader, which must not count lost entries.
     pub(super) fn show_repaired(&mut self, effects: &mut Effects) {
         self.show_commit(effects);
         if let Some(leader) = self.leader.filter(|_| self.lead.is_none()) {
@@ -347,7 +347,7 @@ impl Core {
         }
     }
 
-    /// Is what is still in doubt provably beyond everything committed?
+    /// Clears the doubt about the end of the log once the doubtful part is provably uncommitted.
     pub(super) fn settle_if_sure(&mut self, now: Now, effects: &mut Effects) {
         if self.log.is_whole() || self.lead.is_some() || self.leader.is_none() {
             return;
@@ -370,8 +370,8 @@ impl Core {
         }
     }
 
-    /// The leader counts on more than this log holds (trap 37): tell it so, and never vote on the strength of what
-    /// is left.
+    /// Checks the leader's match index against this log (trap 37). If it is too high, reports the loss, and marks
+    /// the end as in doubt so that the node does not vote on a shortened log.
     pub(super) fn check_counted(
         &mut self,
         now: Now,
@@ -390,7 +390,7 @@ impl Core {
         self.send(leader.node, message, self.tickets.issued, effects);
     }
 
-    /// A voter lost what it had acknowledged: it counts for nothing until it holds that again.
+    /// Handles a voter's loss of acknowledged entries. It counts towards no quorum until it has them again.
     pub(crate) fn on_regressed(&mut self, from: VoterId, matched: Index, end: Index) {
         let last = self.log.last().index;
         let Some(lead) = &mut self.lead else { return };
@@ -400,29 +400,28 @@ impl Core {
         }
     }
 
-    /// Is anything lost, or may it be? Then others should lead: a log cannot give what it cannot read.
+    /// Whether entries are or may be lost. Such a node should not lead, since it cannot replicate them.
     pub(crate) fn is_damaged(&self) -> bool {
         !self.log.is_whole()
     }
 }
 
-/// What an entry of the leader is to the log that it is appended to.
+/// The relation of a leader's entry to the local log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Fit {
-    /// The entry is there.
+    /// The entry is already present.
     Held,
-    /// The entry is what was lost there, or stands in its place.
+    /// The entry replaces a lost one.
     Mends,
-    /// Another entry is there, or none.
+    /// The log has a different entry at that index, or none.
     Differs,
-    /// An entry was lost there, and one that is known stands behind it: whether that one is the leader's has to be
-    /// asked first, or two histories would meet in one log.
+    /// The local entry is lost, and a known one follows it. That one must first be checked against the leader, or
+    /// the log could mix two histories.
     Unsure,
 }
 
 impl Log {
-    /// What is this entry here, in a log that equals the leader's up to `verified` and up to the entry
-    /// before this one?
+    /// Classifies an entry, given that this log matches the leader's up to `verified` and up to the previous entry.
     pub(super) fn fit(&self, entry: &Entry, verified: Index, may_write: bool) -> Fit {
         let told = id(entry);
         let Some(lost) = self.faulty().get(entry.index) else {

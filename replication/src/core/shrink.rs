@@ -1,20 +1,20 @@
-//! The leader fits the cluster to the nodes that are there: silent voters are left out one by one while the others
-//! still can commit that, two that are left are made ready for the loss of one, and nodes that return are taken
-//! back.
+//! Automatic resizing by the leader. Unresponsive voters are removed one at a time while the rest can still commit
+//! the change. The last two are prepared for the loss of one, and nodes that return are re-added.
 //!
 //! ```text
-//!  majority ──► pair ──► fenced, where each can prove that the other one is off, else armed ──► solo
+//!  majority ──► pair ──► fenced if each can fence the other, else armed ──► solo
 //!      ▲          ▲         │
 //!      └──────────┴─────────┘  a learner is ready
 //! ```
 //!
-//! What always holds:
-//! - a voter is left out only into a configuration whose whole commit quorum has answered just now, and only
-//!   where one more loss would stop the cluster: five go on as five while four are there;
-//! - a voter that is left out stays known, disk and all: it becomes a learner when it is linked, and a voter when
-//!   it keeps up;
+//! Invariants:
+//! - a voter is removed only if a whole commit quorum of the new configuration has just responded, and only if one
+//!   more failure would stop the cluster: five voters stay five while four are up;
+//! - a removed voter stays known, with its store id. It becomes a learner when it reconnects, and a voter when it
+//!   keeps up;
 //! - with `min_copies 2`, three voters never shrink to a pair;
-//! - nobody shrinks towards a node that is to stop as well: when all stop, the configuration stays.
+//! - the cluster never shrinks to a node that is also shutting down: if all nodes stop, the configuration is
+//!   unchanged.
 
 use std::collections::BTreeMap;
 
@@ -23,43 +23,43 @@ use election::{Index, Micros, NodeId, Term, VoterId};
 use super::Core;
 use crate::{ClusterConfig, Effect, Effects, Message, Mode, Now, Survival};
 
-/// Every node that is counted on has answered within this many heartbeats.
+/// A node counts as responsive if it responded within this many heartbeats.
 const LATELY: u64 = 3;
 
-/// A node that comes and goes is taken back this much later each time, doubled, up to the second span.
+/// The initial and maximum delay before re-adding a flapping node. The delay doubles each time.
 const BACK_OFF: [Micros; 2] = [Micros::from_millis(250), Micros::from_millis(5_000)];
 
-/// A busy leader looks no more often than this, unless the configuration is a new one.
+/// The minimum interval between resize checks under one configuration.
 const LOOKS_EVERY: Micros = Micros::from_millis(10);
 
-/// How long a pair waits for the change that it was disarmed for.
+/// The time that a pair stays disarmed for a pending change.
 const PLAIN: Micros = Micros::from_millis(1_000);
 
-/// How long a node that is to stop and hears no leader waits for one.
+/// The time that a node waits for a leader during shutdown.
 const LEADERLESS: Micros = Micros::from_millis(1_000);
 
-/// A node that was left out and is there answers each heartbeat, more often than this.
+/// A running known node responds to each heartbeat, so more often than this.
 const SPEAKS: Micros = Micros::from_millis(400);
 
-/// A voter that after so many heartbeats still has no right to go on alone has given it up.
+/// A voter that has no sole-voter right after this many heartbeats has given it up.
 const RIGHT_COMES: u32 = 20;
 
-/// How often each node was taken back, and when this one left it out last; as many as there are members.
+/// For each member, the number of times it was re-added and the time at which this node last removed it.
 #[derive(Debug, Default)]
 pub(crate) struct Returns(BTreeMap<NodeId, (u32, Micros)>);
 
-/// What another node said of its part last.
+/// A peer's last report on fencing and shutdown.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Part {
     proves_me: bool,
     pub(crate) may_go_alone: bool,
     leaving: bool,
-    /// How many times in a row the node said that it may not go on alone, and under which configuration.
+    /// The configuration index, and the number of consecutive reports under it without a sole-voter right.
     without_right: (Index, u32),
 }
 
 impl Core {
-    /// Since when nothing was heard of the node, or nothing became durable there.
+    /// The time since the node last responded or made progress on its disk.
     pub(crate) fn absence(&self, now: Now, node: NodeId) -> Micros {
         let heard = self.heard(node);
         let progress = self.lead.as_ref().and_then(|lead| lead.peers.get(&node));
@@ -70,7 +70,7 @@ impl Core {
         now.monotonic.since(since.max(self.recently_resumed(now, node).unwrap_or_default()))
     }
 
-    /// Did the node answer this leader just now?
+    /// Whether the node has responded to this leader recently.
     pub(super) fn answers(&self, now: Now, node: NodeId) -> bool {
         let lately = Micros(self.timing.heartbeat.0.saturating_mul(LATELY));
         let peer = self.lead.as_ref().and_then(|lead| lead.peers.get(&node));
@@ -91,7 +91,7 @@ impl Core {
         progress.part = Part { proves_me, may_go_alone, leaving, without_right: (at, times) };
     }
 
-    /// Tell the leader this node's part with every answer to a heartbeat, where that can matter.
+    /// Sends this node's fencing and shutdown state with a heartbeat response, if `auto_shrink` is on.
     pub(crate) fn tell_part(&self, to: VoterId, effects: &mut Effects) {
         if self.log.config().settings.auto_shrink {
             self.say_part(to, effects);
@@ -105,7 +105,8 @@ impl Core {
         self.send_to(to, Message::Survival(said), self.tickets.hard_state, effects);
     }
 
-    /// Tell the others, at each round of heartbeats, what a fenced pair and leaving nodes have to know.
+    /// Sends the sole-voter right to a fenced peer, and releases nodes that are shutting down. Runs at each
+    /// heartbeat round.
     pub(crate) fn tell_survival(&mut self, now: Now, effects: &mut Effects) {
         self.keep_right();
         let (term, after) = (self.term, self.tickets.hard_state);
@@ -129,7 +130,8 @@ impl Core {
         if node == self.me.node { self.leaving } else { peer.is_some_and(|peer| peer.part.leaving) }
     }
 
-    /// Would the nodes that stay stop serving without this one now, though the cluster can still shrink to them?
+    /// Whether the remaining nodes would lose quorum without this one, although the cluster can still shrink to
+    /// them.
     fn is_needed(&self, now: Now, node: NodeId) -> bool {
         let config = self.log.config();
         let stays = |other: &NodeId| {
@@ -150,7 +152,7 @@ impl Core {
         if config.mode == Mode::Majority { usize::from(config.settings.min_copies) } else { 1 }
     }
 
-    /// If nobody else goes on, or could say so, this process, which is to stop, need not wait.
+    /// Ends the shutdown wait if no other node stays up, or none could release this one.
     pub(crate) fn go_if_spared(&mut self, now: Now, effects: &mut Effects) {
         let Some(since) = self.waits_since else { return };
         let auto = self.log.config().settings.auto_shrink;
@@ -171,8 +173,8 @@ impl Core {
         self.waits_since.filter(|_| self.leader.is_none()).map(|since| since.plus(LEADERLESS))
     }
 
-    /// A leader does without this node, and is told that this node is there: in the configuration that this log
-    /// has, the leader may have no vote to be asked for.
+    /// Handles a leader's notice that it does not need this node. The response shows that this node is up: in the
+    /// local configuration, that leader may not be a voter, and so gets no vote requests.
     pub(crate) fn on_spared(&mut self, from: VoterId, term: Term, effects: &mut Effects) {
         if term == self.term {
             self.spared(effects);
@@ -186,13 +188,13 @@ impl Core {
         }
     }
 
-    /// Does a node wait for the cluster to do without it?
+    /// Whether a node's shutdown is waiting for the cluster to shrink.
     fn is_kept_waiting(&self, now: Now) -> bool {
         let mut voters = self.electorate.voters().iter();
         voters.any(|voter| self.is_leaving(*voter) && self.is_needed(now, *voter))
     }
 
-    /// Take one step towards the size that fits the nodes that are there.
+    /// Takes one step towards the configuration that fits the responsive nodes.
     pub(crate) fn resize(&mut self, now: Now, effects: &mut Effects) {
         if !self.may_append_config() {
             return;
@@ -213,8 +215,8 @@ impl Core {
         }
     }
 
-    /// Before a voter is left out, all that stay answer once more: one that died since it answered last could not
-    /// commit the step, and nobody could take it back.
+    /// Whether all remaining voters have responded since the removal was decided. One that died in the meantime
+    /// could not commit the change, and it could not be undone.
     fn all_live(&mut self, now: Now, next: &ClusterConfig) -> bool {
         let leaves_out = next.voters.len() < self.log.config().voters.len();
         let dead_after = self.log.config().settings.dead_after;
@@ -233,7 +235,7 @@ impl Core {
         all
     }
 
-    /// Remember which nodes this configuration left out, and which it took back.
+    /// Records which nodes the active configuration removed and re-added.
     pub(super) fn note_known(&mut self, now: Now) {
         let config = self.log.config();
         let (_, before) = self.log.config_at(config.predecessor);
@@ -245,7 +247,7 @@ impl Core {
         }
     }
 
-    /// The configuration in which a node that was left out, and is linked again, learns.
+    /// The configuration that re-adds a reconnected known node as a learner, if there is one.
     fn taken_back(&self, now: Now) -> Option<ClusterConfig> {
         let config = self.log.config();
         let is_back = |node: &NodeId| {
@@ -254,7 +256,7 @@ impl Core {
             let wait = least.0.checked_shl(times.min(16)).unwrap_or(u64::MAX).min(most.0);
             let wait = if times == 0 { Micros(0) } else { Micros(wait) };
             let Some(since) = self.linked_since(*node) else { return false };
-            // The link to a killed node looks up for a while, but nothing comes over it.
+            // The link to a killed node stays up for a while, but carries no messages.
             let spoke = self.spoke(*node).unwrap_or(since).max(since.plus(wait));
             self.is_connected(*node)
                 && now.monotonic.since(since) >= wait
@@ -290,10 +292,10 @@ impl Core {
                 } else {
                     Some(Mode::Pair)
                 };
-                // A new leader, or a new link, may not have heard yet what would be a reason.
+                // After a new leader or link, the peer's reports may not have arrived yet.
                 let since = self.linked_since(other?)?.max(self.lead.as_ref()?.since);
                 let rested = now.monotonic.since(since) >= self.timing.promote_after;
-                // A voter that gave up its right to go on alone gets it back with the next configuration.
+                // A voter that gave up its sole-voter right regains it with the next configuration.
                 let is_better =
                     wanted.is_some_and(|wanted| wanted != config.mode || self.lack_a_right(other));
                 (is_better && (rested || wanted == Some(Mode::Pair))).then(|| with(Mode::Pair))
@@ -302,7 +304,7 @@ impl Core {
         }
     }
 
-    /// Did one of a fenced pair give up its right to go on alone? Both must be able to commit the next one.
+    /// Whether a voter of a fenced pair gave up its sole-voter right, and both can commit a new configuration.
     fn lack_a_right(&self, other: Option<NodeId>) -> bool {
         let at = self.log.config_index();
         let peers = self.lead.as_ref().map(|lead| &lead.peers);
@@ -313,8 +315,8 @@ impl Core {
         self.is_fenced() && is_fit && (is_without || self.alone.word.is_given(at))
     }
 
-    /// The plain pair that must come before `next`, if that changes the voters and one of the present ones may go
-    /// on alone: it would not know of the change.
+    /// The plain pair that must precede `next` if it changes the voters of an armed or fenced pair. Otherwise a
+    /// voter could become sole voter without knowing of the change.
     pub(super) fn to_disarm(&self, next: &ClusterConfig) -> Option<ClusterConfig> {
         let config = self.log.config();
         let is_ready = is_armed(config) || config.mode == Mode::Fenced;
@@ -329,7 +331,7 @@ impl Core {
         })
     }
 
-    /// The operator wants something that only a plain pair can do.
+    /// Keeps the pair disarmed for a while, so that the operator's change can be made.
     pub(super) fn stay_plain(&mut self, now: Now) {
         if let Some(lead) = &mut self.lead {
             lead.plain_until = now.monotonic.plus(PLAIN);
@@ -343,7 +345,7 @@ impl Core {
         waits || is_wanted && self.learners_that_keep_up(now.monotonic).next().is_some()
     }
 
-    /// The voter that is silent longest, if one more loss would stop the cluster.
+    /// The voter to remove: the one unresponsive for longest, if one more failure would stop the cluster.
     fn to_leave_out(&self, now: Now) -> Option<NodeId> {
         let voters = self.electorate.voters();
         // One voter fewer must still tolerate a failure, unless a single copy is enough.
@@ -361,7 +363,7 @@ impl Core {
         let mut there = voters.iter().filter(|node| !gone.contains(*node));
         let staying = there.clone().filter(|node| !self.is_leaving(**node)).count();
         let bears_a_loss = staying > voters.len() / 2 + 1;
-        // A leader that hears nobody leaves nobody out: the voters that remain have to commit the step.
+        // An isolated leader removes no voter: the remaining voters must commit the change.
         let are_enough = there.clone().count() > (voters.len() - 1) / 2;
         if bears_a_loss || !are_enough || !there.all(|node| self.answers(now, *node)) {
             return None;
@@ -369,8 +371,8 @@ impl Core {
         gone.into_iter().max_by_key(|node| self.absence(now, *node))
     }
 
-    /// How two voters are best prepared for the loss of one. In an armed pair the follower is the survivor: the
-    /// next loss may be a leader again.
+    /// The best mode for a pair to tolerate one failure. An armed pair prefers the follower as survivor, since the
+    /// next node to fail may be the leader again.
     pub(crate) fn readied(&self, now: Now, other: NodeId) -> Option<Mode> {
         let peer = self.lead.as_ref()?.peers.get(&other)?;
         if self.proves().any(|node| node == other) && peer.part.proves_me {

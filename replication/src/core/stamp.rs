@@ -1,28 +1,27 @@
-//! The leader's time stamp: the median of the voters' wall clocks, so that wrong clocks of a
-//! minority, the leader's own included, do not move log time.
+//! Leader timestamps. A timestamp is the median of the voters' wall clocks, so a minority of wrong clocks,
+//! including the leader's, cannot move log time.
 //!
-//! A new leader has not heard the others' clocks yet. It stamps nothing before it knows those of a
-//! majority, and counts what it does not know as late: a stamp is never ahead of every right clock,
-//! and log time, which cannot be taken back, is never spoilt by one that is days ahead.
+//! A new leader issues no timestamp until it knows the clocks of a majority, and treats unknown clocks as slow. So
+//! a timestamp is never ahead of all correct clocks. This matters because log time cannot be turned back.
 
 use election::Micros;
 
 use super::Core;
 use crate::Now;
 
-/// How far a wall clock is ahead of this node's monotonic one, microseconds. The own wall clock would not do: it
-/// may be set between an answer and a stamp, and would move all the others with it.
+/// The offset of a wall clock from this node's monotonic clock, in microseconds. The local wall clock cannot be the
+/// base, because it may be set between a response and a timestamp.
 pub(crate) fn offset(wall: Micros, monotonic: Micros) -> i64 {
     let ahead = i128::from(wall.0) - i128::from(monotonic.0);
     i64::try_from(ahead).unwrap_or(if ahead > 0 { i64::MAX } else { i64::MIN })
 }
 
-/// Among so many clocks, one that is wrong can be told from the others.
+/// The number of clocks needed to outvote a wrong one.
 const CLOCKS_MIN: usize = 3;
 
 impl Core {
-    /// The median of the voters' clocks, of at least three where there are as many voters: what nodes remember
-    /// when fewer are left.
+    /// The median clock, if at least three voters (or all, if there are fewer) responded recently. Nodes remember
+    /// it for when fewer remain.
     pub(crate) fn whole_median(&self, now: Now) -> Option<u64> {
         let peers = self.lead.iter().flat_map(|lead| &lead.peers);
         let others = peers.filter(|(node, peer)| {
@@ -36,8 +35,7 @@ impl Core {
         self.stamp(now).filter(|_| enough)
     }
 
-    /// The median of the voters' clocks now; of an even number the lower middle. None while a
-    /// majority of them is not known.
+    /// The median of the voters' clocks, or the lower median for an even number. `None` until a majority is known.
     pub(crate) fn stamp(&self, now: Now) -> Option<u64> {
         let peers = self.lead.iter().flat_map(|lead| &lead.peers);
         let voters = peers.filter(|(node, _)| self.electorate.contains(**node));

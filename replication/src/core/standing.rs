@@ -1,30 +1,28 @@
-//! Identities: what the log says about one, and which messages may be taken from it.
+//! Node identities: their membership status, and which messages are accepted from them.
 //!
-//! What always holds:
-//! - an identity is a number and a disk: the same number with another disk is somebody else
-//!   (trap 18);
-//! - what counts, a vote or an acknowledged append, is taken only from an identity that the
-//!   configuration in force names;
-//! - what a leader or a candidate says is taken also from a stranger, who may be in a configuration
-//!   that this node has yet to learn of, and never from one that a committed configuration struck out
-//!   (trap 23);
-//! - a node grants votes when the configuration in force names it, stands when that makes it a voter,
-//!   and both under its whole identity (trap 26). A learner stands only when it is asked for a
-//!   vote and has the newer log: its log may be the only one with which anybody is elected.
+//! Invariants:
+//! - an identity is a node id plus a store id: the same node id with another store is a different identity (trap
+//!   18);
+//! - votes and acknowledgements count only from an identity in the active configuration;
+//! - messages from a leader or candidate are also accepted from an unknown identity, which may be in a
+//!   configuration that has not arrived yet, but never from one that a committed configuration removed (trap 23);
+//! - a node grants votes if the active configuration names its full identity, and campaigns if it names it as a
+//!   voter (trap 26). A learner campaigns only when it receives a vote request and has the newer log, which may be
+//!   the only electable one.
 
 use election::{Index, Micros, NodeId, VoterId};
 
 use super::{Core, Link};
 use crate::{ClusterConfig, Effect, Effects, Member, Message, Now};
 
-/// What an identity is to this node.
+/// The membership status of an identity, according to the local log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Standing {
-    /// The configuration in force names it.
+    /// It is in the active configuration.
     Member,
     /// No configuration in this log names it.
     Stranger,
-    /// A committed configuration names it no longer.
+    /// A committed configuration removed it.
     StruckOut,
 }
 
@@ -41,8 +39,8 @@ impl Core {
         if gone { Standing::StruckOut } else { Standing::Stranger }
     }
 
-    /// Does any configuration in this log below `index` name this identity? The genesis names it by a binding,
-    /// unless the next configuration says that another disk had the number: then the majority bound that disk.
+    /// Whether a configuration before `index` names this identity. The genesis names it through a binding, unless
+    /// the next configuration has another store for that node id, which the majority must then have bound.
     pub(crate) fn was_named_before(&self, index: Index, id: VoterId) -> bool {
         let store_in = |config: &ClusterConfig| config.member(id.node)?.store;
         let mut earlier = self.log.configs().take_while(|(at, _)| *at < index);
@@ -58,9 +56,9 @@ impl Core {
         config.member(id.node).is_some_and(|member| self.is(index, member, id))
     }
 
-    /// Is this member of the configuration at `index` that identity? Later configurations name disks; the genesis
-    /// names only those that were bound here. Otherwise a node that is late would count a disk that came when the
-    /// number had another one already. A node that counts nobody may listen to any.
+    /// Whether this member of the configuration at `index` is that identity. Later configurations contain store
+    /// ids. The genesis matches only stores bound here, or a lagging node could count a store whose node id was
+    /// already taken. A node that joined later counts no votes, so it may accept any store.
     fn is(&self, index: Index, member: &Member, id: VoterId) -> bool {
         let bound = self.binding.store_of(id.node).filter(|_| index == Index(0));
         match member.store.or(bound) {
@@ -74,20 +72,19 @@ impl Core {
         self.log.configs().rev().find(|(index, _)| *index <= self.commit)
     }
 
-    /// Does the configuration in force name this very disk? In the genesis it does so once a
-    /// majority has bound it.
+    /// Whether the active configuration names this store. The genesis does once a majority has bound it.
     pub(crate) fn am_named(&self) -> bool {
         let member = self.log.config().member(self.me.node);
         member.is_some_and(|member| self.is_me(member))
     }
 
-    /// Does the configuration in force name this disk as a voter?
+    /// Whether the active configuration names this store as a voter.
     pub(crate) fn am_voter(&self) -> bool {
         let mut voters = self.log.config().voters.iter();
         voters.any(|member| member.node == self.me.node && self.is_me(member))
     }
 
-    /// Does this node take part without a vote? Its number may be a voter's, with another disk.
+    /// Whether this node participates without a vote. Its node id may be that of a voter with another store.
     pub(crate) fn only_learns(&self) -> bool {
         let config = self.log.config();
         let voter = config.voters.iter().find(|member| member.node == self.me.node);
@@ -103,7 +100,7 @@ impl Core {
         }
     }
 
-    /// Is there anything to be done about this message from there? A sender that was struck out is told so.
+    /// Whether to process this message from this sender. A removed sender is notified.
     pub(crate) fn admits(
         &mut self,
         now: Now,
@@ -136,10 +133,10 @@ impl Core {
         true
     }
 
-    /// Does this node take part in what the message is about? A genesis voter takes part in nothing before it is
-    /// bound; a node that is in no configuration takes what a leader sends. A node votes when its log names it, be
-    /// it as a learner: a voter whose log does not say so yet may be the one that a majority lacks (Raft thesis
-    /// 4.2.2), and its log names it before it can become one.
+    /// Whether this node's state allows it to handle the message. A genesis voter handles nothing until it is
+    /// bound, and a node outside the configuration accepts a leader's messages. A node votes if its log names it,
+    /// even as a learner: a voter that has not received its promotion may be needed for a majority (Raft thesis
+    /// §4.2.2), and its log names it before it can be promoted.
     fn takes(&self, message: &Message) -> bool {
         if matches!(message, Message::Election(said) if !said.is_answer()) {
             return self.am_named();
@@ -148,7 +145,7 @@ impl Core {
         self.binding.is_bound() || self.am_named() || self.binding.is_joining() || elsewhere
     }
 
-    /// A link reaches this identity. If it was struck out, it is told at once.
+    /// Records a new link, and notifies the peer if it was removed. Returns whether it is a member.
     pub(crate) fn meet(&mut self, now: Now, id: VoterId, effects: &mut Effects) -> bool {
         if id.node == self.me.node {
             return false;
@@ -164,8 +161,8 @@ impl Core {
         }
     }
 
-    /// Tell nodes that were struck out and are still linked, again and again until they go: a message can get
-    /// lost, and a learner that nobody leads asks nothing.
+    /// Notifies removed nodes that are still connected. This repeats until they disconnect, because messages can be
+    /// lost and a leaderless learner sends no requests.
     pub(crate) fn tell_struck_out(&self, effects: &mut Effects) {
         for link in self.links.values().filter(|link| link.up) {
             if self.standing(link.id) == Standing::StruckOut {
@@ -179,7 +176,7 @@ impl Core {
         self.send_to(to, Message::Removed { committed }, self.tickets.issued, effects);
     }
 
-    /// A message of this identity came, so the number stands for it on the link.
+    /// Records a message from this identity, which now owns the link for its node id.
     fn note_identity(&mut self, now: Now, id: VoterId) {
         let link = self.links.entry(id.node).or_insert_with(|| Link::new(now, id));
         if link.id != id {
@@ -188,15 +185,15 @@ impl Core {
         link.heard = now.monotonic;
     }
 
-    /// When this node last heard the other one, or began to listen. Only a leader is heard all the time: any other
-    /// node counts as heard when this one began to lead.
+    /// The time of the last contact with the node, or else of this node's start. Only a leader sends continuously,
+    /// so for other nodes it is no earlier than the start of this node's leadership.
     pub(crate) fn heard(&self, node: NodeId) -> Micros {
         let heard = self.spoke(node).unwrap_or(self.began);
         let leads_since = self.lead.as_ref().filter(|_| self.led_by != Some(node));
         leads_since.map_or(heard, |lead| heard.max(lead.since))
     }
 
-    /// When the last message of that node came, or its link.
+    /// The time of the node's last message, or of its link coming up.
     pub(crate) fn spoke(&self, node: NodeId) -> Option<Micros> {
         self.links.get(&node).map(|link| link.heard)
     }
@@ -205,12 +202,12 @@ impl Core {
         self.links.get(&node).filter(|link| link.up).map(|link| link.since)
     }
 
-    /// Did the node say that it goes?
+    /// Whether the node announced its shutdown.
     pub(crate) fn said_goodbye(&self, node: NodeId) -> bool {
         self.links.get(&node).is_some_and(|link| link.left)
     }
 
-    /// The whole identity of a member, or of the leader, if it is known yet.
+    /// The full identity of a member or the leader, if known.
     pub(crate) fn identity(&self, node: NodeId) -> Option<VoterId> {
         let leads = self.leader_store.filter(|_| self.leader == Some(node));
         let store = leads.or_else(|| {
@@ -227,7 +224,7 @@ impl Core {
         link.is_some_and(|link| self.identity(node) == Some(link.id))
     }
 
-    /// Send to a stranger or a member, once `after` is durable.
+    /// Sends a message to any identity once `after` is durable.
     pub(crate) fn send_to(
         &self,
         to: VoterId,

@@ -1,16 +1,16 @@
-//! The one sequence of persist operations, and how far it is durable.
+//! Tickets: sequence numbers of persist operations, and the durable watermark.
 
 use election::{Micros, Ticket};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Tickets {
-    /// The newest ticket given out.
+    /// The last ticket issued.
     pub(crate) issued: Ticket,
     /// Everything up to this ticket is durable.
     pub(crate) durable: Ticket,
     /// The ticket of the newest hard state.
     pub(crate) hard_state: Ticket,
-    /// Since when the disk has owed something and made nothing durable.
+    /// The time since which writes have been pending without any completing.
     waiting_since: Option<Micros>,
 }
 
@@ -26,14 +26,14 @@ impl Tickets {
     }
 
     pub(crate) fn durable_up_to(&mut self, ticket: Ticket, now: Micros) {
-        assert!(ticket <= self.issued, "only what was asked for becomes durable");
+        assert!(ticket <= self.issued, "only an issued ticket can become durable");
         if ticket > self.durable {
             self.durable = ticket;
             self.waiting_since = (self.durable < self.issued).then_some(now);
         }
     }
 
-    /// Has the disk made nothing durable for `span`, with something to do?
+    /// Whether writes have been pending for `span` without any completing.
     pub(crate) fn is_stalled(&self, now: Micros, span: Micros) -> bool {
         self.waiting_since.is_some_and(|since| now.since(since) >= span)
     }

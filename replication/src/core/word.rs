@@ -1,14 +1,14 @@
-//! Lets one voter of a fenced pair go on alone when the other's disk is stalled or full. Every commit needs both,
-//! and since the stalled voter's process lives, no lock and no command can prove it off.
+//! Lets one voter of a fenced pair become sole voter when the other's disk is stalled or full. Every commit needs
+//! both, and the stalled voter's process is alive, so neither a lock nor a fence command can prove it down.
 //!
-//! So the healthy voter asks the stalled one to give up its right to go on alone. The answer, its "word", serves
-//! as the proof. What always holds; without any one of these rules there are two leaders (`cargo model --naive`):
-//! - a voter that gave its word has no right under that configuration until it restarts, whatever is committed
-//!   and whatever a leader says;
-//! - the word counts only in the configuration that it was given in, and only from the process that gave it: a
+//! The healthy voter therefore asks the stalled one to give up its own sole-voter right, and this consent serves as
+//! the proof. Invariants (without any one of them there can be two leaders; see `cargo model --naive`):
+//! - a voter that consented has no right under that configuration until it restarts, regardless of commits and
+//!   leader messages;
+//! - consent is valid only under the configuration in which it was given, and only from the process that gave it: a
 //!   new link delivers nothing from an earlier process;
-//! - from the word until the step to one voter is durable, the healthy voter neither sends to the stalled one nor
-//!   accepts anything from it.
+//! - between the consent and the fsync of the sole-voter configuration, the healthy voter exchanges no messages
+//!   with the stalled one.
 
 use election::{Index, Micros, NodeId, Ticket, VoterId};
 
@@ -17,10 +17,9 @@ use crate::{Effects, Message, Now, Room, Survival};
 
 #[derive(Debug, Default)]
 pub(crate) struct Word {
-    /// The configuration under which this process gave up its right; 0 is none.
+    /// The index of the configuration under which this process gave up its right; 0 if none.
     given: Index,
-    /// The configuration under which the other voter was asked to give up its right, while that matters; 0 is
-    /// none.
+    /// The index of the configuration under which consent is being requested; 0 if none.
     asked: Index,
     ask_again_at: Micros,
 }
@@ -32,7 +31,7 @@ impl Word {
 }
 
 impl Core {
-    /// Ask the other voter for its word, for as long as nothing can be committed with it.
+    /// Requests the other voter's consent for as long as it blocks commits.
     pub(crate) fn ask_for_word(&mut self, now: Now, effects: &mut Effects) {
         let missed = self.missed(now);
         self.alone.word.asked = missed.map_or(Index(0), |(_, at)| at);
@@ -43,8 +42,8 @@ impl Core {
         }
     }
 
-    /// The other one of a fenced pair, when this one could go on and only the other is missing; and where that
-    /// configuration stands.
+    /// The other voter of a fenced pair and the configuration index, if that voter is unresponsive and this one
+    /// could continue.
     fn missed(&self, now: Now) -> Option<(NodeId, Index)> {
         let at = self.right()?;
         let other = self.other_voter()?;
@@ -56,13 +55,12 @@ impl Core {
         (is_missing && self.may_relieve(now)).then_some((other, at))
     }
 
-    /// Could this node serve in the place of a voter that makes nothing durable?
+    /// Whether this node could take over from a voter whose disk is stalled or full.
     pub(super) fn may_relieve(&self, now: Now) -> bool {
         self.is_fit_alone(now) && !self.draining && self.room != Room::None
     }
 
-    /// The other voter asks this one to give up its right. The answer rests on nothing that this disk would have
-    /// to hold.
+    /// Handles a request to give up the sole-voter right. The response depends on no write.
     pub(crate) fn on_give_up(&mut self, now: Now, from: VoterId, at: Index, effects: &mut Effects) {
         let makes_nothing_durable = self.is_stalled(now) || self.room == Room::None;
         let is_in_force = self.is_fenced() && self.log.config_index() == at;
@@ -73,7 +71,7 @@ impl Core {
         }
     }
 
-    /// The other voter gave its word: this one goes on alone.
+    /// Handles the other voter's consent, which lets this node become sole voter.
     pub(crate) fn on_gave_up(&mut self, now: Now, from: NodeId, at: Index) {
         let is_awaited = at == self.alone.word.asked && self.right() == Some(at);
         if is_awaited && self.other_voter() == Some(from) && self.may_relieve(now) {

@@ -1,7 +1,7 @@
-//! The socket, its limits, and those who knock.
+//! The QUIC endpoint: socket, limits and accept loop.
 //!
-//! quinn's own limits are open; every one that matters is set here. What a stranger can hold is
-//! bounded by [`HALF_OPEN_MAX`], what a peer can hold by the windows.
+//! quinn's default limits are generous, so every relevant one is set here. [`HALF_OPEN_MAX`] limits the resources
+//! of unauthenticated clients, and the flow control windows limit those of peers.
 
 use std::{
     io,
@@ -30,45 +30,44 @@ use super::{
     peer::Node,
 };
 
-/// A connection without a sign of life for so long is lost: longer than three probe timeouts on any network that a
-/// cluster can live on.
+/// The idle timeout. It exceeds three probe timeouts on any network suitable for a cluster.
 const IDLE_TIMEOUT_MS: u32 = 1_500;
 /// An idle connection is probed this often; several probes fit into the idle timeout.
 pub(super) const KEEP_ALIVE_INTERVAL_MS: u64 = 400;
 /// The round-trip time assumed before one is measured: that of a LAN, so that a lost first packet costs little.
 const INITIAL_RTT_MS: u64 = 20;
-/// What one lane may have in flight.
+/// The flow control window of one lane.
 const LANE_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
-/// The largest datagram that is tried, that of a network with jumbo frames; loopback takes it too. The fewer there
-/// are, the less a full turn of the log costs. A path that takes less is found out by probes.
+/// The upper limit for MTU discovery: jumbo frames, which loopback also supports. Fewer datagrams make a full batch
+/// cheaper.
 const DATAGRAM_BYTES_MAX: u16 = 8_952;
-/// What may be on its way before a path is known: a few of the largest datagrams. A close has to wait for room like
-/// everything else, and is lost if there is none at once.
+/// The initial congestion window: a few of the largest datagrams. A close is also subject to it, and is lost if the
+/// window is full.
 const FIRST_WINDOW_BYTES: u64 = 3 * DATAGRAM_BYTES_MAX as u64;
-/// What a connection may have in flight: all lanes at once, so that none takes another's room.
+/// The flow control window of a connection. It covers all lanes at once, so that none starves another.
 const CONNECTION_WINDOW_BYTES: u32 = 4 * LANE_WINDOW_BYTES;
-/// Packets that a peer may leave without an acknowledgement of their own, and for how long: mostly its answer
-/// carries it. If this were more, a sender with a small window would wait for the acknowledgement.
+/// The number of packets for which a peer may delay its ACK, and for how long. Its response usually carries the
+/// ACK. Higher values would stall a sender with a small window.
 const UNACKNOWLEDGED_MAX: u32 = 2;
 const UNACKNOWLEDGED_MAX_MS: u64 = 5;
 /// One for each lane.
 const STREAMS_MAX: u32 = 3;
-/// Connections whose peer has not said who it is. Beyond these, newcomers are refused.
+/// The maximum number of unauthenticated connections. Further ones are refused.
 const HALF_OPEN_MAX: usize = 64;
-/// Beyond so many, newcomers must first prove their address (Retry).
+/// Above this many unauthenticated connections, new ones must validate their address (Retry).
 const HALF_OPEN_RETRY: usize = 16;
-/// What strangers' first packets may occupy together.
+/// The total buffer for the first packets of incoming connections.
 const INCOMING_BYTES_MAX: u64 = 1024 * 1024;
 
 const _: () = assert!(KEEP_ALIVE_INTERVAL_MS * 3 < IDLE_TIMEOUT_MS as u64);
 const _: () = assert!(LANE_WINDOW_BYTES * STREAMS_MAX < CONNECTION_WINDOW_BYTES);
 
-/// The port that peers reach.
+/// Binds the UDP socket for peers.
 pub(super) fn bind(listen: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>> {
     TokioRuntime.wrap_udp_socket(UdpSocket::bind(listen)?)
 }
 
-/// Listen on the socket that `bind` gives for the port.
+/// Listens on the socket that `bind` returns.
 pub(super) fn listen(
     listen: SocketAddr,
     bind: impl FnOnce(SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>>,
@@ -77,7 +76,7 @@ pub(super) fn listen(
     let failed = |source| StartError::Bind { listen, source };
     let mut config = EndpointConfig::new(Arc::new(credentials.reset_key()));
     config.cid_generator(|| Box::new(RandomIds(SystemRandom::new())));
-    config.max_udp_payload_size(DATAGRAM_BYTES_MAX).expect("above QUIC's least, 1,200 bytes");
+    config.max_udp_payload_size(DATAGRAM_BYTES_MAX).expect("above QUIC's minimum of 1,200 bytes");
     let server = Some(server_config(credentials)?);
     let socket = bind(listen).map_err(failed)?;
     let runtime = Arc::new(TokioRuntime);
@@ -87,12 +86,13 @@ pub(super) fn listen(
     Ok((endpoint, local))
 }
 
-/// The configuration that lets peers in.
+/// The configuration for accepting peers.
 pub(super) fn server_config(credentials: &Credentials) -> Result<ServerConfig, StartError> {
     let unfit =
         |error| StartError::Tls { what: "node certificate", source: TlsError::Rustls(error) };
     let tls = credentials.server().map_err(unfit)?;
-    let tls = QuicServerConfig::try_from(tls).expect("the ring provider has QUIC's first cipher");
+    let tls =
+        QuicServerConfig::try_from(tls).expect("the ring provider has QUIC's initial cipher suite");
     let mut config = ServerConfig::with_crypto(Arc::new(tls));
     config
         .transport_config(Arc::new(transport_config()))
@@ -103,9 +103,10 @@ pub(super) fn server_config(credentials: &Credentials) -> Result<ServerConfig, S
     Ok(config)
 }
 
-/// The configuration that dials one peer.
+/// The configuration for dialling one peer.
 pub(super) fn client_config(tls: rustls::ClientConfig) -> quinn::ClientConfig {
-    let tls = QuicClientConfig::try_from(tls).expect("the ring provider has QUIC's first cipher");
+    let tls =
+        QuicClientConfig::try_from(tls).expect("the ring provider has QUIC's initial cipher suite");
     let mut config = quinn::ClientConfig::new(Arc::new(tls));
     config.transport_config(Arc::new(transport_config()));
     config
@@ -137,14 +138,14 @@ fn transport_config() -> TransportConfig {
     config
 }
 
-/// Connection ids without a key, so that a restarted process answers to the ids of the one before it:
-/// with a stateless reset that the peer recognises.
+/// Generates unkeyed connection ids, so that a restarted process responds to its predecessor's ids with a stateless
+/// reset that the peer recognises.
 struct RandomIds(SystemRandom);
 
 impl ConnectionIdGenerator for RandomIds {
     fn generate_cid(&mut self) -> ConnectionId {
         let mut id = [0; 8];
-        self.0.fill(&mut id).expect("the system gives random bytes");
+        self.0.fill(&mut id).expect("the OS provides random bytes");
         ConnectionId::new(&id)
     }
 
@@ -157,12 +158,12 @@ impl ConnectionIdGenerator for RandomIds {
     }
 }
 
-/// A connection whose peer has not said who it is, while this lives.
+/// A guard that counts one unauthenticated connection.
 #[derive(Debug)]
 pub(super) struct HalfOpen(Arc<AtomicUsize>);
 
 impl HalfOpen {
-    /// Count one more; the second value is how many there were.
+    /// Increments the count. Returns the guard and the previous count.
     fn enter(count: &Arc<AtomicUsize>) -> (Self, usize) {
         let before = count.fetch_add(1, Ordering::Relaxed);
         (Self(Arc::clone(count)), before)
@@ -175,16 +176,16 @@ impl Drop for HalfOpen {
     }
 }
 
-/// Let peers in until the endpoint is closed.
+/// Accepts connections until the endpoint is closed.
 pub(super) async fn accept(node: Arc<Node>) {
     let half_open = Arc::default();
     let endpoint = node.endpoint.clone();
     while let Some(incoming) = endpoint.accept().await {
         let (guard, before) = HalfOpen::enter(&half_open);
         if before >= HALF_OPEN_RETRY && incoming.may_retry() {
-            // A retry fails only for an address that has proved itself, and such a one is not asked to retry.
+            // Retry fails only for a validated address, which `may_retry` excludes.
             if incoming.retry().is_err() {
-                debug!("a stranger could not be asked to prove its address");
+                debug!("cannot send a Retry packet to validate the address");
             }
             continue;
         }
@@ -199,7 +200,7 @@ pub(super) async fn accept(node: Arc<Node>) {
 async fn admit(node: Arc<Node>, incoming: Incoming, half_open: HalfOpen) {
     let remote = incoming.remote_address();
     match link::accept(&node, incoming, half_open).await {
-        // The peer's dialler knows the reason better than this side, and says so there.
+        // The dialling side knows the cause better, and logs it.
         Ok(())
         | Err(LinkError::Duplicate | LinkError::Connection(quinn::ConnectionError::TimedOut)) => {}
         Err(error) if node.may_complain() => {

@@ -1,4 +1,4 @@
-//! Why a transport does not start, and why a link does not come about or ends.
+//! Transport startup errors, link errors and close codes.
 
 use std::{io, net::SocketAddr, time::Duration};
 
@@ -10,25 +10,28 @@ use rustls_pki_types::pem;
 use super::identity::IdentityError;
 use crate::DecodeError;
 
-/// Why a transport does not start, and what to do about it.
+/// An error that prevents the transport from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The port cannot be had.
+    /// The port cannot be bound.
     #[error(
-        "cannot listen for peers on {listen} (UDP); is the port in use, the address this host's?"
+        "cannot listen for peers on {listen} (UDP); check that the port is free and the address belongs to \
+         this host"
     )]
     Bind {
-        /// The address asked for.
+        /// The requested address.
         listen: SocketAddr,
-        /// What the system said.
+        /// The OS error.
         source: io::Error,
     },
-    /// A certificate or key is not fit for this node.
-    #[error("the {what} cannot be used; `node certs show` and `node certs renew` help")]
+    /// A certificate or key is not valid for this node.
+    #[error(
+        "the {what} cannot be used; inspect it with `node certs show` or replace it with `node certs renew`"
+    )]
     Tls {
-        /// Which: CA certificate, node certificate, node key.
+        /// The item: CA certificate, node certificate or node key.
         what: &'static str,
-        /// What is wrong with it.
+        /// The cause.
         source: TlsError,
     },
     /// Not called within a tokio runtime.
@@ -36,24 +39,24 @@ pub enum StartError {
     NoRuntime(#[from] tokio::runtime::TryCurrentError),
 }
 
-/// What is wrong with a certificate or a key.
+/// A problem with a certificate or key.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// Not readable as PEM.
     #[error("not readable as PEM: {0}")]
     Pem(pem::Error),
     /// Not a certificate authority.
-    #[error("not fit as an authority")]
+    #[error("not a valid certificate authority")]
     Verifier(#[source] VerifierBuilderError),
-    /// Expired, not yet valid, of another authority, or not fit for TLS between nodes.
+    /// Expired, not yet valid, issued by another CA, or not usable for TLS between nodes.
     #[error(transparent)]
     Rustls(#[from] rustls::Error),
-    /// Of another cluster or node.
+    /// Issued for another cluster or node.
     #[error(transparent)]
     Identity(#[from] IdentityError),
 }
 
-/// Why a link does not come about, or ends.
+/// The reason why a link failed to open, or ended.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LinkError {
     #[error("cannot resolve the peer's address {address}")]
@@ -76,26 +79,26 @@ pub(super) enum LinkError {
     StreamEnded,
     #[error(transparent)]
     Frame(#[from] DecodeError),
-    #[error("{0} came out of its turn")]
+    #[error("unexpected packet: {0}")]
     Unexpected(&'static str),
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    #[error("node {0} is no member here")]
+    #[error("node {0} is not a member of this cluster")]
     NotMember(NodeId),
-    #[error("node {0} is no member here, and there is no room for another guest")]
+    #[error("node {0} is not a member of this cluster, and the guest limit is reached")]
     NoGuestRoom(NodeId),
-    #[error("the hello claims {claimed}, which is not what the certificate says")]
+    #[error("the hello claims {claimed}, which does not match the certificate")]
     ForgedHello { claimed: String },
-    #[error("the peer speaks protocol versions {min} to {max}, this node {ours}")]
+    #[error("the peer supports protocol versions {min} to {max}, but this node uses {ours}")]
     Version { min: u16, max: u16, ours: u16 },
-    #[error("another connection to this peer is kept")]
+    #[error("another connection to this peer takes precedence")]
     Duplicate,
     #[error(
         "another process runs as node {0} with the same disk: one of the two has a copy of the other's data \
          directory"
     )]
     Twin(NodeId),
-    #[error("the driver is gone")]
+    #[error("the driver has stopped")]
     NoDriver,
 }
 
@@ -103,25 +106,25 @@ pub(super) enum LinkError {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u32)]
 pub(super) enum CloseCode {
-    /// The node stops, and it is not one that leads.
+    /// The node is stopping and is not the leader.
     Stopped = 1,
-    /// The node will lead no more.
+    /// The node has stepped down.
     SteppedDown = 2,
     /// Another connection is kept instead.
     Duplicate = 3,
-    /// The peer is no member.
+    /// The peer is not a member.
     NotMember = 4,
-    /// The peer is not who it says it is.
+    /// The peer's identity could not be verified.
     Identity = 5,
     /// No common protocol version.
     Version = 6,
-    /// A malformed frame, or one out of its turn.
+    /// A malformed or unexpected frame.
     Malformed = 7,
     /// A lane was full.
     LaneFull = 8,
-    /// The peer said no hello.
+    /// The peer sent no hello.
     Timeout = 9,
-    /// The peer is no member, and no further guest is let in now.
+    /// The peer is not a member, and the guest limit is reached.
     NoGuestRoom = 10,
     /// Another process runs under the peer's identity.
     Twin = 11,
@@ -134,7 +137,7 @@ impl From<CloseCode> for VarInt {
 }
 
 impl LinkError {
-    /// Did one of the two ends keep another connection instead?
+    /// Whether either side kept another connection instead.
     pub(super) fn is_duplicate(&self) -> bool {
         let is_told = |lost: &ConnectionError| {
             matches!(lost, ConnectionError::ApplicationClosed(close)

@@ -1,8 +1,9 @@
-//! Which node a certificate speaks for.
+//! Node identities in certificates.
 //!
-//! A node's certificate carries two names that this module alone writes and reads: the URI
+//! A node's certificate has two names, which only this module formats and parses: the URI
 //! `holdfast://<cluster id, 32 hex digits>/node/<number>`, which is its identity, and the DNS name
-//! `node-<number>.holdfast`, under which it is dialled. A certificate without a readable identity is refused.
+//! `node-<number>.holdfast`, which peers use as the server name. A certificate without a valid identity is
+//! rejected.
 
 use election::NodeId;
 use rustls_pki_types::CertificateDer;
@@ -28,7 +29,7 @@ pub fn server_name(node: NodeId) -> String {
     format!("node-{node}.holdfast")
 }
 
-/// The reverse of [`san_uri`]; none for anything that it did not write.
+/// The inverse of [`san_uri`]. Returns `None` for any other string.
 #[must_use]
 pub fn parse_san_uri(uri: &str) -> Option<(u128, NodeId)> {
     let (cluster, node) = uri.strip_prefix(SCHEME)?.split_once(NODE)?;
@@ -37,7 +38,7 @@ pub fn parse_san_uri(uri: &str) -> Option<(u128, NodeId)> {
     (san_uri(cluster, node) == uri).then_some((cluster, node))
 }
 
-/// Why a certificate speaks for nobody, or for the wrong one.
+/// A certificate has no identity, or the wrong one.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum IdentityError {
     /// Not a certificate.
@@ -46,30 +47,30 @@ pub enum IdentityError {
     /// Without the URI of [`san_uri`], or with several of them.
     #[error("the certificate names no node: it needs exactly one URI {SCHEME}CLUSTER{NODE}NUMBER")]
     Absent,
-    /// Of another cluster.
-    #[error("the certificate is of cluster {found:032x}, not of this one, {expected:032x}")]
+    /// Issued for another cluster.
+    #[error("the certificate is for cluster {found:032x}, but this cluster is {expected:032x}")]
     Cluster {
-        /// The certificate's.
+        /// The cluster in the certificate.
         found: u128,
-        /// This one's.
+        /// This cluster.
         expected: u128,
     },
-    /// Of another node.
-    #[error("the certificate is of node {found}, not of node {expected}")]
+    /// Issued for another node.
+    #[error("the certificate is for node {found}, not node {expected}")]
     Node {
-        /// The certificate's.
+        /// The node in the certificate.
         found: NodeId,
-        /// The one that is expected.
+        /// The expected node.
         expected: NodeId,
     },
 }
 
-/// The node that a certificate in DER form speaks for. Says nothing about who issued it.
+/// Reads the node id from a DER certificate. Does not verify the issuer.
 ///
 /// # Errors
-/// When it names no node of this cluster.
+/// If it names no node of this cluster.
 pub fn read_identity(certificate: &[u8], cluster: u128) -> Result<NodeId, IdentityError> {
-    // Read by the parser that judges the chain, so that the two cannot see different names.
+    // Use the parser that verifies the chain, so that both see the same names.
     let certificate = CertificateDer::from(certificate);
     let Ok(certificate) = EndEntityCert::try_from(&certificate) else {
         return Err(IdentityError::Unreadable);

@@ -1,7 +1,6 @@
-//! One lane of a link: a bounded queue of frames and the task that writes them, and the task that
-//! reads the peer's.
+//! One lane of a link: a bounded send queue with its writer, and the reader of the peer's stream.
 //!
-//! Frames are written as they come; those that came while a write was under way go together.
+//! Frames are written immediately. Those that arrive during a write are batched into the next.
 
 use std::{
     collections::VecDeque,
@@ -16,10 +15,10 @@ use tokio::sync::Notify;
 use super::error::LinkError;
 use crate::codec::{self, Packet};
 
-/// What a queued frame is counted beside its bytes.
+/// The per-frame overhead counted against the queue limit.
 const FRAME_OVERHEAD_BYTES: usize = 64;
 
-/// How much is read from a stream at a time.
+/// The maximum size of one read from a stream.
 const READ_BYTES: usize = 64 * 1024;
 
 /// The frames that wait to be written to one lane.
@@ -30,14 +29,14 @@ pub(super) struct Queue {
     wake: Notify,
 }
 
-/// No room: the lane must be reset.
+/// The queue is full, so the lane must be reset.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Full;
 
 #[derive(Debug, Default)]
 struct Waiting {
     frames: VecDeque<Bytes>,
-    /// Bytes of the frames here and of those in the writer's hands.
+    /// The size of the queued frames, including those being written.
     bytes: usize,
 }
 
@@ -46,7 +45,7 @@ impl Queue {
         Self { bytes_max, waiting: Mutex::default(), wake: Notify::new() }
     }
 
-    /// Queue a frame, unless the queue would hold more than its bound.
+    /// Queues a frame, unless that would exceed the limit.
     pub(super) fn push(&self, frame: Bytes) -> Result<(), Full> {
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         let bytes = waiting.bytes + frame.len() + FRAME_OVERHEAD_BYTES;
@@ -60,7 +59,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Write the queue to `stream`, for ever.
+    /// Writes queued frames to `stream` until an error occurs.
     pub(super) async fn write_to(&self, mut stream: SendStream) -> LinkError {
         loop {
             let mut batch = self.take();
@@ -114,13 +113,13 @@ mod tests {
     use super::{FRAME_OVERHEAD_BYTES, Full, Queue};
 
     #[test]
-    fn a_queue_takes_frames_up_to_its_bound() {
+    fn queue_accepts_frames_up_to_its_limit() {
         let frame = || Bytes::from_static(&[7; 100]);
         let queue = Queue::new(2 * (100 + FRAME_OVERHEAD_BYTES));
         assert_eq!(queue.push(frame()), Ok(()));
         assert_eq!(queue.push(frame()), Ok(()));
         assert_eq!(queue.push(Bytes::new()), Err(Full));
-        // What the writer holds still counts: it has left the queue, not the node.
+        // Frames that the writer holds still count, since they still use memory.
         assert_eq!(queue.take().len(), 2);
         assert_eq!(queue.push(frame()), Err(Full));
     }

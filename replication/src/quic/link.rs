@@ -1,8 +1,8 @@
-//! One connection to one peer: certificates, hello, lanes, end.
+//! One connection to a peer: authentication, hello, lanes and close.
 //!
-//! The first stream of each side is its control lane, the second its log lane, the third its bulk
-//! lane. Each side's first frame on its control lane is its hello; only when the peer's is found good
-//! does the link come up, and nothing is read before.
+//! Each side's first stream is its control lane, the second its log lane, and the third its bulk lane. The first
+//! frame on the control lane is the hello. The link comes up, and further frames are read, only after the peer's
+//! hello is validated.
 
 use core::{convert::Infallible, fmt};
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
@@ -35,30 +35,30 @@ pub(super) const VERSION_MIN: u16 = 1;
 /// The newest protocol version spoken.
 pub(super) const VERSION_MAX: u16 = codec::LINEAGE_VERSION;
 
-/// How long a handshake may take.
+/// The timeout of the handshake.
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(1_000);
-/// How long the exchange of hellos may take.
+/// The timeout of the hello exchange.
 pub(super) const HELLO_TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// A packet is on its way no longer than this, or than two round trips.
+/// The assumed maximum flight time of a packet, unless two round trips are longer.
 const IN_FLIGHT: Duration = Duration::from_millis(20);
-/// How often both sides say something at least: a little longer than two probes of an idle connection are apart.
+/// The longest gap between packets from a live peer: slightly more than the keep-alive interval.
 const SIGN_OF_LIFE: Duration = Duration::from_millis(KEEP_ALIVE_INTERVAL_MS + 100);
 
 /// The longest reason that is sent with a close, in bytes.
 const REASON_BYTES_MAX: usize = 200;
 
-/// A connection whose peer has proved who it is.
+/// An authenticated connection.
 pub(super) struct Link {
     /// Unique in this process.
     pub(super) id: u64,
     /// The identity of certificate and hello.
     pub(super) voter: VoterId,
-    /// Which run of the peer's process.
+    /// The epoch of the peer's process.
     pub(super) epoch: u64,
-    /// Which side dialled.
+    /// The node that dialled.
     pub(super) dialled_by: NodeId,
-    /// When the hellos had been exchanged.
+    /// The time at which the hello exchange finished.
     pub(super) since: Instant,
     pub(super) connection: Connection,
     /// The newest protocol version that both sides speak.
@@ -73,7 +73,7 @@ impl fmt::Debug for Link {
 }
 
 impl Link {
-    /// Queue a packet. A full lane ends the connection.
+    /// Queues a packet. Closes the connection if the lane is full.
     pub(super) fn send(&self, lane: Lane, packet: &Packet) {
         if packet.version() > self.version {
             return;
@@ -100,8 +100,8 @@ impl Link {
         close(&self.connection, code, reason);
     }
 
-    /// Does the process at the other end still live? What it sent before it died may be on its way; after that,
-    /// both sides say something at least every [`SIGN_OF_LIFE`].
+    /// Whether the peer process is still alive. Waits out the packets in flight, then expects another within
+    /// [`SIGN_OF_LIFE`].
     pub(super) async fn lives(&self) -> bool {
         let heard = || {
             let frames = self.connection.stats().frame_rx;
@@ -118,7 +118,7 @@ impl Link {
         false
     }
 
-    /// End the connection because one of its streams cannot go on, unless it has ended already.
+    /// Closes the connection after a stream error, unless it is already closed.
     fn fail(&self, error: &LinkError) {
         if self.connection.close_reason().is_none() {
             warn!(peer = %self.voter, error = error as &dyn std::error::Error, "closing the connection");
@@ -136,7 +136,7 @@ impl Link {
     }
 }
 
-/// Dial a peer and serve the connection until it ends. An error means that no link came up.
+/// Dials a peer and serves the connection until it ends. An error means that no link came up.
 pub(super) async fn dial(node: &Arc<Node>, peer: &Peer, attempt: usize) -> Result<(), LinkError> {
     let address = peer.address().ok_or(LinkError::NotMember(peer.node))?;
     let remote = timeout(HANDSHAKE_TIMEOUT, resolve(node, &address, attempt))
@@ -152,13 +152,12 @@ pub(super) async fn dial(node: &Arc<Node>, peer: &Peer, attempt: usize) -> Resul
     let limit = HANDSHAKE_TIMEOUT;
     let connection =
         timeout(limit, connecting).await.unwrap_or_else(|_| Err(ConnectionError::TimedOut))?;
-    // The link runs on a task of its own: a dialler that is no longer wanted ends at once, a link only after its
-    // last event.
+    // The link runs in its own task, so that aborting the dialler does not drop the link's last event.
     let serving = tokio::spawn(serve(Arc::clone(node), connection, Side::Dialled));
     serving.await.unwrap_or(Ok(()))
 }
 
-/// Let a peer in and serve the connection until it ends. An error means that no link came up.
+/// Accepts a peer and serves the connection until it ends. An error means that no link came up.
 pub(super) async fn accept(
     node: &Arc<Node>,
     incoming: Incoming,
@@ -170,7 +169,7 @@ pub(super) async fn accept(
     serve(Arc::clone(node), connection, Side::Incoming(half_open)).await
 }
 
-/// Where the peer is. Of several addresses, each attempt takes the next.
+/// Resolves the peer's address. Successive attempts rotate through the results.
 async fn resolve(node: &Node, address: &str, attempt: usize) -> Result<SocketAddr, LinkError> {
     let found = lookup_host(address)
         .await
@@ -181,10 +180,10 @@ async fn resolve(node: &Node, address: &str, attempt: usize) -> Result<SocketAdd
     chosen.ok_or_else(|| LinkError::NoAddress { address: address.to_owned() })
 }
 
-/// Which side dialled.
+/// The direction of a connection.
 enum Side {
     Dialled,
-    Incoming(#[expect(dead_code, reason = "counted while it lives")] HalfOpen),
+    Incoming(#[expect(dead_code, reason = "held only for its drop guard")] HalfOpen),
 }
 
 async fn serve(node: Arc<Node>, connection: Connection, side: Side) -> Result<(), LinkError> {
@@ -219,13 +218,13 @@ async fn serve(node: Arc<Node>, connection: Connection, side: Side) -> Result<()
 struct Greeted {
     peer: Arc<Peer>,
     link: Arc<Link>,
-    /// The place of a guest.
+    /// The guest slot, if the peer is a guest.
     place: Option<GuestPlace>,
     sender: SendStream,
     reader: Reader,
 }
 
-/// Exchange hellos, and find out who the peer is.
+/// Exchanges hellos and identifies the peer.
 async fn greet(node: &Node, connection: &Connection, side: &Side) -> Result<Greeted, LinkError> {
     let certified = identity(connection, node.cluster)?;
     let (peer, place) = node.peer(certified)?;
@@ -238,7 +237,7 @@ async fn greet(node: &Node, connection: &Connection, side: &Side) -> Result<Gree
         from: node.me,
         epoch: node.epoch,
     };
-    let frame = codec::encode(&Packet::Hello(hello)).expect("a hello is within every bound");
+    let frame = codec::encode(&Packet::Hello(hello)).expect("a hello is within the size limits");
     sender.write_chunk(frame).await?;
 
     let mut reader = Reader::new(connection.accept_uni().await?);
@@ -266,7 +265,7 @@ async fn greet(node: &Node, connection: &Connection, side: &Side) -> Result<Gree
     Ok(Greeted { peer, link: Arc::new(link), place, sender, reader })
 }
 
-/// A hello must say what the certificate proves, and a version that this node speaks.
+/// Checks that a hello matches the certificate and offers a supported version.
 fn check(hello: &Hello, cluster: u128, certified: NodeId) -> Result<(), LinkError> {
     let &Hello { version_min: min, version_max: max, .. } = hello;
     if min > VERSION_MAX || max < VERSION_MIN || min > max {
@@ -282,7 +281,7 @@ fn check(hello: &Hello, cluster: u128, certified: NodeId) -> Result<(), LinkErro
     Ok(())
 }
 
-/// Whom the peer's certificate, which the handshake has verified, speaks for.
+/// The node id in the peer's certificate, which the handshake has verified.
 fn identity(connection: &Connection, cluster: u128) -> Result<NodeId, IdentityError> {
     let chain = connection
         .peer_identity()
@@ -291,7 +290,7 @@ fn identity(connection: &Connection, cluster: u128) -> Result<NodeId, IdentityEr
     read_identity(certificate.ok_or(IdentityError::Absent)?, cluster)
 }
 
-/// Write and read the lanes until the connection is closed, and say what that means to the core.
+/// Runs the lanes until the connection closes. Returns the resulting event for the core.
 async fn run(
     node: &Arc<Node>,
     peer: &Arc<Peer>,
@@ -303,14 +302,14 @@ async fn run(
     writers.spawn(write(Arc::clone(link), Lane::Control, Some(sender)));
     writers.spawn(write(Arc::clone(link), Lane::Log, None));
     writers.spawn(write(Arc::clone(link), Lane::Bulk, None));
-    // What comes in is treated alike, whatever its lane.
+    // Incoming packets are handled the same on every lane.
     let mut readers = JoinSet::new();
     for reader in [Some(reader), None, None] {
         readers.spawn(read(Arc::clone(node), Arc::clone(peer), Arc::clone(link), reader));
     }
     let reason = link.connection.closed().await;
     drop(writers);
-    // Messages that came in before the end are still handed on.
+    // Deliver the messages that arrived before the close.
     while readers.join_next().await.is_some() {}
     info!(peer = %link.voter, %reason, "link lost");
     if is_closed_with(&reason, CloseCode::Twin) {
@@ -326,7 +325,7 @@ fn is_closed_with(reason: &ConnectionError, code: CloseCode) -> bool {
     matches!(reason, ConnectionError::ApplicationClosed(close) if close.error_code == code.into())
 }
 
-/// Write one lane. The control lane's stream has been opened for the hello.
+/// Writes one lane. The control lane's stream is already open from the hello.
 async fn write(link: Arc<Link>, lane: Lane, stream: Option<SendStream>) {
     let stream = match stream {
         Some(stream) => Ok(stream),
@@ -339,7 +338,7 @@ async fn write(link: Arc<Link>, lane: Lane, stream: Option<SendStream>) {
     link.fail(&error);
 }
 
-/// Read one stream, the next that the peer opens if none is given, and hand on what it says.
+/// Reads a stream and delivers its packets. Without a `reader`, accepts the peer's next stream.
 async fn read(node: Arc<Node>, peer: Arc<Peer>, link: Arc<Link>, reader: Option<Reader>) {
     let from = link.voter;
     let reading = async {

@@ -1,12 +1,11 @@
-//! The peers: whom to dial, whom to let in, and which one connection to each is the link.
+//! The peer table: dialling, admission, and the choice of one connection per peer as its link.
 //!
-//! A node of the cluster that is not named is a guest: it is let in when it knocks, in bounded number, and is not
-//! dialled. What a guest says reaches the core, since the guest may lead the cluster while this node has not heard
-//! of it yet; requests for a service do not.
+//! A cluster node that is not listed as a peer is a guest. A limited number of guests may connect, and they are
+//! never dialled. A guest's messages reach the core, since it may be a leader that this node does not know yet. Its
+//! service requests are dropped.
 //!
-//! Every change of a peer's link, and every event of it, passes through the peer's gate. So the driver
-//! sees `Up` before the first message of a link, nothing of it after its end, and never two links to
-//! one peer at once.
+//! All link changes and events of a peer pass through that peer's gate. So the driver sees `Up` before a link's
+//! first message, nothing after its end, and never two links to one peer at once.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -37,24 +36,23 @@ use super::{
 };
 use crate::{Lane, LinkEvent, Message, codec::Packet};
 
-/// How many guests are let in at a time.
+/// The maximum number of concurrent guests.
 pub const GUESTS_MAX: usize = 8;
-/// The pause after the first failure to dial. Each pause is drawn from its upper half.
+/// The backoff after the first failed dial. Each delay is jittered to between 50% and 100% of its value.
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
-/// The longest pause: the only voter of an old configuration listens for longer (`core/older.rs`).
+/// The maximum backoff. It must be shorter than a sole voter's startup wait (`core/disk_rollback.rs`).
 const BACKOFF_MAX: Duration = Duration::from_millis(750);
-/// How much longer the node with the greater number waits before it dials, so that mostly only one
-/// side does.
+/// The extra delay before the node with the higher id dials, so that usually only one side does.
 const YIELD: Duration = Duration::from_millis(30);
-/// A link that lasted so long was good: the next dial follows at once.
+/// A link that lasted this long resets the backoff.
 const GOOD_LINK: Duration = Duration::from_millis(1_000);
 /// Two connections that came up within this may have been dialled at the same time.
 const SIMULTANEOUS: Duration =
     Duration::from_millis(500).saturating_add(HANDSHAKE_TIMEOUT).saturating_add(HELLO_TIMEOUT);
-/// At most one line about refused strangers per so many milliseconds.
+/// The minimum interval between warnings about refused connections.
 const COMPLAINT_INTERVAL_MS: u64 = 1_000;
 
-/// What all tasks of one transport share.
+/// The state shared by all tasks of a transport.
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) me: VoterId,
@@ -69,7 +67,7 @@ pub(super) struct Node {
     peers: RwLock<BTreeMap<NodeId, Arc<Peer>>>,
     links: AtomicU64,
     guests: Arc<AtomicUsize>,
-    /// Whether the peers have been named: before that, nobody is let in.
+    /// Whether the peers have been set. No connection is accepted before that.
     open: AtomicBool,
     closed: AtomicBool,
     started: Instant,
@@ -81,7 +79,7 @@ pub(super) struct Node {
 pub(super) struct Peer {
     pub(super) node: NodeId,
     state: Mutex<State>,
-    /// The link that may deliver. Held while an event is handed over.
+    /// The link that may deliver events. Locked during each delivery.
     gate: tokio::sync::Mutex<Option<Pass>>,
     linked: watch::Sender<bool>,
 }
@@ -90,11 +88,11 @@ pub(super) struct Peer {
 #[derive(Debug)]
 struct Pass {
     link: u64,
-    /// The peer's place among the guests, while it is one.
+    /// The guest slot, while the peer is a guest.
     guest: Option<GuestPlace>,
 }
 
-/// One of the [`GUESTS_MAX`] places, while this lives.
+/// A guard that holds one of the [`GUESTS_MAX`] slots.
 #[derive(Debug)]
 pub(super) struct GuestPlace(Arc<AtomicUsize>);
 
@@ -114,7 +112,7 @@ impl Drop for GuestPlace {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Where to dial the peer; none when it is no member.
+    /// The peer's address; `None` if it is not a member.
     address: Option<String>,
     dialler: Option<AbortHandle>,
     link: Option<Arc<Link>>,
@@ -149,7 +147,7 @@ impl Node {
         }
     }
 
-    /// Dial these nodes and let them in, and no others but guests.
+    /// Sets the nodes to dial and accept. All others are guests.
     pub(super) fn set_peers(self: &Arc<Self>, named: Vec<(NodeId, String)>) {
         let named: BTreeMap<NodeId, String> =
             named.into_iter().filter(|(node, _)| *node != self.me.node).collect();
@@ -162,7 +160,7 @@ impl Node {
         self.open.store(true, Ordering::Relaxed);
     }
 
-    /// The peer with this number, with a place among the guests if it is not named.
+    /// Returns the peer with this node id, and a guest slot if it is not a member.
     pub(super) fn peer(&self, node: NodeId) -> Result<(Arc<Peer>, Option<GuestPlace>), LinkError> {
         let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
         if let Some(peer) = peers.get(&node).filter(|peer| peer.state().address.is_some()) {
@@ -172,7 +170,7 @@ impl Node {
             return Err(LinkError::NotMember(node));
         }
         let place = GuestPlace::take(&self.guests).ok_or(LinkError::NoGuestRoom(node))?;
-        // A peer is kept for good: there is one for each number that the cluster's authority has certified.
+        // Peers are never removed. Their number is limited by the node ids that the cluster CA has certified.
         let peer = peers.entry(node).or_insert_with(|| Arc::new(Peer::new(node)));
         Ok((Arc::clone(peer), Some(place)))
     }
@@ -196,7 +194,7 @@ impl Node {
         *self.credentials.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(credentials);
     }
 
-    /// Stop dialling, close every connection, and deliver nothing more.
+    /// Stops dialling, closes every connection and stops delivering events.
     pub(super) fn close(&self, code: CloseCode) {
         if self.closed.swap(true, Ordering::Relaxed) {
             return;
@@ -214,7 +212,7 @@ impl Node {
         self.links.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// May another line about a stranger be logged? Strangers must not fill the log.
+    /// Rate-limits warnings about refused connections, so that remote hosts cannot flood the log.
     pub(super) fn may_complain(&self) -> bool {
         let now = u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX);
         let last = self.complained_ms.load(Ordering::Relaxed);
@@ -223,14 +221,14 @@ impl Node {
         self.complained_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, swap).is_ok()
     }
 
-    /// A peer refused this process, because another one runs under its identity.
+    /// Reports that a peer rejected this process because another one has its identity.
     pub(super) async fn tell_of_twin(&self, by: NodeId) {
         if self.tell(Event::Twin { by }).await.is_err() {
-            debug!(peer = %by, "nobody is left to hear of a twin");
+            debug!(peer = %by, "cannot report a duplicate process: the driver has stopped");
         }
     }
 
-    /// Tells the driver if the peer cannot compare lineages, so that the core does not wait for that.
+    /// Notifies the driver if the peer cannot compare lineages, so that the core does not wait for that.
     async fn report_protocol(&self, link: &Link) -> Result<(), LinkError> {
         if link.has_lineage() {
             Ok(())
@@ -257,7 +255,7 @@ impl Peer {
         self.state().address.clone()
     }
 
-    /// Make `link` the link to this peer, unless a better one is.
+    /// Makes `link` this peer's link, unless the current one takes precedence.
     pub(super) async fn register(
         &self,
         node: &Node,
@@ -270,7 +268,7 @@ impl Peer {
         let mut gate = self.gate.lock().await;
         let (replaced, guest) = {
             let mut state = self.state();
-            // The peer may have been named or removed since it was greeted.
+            // The peer may have been added or removed since the hello.
             let guest = if state.address.is_some() { None } else { place };
             if state.address.is_none() && guest.is_none() {
                 return Err(LinkError::NotMember(self.node));
@@ -293,8 +291,8 @@ impl Peer {
         if is_peer { self.tell_up(node, link).await } else { node.report_protocol(link).await }
     }
 
-    /// Is another process with the same identity linked, and alive? Then the later one has a copy of the data
-    /// directory, and would acknowledge beside the first.
+    /// Whether another live process with the same identity is connected. If so, the new one runs from a copy of the
+    /// data directory, and both would acknowledge entries.
     async fn has_twin(&self, link: &Link) -> bool {
         let current = self.state().link.clone();
         let is_other = |old: &Arc<Link>| old.voter == link.voter && old.epoch != link.epoch;
@@ -309,17 +307,17 @@ impl Peer {
         node.report_protocol(link).await
     }
 
-    /// The peer has been named: if it was here as a guest over `link`, it is a full peer from now on.
+    /// Upgrades a guest connected over `link` to a full peer.
     async fn admit(self: Arc<Self>, node: Arc<Node>, link: Arc<Link>) {
         let mut gate = self.gate.lock().await;
         let pass = gate.as_mut().filter(|pass| pass.link == link.id);
         let place = pass.and_then(|pass| pass.guest.take());
         if place.is_some() && self.tell_up(&node, &link).await.is_err() {
-            debug!(peer = %self.node, "nobody is left to hear of a new peer");
+            debug!(peer = %self.node, "cannot report a new peer: the driver has stopped");
         }
     }
 
-    /// Hand an event of `link` over, if it is still the link.
+    /// Delivers an event from `link`, if it is still the current link.
     pub(super) async fn deliver(
         &self,
         node: &Node,
@@ -330,7 +328,7 @@ impl Peer {
         match gate.as_ref() {
             Some(pass) if pass.link == link.id => {
                 if pass.guest.is_some() && asks_service(&event) {
-                    debug!(peer = %link.voter, "dropped what a guest asks for");
+                    debug!(peer = %link.voter, "dropped a service request from a guest");
                     return Ok(());
                 }
                 node.tell(event).await
@@ -339,7 +337,7 @@ impl Peer {
         }
     }
 
-    /// The connection of `link` has ended. Says so, unless another has taken its place.
+    /// Reports the end of `link`, unless another link has replaced it.
     pub(super) async fn unregister(&self, node: &Node, link: &Link, event: LinkEvent) {
         let mut gate = self.gate.lock().await;
         if gate.as_ref().is_none_or(|pass| pass.link != link.id) {
@@ -349,7 +347,7 @@ impl Peer {
         self.state().link = None;
         let told = Event::Link { peer: self.node, event };
         if guest.is_none() && node.tell(told).await.is_err() {
-            debug!(peer = %self.node, "nobody is left to hear of a lost link");
+            debug!(peer = %self.node, "cannot report a lost link: the driver has stopped");
         }
         self.linked.send_replace(false);
     }
@@ -383,7 +381,7 @@ impl Peer {
     }
 }
 
-/// Does the event ask for a service that only members get?
+/// Whether the event requests a service that is reserved for members.
 const fn asks_service(event: &Event) -> bool {
     matches!(
         event,
@@ -399,10 +397,10 @@ const fn asks_service(event: &Event) -> bool {
     )
 }
 
-/// What decides between two connections to one peer.
+/// The tie-breaker between two connections to one peer.
 #[derive(Clone, Copy, Debug)]
 struct Claim {
-    /// Which run of the peer's process.
+    /// The epoch of the peer's process.
     epoch: u64,
     dialled_by: NodeId,
 }
@@ -412,10 +410,9 @@ impl Claim {
         Self { epoch: link.epoch, dialled_by: link.dialled_by }
     }
 
-    /// Does this connection take the place of `current`, which came up `age` before it? Both sides
-    /// decide alike. A connection of a later run of the peer's process wins at once. Of two that were
-    /// dialled at the same time, the one of the smaller node wins. Otherwise whoever dialled the new
-    /// one has lost the old one, whatever this side still believes.
+    /// Whether this connection replaces `current`, which came up `age` earlier. Both sides reach the same result. A
+    /// later epoch always wins. After a simultaneous dial, the lower node id wins. Otherwise the new connection
+    /// wins, because its dialler must have lost the old one.
     fn beats(self, current: Self, age: Duration) -> bool {
         if self.epoch != current.epoch {
             return self.epoch > current.epoch;
@@ -424,7 +421,7 @@ impl Claim {
     }
 }
 
-/// Dial the peer whenever there is no link to it, until aborted.
+/// Dials the peer whenever there is no link to it, until aborted.
 async fn keep_dialling(node: Arc<Node>, peer: Arc<Peer>) {
     let mut linked = peer.linked.subscribe();
     let mut backoff = Backoff::new(node.me.node > peer.node);
@@ -444,10 +441,10 @@ async fn keep_dialling(node: Arc<Node>, peer: Arc<Peer>) {
         }
         match link::dial(&node, &peer, attempt).await {
             Ok(()) => complaint.clear(),
-            // The peer and this node keep the other connection, so there is nothing to complain about.
+            // Both sides keep the other connection, so this is not a failure.
             Err(error) if error.is_duplicate() => {}
             Err(error) => {
-                // A dead peer is worth one line in the log, not one a second.
+                // Warn about a dead peer once, not on every attempt.
                 let new = describe(&error);
                 if new == complaint {
                     debug!(peer = %peer.node, error = new, "cannot connect");
@@ -472,7 +469,7 @@ fn describe(error: &dyn std::error::Error) -> String {
     text
 }
 
-/// Growing, jittered pauses.
+/// Exponential backoff with jitter.
 struct Backoff {
     random: SystemRandom,
     yielding: Duration,
@@ -485,7 +482,7 @@ impl Backoff {
         Self { random: SystemRandom::new(), yielding, next: Duration::ZERO }
     }
 
-    /// Go on without a pause next time.
+    /// Makes the next delay zero.
     fn reset(&mut self) {
         self.next = Duration::ZERO;
     }
@@ -494,7 +491,7 @@ impl Backoff {
         let pause = self.next;
         self.next = (pause * 2).clamp(BACKOFF_MIN, BACKOFF_MAX);
         let mut random = [0; 4];
-        // Without random bytes the pauses are merely even.
+        // Without random bytes there is simply no jitter.
         if self.random.fill(&mut random).is_err() {
             random = [0; 4];
         }
@@ -532,7 +529,7 @@ mod tests {
     }
 
     #[test]
-    fn pauses_grow_to_their_bound_and_start_over() {
+    fn backoff_grows_to_its_limit_and_resets() {
         let mut backoff = Backoff::new(true);
         assert_eq!(backoff.next(), YIELD);
         let mut expected = BACKOFF_MIN;

@@ -1,4 +1,4 @@
-//! Every queue and window at its bound.
+//! Tests of every queue and window at its limit.
 
 use bytes::Bytes;
 use election::{Index, Micros};
@@ -41,7 +41,7 @@ fn appends(effects: &Effects) -> Vec<(u64, usize)> {
 }
 
 #[test]
-fn an_entry_may_be_so_large_and_no_larger() {
+fn entry_size_is_limited() {
     let limits = Limits { entry_bytes_max: 100, ..Limits::default() };
     let mut one = limited(limits);
     assert_eq!(propose(&mut one, 1, 101 - STAMP_BYTES), refused(1, Refusal::TooLarge));
@@ -53,7 +53,7 @@ fn an_entry_may_be_so_large_and_no_larger() {
 }
 
 #[test]
-fn the_uncommitted_are_bounded_in_bytes_and_commit_makes_room() {
+fn uncommitted_bytes_are_limited_and_freed_by_commit() {
     // Each counts 8 + 60 + 32 bytes.
     let mut one = limited(Limits { uncommitted_bytes_max: 300, ..Limits::default() });
     for id in 1..=3 {
@@ -67,7 +67,7 @@ fn the_uncommitted_are_bounded_in_bytes_and_commit_makes_room() {
 }
 
 #[test]
-fn an_operation_of_the_log_is_bounded_in_entries_and_bytes() {
+fn log_operation_is_limited_in_entries_and_bytes() {
     let sizes = |limits: Limits, bytes: usize| {
         let mut one = limited(limits);
         let propose = |id| Input::Propose { id: ProposalId(id), body: vec![0; bytes].into() };
@@ -115,19 +115,19 @@ fn pending_reads_are_bounded() {
 }
 
 #[test]
-fn a_window_holds_so_many_appends_and_then_batches() {
+fn full_append_window_batches_later_entries() {
     let mut one = limited(Limits { inflight_appends_max: 2, ..Limits::default() });
     assert_eq!(appends(&propose(&mut one, 1, 1)), [(2, 1), (3, 1)]);
     assert_eq!(appends(&propose(&mut one, 2, 1)), [(2, 1), (3, 1)]);
     assert_eq!(appends(&propose(&mut one, 3, 1)), []);
     assert_eq!(appends(&propose(&mut one, 4, 1)), []);
-    // Node 2 goes on by itself; what waited goes out as one.
+    // Node 2 advances independently, and the waiting entries go out in one append.
     assert_eq!(appends(&one.hear(2, appended(2, 2))), [(2, 2)]);
     assert_eq!(appends(&one.hear(3, appended(2, 3))), [(3, 2)]);
 }
 
 #[test]
-fn a_window_holds_so_many_bytes() {
+fn window_is_limited_in_bytes() {
     let mut one = limited(Limits { inflight_bytes_max: 100, ..Limits::default() });
     assert_eq!(appends(&propose(&mut one, 1, 60)), [(2, 1), (3, 1)]);
     assert_eq!(appends(&propose(&mut one, 2, 60)), []);
@@ -135,13 +135,13 @@ fn a_window_holds_so_many_bytes() {
 }
 
 #[test]
-fn an_append_holds_so_many_entries_and_bytes() {
+fn append_is_limited_in_entries_and_bytes() {
     let limits = Limits { append_entries_max: 3, append_bytes_max: 200, ..Limits::default() };
     let entries: Vec<_> = (1..=10).map(|index| entry(1, index)).collect();
     let boot = Boot { limits, ..bound_boot(3, 1, Vec::new()) };
     let mut one = One::boot(boot);
     one.hear(2, append(1, at(0, 0), 0, entries));
-    // It comes to lead; node 2 has nothing, and node 3 has all.
+    // The node becomes leader. Node 2 has no entries, and node 3 has all.
     one.now = one.replica.deadline();
     one.input(Input::Wake);
     let term = election::Term(2);
@@ -169,11 +169,18 @@ fn no_space_refuses_commands_and_nothing_else() {
     follower.hear(2, heartbeat(2, 0, 1));
     follower.input(Input::Space(Room::None));
     let message = append(2, at(0, 0), 0, vec![entry(2, 1)]);
-    assert_eq!(follower.hear(2, message.clone()), [], "it neither takes nor refuses");
-    assert_eq!(follower.hear(2, heartbeat(2, 0, 2)).len(), 1, "and goes on answering");
+    assert_eq!(
+        follower.hear(2, message.clone()),
+        [],
+        "the append is neither accepted nor rejected"
+    );
+    assert_eq!(follower.hear(2, heartbeat(2, 0, 2)).len(), 1, "heartbeats still get a response");
     let no_op = wal::Entry::new(1, 2, wal::EntryKind::NoOp, Bytes::new());
     let effects = follower.hear(2, append(2, at(0, 0), 0, vec![no_op]));
-    assert!(matches!(effects[0], Effect::Persist { op: Op::Append(_), .. }), "reads wait for it");
+    assert!(
+        matches!(effects[0], Effect::Persist { op: Op::Append(_), .. }),
+        "a no-op is accepted, because reads wait for it"
+    );
 
     let mut follower = One::new(1, Vec::new());
     follower.hear(2, heartbeat(2, 0, 1));
@@ -182,7 +189,7 @@ fn no_space_refuses_commands_and_nothing_else() {
     let both = append(2, at(0, 0), 0, vec![no_op.clone(), entry(2, 2)]);
     let effects = follower.hear(2, both);
     let Effect::Persist { op: Op::Append(taken), .. } = &effects[0] else { panic!("{effects:?}") };
-    assert_eq!(*taken, [no_op], "the command that came with it is left out");
+    assert_eq!(*taken, [no_op], "the command after the no-op is dropped");
     follower.sync();
     assert_eq!(follower.hear(2, append(2, at(2, 1), 0, vec![entry(2, 2)])), []);
 
@@ -196,7 +203,7 @@ fn no_space_refuses_commands_and_nothing_else() {
 }
 
 #[test]
-fn a_node_far_behind_is_fed_from_disk_and_holds_nobody_up() {
+fn lagging_node_catches_up_from_disk_without_delaying_commits() {
     let mut cluster = Cluster::new(3, 5);
     cluster.limits = Limits { tail_bytes_max: 400, append_entries_max: 4, ..Limits::default() };
     cluster.start_all();
@@ -210,7 +217,7 @@ fn a_node_far_behind_is_fed_from_disk_and_holds_nobody_up() {
     cluster.run_for(Micros::from_millis(200));
     assert!(cluster.outcomes.values().all(|o| matches!(o, Outcome::Committed(_))));
     cluster.start(behind);
-    // While it catches up, others commit at the usual pace.
+    // While it catches up, commit latency is unchanged.
     cluster.run_for(Micros::from_millis(5));
     let asked = cluster.now;
     let id = cluster.propose(leader, "meanwhile");
@@ -221,7 +228,7 @@ fn a_node_far_behind_is_fed_from_disk_and_holds_nobody_up() {
 }
 
 #[test]
-fn lanes_are_told_by_the_message() {
+fn message_determines_its_lane() {
     assert_eq!(heartbeat(1, 0, 1).lane(), Lane::Control);
     assert_eq!(append(1, at(0, 0), 0, Vec::new()).lane(), Lane::Log);
 }

@@ -1,4 +1,4 @@
-//! Random histories in which nodes join, leave and come back with another disk.
+//! Random histories in which nodes join, leave and have their disks replaced.
 
 use election::{Micros, NodeId, VoterId};
 use wal::EntryKind;
@@ -10,10 +10,10 @@ use super::{
 };
 use crate::{Change, ClusterConfig, Halt, Member, Outcome, Role};
 
-/// As many numbers as are ever in use.
+/// The highest node id in use.
 const NUMBERS: u64 = 6;
 
-/// Ask the leader, and see whether it came to be.
+/// Requests a change from the leader, and returns whether it committed.
 fn ask(cluster: &mut Cluster, change: Change) -> bool {
     let Some(leader) = cluster.leader() else { return false };
     let id = cluster.reconfigure(leader, change);
@@ -21,7 +21,7 @@ fn ask(cluster: &mut Cluster, change: Change) -> bool {
     matches!(cluster.outcomes.get(&id), Some(Outcome::Committed(_)))
 }
 
-/// A number that is in nobody's way gets a machine with an empty disk, and is asked for.
+/// Adds a node, giving it an empty disk if its id is free.
 fn join(cluster: &mut Cluster, number: u64) {
     let node = NodeId(number);
     match cluster.nodes.get(&node).map(|node| node.halt.is_some()) {
@@ -35,15 +35,14 @@ fn join(cluster: &mut Cluster, number: u64) {
     ask(cluster, Change::Add(member(number)));
 }
 
-/// The disk is given up; the machine gets another one when that is written down, and at times the
-/// old one speaks once more.
+/// Replaces a node's disk once the change commits. Sometimes the old disk briefly comes back.
 fn replace(cluster: &mut Cluster, number: u64) {
     let node = NodeId(number);
     let Some(old) = cluster.nodes.get(&node).map(|node| node.id) else { return };
     if !ask(cluster, Change::Replace(node, Some(old.store))) {
         return;
     }
-    // A number that was free already may have been given to this very disk.
+    // If the node id was already free, this same store may have been assigned to it.
     if cluster.config().member(node).is_some_and(|member| member.store == Some(old.store)) {
         return;
     }
@@ -92,7 +91,7 @@ fn story(cluster: &Cluster, seed: u64) -> String {
     format!("seed {seed}:\n{}", cluster.journal.join("\n"))
 }
 
-/// The disks that each committed configuration names.
+/// The stores that each committed configuration names.
 fn named(cluster: &Cluster) -> Vec<Vec<VoterId>> {
     let configs = cluster.committed.iter().filter(|entry| entry.kind == EntryKind::Config);
     let named = configs.map(|entry| {
@@ -104,10 +103,10 @@ fn named(cluster: &Cluster) -> Vec<Vec<VoterId>> {
     named.collect()
 }
 
-/// Everybody who was not sent away comes back, and the cluster serves and agrees.
+/// Restarts every remaining member, and checks that the cluster serves and agrees.
 fn heal(cluster: &mut Cluster, seed: u64) {
     cluster.weather = Weather { drop_percent: 0, repeat_percent: 0, ..cluster.weather };
-    // A disk that was named while it was given up is the one to go on with.
+    // Use the store that the last configuration names, even if the test had replaced it.
     for named in named(cluster).pop().unwrap_or_default() {
         if cluster.nodes[&named.node].id != named {
             cluster.swap(named);
@@ -121,7 +120,7 @@ fn heal(cluster: &mut Cluster, seed: u64) {
     }
     cluster.run_for(millis(6_000));
     let leader = cluster.leader();
-    let leader = leader.unwrap_or_else(|| panic!("nobody leads, {}", story(cluster, seed)));
+    let leader = leader.unwrap_or_else(|| panic!("no leader, {}", story(cluster, seed)));
     let last = cluster.propose(leader, "last");
     cluster.run_for(millis(500));
     assert!(matches!(cluster.outcomes[&last], Outcome::Committed(_)), "seed {seed}");
@@ -134,14 +133,16 @@ fn heal(cluster: &mut Cluster, seed: u64) {
                 let equal = this.disk.view() == cluster.committed;
                 assert!(equal, "{node} is behind, {}", story(cluster, seed));
             }
-            // One that no committed configuration ever named waits to be admitted.
+            // A store that no committed configuration ever named waits to be added.
             None => assert!(
                 this.disk.view().is_empty() || !named(cluster).concat().contains(&this.id),
-                "{node} was sent away and goes on, {}",
+                "{node} was removed but keeps running, {}",
                 story(cluster, seed)
             ),
-            Some(Halt::Removed) => assert!(!is_named, "seed {seed}: {node} was told a lie"),
-            // A disk that asked before the number was free; started again it would be taken.
+            Some(Halt::Removed) => {
+                assert!(!is_named, "seed {seed}: {node} halted as removed, but is a member")
+            }
+            // This store started before its node id was free. It would be accepted after a restart.
             Some(Halt::BoundElsewhere { bound, .. }) => assert_ne!(*bound, this.id.store),
             Some(halt) => panic!("seed {seed}: {node} {halt:?}"),
         }
@@ -154,13 +155,12 @@ fn heal(cluster: &mut Cluster, seed: u64) {
 }
 
 #[test]
-fn random_changes_of_members_are_one_history() {
-    // More of them by hand: `LIVES=20000 cargo test -p replication random_changes`.
+fn random_changes_of_membership_keep_one_history() {
+    // For more seeds: `LIVES=20000 cargo test -p replication random_changes`.
     let lives = std::env::var("LIVES").map_or(150, |lives| lives.parse().unwrap());
-    // Each of the last ones found something: what a newcomer bound taken for what the genesis bound; a
-    // newcomer removed before its log named it, and a learner removed while it was away, never told;
-    // a learner promoted by a leader that knew of no commit yet; one whose only news of its removal got
-    // lost; one whose log named it in an entry that was overwritten, at a later index.
+    // The extra seeds are regressions: a joiner's binding mistaken for a genesis binding; a joiner removed before
+    // its log named it, and a learner removed while offline, never notified; a learner promoted by a leader that
+    // had no commit yet; a lost removal notice; a node named by an overwritten entry at a later index.
     for seed in (0..lives).chain([278, 281, 510, 603, 740, 5870]) {
         life(seed);
     }

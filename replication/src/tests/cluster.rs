@@ -1,8 +1,7 @@
-//! A cluster in one thread: every delay and loss is the test's to choose, every run is repeatable.
+//! A deterministic single-threaded cluster in which the test controls every delay and loss.
 //!
-//! What it checks at every step, whatever the scenario: one leader per term; a leader has every
-//! entry that was committed in an earlier term; committed entries are the same on all nodes and never change; an effect leaves
-//! only when its ticket is durable.
+//! Checked at every step: one leader per term; a leader has every entry committed in an earlier term; committed
+//! entries are the same on all nodes and never change; an effect is released only when its ticket is durable.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -29,28 +28,28 @@ pub(super) struct Node {
     pub(super) issued: Ticket,
     durable: Ticket,
     held: VecDeque<(Ticket, VoterId, Message)>,
-    /// Came in while it was busy.
+    /// Inputs that arrived while the node was busy.
     waiting: Vec<Input>,
     pub(super) commit: Index,
     pub(super) fsync: Micros,
-    /// Its disk answers no more.
+    /// Whether its disk has stalled.
     pub(super) stalled: bool,
     /// Its wall clock is this far ahead.
     pub(super) wall_ahead: Micros,
     pub(super) halt: Option<Halt>,
-    /// What its build understands from its next start on.
+    /// The feature level of its build from its next start on.
     pub(super) level: u16,
 }
 
 impl Node {
-    /// With an empty disk.
+    /// Creates a node with an empty disk.
     pub(super) fn new(id: VoterId) -> Self {
         Self {
             id,
             replica: None,
             disk: Disk::default(),
             joined: false,
-            // No life of one disk is taken for one of another.
+            // Keep the process ids of different stores distinct.
             life: (id.store.0 as u64) << 32,
             issued: Ticket(0),
             durable: Ticket(0),
@@ -65,7 +64,7 @@ impl Node {
         }
     }
 
-    /// With an empty disk that came after the genesis.
+    /// Creates a node with an empty disk that joins after the genesis.
     pub(super) fn joiner(id: VoterId) -> Self {
         Self { joined: true, ..Self::new(id) }
     }
@@ -80,7 +79,7 @@ pub(super) enum Event {
     Proof { node: NodeId, life: u64, about: NodeId },
 }
 
-/// How messages fare.
+/// Message delay, loss and duplication.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Weather {
     pub(super) delay_min: Micros,
@@ -96,28 +95,28 @@ pub(super) struct Cluster {
     pub(super) timing: Timing,
     pub(super) limits: Limits,
     pub(super) weather: Weather,
-    /// So often a node is busy when something comes in, and takes it together with what comes next.
+    /// The probability that an input is deferred and batched with the next.
     pub(super) busy_percent: u64,
     pub(super) random: Random,
     pub(super) cut: BTreeSet<(NodeId, NodeId)>,
     events: BTreeMap<(Micros, u64), Event>,
     sequence: u64,
-    /// What happened, a line each.
+    /// The event log, one line per event.
     pub(super) journal: Vec<String>,
     pub(super) trace: bool,
     pub(super) leaders: BTreeMap<Term, NodeId>,
     pub(super) committed: Vec<Entry>,
-    /// In which term each of them was committed first.
+    /// The term in which each entry was first committed.
     committed_in: Vec<Term>,
     pub(super) outcomes: BTreeMap<ProposalId, Outcome>,
     pub(super) bodies: BTreeMap<ProposalId, Bytes>,
     pub(super) reads: BTreeMap<ReadId, Option<Index>>,
-    /// What was committed anywhere when the read was asked for.
+    /// The cluster-wide commit index at the time of each read.
     pub(super) read_floor: BTreeMap<ReadId, Index>,
     pub(super) names: u64,
-    /// Disks that were replaced, and their processes, which stand still.
+    /// Replaced disks and their frozen processes.
     pub(super) ghosts: BTreeMap<VoterId, Node>,
-    /// Which node tries to prove which other one off; while it does, that one cannot start.
+    /// The target that each node is fencing. The target cannot start meanwhile.
     pub(super) proving: BTreeMap<NodeId, NodeId>,
 }
 
@@ -193,7 +192,7 @@ impl Cluster {
         }
     }
 
-    /// Kill it: what was not synced is lost, but for a drawn number of the oldest operations.
+    /// Kills a node. Unsynced operations are lost, except for a random prefix.
     pub(super) fn kill(&mut self, node: NodeId, links_tell: bool) {
         let this = self.nodes.get_mut(&node).unwrap();
         this.replica = None;
@@ -219,7 +218,7 @@ impl Cluster {
         self.nodes.keys().copied().filter(|peer| *peer != node).collect()
     }
 
-    /// Break both directions between two nodes, or mend them; they notice if `tell`.
+    /// Partitions or reconnects two nodes, optionally with link events.
     pub(super) fn set_link(&mut self, a: NodeId, b: NodeId, up: bool, tell: bool) {
         for (from, to) in [(a, b), (b, a)] {
             if up {
@@ -304,7 +303,7 @@ impl Cluster {
         Now { monotonic: self.now, wall }
     }
 
-    /// Give one node one input, with those that wait, and carry out what it wants.
+    /// Feeds a node one input, together with any deferred ones, and executes the effects.
     pub(super) fn input(&mut self, node: NodeId, input: Input) {
         let now = self.clock(node);
         let this = self.nodes.get_mut(&node).unwrap();
@@ -333,12 +332,12 @@ impl Cluster {
         match effect {
             Effect::Persist { ticket, op } => {
                 let before = this.disk.pending.back().map_or(this.durable, |(ticket, _)| *ticket);
-                assert_eq!(ticket.0, before.0 + 1, "tickets are dense");
+                assert_eq!(ticket.0, before.0 + 1, "tickets are contiguous");
                 this.disk.pending.push_back((ticket, op));
             }
             Effect::Send { to, lane, message, after } => {
                 assert_eq!(lane, message.lane());
-                assert_ne!(to, this.id, "nobody talks to itself");
+                assert_ne!(to, this.id, "a node never sends to itself");
                 if after <= this.durable {
                     self.transmit(node, to, message);
                 } else {
@@ -349,16 +348,16 @@ impl Cluster {
             Effect::Commit(index) => self.commit(node, index),
             Effect::Reply { id, outcome } => {
                 self.note(node, &format!("reply {} {outcome:?}", id.0));
-                assert_eq!(self.outcomes.insert(id, outcome), None, "one answer to a proposal");
+                assert_eq!(self.outcomes.insert(id, outcome), None, "one outcome per proposal");
             }
             Effect::ReadReady { id, index } => {
                 self.note(node, &format!("read {} ready at {index}", id.0));
                 assert!(index >= self.read_floor[&id], "a read sees what was committed before it");
-                assert_eq!(self.reads.insert(id, Some(index)), None, "one answer to a read");
+                assert_eq!(self.reads.insert(id, Some(index)), None, "one outcome per read");
             }
             Effect::ReadFailed { id } => {
                 self.note(node, &format!("read {} failed", id.0));
-                assert_eq!(self.reads.insert(id, None), None, "one answer to a read");
+                assert_eq!(self.reads.insert(id, None), None, "one outcome per read");
             }
             Effect::Fetch { fetch, first, last, bytes_max: _ } => {
                 let entries = this.disk.view().into_iter();
@@ -414,10 +413,10 @@ impl Cluster {
         let log = self.nodes[&node].disk.view();
         let term = self.replica(node).status().term;
         let this = self.nodes.get_mut(&node).unwrap();
-        assert!(index > this.commit, "the commit index never goes back");
+        assert!(index > this.commit, "the commit index never decreases");
         this.commit = index;
         self.check_quorum_holds(node, index);
-        let mine = log.get(..index.0 as usize).expect("what is committed is in the log");
+        let mine = log.get(..index.0 as usize).expect("committed entries are in the log");
         for (at, entry) in mine.iter().enumerate() {
             match self.committed.get(at) {
                 Some(known) => assert_eq!(known, entry, "one history"),
@@ -429,15 +428,15 @@ impl Cluster {
         }
     }
 
-    /// What a leader commits is durable on a commit quorum of the configuration in force there, each
-    /// copy on the very disk that it names.
+    /// Checks that a leader's commit is durable on a commit quorum of its active configuration, on the exact stores
+    /// named there.
     fn check_quorum_holds(&self, node: NodeId, index: Index) {
         if self.replica(node).status().role != Role::Leader {
             return;
         }
         let log = self.nodes[&node].disk.view();
         let entry = &log[index.0 as usize - 1];
-        // What it appends after this commit is not in there yet.
+        // Entries appended after this commit are not in the log yet.
         let newest = log.iter().rev().find(|entry| entry.kind == EntryKind::Config);
         let newest = newest.map(|entry| ClusterConfig::decode(&entry.payload).unwrap());
         let config = newest.as_ref().unwrap_or(&self.genesis);
@@ -452,7 +451,7 @@ impl Cluster {
                 store.is_none_or(|store| store == node.id.store) && durable == Some(entry)
             })
         };
-        assert!(electorate.commits(holds), "a quorum of the configuration in force holds {index}");
+        assert!(electorate.commits(holds), "a quorum of the active configuration holds {index}");
     }
 
     fn transmit(&mut self, node: NodeId, to: VoterId, message: Message) {
@@ -486,7 +485,7 @@ impl Cluster {
         self.journal.push(format!("{ms:>6}.{us:03} n{node} {what}"));
     }
 
-    /// The next thing that happens, if it happens by `until`.
+    /// Runs the next event if it is due by `until`. Returns whether there was one.
     pub(super) fn step(&mut self, until: Micros) -> bool {
         let event = self.events.first_key_value().map(|(at, _)| *at);
         let replicas = self.nodes.iter().filter_map(|(id, n)| Some((*id, n.replica.as_ref()?)));
@@ -517,11 +516,11 @@ impl Cluster {
         while self.step(until) {}
     }
 
-    /// Run until it is so; panics after ten virtual seconds.
+    /// Runs until the condition holds. Panics after ten virtual seconds.
     pub(super) fn run_until(&mut self, what: &str, so: impl Fn(&Self) -> bool) {
         let until = self.now.plus(Micros::from_millis(10_000));
         while !so(self) {
-            assert!(self.step(until), "{what} in ten seconds:\n{}", self.journal.join("\n"));
+            assert!(self.step(until), "timed out waiting for: {what}\n{}", self.journal.join("\n"));
         }
     }
 
@@ -566,7 +565,7 @@ impl Cluster {
         self.input(node, Input::Durable(ticket));
     }
 
-    /// Everybody holds the same committed log, and nothing that was answered is a lie.
+    /// Checks that all nodes have the same committed log, and that every reported outcome was correct.
     pub(super) fn check_settled(&self) {
         for node in self.nodes.values().filter(|node| node.halt.is_none()) {
             assert_eq!(node.disk.view(), self.committed, "node {} has the log", node.id.node);

@@ -1,4 +1,4 @@
-//! A simulated disk, and what a node finds on it when it starts.
+//! A simulated disk, and the boot state derived from it.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -7,7 +7,7 @@ use wal::{Entry, EntryKind, Faulty, FaultyKind, FaultyRange, Op};
 
 use crate::{Boot, ClusterConfig, Limits, Lineage, Member, Settings, Timing};
 
-/// What is on one disk: what is synced, and the operations that are not.
+/// A disk's synced state and its pending operations.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Disk {
     pub(super) entries: Vec<Entry>,
@@ -16,7 +16,7 @@ pub(super) struct Disk {
     pub(super) pending: VecDeque<(Ticket, Op)>,
     /// Entries up to here are purged: the checkers see them, the replica does not.
     pub(super) base: Index,
-    /// There may have been more than `entries`.
+    /// Whether the log may have been longer than `entries`.
     pub(super) end_in_doubt: bool,
     /// Entries that cannot be read: the checkers see them, the replica does not.
     pub(super) lost: Faulty,
@@ -32,7 +32,7 @@ impl Disk {
                 }
             }
             Op::TruncateAfter(index) => {
-                assert!(index >= self.base.0, "what is purged is committed");
+                assert!(index >= self.base.0, "purged entries are never truncated");
                 self.entries.truncate(index as usize);
                 self.lost.truncate_after(index);
             }
@@ -51,13 +51,13 @@ impl Disk {
             Op::Settle => self.end_in_doubt = false,
             Op::Repair(entry) => {
                 let lost = &self.entries[entry.index as usize - 1];
-                assert_eq!(&entry, lost, "what comes back is what was lost");
+                assert_eq!(&entry, lost, "the repaired entry equals the lost one");
                 self.lost.repair(entry.index, entry.term);
             }
         }
     }
 
-    /// These entries cannot be read any more; where each term begins is known.
+    /// Marks these entries as unreadable. Their terms remain known.
     pub(super) fn lose(&mut self, first: u64, last: u64) {
         for entry in &self.entries[first as usize - 1..last as usize] {
             let (first, last) = (entry.index, entry.index);
@@ -73,7 +73,7 @@ impl Disk {
         }
     }
 
-    /// Up to here it is synced, and nothing under way cuts it.
+    /// The last synced index that no pending operation truncates.
     pub(super) fn settled(&self) -> Index {
         let cuts = self.pending.iter().filter_map(|(_, op)| match op {
             Op::TruncateAfter(index) => Some(*index),
@@ -82,7 +82,7 @@ impl Disk {
         Index(cuts.fold(self.entries.len() as u64, u64::min))
     }
 
-    /// What reads see: synced or not.
+    /// The log as reads see it, including unsynced operations.
     pub(super) fn view(&self) -> Vec<Entry> {
         let mut copy = self.clone();
         copy.sync(Ticket(u64::MAX));
@@ -104,7 +104,7 @@ pub(super) fn voter(node: u64) -> VoterId {
     VoterId { node: NodeId(node), store: StoreId(u128::from(node) + 0xa0) }
 }
 
-/// What a fresh data directory gives.
+/// Builds the boot state from a disk.
 pub(super) fn boot(me: VoterId, genesis: &ClusterConfig, disk: &Disk, seed: u64) -> Boot {
     let mut term_runs: Vec<(Index, Term)> = Vec::new();
     let mut configs = Vec::new();

@@ -1,4 +1,4 @@
-//! Ordered effects, by equality: what is written before what is said, and what waits for what.
+//! Exact effect sequences: the order of writes and sends, and the tickets that sends wait for.
 
 use bytes::Bytes;
 use election::{Index, Micros, NodeId, StoreId, Term, Ticket, VoterId};
@@ -17,7 +17,7 @@ use crate::{
 };
 
 #[test]
-fn a_vote_is_written_and_the_answer_waits_for_it() {
+fn vote_response_waits_for_the_vote_to_be_durable() {
     let mut one = One::new(1, vec![entry(1, 1)]);
     let effects = one.hear(
         2,
@@ -41,9 +41,9 @@ fn a_vote_is_written_and_the_answer_waits_for_it() {
     );
 }
 
-/// Two disks write at the same time, not one after the other: a slow one costs a change of leader one wait less.
+/// The candidate's and the voter's writes overlap, which saves one fsync of latency per election.
 #[test]
-fn a_candidate_asks_while_its_own_vote_is_written_and_leads_after_it() {
+fn candidate_requests_votes_during_its_own_write_and_leads_after_it() {
     let mut one = One::new(1, vec![entry(1, 1)]);
     one.hear(2, append(1, at(1, 1), 0, vec![entry(1, 2)]));
     one.now = one.replica.deadline();
@@ -59,7 +59,7 @@ fn a_candidate_asks_while_its_own_vote_is_written_and_leads_after_it() {
             send(3, says(vote), 1),
             role(Role::Candidate, 2, None),
         ],
-        "the log that it speaks of is durable first, at ticket 1"
+        "the advertised log is durable first, at ticket 1"
     );
     let vote = election::Message::VoteAnswer { term: Term(2), granted: true };
     for voter in [2, 3] {
@@ -71,8 +71,7 @@ fn a_candidate_asks_while_its_own_vote_is_written_and_leads_after_it() {
 
 #[test]
 fn an_append_of_a_new_term_writes_term_then_entries_then_acknowledges() {
-    // Traps 4 and 5: the term is older on disk than its first entry, and the acknowledgement
-    // waits for both.
+    // Traps 4 and 5: the term is written before its first entry, and the acknowledgement waits for both.
     let mut one = One::new(1, Vec::new());
     let effects = one.hear(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
     assert_eq!(
@@ -84,7 +83,7 @@ fn an_append_of_a_new_term_writes_term_then_entries_then_acknowledges() {
             send(2, appended(2, 1), 2),
         ]
     );
-    // Seen before, though perhaps not durable yet: the acknowledgement waits for the newest ticket.
+    // A duplicate may not be durable yet, so its acknowledgement waits for the latest ticket.
     let again = one.hear(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
     assert_eq!(again, [send(2, appended(2, 1), 2)]);
 }
@@ -97,9 +96,9 @@ fn heartbeats_wait_for_the_term_and_not_for_entries() {
     assert_eq!(effects, [send(2, heartbeat_answer(2, 1, EPOCH), 1)]);
 }
 
-/// What is committed is told at once, and costs no answer.
+/// A commit notification is sent immediately and needs no response.
 #[test]
-fn nobody_answers_when_only_the_commit_is_news() {
+fn commit_only_heartbeat_gets_no_response() {
     let mut one = One::new(1, Vec::new());
     one.hear(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
     assert_eq!(one.hear(2, heartbeat(2, 1, NO_ROUND)), [Effect::Commit(Index(1))]);
@@ -131,14 +130,14 @@ fn a_leader_sends_in_parallel_with_its_own_fsync() {
             Effect::Reply { id: ProposalId(7), outcome: Outcome::Committed(Index(3)) },
             send(3, counting_heartbeat(2, 3, NO_ROUND, 3), 1),
         ],
-        "two is told when it has it"
+        "node 2 gets the commit once it has the entry"
     );
     let told = send(2, counting_heartbeat(2, 3, NO_ROUND, 3), 1);
     assert_eq!(one.hear(2, appended(2, 3)), [told]);
 }
 
 #[test]
-fn commit_alone_is_not_told_when_entries_go_out_anyway() {
+fn no_commit_heartbeat_while_appends_are_in_flight() {
     let mut one = One::lead(1, Vec::new());
     one.sync();
     one.hear(2, appended(2, 1));
@@ -146,7 +145,7 @@ fn commit_alone_is_not_told_when_entries_go_out_anyway() {
     one.sync();
     one.input(Input::Propose { id: ProposalId(2), body: Bytes::from_static(b"two") });
     let effects = one.hear(2, appended(2, 2));
-    // Two is still to acknowledge the next append; its acknowledgement will bring it the news.
+    // Node 2 still has an append in flight, and gets the commit index after acknowledging it.
     assert_eq!(
         effects,
         [
@@ -157,10 +156,10 @@ fn commit_alone_is_not_told_when_entries_go_out_anyway() {
 }
 
 #[test]
-fn the_only_voter_binds_elects_and_names_its_disk() {
+fn sole_voter_binds_elects_itself_and_records_its_store() {
     let genesis = genesis(1);
     let mut one = One::boot(boot(voter(1), &genesis, &Disk::default(), 1));
-    // The first wake: the configuration to connect by, then everything at once.
+    // The first wake emits the configuration, the binding and the campaign together.
     let mut fresh = crate::Replica::new(one.clock(), boot(voter(1), &genesis, &Disk::default(), 1));
     let mut effects = Vec::new();
     fresh.handle(one.clock(), Input::Wake, &mut effects);
@@ -207,12 +206,12 @@ fn a_binding_is_written_before_it_is_confirmed() {
     assert_eq!(
         one.hear(2, Message::Bind { joined: false }),
         [send(2, bound(2), 2)],
-        "the first one stays"
+        "the first binding stays"
     );
 }
 
 #[test]
-fn a_forward_is_answered_with_its_place() {
+fn forward_response_carries_the_entry_id() {
     let mut one = One::lead(1, Vec::new());
     one.sync();
     let body = Bytes::from_static(b"hi");
@@ -220,11 +219,15 @@ fn a_forward_is_answered_with_its_place() {
     assert!(matches!(effects[0], Effect::Persist { ticket: Ticket(3), .. }));
     let answer = Message::Forwarded { id: 9, outcome: Ok(at(2, 2)) };
     assert_eq!(effects[1], send(3, answer, 1));
-    assert_eq!(one.hear(3, Message::Forward { id: 9, body }), [], "a copy is no second proposal");
+    assert_eq!(
+        one.hear(3, Message::Forward { id: 9, body }),
+        [],
+        "a duplicate is not proposed again"
+    );
 }
 
 #[test]
-fn what_is_proposed_together_is_written_and_sent_together() {
+fn batched_proposals_share_one_write_and_one_append() {
     let mut one = One::lead(1, Vec::new());
     one.sync();
     one.hear(2, appended(2, 1));
@@ -245,7 +248,7 @@ fn what_is_proposed_together_is_written_and_sent_together() {
         effects[1..],
         [send(3, answer(8, 3), 1), send(3, answer(9, 4), 1), send(2, sent, 1)]
     );
-    // One ticket for all three: none of them counts here before it is durable.
+    // All three share one ticket, so none counts locally before it is durable.
     let effects = one.hear(2, appended(2, 4));
     assert_eq!(effects, []);
     let effects = one.sync();
@@ -254,7 +257,7 @@ fn what_is_proposed_together_is_written_and_sent_together() {
 }
 
 #[test]
-fn what_is_said_between_two_proposals_parts_their_operations() {
+fn effect_between_two_proposals_splits_the_batch() {
     let mut one = One::lead(1, Vec::new());
     one.sync();
     let propose = |id| Input::Propose { id: ProposalId(id), body: Bytes::from_static(b"hi") };
@@ -268,11 +271,11 @@ fn what_is_said_between_two_proposals_parts_their_operations() {
         })
         .collect();
     assert_eq!(tickets, [(3, 1), (4, 1)]);
-    assert_eq!(effects[1], Effect::Commit(Index(1)), "it stays where it was decided");
+    assert_eq!(effects[1], Effect::Commit(Index(1)), "the commit keeps its position");
 }
 
 #[test]
-fn a_proposal_forwarded_is_answered_by_the_own_commit_index() {
+fn forwarded_proposal_completes_at_the_local_commit() {
     let mut one = One::new(1, Vec::new());
     one.hear(2, heartbeat(2, 0, 1));
     let effects = one.propose(5, b"hi");
@@ -292,17 +295,17 @@ fn a_proposal_forwarded_is_answered_by_the_own_commit_index() {
 }
 
 #[test]
-fn a_read_at_a_follower_is_asked_of_the_leader_once_for_all() {
+fn follower_batches_reads_into_one_request() {
     let mut one = One::new(1, Vec::new());
     one.hear(2, heartbeat(2, 0, 1));
     let first = one.input(Input::Read { id: ReadId(1) });
     let Effect::Send { message: Message::Read { id }, .. } = first[0] else { panic!("{first:?}") };
-    assert_eq!(one.input(Input::Read { id: ReadId(2) }), [], "it waits for the next question");
+    assert_eq!(one.input(Input::Read { id: ReadId(2) }), [], "the read waits for the next request");
     assert_eq!(one.input(Input::Read { id: ReadId(3) }), []);
     let stale = Message::ReadAnswer { id: id.wrapping_sub(1), index: Some(Index(1)) };
-    assert_eq!(one.hear(2, stale), [], "an answer to something else");
+    assert_eq!(one.hear(2, stale), [], "a response to another request");
     let other = Message::ReadAnswer { id, index: Some(Index(1)) };
-    assert_eq!(one.hear(3, other.clone()), [], "an answer of somebody else");
+    assert_eq!(one.hear(3, other.clone()), [], "a response from another node");
     let effects = one.hear(2, other);
     assert_eq!(effects[0], Effect::ReadReady { id: ReadId(1), index: Index(1) });
     assert_eq!(effects[1], send(2, Message::Read { id: id + 1 }, 1));
@@ -322,7 +325,7 @@ fn a_link_that_comes_up_is_probed() {
 }
 
 #[test]
-fn trap_31_an_answer_of_an_older_term_counts_for_nothing() {
+fn trap_31_response_from_an_older_term_is_ignored() {
     let mut one = One::lead(1, vec![entry(1, 1)]);
     one.sync();
     assert_eq!(one.hear(2, appended(1, 2)), []);
@@ -330,26 +333,30 @@ fn trap_31_an_answer_of_an_older_term_counts_for_nothing() {
 }
 
 #[test]
-fn an_answer_of_another_disk_is_ignored() {
+fn response_from_another_store_is_ignored() {
     let mut one = One::lead(1, vec![entry(1, 1)]);
     one.sync();
     let mut wiped = voter(2);
     wiped.store.0 += 1;
     assert_eq!(one.hear_from(wiped, appended(2, 2)), []);
-    assert_eq!(one.hear_from(wiped, heartbeat_answer(9, 1, EPOCH)), [], "not even its term");
+    assert_eq!(one.hear_from(wiped, heartbeat_answer(9, 1, EPOCH)), [], "even its term is ignored");
     let answer = Message::Bound { node: NodeId(2), store: voter(2).store };
     let question = Message::Bind { joined: false };
-    assert_eq!(one.hear_from(wiped, question.clone()), [], "what is committed may say otherwise");
+    assert_eq!(
+        one.hear_from(wiped, question.clone()),
+        [],
+        "the leader does not know the commit index yet"
+    );
     one.hear(2, appended(2, 2));
     let effects = one.hear_from(wiped, question);
     assert!(
         matches!(&effects[..], [Effect::Send { to, message, .. }] if *to == wiped && *message == answer),
-        "but it is told who is known: {effects:?}"
+        "the leader reports the bound store: {effects:?}"
     );
 }
 
 #[test]
-fn a_restart_asks_nobody_again() {
+fn restart_does_not_repeat_the_binding() {
     let boot = bound_boot(3, 1, Vec::new());
     let mut replica = crate::Replica::new(One::new(1, Vec::new()).clock(), boot.clone());
     let mut effects = Vec::new();
@@ -368,7 +375,7 @@ fn a_configuration_takes_effect_when_appended() {
     let effects = one.hear(2, append(2, at(0, 0), 0, vec![config]));
     assert_eq!(effects[3], Effect::Config(changed.clone()));
     assert_eq!(one.replica.status().config, changed);
-    // Another leader never had it.
+    // A new leader does not have the entry.
     let effects = one.hear(3, append(3, at(0, 0), 0, vec![entry(3, 1)]));
     assert_eq!(
         effects,
@@ -384,19 +391,19 @@ fn a_configuration_takes_effect_when_appended() {
 }
 
 #[test]
-fn nobody_confirms_its_own_binding() {
+fn node_cannot_confirm_its_own_binding() {
     let mut one = One::boot(boot(voter(1), &genesis(3), &Disk::default(), 1));
     let bound = Message::Bound { node: NodeId(1), store: voter(1).store };
     let copy = VoterId { node: NodeId(1), store: StoreId(9) };
     assert_eq!(one.hear_from(copy, bound.clone()), []);
     assert_eq!(one.hear(2, bound.clone()), []);
-    assert!(!one.replica.status().bound, "one other voter is no majority of two");
+    assert!(!one.replica.status().bound, "one other voter is not a majority of two");
     one.hear(3, bound);
     assert!(one.replica.status().bound);
 }
 
 #[test]
-fn what_promises_nothing_waits_for_no_fsync() {
+fn messages_without_promises_wait_for_no_fsync() {
     let mut one = One::new(2, Vec::new());
     one.hear(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
     let waits = |effects: &Vec<Effect>| {
@@ -407,14 +414,14 @@ fn what_promises_nothing_waits_for_no_fsync() {
         sends.collect::<Vec<_>>()
     };
     assert_eq!(waits(&one.propose(1, b"a")), [Ticket(0)], "a forward");
-    assert_eq!(waits(&one.input(Input::Read { id: ReadId(1) })), [Ticket(0)], "a question");
+    assert_eq!(waits(&one.input(Input::Read { id: ReadId(1) })), [Ticket(0)], "a read request");
     let body = Bytes::from_static(b"b");
     let refused = one.hear(3, Message::Forward { id: 7, body });
     assert_eq!(waits(&refused), [Ticket(0)], "a refusal");
 }
 
 #[test]
-fn two_proposals_at_one_place_are_both_answered() {
+fn two_proposals_at_one_position_both_get_an_outcome() {
     let mut one = One::new(2, Vec::new());
     one.hear(2, heartbeat(2, 0, 1));
     let mut names = Vec::new();
@@ -436,7 +443,7 @@ fn two_proposals_at_one_place_are_both_answered() {
 }
 
 #[test]
-fn a_lost_append_is_sent_again_while_reads_go_on() {
+fn lost_append_is_resent_under_read_load() {
     let mut leader = One::lead(1, Vec::new());
     leader.sync();
     leader.hear(2, appended(2, 1));
@@ -463,5 +470,5 @@ fn a_lost_append_is_sent_again_while_reads_go_on() {
         }
     }
     assert_eq!(leader.replica.status().role, Role::Leader);
-    assert!(sent_again, "four tenths of a second without an acknowledgement");
+    assert!(sent_again, "no resend after 400 ms without an acknowledgement");
 }

@@ -138,7 +138,7 @@ fn a_peer_that_died_during_the_pause_is_fenced_later() {
 }
 
 #[test]
-fn a_pause_does_not_delay_a_failover_once_the_peer_was_heard_again() {
+fn pause_does_not_delay_a_failover_after_the_peer_responds() {
     let (mut cluster, leader, follower) = fenced_pair(10, None);
     disable_fence(&mut cluster, follower);
     pause(&mut cluster, leader, millis(3_000));

@@ -99,7 +99,7 @@ fn messages_wait_for_the_comparison_up_to_the_limit_and_the_greeting_is_never_dr
 }
 
 #[test]
-fn nothing_from_a_forked_peer_counts_and_a_leaderless_node_stops() {
+fn forked_peer_is_ignored_and_a_leaderless_node_stops() {
     let mut one = linked(boot(3, 6));
     one.hear(2, heartbeat(9, 0, 1));
     let forked = report(8, span(OTHER, 4, 8), true);

@@ -1,4 +1,4 @@
-//! The first start: which disk is which voter.
+//! The first start: binding stores to genesis voters.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use super::{cluster::Cluster, kit::millis};
 use crate::{Halt, Mode, Outcome};
 
 #[test]
-fn all_disks_come_to_be_known_and_written_down() {
+fn all_stores_are_bound_and_recorded() {
     for count in [1, 2, 3, 5] {
         let cluster = Cluster::settled(count, 3);
         for node in cluster.nodes.values() {
@@ -22,7 +22,7 @@ fn all_disks_come_to_be_known_and_written_down() {
 }
 
 #[test]
-fn of_three_nobody_votes_until_all_were_started() {
+fn three_nodes_elect_only_after_all_have_started() {
     // A majority of the two others is both.
     let mut cluster = Cluster::new(3, 1);
     cluster.start(NodeId(1));
@@ -36,7 +36,7 @@ fn of_three_nobody_votes_until_all_were_started() {
 }
 
 #[test]
-fn of_five_four_begin_and_the_fifth_is_bound_when_it_comes() {
+fn four_of_five_can_start_and_the_fifth_is_bound_later() {
     let mut cluster = Cluster::new(5, 1);
     (1..=4).for_each(|node| cluster.start(NodeId(node)));
     cluster.run_for(millis(1_000));
@@ -48,17 +48,17 @@ fn of_five_four_begin_and_the_fifth_is_bound_when_it_comes() {
         let voters = cluster.replica(leader).status().config.voters;
         voters.iter().filter(|member| member.store.is_some()).count()
     };
-    assert_eq!(known(&cluster), 0, "it is written down when all are known");
+    assert_eq!(known(&cluster), 0, "store ids are recorded only when all are known");
     cluster.start(NodeId(5));
     cluster.run_for(millis(1_000));
-    assert_eq!(cluster.leader(), Some(leader), "nobody was disturbed");
+    assert_eq!(cluster.leader(), Some(leader), "the leader is unchanged");
     assert_eq!(known(&cluster), 5);
     cluster.check_settled();
 }
 
 #[test]
-fn a_wiped_disk_is_refused_its_number() {
-    // Traps 16 and 18: without its term and vote a disk is nobody.
+fn wiped_disk_cannot_reuse_its_node_id() {
+    // Traps 16 and 18: a disk that lost its term and vote is a different identity.
     for seed in 0..10 {
         let mut cluster = Cluster::settled(3, seed);
         let victim = NodeId(seed % 3 + 1);
@@ -74,13 +74,13 @@ fn a_wiped_disk_is_refused_its_number() {
             matches!(halt, Some(Halt::BoundElsewhere { by, bound }) if by != victim && bound == before),
             "{halt:?}"
         );
-        assert!(cluster.leader().is_some(), "the other two go on");
+        assert!(cluster.leader().is_some(), "the other two continue");
     }
 }
 
 #[test]
-fn of_a_copied_folder_at_most_one_ever_votes() {
-    // Two directories with number 3, started at once, each heard by some of the others first.
+fn at_most_one_copy_of_a_data_directory_ever_votes() {
+    // Two directories claim node id 3, and each reaches some of the others first.
     for seed in 0..40 {
         let mut cluster = Cluster::new(5, seed);
         cluster.weather.delay_max = Micros(3_000);
@@ -91,7 +91,7 @@ fn of_a_copied_folder_at_most_one_ever_votes() {
         });
         cluster.start(NodeId(3));
         cluster.run_for(Micros(seed * 100));
-        // The first copy dies at any moment; the second one is another disk.
+        // The first copy dies at a varying moment. The second has another store id.
         cluster.kill(NodeId(3), true);
         let bound_before = cluster.nodes[&NodeId(3)].disk.bindings.contains_key(&NodeId(3));
         let node = cluster.nodes.get_mut(&NodeId(3)).unwrap();
@@ -110,7 +110,7 @@ fn of_a_copied_folder_at_most_one_ever_votes() {
             .filter(|vote| vote.node == NodeId(3))
             .map(|vote| vote.store)
             .collect();
-        assert!(votes.len() <= 1, "one disk stands for number 3");
+        assert!(votes.len() <= 1, "only one store gets votes as node 3");
     }
 }
 

@@ -1,4 +1,4 @@
-//! Hand-overs: who is told, when, and what becomes of proposals meanwhile.
+//! Leadership transfer: the choice and timing of the successor, and proposals in the meantime.
 
 use election::{Index, Micros, NodeId, Term};
 
@@ -23,7 +23,7 @@ fn timeout_now(term: u64) -> Message {
     Message::TimeoutNow { term: Term(term) }
 }
 
-/// The nodes that were told to stand.
+/// The nodes that were sent `TimeoutNow`.
 fn told(effects: &Effects) -> Vec<u64> {
     let told = effects.iter().filter_map(|effect| match effect {
         Effect::Send { to, message: Message::TimeoutNow { .. }, .. } => Some(to.node.0),
@@ -32,7 +32,7 @@ fn told(effects: &Effects) -> Vec<u64> {
     told.collect()
 }
 
-/// Leads term 2 of three, its first entry committed everywhere; both others are heard and fit.
+/// The leader of three in term 2, with its first entry committed and both followers healthy.
 fn leader() -> One {
     let mut one = One::lead(1, Vec::new());
     one.sync();
@@ -43,7 +43,7 @@ fn leader() -> One {
     one
 }
 
-/// Time passes, heartbeats are answered.
+/// Advances time while both followers respond to heartbeats.
 fn pass(one: &mut One, span: Micros, fitness: [Fitness; 2]) -> Effects {
     let (until, mut effects) = (one.now.plus(span), Effects::new());
     while one.replica.deadline() <= until {
@@ -68,56 +68,56 @@ fn refusal(effects: &Effects) -> Option<Refusal> {
     })
 }
 
-/// trap 34: no proposal any more, then the successor holds everything, then it is told.
+/// Trap 34: proposals stop, the successor catches up, and only then is `TimeoutNow` sent.
 #[test]
-fn trap_34_proposals_stop_before_the_successor_is_told() {
+fn trap_34_proposals_stop_before_timeout_now_is_sent() {
     let mut one = leader();
     one.propose(1, b"the last");
     let log = |one: &One| one.replica.status().last;
     assert_eq!(log(&one), at(2, 2));
-    assert_eq!(drain(&mut one), [], "nobody holds it all yet");
+    assert_eq!(drain(&mut one), [], "no follower has the whole log yet");
     assert_eq!(refusal(&one.propose(2, b"too late")), Some(Refusal::Draining));
     let forward = Message::Forward { id: 7, body: bytes::Bytes::from_static(b"x") };
     let refused = Message::Forwarded { id: 7, outcome: Err(Refusal::Draining) };
     assert_eq!(one.hear(3, forward), [send(3, refused, 1)]);
-    assert_eq!(log(&one), at(2, 2), "nothing was taken");
-    // The leader's own disk has not written it yet; a successor that has is told all the same.
+    assert_eq!(log(&one), at(2, 2), "nothing was appended");
+    // The entry is not durable on the leader yet, but the successor still gets `TimeoutNow`.
     let effects = one.hear(3, appended(2, 2));
     assert_eq!(effects.last(), Some(&send(3, timeout_now(2), 1)));
-    assert_eq!(told(&one.hear(2, appended(2, 2))), [], "one is told, once");
+    assert_eq!(told(&one.hear(2, appended(2, 2))), [], "TimeoutNow is sent only once");
 }
 
-/// trap 34: a hand-over that comes to nothing ends after an election timeout.
+/// Trap 34: a failed transfer ends after an election timeout.
 #[test]
-fn trap_34_a_hand_over_that_comes_to_nothing_is_given_up() {
+fn trap_34_failed_transfer_times_out() {
     let mut one = leader();
     assert_eq!(told(&drain(&mut one)).len(), 1);
     assert_eq!(refusal(&one.propose(1, b"held up")), Some(Refusal::Draining));
     let effects = pass(&mut one, millis(150), [FIT, FIT]);
-    assert_eq!(told(&effects), [], "the one that was told did not stand");
+    assert_eq!(told(&effects), [], "the successor did not campaign");
     assert_eq!(one.replica.status().role, Role::Leader);
     assert_eq!(refusal(&one.propose(2, b"taken")), None);
     for node in [2, 3] {
         one.hear(node, appended(2, 2));
     }
     let effects = pass(&mut one, Micros(PAUSE.0 - 60_000), [FIT, FIT]);
-    assert_eq!(told(&effects), [], "clients get a turn");
+    assert_eq!(told(&effects), [], "clients are served during the pause");
     let effects = pass(&mut one, millis(120), [FIT, FIT]);
-    assert_eq!(told(&effects).len(), 1, "and then it tries again");
+    assert_eq!(told(&effects).len(), 1, "the transfer is retried");
 }
 
-/// trap 34: it is bound to the term, and to its leader.
+/// Trap 34: `TimeoutNow` is valid only from the leader of the current term.
 #[test]
-fn trap_34_only_the_leader_of_the_term_hands_over() {
+fn trap_34_only_the_current_leader_can_transfer() {
     let mut one = One::new(2, vec![entry(2, 1)]);
     one.hear(2, heartbeat(2, 0, 1));
-    assert_eq!(one.hear(3, timeout_now(2)), [], "it does not lead");
-    assert_eq!(one.hear(2, timeout_now(1)), [], "an old one");
+    assert_eq!(one.hear(3, timeout_now(2)), [], "the sender is not the leader");
+    assert_eq!(one.hear(2, timeout_now(1)), [], "an old term");
     assert_eq!(one.hear(2, timeout_now(3)), [], "no leader of that term is known");
     assert_eq!(one.replica.status().role, Role::Follower);
     one.hear(2, timeout_now(2));
     let status = one.replica.status();
-    assert_eq!((status.role, status.term), (Role::Candidate, Term(3)), "without asking first");
+    assert_eq!((status.role, status.term), (Role::Candidate, Term(3)), "without a pre-vote");
 }
 
 fn transfer(one: &mut One, to: Option<u64>) -> Effects {
@@ -126,11 +126,11 @@ fn transfer(one: &mut One, to: Option<u64>) -> Effects {
 }
 
 #[test]
-fn leadership_goes_to_whom_an_operator_names() {
+fn transfer_goes_to_the_requested_node() {
     let mut one = leader();
-    assert_eq!(told(&transfer(&mut one, Some(3))), [], "the request has its own place in the log");
+    assert_eq!(told(&transfer(&mut one, Some(3))), [], "the request has its own log entry");
     assert_eq!(refusal(&transfer(&mut one, None)), Some(Refusal::Draining), "one at a time");
-    assert_eq!(told(&one.hear(2, appended(2, 2))), [], "that is not the one");
+    assert_eq!(told(&one.hear(2, appended(2, 2))), [], "node 2 is not the target");
     let committed = Effect::Reply { id: ProposalId(9), outcome: Outcome::Committed(Index(2)) };
     let effects = one.sync();
     assert!(effects.contains(&committed), "{effects:?}");
@@ -138,7 +138,7 @@ fn leadership_goes_to_whom_an_operator_names() {
 }
 
 #[test]
-fn a_transfer_to_nobody_is_refused_at_once() {
+fn transfer_without_a_successor_is_refused_immediately() {
     let unfit =
         [Fitness { draining: true, ..FIT }, Fitness { stalled: true, has_space: true, ..FIT }];
     let mut one = leader();
@@ -149,7 +149,11 @@ fn a_transfer_to_nobody_is_refused_at_once() {
     one.input(Input::Link { peer: NodeId(3), event: LinkEvent::Lost });
     pass(&mut one, millis(100), [FIT, unfit[0]]);
     assert_eq!(refusal(&transfer(&mut one, Some(3))), Some(Refusal::NoSuccessor));
-    assert_eq!(refusal(&transfer(&mut one, Some(1))), None, "whoever leads already may go on");
+    assert_eq!(
+        refusal(&transfer(&mut one, Some(1))),
+        None,
+        "a transfer to the leader itself succeeds"
+    );
     assert_eq!(refusal(&one.propose(1, b"x")), None);
 
     let mut follower = One::new(2, Vec::new());
@@ -157,7 +161,7 @@ fn a_transfer_to_nobody_is_refused_at_once() {
 }
 
 #[test]
-fn a_transfer_asked_at_a_follower_is_answered_there() {
+fn transfer_requested_at_a_follower_completes_there() {
     for seed in 0..10 {
         let mut cluster = Cluster::settled(5, seed);
         let old = cluster.leader().unwrap();
@@ -174,18 +178,18 @@ fn a_transfer_asked_at_a_follower_is_answered_there() {
 }
 
 #[test]
-fn a_drained_node_follows_votes_and_leads_no_more() {
+fn drained_node_follows_and_votes_but_does_not_lead() {
     let mut one = One::new(2, vec![entry(2, 1)]);
     one.hear(2, heartbeat(2, 0, 1));
     for undo in [false, true] {
         let asked = one.input(Input::Drain { node: NodeId(3), undo });
-        assert_eq!(asked, [send(3, Message::Drain { undo }, 0)], "it is another one's to do");
+        assert_eq!(asked, [send(3, Message::Drain { undo }, 0)], "the request is forwarded");
     }
     assert!(!one.replica.status().draining);
     one.hear(3, Message::Drain { undo: false });
     assert!(one.replica.status().draining);
-    assert_eq!(one.replica.deadline(), Micros(u64::MAX), "it will not stand");
-    assert_eq!(one.hear(2, timeout_now(2)), [], "nor take a hand-over");
+    assert_eq!(one.replica.deadline(), Micros(u64::MAX), "a drained node does not campaign");
+    assert_eq!(one.hear(2, timeout_now(2)), [], "a drained node ignores TimeoutNow");
     let fitness = Fitness { draining: true, ..FIT };
     assert_eq!(one.hear(2, heartbeat(2, 0, 2)), [send(2, answer(2, fitness), 0)]);
     assert_eq!(one.hear(2, append(2, at(2, 1), 0, vec![entry(2, 2)])).len(), 2);
@@ -203,15 +207,15 @@ fn a_drained_node_follows_votes_and_leads_no_more() {
 fn a_drain_can_be_undone() {
     let mut one = leader();
     one.propose(3, b"the last");
-    assert_eq!(drain(&mut one), [], "nobody holds it all yet");
+    assert_eq!(drain(&mut one), [], "no follower has the whole log yet");
     assert_eq!(refusal(&one.propose(1, b"held up")), Some(Refusal::Draining));
     let undo = Input::Drain { node: NodeId(1), undo: true };
     assert_eq!(one.input(undo.clone()), []);
-    assert_eq!(one.input(undo), [], "said twice, done once");
+    assert_eq!(one.input(undo), [], "undo is idempotent");
     assert!(!one.replica.status().draining);
     assert_eq!(refusal(&one.propose(2, b"it leads on")), None);
     for node in [2, 3] {
-        assert_eq!(told(&one.hear(node, appended(2, 2))), [], "nobody is to follow it");
+        assert_eq!(told(&one.hear(node, appended(2, 2))), [], "the transfer was cancelled");
     }
 
     let mut two = One::new(2, vec![entry(2, 1)]);
@@ -219,11 +223,11 @@ fn a_drain_can_be_undone() {
     two.hear(3, Message::Drain { undo: false });
     two.hear(3, Message::Drain { undo: true });
     assert_eq!(two.hear(2, heartbeat(2, 0, 2)), [send(2, answer(2, FIT), 0)]);
-    assert!(!two.hear(2, timeout_now(2)).is_empty(), "it takes a hand-over again");
+    assert!(!two.hear(2, timeout_now(2)).is_empty(), "TimeoutNow is accepted again");
 }
 
 #[test]
-fn a_leader_that_nobody_can_follow_is_drained_when_somebody_can() {
+fn drained_leader_waits_for_an_eligible_successor() {
     let mut one = leader();
     let unfit = [Fitness { draining: true, ..FIT }, Fitness { stalled: true, ..FIT }];
     pass(&mut one, millis(100), unfit);
@@ -237,21 +241,21 @@ fn a_leader_that_nobody_can_follow_is_drained_when_somebody_can() {
 }
 
 #[test]
-fn a_full_leader_hands_over_to_one_with_room_and_not_round_and_round() {
+fn full_leader_transfers_to_a_node_with_space_after_the_cool_down() {
     let mut one = leader();
     let full = Fitness { has_space: false, ..FIT };
     one.input(Input::Space(Room::Low));
     let effects = pass(&mut one, Micros(COOL_DOWN.0 - 60_000), [full, FIT]);
-    assert_eq!(told(&effects), [], "it has not led for long");
+    assert_eq!(told(&effects), [], "the cool-down has not passed");
     assert_eq!(refusal(&one.propose(1, b"x")), Some(Refusal::NoSpace));
     let effects = pass(&mut one, millis(500), [full, full]);
-    assert_eq!(told(&effects), [], "nobody has room");
+    assert_eq!(told(&effects), [], "no follower has free space");
     let effects = pass(&mut one, millis(100), [full, FIT]);
     assert_eq!(told(&effects), [3]);
 }
 
 #[test]
-fn of_two_successors_the_one_with_room_is_told() {
+fn successor_with_free_space_is_preferred() {
     for (has_room, node) in [([true, false], 2), ([false, true], 3)] {
         let mut one = leader();
         pass(&mut one, millis(100), has_room.map(|has_space| Fitness { has_space, ..FIT }));
@@ -259,9 +263,9 @@ fn of_two_successors_the_one_with_room_is_told() {
     }
 }
 
-/// trap 32: with a stalled disk it hands over, and goes in any case when nobody takes over.
+/// Trap 32: a leader with a stalled disk transfers leadership, and steps down even if that fails.
 #[test]
-fn trap_32_a_stalled_leader_hands_over_or_goes() {
+fn trap_32_stalled_leader_transfers_or_steps_down() {
     let mut one = leader();
     one.propose(1, b"the disk is asked to write this");
     for node in [2, 3] {
@@ -274,12 +278,16 @@ fn trap_32_a_stalled_leader_hands_over_or_goes() {
     assert_eq!(told(&effects), [2]);
     assert_eq!(one.replica.status().role, Role::Leader);
     pass(&mut one, millis(150), [FIT, FIT]);
-    assert_eq!(one.replica.status().role, Role::Follower, "it was not deposed: it goes");
-    assert_eq!(one.replica.deadline(), Micros(u64::MAX), "and stands for nothing");
+    assert_eq!(
+        one.replica.status().role,
+        Role::Follower,
+        "the leader steps down without a successor"
+    );
+    assert_eq!(one.replica.deadline(), Micros(u64::MAX), "a stalled node does not campaign");
 }
 
 #[test]
-fn a_drained_cluster_member_hands_over_in_milliseconds() {
+fn drained_leader_transfers_within_milliseconds() {
     for seed in 0..20 {
         let mut cluster = Cluster::settled(5, seed);
         let old = cluster.leader().unwrap();
@@ -299,7 +307,7 @@ fn a_drained_cluster_member_hands_over_in_milliseconds() {
             let drained = outcome == Outcome::NotAccepted(Refusal::Draining);
             assert!(drained || matches!(outcome, Outcome::Committed(_)), "{outcome:?}");
         }
-        // Its successors die, and it stands for nothing.
+        // The drained node does not campaign even when its successor dies.
         let next = cluster.leader().unwrap();
         cluster.kill(next, false);
         cluster.run_for(millis(1_000));
@@ -307,7 +315,7 @@ fn a_drained_cluster_member_hands_over_in_milliseconds() {
     }
 }
 
-/// trap 35: a node that was just started knows no leader; it waits for one before it asks.
+/// Trap 35: a restarted node knows no leader, and waits for one before it campaigns.
 #[test]
 fn trap_35_a_restarted_node_waits_a_whole_election_timeout() {
     for seed in 0..20 {
@@ -320,7 +328,7 @@ fn trap_35_a_restarted_node_waits_a_whole_election_timeout() {
         let until = cluster.now.plus(cluster.timing.election_timeout);
         assert!(cluster.replica(other).status().leader.is_none());
         cluster.input(other, Input::Wake);
-        assert!(cluster.replica(other).deadline() >= until, "it asks nobody before");
+        assert!(cluster.replica(other).deadline() >= until, "no earlier campaign");
         cluster.run_for(millis(1_000));
         assert_eq!(cluster.leader(), Some(leader));
         assert_eq!(cluster.replica(leader).status().term, term);

@@ -1,4 +1,4 @@
-//! Changes of members as one node decides them: what is refused, what counts, what is told.
+//! Membership changes on a single replica: rejections, quorum counting and notifications.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::{
     Mode, Outcome, ProposalId, Refusal, Role,
 };
 
-/// Of `nodes`, leading term 2, its no-op at 1 committed, everybody heard.
+/// The leader of `nodes` voters in term 2, with its no-op committed and all followers responding.
 fn leader(nodes: u64) -> One {
     let mut one = One::elected(bound_boot(nodes, 1, Vec::new()));
     one.sync();
@@ -40,7 +40,7 @@ fn refused(one: &mut One, what: Change) -> Refusal {
         Effect::Reply { outcome: Outcome::NotAccepted(refusal), .. } => Some(*refusal),
         _ => None,
     });
-    refusal.unwrap_or_else(|| panic!("it is taken: {effects:?}"))
+    refusal.unwrap_or_else(|| panic!("the change was accepted: {effects:?}"))
 }
 
 /// The configuration that these effects write.
@@ -57,7 +57,7 @@ fn other(node: u64) -> VoterId {
     VoterId { store: StoreId(voter(node).store.0 + 0x100), ..voter(node) }
 }
 
-/// 3 is replaced and the configuration committed by 2; its new disk asked and is named at 3.
+/// A leader that has replaced node 3 (committed at index 2), and named its new store at index 3.
 fn with_a_learner() -> One {
     let mut one = leader(3);
     change(&mut one, Change::Replace(NodeId(3), None));
@@ -73,7 +73,7 @@ fn with_a_learner() -> One {
 }
 
 #[test]
-fn what_cannot_be_is_refused_with_its_reason() {
+fn invalid_changes_are_refused_with_a_reason() {
     let mut one = leader(3);
     let long = "h".repeat(crate::ADDRESS_BYTES_MAX + 1);
     let mut cases = vec![
@@ -90,7 +90,11 @@ fn what_cannot_be_is_refused_with_its_reason() {
     }
     one.now = one.now.plus(millis(400));
     one.hear(3, heartbeat_answer(2, 1, EPOCH));
-    assert_eq!(refused(&mut one, Change::Remove(NodeId(3))), Refusal::NoQuorum, "2 is silent");
+    assert_eq!(
+        refused(&mut one, Change::Remove(NodeId(3))),
+        Refusal::NoQuorum,
+        "node 2 is unresponsive"
+    );
 
     let mut alone = One::elected(bound_boot(1, 1, Vec::new()));
     alone.sync();
@@ -101,9 +105,9 @@ fn what_cannot_be_is_refused_with_its_reason() {
     assert_eq!(refused(&mut follower, Change::Remove(NodeId(3))), Refusal::NoLeader);
 }
 
-/// A caller that does not know what came of a change asks for it again.
+/// A caller that does not know the outcome of a change retries it.
 #[test]
-fn what_was_done_before_is_not_done_again() {
+fn changes_are_idempotent() {
     let mut one = leader(3);
     let asked_again = |one: &mut One, what: Change| {
         let effects = one.input(Input::Reconfigure { id: ProposalId(8), change: what.clone() });
@@ -120,19 +124,23 @@ fn what_was_done_before_is_not_done_again() {
     asked_again(&mut one, Change::Replace(NodeId(3), None));
     one.hear_from(other(3), Message::Bind { joined: false });
     asked_again(&mut one, Change::Replace(NodeId(3), Some(voter(3).store)));
-    assert_eq!(one.replica.status().config.learners[0].store, Some(other(3).store), "it stays");
+    assert_eq!(
+        one.replica.status().config.learners[0].store,
+        Some(other(3).store),
+        "the new store is kept"
+    );
 
     change(&mut one, Change::Remove(NodeId(3)));
     asked_again(&mut one, Change::Remove(NodeId(3)));
 }
 
 #[test]
-fn as_many_members_as_there_may_be_and_no_more() {
+fn member_count_is_limited() {
     let config = genesis(6);
     let seven = config.changed(Index(1), Change::Add(member(7))).unwrap();
     assert_eq!(seven.target_size, 7);
     let eighth = seven.changed(Index(2), Change::Add(member(8)));
-    assert_eq!(eighth, Err(Refusal::Full), "more voters than quorums are tried for");
+    assert_eq!(eighth, Err(Refusal::Full), "the voter limit is exceeded");
     let known = (10..10 + MEMBERS_MAX as u64 - 3).map(member).collect();
     let full = ClusterConfig { known, ..genesis(3) };
     assert_eq!(full.check(), Ok(()));
@@ -163,10 +171,10 @@ fn trap_20_a_new_leader_changes_nothing_before_its_own_entry_is_committed() {
     assert!(written(&change(&mut one, Change::Remove(NodeId(3)))).is_some());
 }
 
-/// Trap 24: whatever its terms say, a configuration that follows another one than the one
-/// in force here is a leader's error, and so is one that changes two voters, or names no disk.
+/// Trap 24: regardless of terms, a follower rejects a configuration that has the wrong predecessor, changes two
+/// voters, or lacks store ids.
 #[test]
-fn trap_24_a_follower_takes_no_configuration_that_does_not_follow_its_own() {
+fn trap_24_follower_rejects_an_invalid_successor_configuration() {
     let named = bound_boot(3, 1, Vec::new()).genesis;
     let mut fits = named.changed(Index(0), Change::Remove(NodeId(3))).unwrap();
     let two =
@@ -189,10 +197,9 @@ fn trap_24_a_follower_takes_no_configuration_that_does_not_follow_its_own() {
     assert_eq!(one.replica.status().config, fits);
 }
 
-/// Trap 25, and 18: who learns counts in no commit and in no read, and its clock in no
-/// stamp; who was struck out counts for nothing at all.
+/// Traps 25 and 18: a learner counts towards no commit, read or timestamp, and neither does a removed store.
 #[test]
-fn trap_25_a_learner_counts_for_nothing() {
+fn trap_25_learner_counts_towards_no_quorum() {
     let mut one = with_a_learner();
     one.sync();
     one.hear_from(other(3), heartbeat_answer(2, 1, EPOCH));
@@ -209,9 +216,9 @@ fn trap_25_a_learner_counts_for_nothing() {
     assert_eq!(peers.iter().map(|peer| peer.voter).collect::<Vec<_>>(), [true, false]);
 }
 
-/// A voter that lacks a part of its log gives no vote, and would only raise what the others need.
+/// A voter with a damaged log grants no votes, and would only enlarge the quorum.
 #[test]
-fn a_learner_is_promoted_only_when_its_log_is_whole() {
+fn learner_is_promoted_only_with_an_intact_log() {
     let mut one = with_a_learner();
     let promoted_after = |one: &mut One, is_damaged| {
         (0..100).position(|_| {
@@ -235,12 +242,15 @@ fn a_learner_is_promoted_only_when_its_log_is_whole() {
         })
     };
     assert_eq!(promoted_after(&mut one, true), None);
-    assert!(promoted_after(&mut one, false).is_some_and(|steps| steps >= 40), "it starts anew");
+    assert!(
+        promoted_after(&mut one, false).is_some_and(|steps| steps >= 40),
+        "the catch-up period restarts"
+    );
 }
 
-/// A leader steps down when its voters are silent, however many learners answer.
+/// A leader steps down when its voters are unresponsive, however many learners respond.
 #[test]
-fn trap_28_learners_keep_no_leader() {
+fn trap_28_learners_do_not_keep_a_leader_in_office() {
     let mut one = with_a_learner();
     for _ in 0..20 {
         one.now = one.now.plus(millis(50));
@@ -250,10 +260,9 @@ fn trap_28_learners_keep_no_leader() {
     assert_ne!(one.replica.status().role, Role::Leader);
 }
 
-/// Traps 18 and 23: the disk that was struck out is told, once that is committed, and its
-/// votes and appends are nobody's.
+/// Traps 18 and 23: a removed store is notified once its removal commits, and its votes and appends are ignored.
 #[test]
-fn trap_23_a_disk_that_was_struck_out_is_told() {
+fn trap_23_removed_store_is_notified() {
     let mut one = leader(3);
     change(&mut one, Change::Replace(NodeId(3), None));
     let vote = Message::Election(election::Message::PreVote { term: Term(3), last: at(2, 9) });
@@ -261,7 +270,7 @@ fn trap_23_a_disk_that_was_struck_out_is_told() {
     assert!(
         !effects.iter().any(|effect| matches!(effect, Effect::Send { message, .. }
         if matches!(message, Message::Removed { .. }))),
-        "it may come to nothing"
+        "the removal is not committed yet"
     );
     one.sync();
     one.hear(2, appended(2, 2));
@@ -270,18 +279,18 @@ fn trap_23_a_disk_that_was_struck_out_is_told() {
         let effects = one.hear(3, message);
         assert_eq!(effects, [send(3, removed.clone(), 3)]);
     }
-    assert_eq!(one.replica.status().term, Term(2), "its term is nobody's");
+    assert_eq!(one.replica.status().term, Term(2), "its term is ignored");
     let learners = one.replica.status().config.learners;
-    assert_eq!(learners[0].store, None, "it is not taken for its own successor");
+    assert_eq!(learners[0].store, None, "the old store does not become its own replacement");
 }
 
 #[test]
-fn a_node_stops_when_it_is_removed_and_not_by_old_news() {
+fn node_halts_on_removal_but_ignores_stale_notices() {
     let named = bound_boot(3, 1, Vec::new()).genesis;
     let config = named.changed(Index(0), Change::Add(member(4))).unwrap();
     let entries =
         vec![entry(1, 1), Entry::new(2, 1, EntryKind::Config, Bytes::from(config.encode()))];
-    // A later term has overwritten what this log says.
+    // A later term has overwritten this log's configuration.
     for committed in [at(1, 3), at(2, 1)] {
         let mut one = One::boot(bound_boot(3, 1, entries.clone()));
         assert_eq!(one.hear(2, Message::Removed { committed: at(1, 1) }), []);
@@ -290,16 +299,16 @@ fn a_node_stops_when_it_is_removed_and_not_by_old_news() {
     }
 }
 
-/// A joiner of that number, with the genesis of three, and nothing else.
+/// A joining node that has only the genesis of three voters.
 fn joiner(node: u64) -> One {
     let genesis = genesis(3);
     let boot = boot(voter(node), &genesis, &Disk::default(), 1);
     One::boot(Boot { joined: true, ..boot })
 }
 
-/// Trap 26: who is in no configuration takes the log, and neither votes nor stands.
+/// Trap 26: a node outside the configuration accepts the log, but neither votes nor campaigns.
 #[test]
-fn trap_26_a_newcomer_takes_the_log_and_does_not_vote() {
+fn trap_26_joining_node_accepts_the_log_and_does_not_vote() {
     let mut one = joiner(4);
     assert_eq!(one.replica.status().role, Role::Learner);
     let vote = Message::Election(election::Message::Vote {
@@ -327,17 +336,17 @@ fn trap_26_a_newcomer_takes_the_log_and_does_not_vote() {
     assert_eq!(one.replica.status().term, Term(1));
 }
 
-/// Trap 26: the old configurations of its log make no voter of a newcomer under a number of
-/// the genesis, and it takes nothing before it is told that it is named.
+/// Trap 26: old configurations do not make a voter of a new store that reuses a genesis node id, and it accepts
+/// nothing before it receives `Named`.
 #[test]
-fn trap_26_old_configurations_make_no_voter_of_another_disk() {
+fn trap_26_old_configurations_do_not_make_a_new_store_a_voter() {
     let mut one = joiner(1);
     let mut named = bound_boot(3, 1, Vec::new()).genesis;
     named.voters[0].store = Some(other(1).store);
     let old = ClusterConfig { predecessor: Index(0), ..named };
     let entries = vec![Entry::new(1, 1, EntryKind::Config, Bytes::from(old.encode()))];
     let message = append(1, at(0, 0), 1, entries);
-    assert_eq!(one.hear(2, message.clone()), [], "its number may be another disk's");
+    assert_eq!(one.hear(2, message.clone()), [], "its node id may belong to another store");
     one.hear(2, Message::Named { store: voter(1).store, at: at(1, 9) });
     one.hear(2, message);
     assert_eq!(one.replica.status().commit, Index(1));
@@ -346,16 +355,16 @@ fn trap_26_old_configurations_make_no_voter_of_another_disk() {
         one.now = one.now.max(one.replica.deadline());
         one.input(Input::Wake);
     }
-    assert_eq!(one.replica.status().term, Term(1), "it never stood");
+    assert_eq!(one.replica.status().term, Term(1), "the node never campaigned");
 }
 
-/// Trap 18: a disk that was lost since its node founded the cluster alone founds no other.
+/// Trap 18: a sole founder whose disk was replaced does not found a second cluster.
 #[test]
-fn trap_18_a_wiped_founder_founds_nothing() {
+fn trap_18_wiped_founder_does_not_found_a_second_cluster() {
     let genesis = genesis(1);
     let boot = boot(voter(1), &genesis, &Disk::default(), 1);
     let mut founder = One::boot(boot.clone());
-    assert!(founder.replica.status().bound, "nobody is there to ask");
+    assert!(founder.replica.status().bound, "there is no other voter to confirm");
     founder.sync();
     let mut wiped = One::boot(Boot { joined: true, ..boot });
     for _ in 0..100 {
@@ -366,10 +375,10 @@ fn trap_18_a_wiped_founder_founds_nothing() {
     assert_eq!(wiped.replica.status().term, Term(0));
 }
 
-/// Trap 18: most numbers of the genesis, with disks that came later, know nothing of what was
-/// committed since, and found no second history, whoever of the first one is among them.
+/// Trap 18: replacement stores for a majority of the genesis node ids know nothing that was committed, and must not
+/// start a second history, with or without original nodes.
 #[test]
-fn trap_18_disks_that_joined_found_no_second_history() {
+fn trap_18_joined_stores_do_not_start_a_second_history() {
     for survivors in 0..=2 {
         let mut cluster = Cluster::new(5, survivors);
         cluster.start_all();
@@ -388,39 +397,45 @@ fn trap_18_disks_that_joined_found_no_second_history() {
         assert_eq!(cluster.leaders.len(), began, "{survivors}: {:#?}", cluster.journal);
         assert_eq!(cluster.committed, history);
         for node in later.iter().map(|node| &cluster.nodes[&NodeId(*node)]) {
-            assert_eq!(node.disk.bindings, BTreeMap::new(), "{survivors}: nobody is bound anew");
-            assert_eq!(node.disk.hard_state, HardState::default(), "and nobody votes");
+            assert_eq!(node.disk.bindings, BTreeMap::new(), "{survivors}: no new store is bound");
+            assert_eq!(node.disk.hard_state, HardState::default(), "no new store votes");
             assert!(node.disk.entries.is_empty());
         }
         for node in first.iter().map(|node| &cluster.nodes[&NodeId(*node)]) {
-            assert!(node.disk.bindings.values().all(|store| store.0 < 0x100), "not here either");
+            assert!(
+                node.disk.bindings.values().all(|store| store.0 < 0x100),
+                "original nodes bind no new store"
+            );
         }
     }
 }
 
-/// A directory of the genesis that was never started binds no disk that joined, not even under a number
-/// whose own disk is yet to come.
+/// A genesis voter does not bind a joining store, even if the store that owns the node id has not started yet.
 #[test]
-fn who_joined_is_bound_by_no_founder() {
+fn founder_does_not_bind_a_joining_store() {
     let founder = |node| boot(voter(node), &genesis(3), &Disk::default(), 1);
     let mut one = One::boot(founder(1));
     assert_eq!(one.hear_from(other(3), Message::Bind { joined: true }), []);
     let bound = Message::Bound { node: NodeId(3), store: voter(3).store };
     let effects = one.hear(3, Message::Bind { joined: false });
-    assert!(effects.contains(&send(3, bound, 1)), "the number is free: {effects:?}");
+    assert!(effects.contains(&send(3, bound, 1)), "the node id is still free: {effects:?}");
 
     let mut late = joiner(1);
-    assert_eq!(late.hear(3, Message::Bind { joined: false }), [], "and it binds no founder");
+    assert_eq!(
+        late.hear(3, Message::Bind { joined: false }),
+        [],
+        "a joining store binds no founder"
+    );
     for node in 2..=3 {
         late.hear(node, Message::Bound { node: NodeId(1), store: voter(1).store });
     }
-    assert!(!late.replica.status().bound, "whatever it is told");
+    assert!(!late.replica.status().bound, "a joining store ignores confirmations");
 }
 
-/// Trap 18: of two machines that run under one number the later one is told to stop; one whose
-/// predecessor is silent may yet take its place, and waits.
+/// Trap 18: if two machines run with one node id, the later one is halted. If the earlier one is unresponsive, the
+/// later one waits to replace it.
 #[test]
-fn trap_18_who_asks_under_the_number_of_a_living_disk_is_told() {
+fn trap_18_store_that_claims_a_live_node_id_is_rejected() {
     let mut one = leader(3);
     let bound = Message::Bound { node: NodeId(3), store: voter(3).store };
     let is_told = |one: &mut One| {
@@ -437,11 +452,10 @@ fn trap_18_who_asks_under_the_number_of_a_living_disk_is_told() {
     assert!(is_told(&mut one));
 }
 
-/// Trap 18: a node that is late by the whole of its log counts in the genesis the disks that it
-/// has bound and no others. Under a number that was replaced since another disk may grant it votes and
-/// take its entries.
+/// Trap 18: a node that is still at the genesis counts only the stores that it has bound. Otherwise a replacement
+/// store could grant it votes and accept its entries.
 #[test]
-fn trap_18_the_genesis_counts_whom_it_has_bound() {
+fn trap_18_genesis_counts_only_bound_stores() {
     let bindings = BTreeMap::from([(NodeId(1), voter(1).store)]);
     let disk = Disk { bindings, ..Disk::default() };
     let elect = |elector: VoterId, joined: bool| {
@@ -452,7 +466,7 @@ fn trap_18_the_genesis_counts_whom_it_has_bound() {
             matches!(effect, Effect::Send { to, message, .. }
             if *to == elector && *message == Message::Bind { joined: false })
         };
-        assert!(asked.iter().any(asks), "it wants to count as well");
+        assert!(asked.iter().any(asks), "the node requests its own binding too");
         one.hear_from(elector, Message::Bind { joined });
         while one.replica.status().role != Role::PreCandidate {
             one.now = one.now.max(one.replica.deadline());
@@ -473,10 +487,10 @@ fn trap_18_the_genesis_counts_whom_it_has_bound() {
     assert_eq!(elect(other(2), true), Role::PreCandidate);
 }
 
-/// Traps 18 and 37: what the leader knows of a disk is not known of the next one under its
-/// number, also when the genesis named neither.
+/// Traps 18 and 37: the leader's progress for a store does not carry over to its replacement, even if the genesis
+/// named neither.
 #[test]
-fn trap_37_another_disk_is_measured_anew() {
+fn trap_37_progress_is_reset_for_a_replacement_store() {
     let mut boot = bound_boot(3, 1, Vec::new());
     for member in &mut boot.genesis.voters[1..] {
         boot.bindings.insert(member.node, member.store.take().unwrap());
@@ -493,12 +507,12 @@ fn trap_37_another_disk_is_measured_anew() {
     assert_eq!(numbers(&config.learners), [3]);
     let peers = one.replica.status().peers;
     let replaced = peers.iter().find(|peer| peer.node == NodeId(3)).unwrap();
-    assert_eq!(replaced.matched, Some(Index(0)), "of the new disk nothing is known");
+    assert_eq!(replaced.matched, Some(Index(0)), "the new store's progress is unknown");
 }
 
-/// A node that was away long knows neither leader nor candidate, and follows and elects them.
+/// A node that was offline for long follows and votes for nodes that it does not know.
 #[test]
-fn a_stranger_may_lead_and_be_elected() {
+fn unknown_node_can_be_elected_and_followed() {
     let mut one = One::new(1, vec![entry(1, 1)]);
     let candidate = voter(9);
     let vote = Message::Election(election::Message::Vote {
@@ -531,8 +545,8 @@ fn electorate(config: &ClusterConfig) -> Electorate {
 }
 
 proptest! {
-    /// Trap 21: whatever is asked for in whatever order, every step is one that all old and
-    /// new quorums survive, within the bounds, and the target follows what was asked for.
+    /// Trap 21: for any sequence of changes, old and new quorums intersect at every step, the limits hold, and the
+    /// target size follows the requests.
     #[test]
     fn trap_21_every_step_of_every_history_is_legal(
         start in 1_u64..=7, steps in prop::collection::vec((0_u8..4, 1_u64..=9), 0..40)

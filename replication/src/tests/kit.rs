@@ -1,4 +1,4 @@
-//! What a test does to the members of a [`Cluster`].
+//! Membership helpers for a test [`Cluster`].
 
 use election::{Micros, NodeId, StoreId, VoterId};
 
@@ -33,7 +33,7 @@ impl Cluster {
         id
     }
 
-    /// Ask for a change, as an operator does, until it is committed.
+    /// Retries a change until it is committed, as an operator would.
     pub(super) fn change(&mut self, change: &Change) {
         for _ in 0..100 {
             let Some(leader) = self.leader() else {
@@ -49,22 +49,22 @@ impl Cluster {
                 Some(Outcome::Unknown) | None => panic!("{change:?}:\n{}", self.journal.join("\n")),
             }
         }
-        panic!("{change:?} is refused for ever:\n{}", self.journal.join("\n"));
+        panic!("{change:?} was refused on every attempt:\n{}", self.journal.join("\n"));
     }
 
-    /// A machine with an empty disk, not started.
+    /// Adds a machine with an empty disk, without starting it.
     pub(super) fn add_machine(&mut self, node: u64) {
         self.nodes.insert(NodeId(node), Node::joiner(voter(node)));
     }
 
-    /// Another empty disk under the number; the old one, and its process if it runs, stand still.
+    /// Gives the node a new empty disk. The old disk and its process are frozen.
     pub(super) fn new_disk(&mut self, node: u64) {
         let number = NodeId(node);
         let store = StoreId(self.nodes[&number].id.store.0 + 0x100);
         self.swap(VoterId { node: number, store });
     }
 
-    /// Let the process of this identity go on, and the other one with that number stand still.
+    /// Resumes the process with this identity, and freezes the other one with its node id.
     pub(super) fn swap(&mut self, id: VoterId) {
         let comes = self.ghosts.remove(&id).unwrap_or_else(|| Node::joiner(id));
         for peer in self.peers_of(id.node) {
@@ -85,7 +85,7 @@ impl Cluster {
         self.replica(NodeId(node)).status()
     }
 
-    /// A stalled disk works again.
+    /// Resumes a stalled disk.
     pub(super) fn unstall(&mut self, node: NodeId) {
         let this = self.nodes.get_mut(&node).unwrap();
         this.stalled = false;
@@ -96,7 +96,7 @@ impl Cluster {
         }
     }
 
-    /// The leader's configuration in force.
+    /// The leader's active configuration.
     pub(super) fn config(&self) -> ClusterConfig {
         self.replica(self.leader().unwrap()).status().config
     }

@@ -1,5 +1,4 @@
-//! Feature levels: builds that understand more and less in one cluster, and the way from one level to
-//! the next.
+//! Feature levels: mixed builds in one cluster, and rolling upgrades.
 
 use election::{Index, NodeId, Term};
 use wal::{Entry, EntryKind, Op};
@@ -38,15 +37,15 @@ fn leader() -> One {
 }
 
 #[test]
-fn the_level_rises_when_everybody_has_said_that_it_understands_it() {
+fn level_rises_when_all_members_support_it() {
     let mut one = leader();
     assert_eq!(raised(&one.hear(2, answer(2, 2))), []);
     assert_eq!(raised(&one.hear(3, answer(2, 1))), []);
-    // What was said in an older term does not count, nor what is not the newest.
+    // Reports from older terms do not count, nor do superseded ones.
     assert_eq!(raised(&one.hear(3, answer(1, 2))), []);
     assert_eq!(raised(&one.hear(2, answer(2, 1))), []);
     assert_eq!(raised(&one.hear(3, answer(2, 3))), []);
-    assert_eq!(raised(&one.hear(2, answer(2, 3))), [2], "no higher than it understands itself");
+    assert_eq!(raised(&one.hear(2, answer(2, 3))), [2], "capped at the leader's own level");
     assert_eq!(raised(&one.hear(3, answer(2, 3))), [], "once");
     assert_eq!(one.replica.level(), 1, "not before it is committed");
     one.sync();
@@ -57,7 +56,7 @@ fn the_level_rises_when_everybody_has_said_that_it_understands_it() {
 }
 
 #[test]
-fn a_learner_that_understands_less_holds_the_level() {
+fn learner_with_an_older_build_holds_the_level_back() {
     let mut boot = Boot { level: 2, ..bound_boot(3, 1, vec![entry(1, 1)]) };
     let learner = boot.genesis.voters.pop().unwrap();
     boot.genesis.learners = vec![learner];
@@ -71,7 +70,7 @@ fn a_learner_that_understands_less_holds_the_level() {
 }
 
 #[test]
-fn nothing_of_a_level_that_is_not_understood_is_taken() {
+fn unsupported_level_halts_without_writing() {
     let config = ClusterConfig { level: 2, ..bound_boot(3, 1, Vec::new()).genesis };
     let raised = Entry::new(2, 1, EntryKind::Config, config.encode().into());
 
@@ -84,7 +83,7 @@ fn nothing_of_a_level_that_is_not_understood_is_taken() {
     };
     assert!(!effects.iter().any(touches), "{effects:?}");
 
-    // Nor does it start with it, whoever committed it.
+    // The build also refuses to start with such a log.
     let mut boot = bound_boot(3, 1, vec![entry(1, 1), raised]);
     assert_eq!(boot.configs.len(), 1);
     let mut replica = Replica::new(Now::default(), boot.clone());
@@ -111,7 +110,7 @@ fn the_level_never_falls() {
 }
 
 impl Cluster {
-    /// Stop a node and start another build on its disk.
+    /// Restarts a node with a build of another level.
     fn rebuild(&mut self, node: NodeId, level: u16) {
         self.kill(node, true);
         self.nodes.get_mut(&node).unwrap().level = level;
@@ -122,11 +121,11 @@ impl Cluster {
         self.nodes.values().filter_map(|node| Some(node.replica.as_ref()?.level())).collect()
     }
 
-    /// A command through any node is committed.
+    /// Proposes through `node` until the command commits.
     fn serves(&mut self, node: NodeId, text: &str) {
         for attempt in 0.. {
             let id = self.propose(node, &format!("{text} {attempt}"));
-            self.run_until("an answer", |cluster| cluster.outcomes.contains_key(&id));
+            self.run_until("an outcome", |cluster| cluster.outcomes.contains_key(&id));
             match self.outcomes[&id] {
                 Outcome::Committed(_) => return,
                 Outcome::NotAccepted(Refusal::NoLeader | Refusal::Draining) | Outcome::Unknown => {
@@ -138,8 +137,8 @@ impl Cluster {
     }
 }
 
-/// One node after the other gets the next build, the leader among them, under load: nothing is lost,
-/// and the level rises when the last one is back, and no earlier.
+/// Nodes, including the leader, are upgraded one at a time under load. Nothing is lost, and the level rises only
+/// after the last one is back.
 #[test]
 fn a_rolling_upgrade_raises_the_level_at_its_end() {
     for seed in 0..20 {
@@ -160,7 +159,7 @@ fn a_rolling_upgrade_raises_the_level_at_its_end() {
         assert!(cluster.nodes.values().all(|node| node.halt.is_none()));
         cluster.check_settled();
 
-        // An old build on one of the disks stops at once, and changes nothing there.
+        // A downgraded node halts immediately without changing its disk.
         let node = order[1];
         let disk = |cluster: &Cluster| {
             let disk = &cluster.nodes[&node].disk;
@@ -173,7 +172,7 @@ fn a_rolling_upgrade_raises_the_level_at_its_end() {
         assert_eq!(cluster.nodes[&node].halt, Some(Halt::TooOld { level: 2 }));
         assert_eq!(disk(&cluster), before);
         assert!(cluster.nodes[&node].disk.pending.is_empty());
-        // The others go on, and the right build on it joins in.
+        // The others continue, and the node rejoins with the newer build.
         cluster.serves(order[0], "without it");
         let this = cluster.nodes.get_mut(&node).unwrap();
         (this.level, this.halt) = (2, None);
@@ -184,9 +183,9 @@ fn a_rolling_upgrade_raises_the_level_at_its_end() {
     }
 }
 
-/// An old build that missed the rise stops when it hears of it, and has taken none of it.
+/// An old build that missed the level change halts when it receives it, without writing it.
 #[test]
-fn an_old_build_that_missed_the_rise_stops_when_it_comes() {
+fn old_build_halts_when_it_receives_the_new_level() {
     for seed in 0..20 {
         let mut cluster = Cluster::new(3, seed);
         for node in cluster.nodes.values_mut() {
@@ -198,9 +197,9 @@ fn an_old_build_that_missed_the_rise_stops_when_it_comes() {
             cluster.leader().is_some_and(|leader| in_force(cluster, leader) == 2)
         });
         let late = cluster.follower();
-        assert_eq!(in_force(&cluster, late), 1, "the news is under way");
+        assert_eq!(in_force(&cluster, late), 1, "the new level is still in flight");
         cluster.rebuild(late, 1);
-        cluster.run_until("it hears of it", |cluster| cluster.nodes[&late].halt.is_some());
+        cluster.run_until("the old build halts", |cluster| cluster.nodes[&late].halt.is_some());
         assert_eq!(cluster.nodes[&late].halt, Some(Halt::TooOld { level: 2 }));
         let disk = cluster.nodes[&late].disk.view();
         let configs = disk.iter().filter(|entry| entry.kind == EntryKind::Config);
@@ -218,9 +217,9 @@ fn an_old_build_that_missed_the_rise_stops_when_it_comes() {
     }
 }
 
-/// A node that joins with an old build holds the level where it has not risen yet, and stops where it has.
+/// A node that joins with an old build holds the level back, or halts if it has already risen.
 #[test]
-fn a_newcomer_with_an_old_build_holds_the_level_or_stops() {
+fn joining_old_build_holds_the_level_back_or_halts() {
     let newcomer = NodeId(4);
     let mut cluster = Cluster::settled(3, 1);
     cluster.add_machine(4);

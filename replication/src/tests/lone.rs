@@ -1,5 +1,5 @@
-//! A lone survivor: with a damaged log it leads when that is whole again, and not before; told to stop, it hands
-//! over to who has its log.
+//! A sole voter: with a damaged log it leads only after repair, and at shutdown it transfers leadership to a
+//! learner that has its log.
 
 use election::{Index, Mode, NodeId};
 use wal::{FaultyKind, FaultyRange, Op};
@@ -12,8 +12,8 @@ use super::{
 };
 use crate::{Boot, Effect, Input, LinkEvent, Message, Role, Unread};
 
-/// Three nodes go down to one, each killed when it leads, with something said in between. Gives the last one,
-/// which is down as well, and the last entry that another one has.
+/// Shrinks three nodes to one by killing successive leaders, with writes in between. Returns the last node, which
+/// is also down, and the last index that another node has.
 fn down_to_one(seed: u64) -> (Cluster, NodeId, u64) {
     let mut cluster = Cluster::surviving(3, seed, true);
     let mut shared = 0;
@@ -43,7 +43,7 @@ fn start_others(cluster: &mut Cluster, last: NodeId) {
 }
 
 #[test]
-fn a_damaged_survivor_is_mended_by_those_it_left_out_and_leads() {
+fn damaged_sole_voter_is_repaired_by_removed_nodes_and_leads() {
     for seed in 0..6 {
         let (mut cluster, last, shared) = down_to_one(seed);
         let first = 2 + seed % (shared - 2);
@@ -52,7 +52,7 @@ fn a_damaged_survivor_is_mended_by_those_it_left_out_and_leads() {
         cluster.start(last);
         cluster.tell_locks(last);
         cluster.run_for(millis(3_000));
-        assert_eq!(cluster.leader(), None, "nobody leads with holes in the log");
+        assert_eq!(cluster.leader(), None, "a node with a damaged log does not lead");
         start_others(&mut cluster, last);
         cluster.run_until_voters(&[1, 2, 3]);
         assert!(cluster.committed.len() > committed);
@@ -62,9 +62,10 @@ fn a_damaged_survivor_is_mended_by_those_it_left_out_and_leads() {
     }
 }
 
-/// The node says which, and whom it asked; and nobody takes its place, for that would make a second history.
+/// The node reports the lost entries and the nodes that it queried. No other node takes over, since that would fork
+/// the history.
 #[test]
-fn what_only_the_survivor_had_is_named_and_never_replaced() {
+fn entries_only_the_sole_voter_had_are_reported_and_never_replaced() {
     let (mut cluster, last, _) = down_to_one(1);
     let committed = cluster.committed.len();
     let lost = committed as u64;
@@ -78,29 +79,29 @@ fn what_only_the_survivor_had_is_named_and_never_replaced() {
     assert_eq!(cluster.status(last.0).unread, [unread]);
 }
 
-/// What it finds while it serves it has mended by a learner, and then it leads on.
+/// Corruption found while serving is repaired from a learner, and the node then leads again.
 #[test]
-fn a_lone_leader_that_finds_damage_leads_again_when_it_is_mended() {
+fn sole_leader_that_finds_corruption_leads_again_after_repair() {
     let (mut cluster, last, shared) = down_to_one(2);
     cluster.start(last);
     cluster.run_until("it leads", |cluster| cluster.leader() == Some(last));
     let other = cluster.peers_of(last)[0];
     cluster.start(other);
-    cluster.run_until("one learns", |cluster| !cluster.config().learners.is_empty());
+    cluster.run_until("a learner is added", |cluster| !cluster.config().learners.is_empty());
     cluster.run_for(millis(100));
     let disk = &mut cluster.nodes.get_mut(&last).unwrap().disk;
     disk.lose(shared, shared);
     let ranges = disk.lost.list();
     cluster.input(last, Input::Damaged { ranges });
-    cluster.run_until("it gives way", |cluster| cluster.leader().is_none());
+    cluster.run_until("the leader steps down", |cluster| cluster.leader().is_none());
     cluster.run_until("it leads again", |cluster| cluster.leader() == Some(last));
     assert_eq!(cluster.status(last.0).faulty, []);
 }
 
-/// Node 1 of two, the survivor if one is armed, lost the step to one voter with all that it did alone. The other
-/// one, which cannot know of it, says that its log ends before: nothing is given up for that.
+/// Node 1 of a pair may have lost its sole-voter configuration and everything after it. The other node's shorter
+/// log proves nothing, so no entry is discarded.
 #[test]
-fn what_one_of_two_may_have_committed_alone_is_not_given_up() {
+fn entries_possibly_committed_as_sole_voter_are_not_discarded() {
     let lost = |first, last| FaultyRange {
         first,
         last,
@@ -113,7 +114,7 @@ fn what_one_of_two_may_have_committed_alone_is_not_given_up() {
         (armed(1), lost(3, 3), false),
         (armed(1), lost(3, 4), false),
         (Mode::Fenced, lost(3, 3), false),
-        // It cannot have gone on alone.
+        // In these modes node 1 cannot have become sole voter.
         (armed(2), lost(3, 3), true),
         (Mode::Pair, lost(3, 3), true),
     ] {
@@ -144,7 +145,7 @@ fn what_one_of_two_may_have_committed_alone_is_not_given_up() {
     }
 }
 
-/// One leads alone, and another has just started again.
+/// A sole leader, and another node that has just restarted.
 fn one_is_back(seed: u64) -> (Cluster, NodeId, NodeId) {
     let (mut cluster, last, _) = down_to_one(seed);
     let heir = cluster.peers_of(last)[seed as usize % 2];
@@ -154,23 +155,23 @@ fn one_is_back(seed: u64) -> (Cluster, NodeId, NodeId) {
     (cluster, last, heir)
 }
 
-/// Two seconds later it would have had a vote.
+/// The learner would have been promoted two seconds later.
 #[test]
-fn a_lone_voter_that_is_told_to_stop_hands_over_to_a_learner() {
+fn stopping_sole_voter_transfers_to_a_learner() {
     for seed in 0..6 {
         let (mut cluster, last, heir) = one_is_back(seed);
         if seed < 3 {
             cluster.tell_locks(heir);
             cluster.tell_locks(last);
         }
-        cluster.run_until("one learns", |cluster| {
+        cluster.run_until("a learner keeps up", |cluster| {
             cluster.status(last.0).peers.iter().any(|peer| peer.keeps_up_since.is_some())
         });
-        assert_eq!(cluster.config().mode, Mode::Solo, "it has no vote yet");
+        assert_eq!(cluster.config().mode, Mode::Solo, "the learner is not promoted yet");
         let asked = cluster.now;
         cluster.input(last, Input::Leave);
         let spared = format!("n{last} spared");
-        cluster.run_until("it is spared", |cluster| {
+        cluster.run_until("shutdown may proceed", |cluster| {
             cluster.journal.iter().any(|line| line.ends_with(&spared))
         });
         assert!(cluster.now.since(asked) < millis(1_000), "{}", cluster.journal.join("\n"));
@@ -183,9 +184,9 @@ fn a_lone_voter_that_is_told_to_stop_hands_over_to_a_learner() {
     }
 }
 
-/// It came back a moment ago, and has nothing yet.
+/// The other node has just reconnected, and has not caught up.
 #[test]
-fn a_lone_voter_that_is_told_to_stop_waits_for_who_has_just_come_back() {
+fn stopping_sole_voter_waits_for_a_reconnected_node() {
     for seed in 0..6 {
         let (mut cluster, last, heir) = one_is_back(seed);
         cluster.run_until("it is back", |cluster| {
@@ -194,7 +195,7 @@ fn a_lone_voter_that_is_told_to_stop_waits_for_who_has_just_come_back() {
         assert!(cluster.status(last.0).peers.iter().all(|peer| peer.keeps_up_since.is_none()));
         cluster.input(last, Input::Leave);
         let spared = format!("n{last} spared");
-        cluster.run_until("it is spared", |cluster| {
+        cluster.run_until("shutdown may proceed", |cluster| {
             cluster.journal.iter().any(|line| line.ends_with(&spared))
         });
         cluster.kill(last, true);
@@ -204,7 +205,7 @@ fn a_lone_voter_that_is_told_to_stop_waits_for_who_has_just_come_back() {
 }
 
 #[test]
-fn a_lone_voter_without_an_heir_goes_at_once() {
+fn sole_voter_without_an_heir_stops_immediately() {
     let (mut cluster, last, _) = down_to_one(7);
     cluster.start(last);
     cluster.run_until("it leads", |cluster| cluster.leader() == Some(last));

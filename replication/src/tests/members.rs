@@ -1,4 +1,4 @@
-//! The members of the cluster, changed one server at a time: joining, leaving, another disk.
+//! Single-server membership changes: adding, removing and replacing nodes.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ fn write(cluster: &mut Cluster, what: &str) {
     assert!(matches!(cluster.outcomes[&id], Outcome::Committed(_)), "{what}");
 }
 
-/// Trap 25: a newcomer is a learner first, and a voter once it has kept up.
+/// Trap 25: a new node starts as a learner, and is promoted once it has kept up.
 #[test]
 fn three_become_five_and_three_again() {
     let mut cluster = Cluster::settled(3, 1);
@@ -30,7 +30,7 @@ fn three_become_five_and_three_again() {
         cluster.start(NodeId(node));
         cluster.run_for(millis(300));
         assert_eq!(cluster.status(node).role, Role::Learner);
-        assert!(!cluster.status(node).bound, "nobody has named it");
+        assert!(!cluster.status(node).bound, "no configuration names it");
         cluster.change(&Change::Add(member(node)));
         write(&mut cluster, &format!("while {node} joins"));
         let voters: Vec<u64> = (1..=node).collect();
@@ -66,14 +66,14 @@ fn a_dead_voter_of_three_is_replaced_by_another_disk() {
     write(&mut cluster, "by two");
     cluster.start(victim);
     cluster.run_until_voters(&[1, 2, 3]);
-    assert_eq!(cluster.leader(), Some(leader), "nobody was disturbed");
+    assert_eq!(cluster.leader(), Some(leader), "the leader is unchanged");
     assert_eq!(cluster.config().mode, Mode::Majority);
     cluster.run_for(millis(100));
     assert_eq!(cluster.status(victim.0).role, Role::Follower);
     cluster.check_settled();
 }
 
-/// Trap 18, L3: an empty disk that asks before its number is free waits, and joins by itself.
+/// Trap 18, L3: an empty disk that starts before its node id is free waits, and then joins automatically.
 #[test]
 fn an_empty_disk_waits_until_the_lost_one_is_replaced() {
     for seed in 0..20 {
@@ -82,7 +82,7 @@ fn an_empty_disk_waits_until_the_lost_one_is_replaced() {
         cluster.kill(victim, true);
         cluster.new_disk(victim.0);
         cluster.start(victim);
-        // The word of the old disk may still be under way when the new one is named.
+        // A response about the old store may still be in flight when the new one is named.
         cluster.run_for(Micros(seed * seed * 1_000));
         cluster.change(&Change::Replace(victim, None));
         cluster.run_until_voters(&[1, 2, 3]);
@@ -112,10 +112,10 @@ fn one_becomes_three_and_one_again() {
     cluster.check_settled();
 }
 
-/// Trap 20, the bug of single-server changes (Ongaro 2015): two leaders change one
-/// configuration in two ways. The first one's change was seen by nobody and is cut (trap 22).
+/// Trap 20, the single-server change bug (Ongaro 2015): two leaders change one configuration differently. The first
+/// change was never replicated, and is truncated (trap 22).
 #[test]
-fn trap_20_two_leaders_change_four_in_two_ways() {
+fn trap_20_two_leaders_make_conflicting_changes() {
     let mut cluster = Cluster::settled(4, 3);
     cluster.add_machine(5);
     cluster.start(NodeId(5));
@@ -124,7 +124,11 @@ fn trap_20_two_leaders_change_four_in_two_ways() {
         cluster.set_link(first, peer, false, false);
     }
     let lost = cluster.reconfigure(first, Change::Add(member(5)));
-    assert_eq!(numbers(&cluster.status(first.0).config.learners), [5], "in force when appended");
+    assert_eq!(
+        numbers(&cluster.status(first.0).config.learners),
+        [5],
+        "active as soon as it is appended"
+    );
     cluster.run_until("another leader", |cluster| {
         cluster.leader().is_some_and(|leader| leader != first)
     });
@@ -132,18 +136,18 @@ fn trap_20_two_leaders_change_four_in_two_ways() {
     write(&mut cluster, "by three");
     cluster.heal();
     cluster.run_for(millis(1_000));
-    assert_eq!(cluster.outcomes.get(&lost), None, "it stopped before it could know");
+    assert_eq!(cluster.outcomes.get(&lost), None, "the node halted before learning the outcome");
     assert_eq!(cluster.nodes[&first].halt, Some(Halt::Removed));
     assert_eq!(cluster.config().learners, []);
     assert_eq!(cluster.config().voters.len(), 3);
-    assert!(cluster.status(5).last.index.0 == 0, "nobody added it");
+    assert!(cluster.status(5).last.index.0 == 0, "node 5 was never added");
     cluster.nodes.remove(&NodeId(5));
     cluster.check_settled();
 }
 
-/// Trap 22: what a deposed leader appended is in force until it is cut, and then no more.
+/// Trap 22: a deposed leader's configuration is active until it is truncated.
 #[test]
-fn trap_22_a_change_that_nobody_saw_is_undone() {
+fn trap_22_unreplicated_change_is_undone() {
     let mut cluster = Cluster::settled(3, 5);
     let first = cluster.leader().unwrap();
     let victim = cluster.follower();
@@ -160,9 +164,9 @@ fn trap_22_a_change_that_nobody_saw_is_undone() {
     cluster.check_settled();
 }
 
-/// A node that was made a voter and does not know it yet must vote: without it nobody can be elected.
+/// A node that has not received its promotion must vote, or no leader could be elected.
 #[test]
-fn a_voter_that_has_not_heard_of_its_promotion_votes() {
+fn voter_unaware_of_its_promotion_votes() {
     let mut cluster = Cluster::settled(3, 4);
     let (leader, learner) = (cluster.leader().unwrap(), cluster.follower());
     cluster.kill(learner, true);
@@ -182,7 +186,7 @@ fn a_voter_that_has_not_heard_of_its_promotion_votes() {
     assert_eq!(cluster.status(learner.0).role, Role::Follower);
 }
 
-/// A leader that is to go while another node is made a voter.
+/// The leader is removed while another node is being promoted.
 #[test]
 fn a_leader_is_removed_in_the_middle_of_a_promotion() {
     let mut cluster = Cluster::settled(3, 6);
@@ -202,10 +206,10 @@ fn a_leader_is_removed_in_the_middle_of_a_promotion() {
     cluster.check_settled();
 }
 
-/// Traps 18 and 23: the old disk was away while it was replaced, and comes back when its
-/// successor votes. It disturbs nobody, and stops.
+/// Traps 18 and 23: a replaced store comes back after its replacement became a voter. It halts without disrupting
+/// the cluster.
 #[test]
-fn trap_23_an_old_disk_that_returns_disturbs_nobody() {
+fn trap_23_returning_old_store_does_not_disrupt_the_cluster() {
     let mut cluster = Cluster::settled(3, 7);
     let number = cluster.follower();
     let old = cluster.nodes[&number].id;
@@ -227,10 +231,10 @@ fn trap_23_an_old_disk_that_returns_disturbs_nobody() {
     cluster.check_settled();
 }
 
-/// Trap 19: after the first start the configuration comes from the log. What the genesis
-/// says of a number that was removed, and added again with another disk, is nothing.
+/// Trap 19: after the first start, the configuration comes from the log. The genesis is irrelevant for a node id
+/// that was removed and re-added with another store.
 #[test]
-fn trap_19_a_number_of_the_genesis_is_removed_and_added_again() {
+fn trap_19_genesis_node_id_is_removed_and_added_again() {
     let mut cluster = Cluster::settled(3, 8);
     let number = cluster.follower();
     cluster.change(&Change::Remove(number));
@@ -250,9 +254,9 @@ fn trap_19_a_number_of_the_genesis_is_removed_and_added_again() {
     cluster.check_settled();
 }
 
-/// Trap 25: who does not keep up, or is cut off, stays a learner and starts anew.
+/// Trap 25: a slow or partitioned learner stays a learner, and its catch-up period restarts.
 #[test]
-fn trap_25_only_who_keeps_up_is_promoted() {
+fn trap_25_only_a_learner_that_keeps_up_is_promoted() {
     let mut cluster = Cluster::settled(3, 9);
     let leader = cluster.leader().unwrap();
     for node in [4, 5] {
@@ -271,7 +275,11 @@ fn trap_25_only_who_keeps_up_is_promoted() {
         }
         cluster.run_for(millis(48));
     }
-    assert_eq!(numbers(&cluster.config().learners), [4, 5], "neither for two seconds on end");
+    assert_eq!(
+        numbers(&cluster.config().learners),
+        [4, 5],
+        "neither kept up for two seconds in a row"
+    );
     for lines in 60..100 {
         write(&mut cluster, &format!("line {lines}"));
         cluster.run_for(millis(48));
@@ -281,10 +289,9 @@ fn trap_25_only_who_keeps_up_is_promoted() {
     cluster.run_until_voters(&[1, 2, 3, 4, 5]);
 }
 
-/// Trap 23: a learner campaigns for nothing, and hears all the same that it was removed
-/// while it was away.
+/// Trap 23: a learner never campaigns, but still learns that it was removed while offline.
 #[test]
-fn trap_23_a_learner_that_was_away_is_told() {
+fn trap_23_learner_removed_while_offline_is_notified() {
     let mut cluster = Cluster::settled(3, 10);
     cluster.add_machine(4);
     cluster.start(NodeId(4));
@@ -299,11 +306,10 @@ fn trap_23_a_learner_that_was_away_is_told() {
     assert_eq!(cluster.nodes[&NodeId(4)].halt, Some(Halt::Removed));
 }
 
-/// Trap 26: a newcomer does not stand, but three of four may need its vote before its log says
-/// that it is a voter (Raft thesis 4.2.2). Its log names it by then: whoever was only told that it is
-/// named votes for nobody.
+/// Trap 26: a new node does not campaign, but a quorum of four may need its vote before its log has its promotion
+/// (Raft thesis §4.2.2). Its log names it by then. A `Named` message alone does not let it vote.
 #[test]
-fn trap_26_a_newcomer_votes_when_its_log_names_it() {
+fn trap_26_new_node_votes_once_its_log_names_it() {
     let boot = Boot { me: voter(4), bindings: BTreeMap::new(), ..bound_boot(3, 1, Vec::new()) };
     let mut named = boot.genesis.changed(Index(0), Change::Add(member(4))).unwrap();
     named.learners[0].store = Some(voter(4).store);
@@ -313,9 +319,9 @@ fn trap_26_a_newcomer_votes_when_its_log_names_it() {
         last: at(1, 9),
         transfer: false,
     });
-    assert_eq!(one.hear(1, vote.clone()), [], "nobody has named it");
+    assert_eq!(one.hear(1, vote.clone()), [], "no configuration names it");
     one.hear(1, Message::Named { store: voter(4).store, at: at(1, 1) });
-    assert_eq!(one.hear(1, vote.clone()), [], "its log does not");
+    assert_eq!(one.hear(1, vote.clone()), [], "its own log does not name it");
     let entry = Entry::new(1, 1, EntryKind::Config, Bytes::from(named.encode()));
     one.hear(1, append(1, at(0, 0), 0, vec![entry]));
     one.now = one.now.plus(millis(1_000));
@@ -326,8 +332,8 @@ fn trap_26_a_newcomer_votes_when_its_log_names_it() {
     assert!(effects.iter().any(grants), "{effects:?}");
 }
 
-/// Trap 29, Raft thesis 4.2.2: the only one with the newest log has no vote by it, and who may
-/// stand needs its vote. It leads until a voter holds that log, and changes no members meanwhile.
+/// Trap 29, Raft thesis §4.2.2: the node with the newest log is a learner in that log, and every candidate needs
+/// its vote. It leads until a voter has the log, and makes no membership changes meanwhile.
 #[test]
 fn trap_29_a_learner_with_the_newest_log_leads_until_a_voter_has_it() {
     let mut cluster = Cluster::new(3, 4);
@@ -343,7 +349,8 @@ fn trap_29_a_learner_with_the_newest_log_leads_until_a_voter_has_it() {
     let config = |index, config: &ClusterConfig| {
         Entry::new(index, 1, EntryKind::Config, config.encode().into())
     };
-    // 1 led term 1 and was alone when it made a voter of 4. 2 led term 2, came as far as 4, and is lost.
+    // Node 1 led term 1 and promoted node 4 while isolated. Node 2 led term 2, replicated only to node 4, and is
+    // lost.
     let unseen = vec![config(1, &learns), config(2, &votes)];
     let newest = vec![config(1, &learns), entry(2, 2)];
     for (node, entries) in [(1, unseen), (3, vec![config(1, &learns)]), (4, newest.clone())] {

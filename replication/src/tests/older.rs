@@ -1,4 +1,4 @@
-//! Disks that were put back from an older copy, and whoever leads alone.
+//! Data directories restored from an older copy, including that of a sole voter.
 
 use election::{EntryId, Index, Micros, NodeId, Term};
 use wal::Op;
@@ -14,7 +14,7 @@ const fn start(opened: u64, drawn: u64) -> u64 {
     opened << 32 | drawn
 }
 
-/// This node's directory is opened for the third time.
+/// The boot state at the third start of this data directory.
 fn third_start(nodes: u64, last: u64) -> Boot {
     let entries = (1..=last).map(|index| entry(1, index)).collect();
     Boot { run: start(3, 7), ..bound_boot(nodes, 4, entries) }
@@ -41,12 +41,12 @@ fn grants(one: &mut One, from: u64, message: Message) -> bool {
     one.hear(from, message).iter().any(granted)
 }
 
-/// Votes, entries and starts that the disk does not know of: each of them alone is enough.
+/// An unknown term, entry or start is each enough to detect a rollback.
 #[test]
-fn a_disk_that_was_more_counts_as_one_that_lost_its_end() {
+fn rolled_back_store_is_treated_as_having_lost_its_end() {
     for (what, was) in [
         ("an entry", seen(start(2, 1), 4, at(1, 4))),
-        ("another entry in its place", seen(start(2, 1), 4, at(2, 3))),
+        ("a different entry at that index", seen(start(2, 1), 4, at(2, 3))),
         ("a term", seen(start(2, 1), 6, at(1, 3))),
         ("a later start", seen(start(4, 1), 4, at(1, 3))),
         ("a start of another copy", seen(start(3, 8), 4, at(1, 3))),
@@ -56,27 +56,27 @@ fn a_disk_that_was_more_counts_as_one_that_lost_its_end() {
         let doubts = |effect: &&Effect| matches!(effect, Effect::Persist { op: Op::Doubt, .. });
         assert_eq!(effects.iter().filter(doubts).count(), 1, "{what}: {effects:?}");
         let lacks = |effect: &Effect| matches!(effect, Effect::Send { to, message: Message::Lacks { held }, .. } if *to == voter(2) && *held == was.held);
-        assert!(effects.iter().any(lacks), "{what} is said on both sides: {effects:?}");
+        assert!(effects.iter().any(lacks), "{what} is reported back to the peer: {effects:?}");
         assert!(
             !grants(&mut one, 3, vote(was.term.0, at(3, 99))),
-            "{what}: it may have voted there"
+            "{what}: the node may have voted in that term"
         );
         one.now = one.now.plus(Micros::from_millis(10_000));
         one.input(Input::Wake);
-        assert_eq!(one.replica.status().role, Role::Follower, "{what}: it does not stand");
-        assert!(one.hear(2, Message::Seen(was)).is_empty(), "{what}: once is enough");
+        assert_eq!(one.replica.status().role, Role::Follower, "{what}: the node does not campaign");
+        assert!(one.hear(2, Message::Seen(was)).is_empty(), "{what}: a repeated report is ignored");
     }
 }
 
 #[test]
-fn a_disk_that_is_what_it_was_is_left_in_peace() {
+fn intact_store_ignores_its_watermarks() {
     let mut one = One::boot(third_start(3, 3));
     let own = one.replica.seen();
     assert_eq!(own.run, start(3, 7));
     for was in [
         seen(start(2, 1), 4, at(1, 3)),
         seen(start(3, 7), 4, at(1, 3)),
-        // An older build does not tell.
+        // An older build reports no start.
         seen(0, 3, at(1, 1)),
         own,
         Seen::default(),
@@ -86,31 +86,35 @@ fn a_disk_that_is_what_it_was_is_left_in_peace() {
     assert!(one.replica.status().faulty.is_empty());
 }
 
-/// What a node writes down as committed holds at its next start: it is shown, and no leader cuts it.
+/// The persisted commit hint holds after a restart: it is published, and no leader can truncate it.
 #[test]
-fn what_was_known_to_be_committed_is_never_cut_after_a_restart() {
+fn committed_entries_are_never_truncated_after_a_restart() {
     let boot = Boot { committed: at(1, 2), ..third_start(3, 3) };
     let mut one = One::boot(boot.clone());
     assert_eq!(one.replica.status().commit, Index(2));
     let effects = one.hear(2, append(5, at(0, 0), 0, vec![entry(5, 1)]));
     let halt = Halt::Diverged { by: NodeId(2), at: Index(1) };
-    assert_eq!(effects.last(), Some(&Effect::Halt(halt)), "it says who lacks what");
-    // What was not known may go.
+    assert_eq!(
+        effects.last(),
+        Some(&Effect::Halt(halt)),
+        "the halt names the leader and the index"
+    );
+    // Entries after the hint may be truncated.
     let mut one = One::boot(boot);
     let effects = one.hear(2, append(5, at(1, 2), 0, vec![entry(5, 3)]));
     assert!(effects.contains(&persist(2, Op::TruncateAfter(2))), "{effects:?}");
 }
 
-/// A peer's word also counts against the own log: an end that a torn write seems to have cut was whole once.
+/// The commit hint is also checked against the log: an end that looks like a torn write was once intact.
 #[test]
-fn an_end_that_was_written_down_and_is_gone_is_in_doubt() {
+fn log_shorter_than_the_commit_hint_is_in_doubt() {
     let one = One::boot(Boot { committed: at(1, 9), ..third_start(3, 3) });
     assert!(!one.replica.status().faulty.is_empty());
     assert_eq!(one.replica.status().commit, Index(0));
 }
 
 #[test]
-fn the_only_voter_listens_before_it_leads_on_an_old_disk() {
+fn sole_voter_waits_for_rollback_reports_before_leading() {
     let mut one = One::boot(third_start(1, 3));
     one.now = one.now.plus(Micros(LISTENS.0 - 1));
     one.input(Input::Wake);
@@ -125,12 +129,12 @@ fn the_only_voter_listens_before_it_leads_on_an_old_disk() {
     let mut fresh = One::boot(third_start(1, 0));
     fresh.input(Input::Wake);
     fresh.sync();
-    assert_eq!(fresh.replica.status().role, Role::Leader, "a first start has nothing to ask about");
+    assert_eq!(fresh.replica.status().role, Role::Leader, "an empty store does not wait");
 }
 
-/// The node leads alone, and the others serve another history: whoever links to it knows.
+/// The node is sole voter in its old log while the others serve a later history, which any peer can report.
 #[test]
-fn the_only_voter_stops_when_others_saw_more_of_its_disk() {
+fn sole_voter_halts_when_a_peer_reports_a_rollback() {
     let mut one = One::boot(third_start(1, 3));
     let was = seen(start(2, 1), 9, at(7, 50));
     let effects = one.hear(3, Message::Seen(was));
@@ -139,10 +143,10 @@ fn the_only_voter_stops_when_others_saw_more_of_its_disk() {
     assert!(effects.contains(&send(3, Message::Lacks { held: was.held }, 0)), "{effects:?}");
 }
 
-/// What two of three acknowledged is lost with neither: the one that never had it does not get the vote of
-/// the one that has forgotten it.
+/// Entries acknowledged by two of three survive a rollback: the node that never had them does not get the vote of
+/// the node that lost them.
 #[test]
-fn nobody_is_elected_over_the_head_of_a_disk_that_was_put_back() {
+fn rolled_back_store_does_not_vote_for_a_shorter_log() {
     for seed in 0..20 {
         let mut cluster = Cluster::settled(3, seed);
         let leader = cluster.leader().unwrap();
@@ -165,7 +169,7 @@ fn nobody_is_elected_over_the_head_of_a_disk_that_was_put_back() {
         cluster.run_for(Micros::from_millis(3_000));
         assert_eq!(cluster.leader(), None, "seed {seed}");
         cluster.start(leader);
-        cluster.run_until("all of it is there", |cluster| {
+        cluster.run_until("all nodes have the entries", |cluster| {
             cluster
                 .nodes
                 .values()

@@ -1,4 +1,4 @@
-//! One replica, node 1, with a clock and nobody else: for what is said in which order.
+//! A harness for a single replica (node 1) with a manual clock, for checking effect order.
 
 use std::collections::BTreeMap;
 
@@ -56,7 +56,7 @@ pub(super) fn heartbeat(term: u64, commit: u64, round: u64) -> Message {
     counting_heartbeat(term, commit, round, 0)
 }
 
-/// Of a leader that counts on the receiver's log up to `matched`.
+/// A heartbeat from a leader whose match index for the receiver is `matched`.
 pub(super) fn counting_heartbeat(term: u64, commit: u64, round: u64, matched: u64) -> Message {
     let matched = Index(matched);
     Message::Heartbeat { term: Term(term), commit: Index(commit), round, matched }
@@ -71,7 +71,7 @@ pub(super) fn appended(term: u64, matched: u64) -> Message {
     Message::Appended { term: Term(term), matched: Index(matched) }
 }
 
-/// A directory of a bound node of `nodes`, in `term`, with these entries; everybody's disk known.
+/// The boot state of a bound voter among `nodes`, in `term`, with these entries and all store ids known.
 pub(super) fn bound_boot(nodes: u64, term: u64, entries: Vec<Entry>) -> Boot {
     let mut genesis = genesis(nodes);
     for member in &mut genesis.voters {
@@ -93,13 +93,12 @@ impl One {
         one
     }
 
-    /// Of three, started.
+    /// A started follower in a cluster of three.
     pub(super) fn new(term: u64, entries: Vec<Entry>) -> Self {
         Self::boot(bound_boot(3, term, entries))
     }
 
-    /// Of three, leading `term` + 1 with the vote of 2; its no-op written, not durable; the clock of
-    /// 2 heard.
+    /// The leader of three in `term + 1`, elected by node 2, whose clock it knows. Its no-op is not durable yet.
     pub(super) fn lead(term: u64, entries: Vec<Entry>) -> Self {
         Self::lead_with(bound_boot(3, term, entries))
     }
@@ -112,7 +111,7 @@ impl One {
         one
     }
 
-    /// Leading with the votes of the first others, and nothing heard yet.
+    /// A newly elected leader that has had no heartbeat response yet.
     pub(super) fn elected(boot: Boot) -> Self {
         let term = boot.hard_state.term.next();
         let electors = 2..=boot.genesis.voters.len() as u64 / 2 + 1;
@@ -140,13 +139,13 @@ impl One {
         self.inputs(vec![input])
     }
 
-    /// Inputs that came together.
+    /// Handles a batch of inputs.
     pub(super) fn inputs(&mut self, inputs: Vec<Input>) -> Effects {
         let mut effects = Effects::new();
         self.replica.handle_all(self.clock(), inputs, &mut effects);
         for effect in &effects {
             if let Effect::Persist { ticket, .. } = effect {
-                assert_eq!(ticket.0, self.issued.0 + 1, "tickets are dense");
+                assert_eq!(ticket.0, self.issued.0 + 1, "tickets are contiguous");
                 self.issued = *ticket;
             }
         }
@@ -175,7 +174,7 @@ impl One {
     }
 }
 
-/// The effects of one kind, in order.
+/// The commit indexes among the effects, in order.
 pub(super) fn commits(effects: &Effects) -> Vec<u64> {
     let commits = effects.iter().filter_map(|effect| match effect {
         Effect::Commit(index) => Some(index.0),

@@ -1,4 +1,4 @@
-//! Logs that begin behind a checkpoint: who still finds what it lacks in them, and who does not.
+//! Purged logs: catching up from the log or from a checkpoint.
 
 use election::{EntryId, Index, NodeId, Term};
 use wal::{EntryKind, FaultyKind, FaultyRange};
@@ -13,7 +13,7 @@ use super::{
 use crate::{Boot, Effect, Input, Message};
 
 impl Cluster {
-    /// The node has a checkpoint now: what `from` has purged. It starts again from there.
+    /// Simulates a state transfer: the node gets the entries that `from` has purged, and restarts.
     pub(super) fn transfer(&mut self, (node, life): (NodeId, u64), from: NodeId) {
         if self.nodes[&node].life != life || !self.is_alive(node) {
             return;
@@ -29,7 +29,7 @@ impl Cluster {
         self.start(node);
     }
 
-    /// Drop the node's log up to `index`.
+    /// Purges the node's log up to `index`.
     pub(super) fn purge(&mut self, node: NodeId, index: Index) {
         let disk = &mut self.nodes.get_mut(&node).unwrap().disk;
         disk.base = index;
@@ -55,7 +55,7 @@ fn one_missed_ten() -> (Cluster, NodeId, NodeId) {
 }
 
 #[test]
-fn whoever_lacks_what_is_purged_takes_a_checkpoint() {
+fn node_that_lacks_purged_entries_gets_a_checkpoint() {
     let (mut cluster, leader, away) = one_missed_ten();
     let last = cluster.nodes[&leader].commit;
     cluster.purge(leader, Index(last.0 - 2));
@@ -67,11 +67,11 @@ fn whoever_lacks_what_is_purged_takes_a_checkpoint() {
 }
 
 #[test]
-fn whoever_holds_the_entry_before_the_first_goes_on_from_the_log() {
+fn node_that_has_the_base_entry_catches_up_from_the_log() {
     let (mut cluster, leader, away) = one_missed_ten();
     let held = cluster.nodes[&away].disk.entries.len() as u64;
     cluster.purge(leader, Index(held));
-    // All of it comes from the disk, up to its first entry.
+    // All entries are read from disk, starting at the first.
     cluster.start(away);
     cluster.run_for(millis(500));
     cluster.check_settled();
@@ -101,16 +101,16 @@ fn a_leader_makes_one_checkpoint_entry_at_a_time_and_a_follower_none() {
 
 #[test]
 fn random_histories_with_purged_logs_are_one_history() {
-    // More of them by hand: `LIVES=20000 cargo test -p replication purged`.
+    // For more seeds: `LIVES=20000 cargo test -p replication purged`.
     let lives = std::env::var("LIVES").map_or(200, |lives| lives.parse().unwrap());
     for seed in 0..lives {
         random_life(seed, weather(seed), true);
     }
 }
 
-/// What it no longer has it must not deny: who asks would cut its own log there, or take it for another one.
+/// A leader must not deny having a purged entry: the requester would truncate its log or assume a fork.
 #[test]
-fn a_leader_says_that_it_purged_what_is_asked_for() {
+fn leader_reports_that_requested_entries_are_purged() {
     let entries = (1..=9).map(|index| entry(1, index)).collect();
     let boot = Boot { first: Index(6), commit: Index(5), ..bound_boot(3, 1, entries) };
     let mut one = One::lead_with(boot);
@@ -130,7 +130,7 @@ fn a_leader_says_that_it_purged_what_is_asked_for() {
 }
 
 #[test]
-fn whoever_cannot_read_what_is_purged_elsewhere_needs_a_checkpoint() {
+fn node_whose_lost_entries_are_purged_elsewhere_needs_a_checkpoint() {
     let entries: Vec<_> = (1..=9).map(|index| entry(1, index)).collect();
     let kind = FaultyKind::Corrupt;
     let lost = FaultyRange { first: 3, last: 3, term_min: 1, term_max: 1, kind };

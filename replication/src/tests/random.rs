@@ -1,11 +1,11 @@
-//! Random histories: drops, repeats, reordering, partitions, crashes that lose what was not synced.
+//! Random histories: message loss, duplication, reordering, partitions, and crashes that lose unsynced writes.
 
 use election::{Index, Micros, NodeId};
 
 use super::cluster::{Cluster, Weather};
 use crate::Input;
 
-/// The simplest life: elect, propose everywhere, all nodes agree.
+/// The fault-free case: elect, propose at every node, and agree.
 #[test]
 fn a_quiet_cluster_commits_and_agrees() {
     for count in [1, 2, 3, 5] {
@@ -62,18 +62,18 @@ pub(super) fn random_life(seed: u64, weather: Weather, purges: bool) {
         if !cluster.is_alive(NodeId(node)) {
             cluster.start(NodeId(node));
         }
-        // Nobody is busy any more: what waits is dealt with.
+        // Flush the deferred inputs.
         cluster.input(NodeId(node), Input::Wake);
     }
     cluster.run_for(Micros::from_millis(2_000));
-    let leader = cluster.leader().unwrap_or_else(|| panic!("seed {seed}: nobody leads"));
+    let leader = cluster.leader().unwrap_or_else(|| panic!("seed {seed}: no leader"));
     let last = cluster.propose(leader, "last");
     cluster.run_for(Micros::from_millis(500));
     assert!(matches!(cluster.outcomes[&last], crate::Outcome::Committed(_)));
     cluster.check_settled();
 }
 
-/// Something befalls somebody.
+/// Injects one random event.
 pub(super) fn happen(cluster: &mut Cluster, count: u64, proposals: &mut u64) {
     let node = NodeId(cluster.random.up_to(count - 1) + 1);
     let peer = NodeId(cluster.random.up_to(count - 1) + 1);
@@ -87,7 +87,7 @@ pub(super) fn happen(cluster: &mut Cluster, count: u64, proposals: &mut u64) {
         }
         4 => cluster.heal(),
         5 => {
-            // The power fails for everybody at once.
+            // Power fails on all nodes at once.
             for node in 1..=count {
                 cluster.kill(NodeId(node), false);
             }
@@ -118,7 +118,7 @@ pub(super) fn happen(cluster: &mut Cluster, count: u64, proposals: &mut u64) {
     }
 }
 
-/// Somebody drops some of what it has committed.
+/// Purges a random committed prefix on a random node.
 fn purge_one(cluster: &mut Cluster, count: u64) {
     let number = NodeId(cluster.random.up_to(count - 1) + 1);
     let node = &cluster.nodes[&number];
@@ -128,8 +128,8 @@ fn purge_one(cluster: &mut Cluster, count: u64) {
     }
 }
 
-/// A leader that nobody hears any more writes entries that nobody else has, and mostly dies. Of such
-/// entries, of several terms at one index, Raft's figure 8 is made.
+/// An isolated leader appends entries that no other node has, and usually dies. This produces Raft's figure 8:
+/// entries of several terms at one index.
 fn strand_leader(cluster: &mut Cluster, proposals: &mut u64) {
     let Some(leader) = cluster.leader() else { return };
     cluster.isolate(leader);
@@ -146,7 +146,7 @@ fn strand_leader(cluster: &mut Cluster, proposals: &mut u64) {
 
 #[test]
 fn random_histories_are_one_history() {
-    // More of them by hand: `LIVES=20000 cargo test -p replication random_histories`.
+    // For more seeds: `LIVES=20000 cargo test -p replication random_histories`.
     let lives = std::env::var("LIVES").map_or(200, |lives| lives.parse().unwrap());
     for seed in 0..lives {
         random_life(seed, weather(seed), false);

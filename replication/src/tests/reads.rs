@@ -1,4 +1,4 @@
-//! What reads cost, and what they never rest on.
+//! Batching of linearizable reads, and the absence of leases.
 
 use election::{Index, Micros, NodeId};
 
@@ -12,7 +12,7 @@ fn read(one: &mut One, id: u64) -> Effects {
     one.input(Input::Read { id: ReadId(id) })
 }
 
-/// To whom heartbeats of which round go.
+/// The receiver and round of each heartbeat.
 fn rounds(effects: &Effects) -> Vec<(NodeId, u64)> {
     let rounds = effects.iter().filter_map(|effect| {
         let Effect::Send { to, message: Message::Heartbeat { round, .. }, .. } = effect else {
@@ -31,7 +31,7 @@ fn answered(effects: &Effects) -> Vec<u64> {
     answered.collect()
 }
 
-/// A leader of three in term 2, its first entry committed, round 1 answered by both.
+/// The leader of three in term 2, with its first entry committed and round 1 acknowledged by both followers.
 fn leader() -> One {
     let mut one = One::lead(1, Vec::new());
     one.sync();
@@ -42,7 +42,7 @@ fn leader() -> One {
 }
 
 #[test]
-fn reads_at_the_leader_that_come_during_a_round_share_the_next() {
+fn reads_during_a_round_share_the_next_round() {
     let mut one = leader();
     let both = |round| [2, 3].map(|node| (NodeId(node), round));
     assert_eq!(rounds(&read(&mut one, 1)), both(2));
@@ -57,7 +57,7 @@ fn reads_at_the_leader_that_come_during_a_round_share_the_next() {
 }
 
 #[test]
-fn reads_at_a_follower_cost_two_questions_however_many_they_are() {
+fn any_number_of_follower_reads_takes_two_requests() {
     let mut cluster = Cluster::settled(5, 3);
     let follower = cluster.follower();
     cluster.trace = true;
@@ -66,20 +66,23 @@ fn reads_at_a_follower_cost_two_questions_however_many_they_are() {
     cluster.run_for(Micros::from_millis(5));
     assert!(reads.iter().all(|id| cluster.reads[id].is_some()), "within a few round trips");
     let said = |what: &str| cluster.journal.iter().filter(|line| line.contains(what)).count();
-    // The first asks at once, and the second for all that came before its answer.
+    // The first request is sent immediately, and the second covers all reads that arrived before its response.
     assert_eq!(said(" Read { id"), 2);
     assert_eq!(said(" ReadAnswer { id"), 2);
     assert!(said(" Heartbeat {") <= 3 * 4, "a round each, and at most one that was due anyway");
 }
 
-/// However lately all voters were heard, and however the clocks go: only a round that starts after the
-/// question answers it.
+/// Only a round that starts after the request confirms a read, regardless of recent responses or clocks.
 #[test]
-fn trap_42_no_lease_stands_for_a_round() {
+fn trap_42_reads_use_no_lease() {
     let mut one = leader();
     assert_eq!(answered(&read(&mut one, 1)), []);
-    assert_eq!(answered(&one.hear(3, heartbeat_answer(2, 1, EPOCH))), [], "it was heard before");
-    // The process stood still for an hour, and an old answer lay in its socket.
+    assert_eq!(
+        answered(&one.hear(3, heartbeat_answer(2, 1, EPOCH))),
+        [],
+        "this round predates the read"
+    );
+    // The process was paused for an hour, with an old response in its socket.
     one.now = one.now.plus(Micros::from_millis(3_600_000));
     assert_eq!(answered(&one.hear(2, heartbeat_answer(2, 1, EPOCH))), []);
     assert_eq!(one.replica.status().commit, Index(1));

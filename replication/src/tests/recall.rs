@@ -1,5 +1,4 @@
-//! What a node does about what it lost while nobody leads: whom it asks, in which term, what it
-//! concludes, and what it never does.
+//! Leaderless recovery of a damaged log: the voters queried, the terms used, and when entries may be discarded.
 
 use election::{EntryId, Index, Micros, Term};
 use wal::{FaultyKind, FaultyRange, Op};
@@ -12,7 +11,7 @@ use crate::{
     Boot, ClusterConfig, Effect, Effects, Input, LinkEvent, Member, Message, Role, Unread,
 };
 
-/// What this node was in when it was started, and so the newest term of what it lost.
+/// The node's term at startup, and so the newest possible term of a lost entry.
 const TERM: u64 = 5;
 
 fn lost(kind: FaultyKind, first: u64, last: u64, terms: (u64, u64)) -> FaultyRange {
@@ -31,7 +30,7 @@ fn end_unknown(first: u64) -> FaultyRange {
     lost(FaultyKind::EndUnknown, first, u64::MAX, (1, u64::MAX))
 }
 
-/// Node 1 of so many, linked to all others, with four entries of term 1, of which these are lost.
+/// Node 1 of `nodes`, linked to all others, with four entries of term 1 and these faulty ranges.
 fn doubtful(nodes: u64, faulty: Vec<FaultyRange>) -> One {
     let entries = (1..=4).map(|index| entry(1, index)).collect();
     linked(Boot { faulty, ..bound_boot(nodes, TERM, entries) }, nodes)
@@ -46,7 +45,7 @@ fn linked(boot: Boot, nodes: u64) -> One {
     one
 }
 
-/// The newest question: its name and term, and who is asked.
+/// The id, term and receivers of the latest request.
 fn asked(effects: &Effects) -> Option<(u64, u64, Vec<u64>)> {
     let questions = effects.iter().filter_map(|effect| match effect {
         Effect::Send { to, message: Message::Recall { id, term }, .. } => {
@@ -60,7 +59,7 @@ fn asked(effects: &Effects) -> Option<(u64, u64, Vec<u64>)> {
     Some((id, term, of_it.map(|question| question.2).collect()))
 }
 
-/// The next question, when it is due.
+/// Advances time to the next request.
 fn next_asked(one: &mut One) -> (u64, u64, Vec<u64>) {
     for _ in 0..9 {
         one.now = one.now.max(one.replica.deadline());
@@ -68,7 +67,7 @@ fn next_asked(one: &mut One) -> (u64, u64, Vec<u64>) {
             return asked;
         }
     }
-    panic!("nobody is asked: {:?}", one.replica.status());
+    panic!("no request was sent: {:?}", one.replica.status());
 }
 
 fn is_quiet(one: &mut One) -> bool {
@@ -82,7 +81,7 @@ fn answer(one: &One, id: u64, term: u64, readable: EntryId) -> Message {
     answer_damaged(one, id, term, (readable, readable))
 }
 
-/// From a voter whose log held more, for certain, than it can read.
+/// A response from a voter that certainly held more than it can read.
 fn answer_damaged(one: &One, id: u64, term: u64, ends: (EntryId, EntryId)) -> Message {
     let status = one.replica.status();
     answer_in(id, term, ends, (status.config_index, &status.config))
@@ -129,25 +128,26 @@ fn grants(one: &mut One, term: u64, last: EntryId) -> bool {
     })
 }
 
-/// All others say that they hear nobody, and the node goes to a new term. Gives the question there.
+/// Has all peers respond that they have no leader, so that the node adopts a new term. Returns the request in that
+/// term.
 fn in_new_term(one: &mut One) -> (u64, u64, Vec<u64>) {
     let (id, term, others) = next_asked(one);
     let mut effects = Effects::new();
     for node in &others {
-        assert_eq!(ops(&effects), Vec::<&Op>::new(), "not before all have answered");
+        assert_eq!(ops(&effects), Vec::<&Op>::new(), "no new term before all have responded");
         effects = one.hear(*node, answer(one, id, term, at(1, 2)));
     }
     assert_eq!(ops(&effects), [&new_term(TERM + 1)], "{effects:?}");
-    let asked = asked(&effects).expect("it asks again at once");
+    let asked = asked(&effects).expect("the request is repeated immediately");
     assert_eq!((asked.1, &asked.2), (TERM + 1, &others));
     one.sync();
     asked
 }
 
-/// Trap 13: nobody leads and nobody can read what may be lost. It is given up once every
-/// voter has said so from a term that is newer than it, and then the node stands like any other.
+/// Trap 13: there is no leader, and no voter can read the lost entries. They are discarded once every voter has
+/// confirmed that from a newer term, and the node can then campaign.
 #[test]
-fn trap_13_what_no_voter_can_read_is_given_up_in_a_new_term() {
+fn trap_13_entries_no_voter_can_read_are_discarded_in_a_new_term() {
     for (faulty, cut, readable) in [
         (vec![end_unknown(5)], None, at(1, 4)),
         (vec![suspect(3, 4)], Some(2), at(1, 2)),
@@ -158,7 +158,7 @@ fn trap_13_what_no_voter_can_read_is_given_up_in_a_new_term() {
     ] {
         let mut one = doubtful(3, faulty.clone());
         let (id, term, _) = in_new_term(&mut one);
-        // From a term in which it may still acknowledge what was lost: not an answer that counts.
+        // A response from a term in which the voter could still acknowledge the lost entries does not count.
         assert_eq!(ops(&one.hear(2, answer(&one, id, TERM, readable))), Vec::<&Op>::new());
         assert_eq!(ops(&one.hear(3, answer(&one, id, term, readable))), Vec::<&Op>::new());
         assert_eq!(one.replica.status().faulty, faulty);
@@ -174,41 +174,41 @@ fn trap_13_what_no_voter_can_read_is_given_up_in_a_new_term() {
         one.now = one.now.plus(Micros::from_millis(1_000));
         one.input(Input::Wake);
         assert_eq!(one.replica.status().role, Role::PreCandidate);
-        assert!(is_quiet(&mut one), "there is nothing left to ask");
+        assert!(is_quiet(&mut one), "no further requests are sent");
     }
 }
 
-/// Where another voter reads further, nothing is given up: that voter may have this vote, and nobody
-/// whose log ends earlier.
+/// If another voter can read further, nothing is discarded. That voter may get this node's vote, but no shorter log
+/// may.
 #[test]
-fn trap_13_who_reads_furthest_may_be_elected_and_nobody_else() {
+fn trap_13_only_the_longest_readable_log_gets_the_vote() {
     let mut one = doubtful(3, vec![end_unknown(5)]);
-    assert!(!grants(&mut one, 9, at(TERM, 99)), "four or more may have been there");
+    assert!(!grants(&mut one, 9, at(TERM, 99)), "the log may have been longer");
     let (id, term, _) = in_new_term(&mut one);
     one.hear(2, answer(&one, id, term, at(2, 6)));
-    assert!(!grants(&mut one, 9, at(2, 7)), "three has not answered yet");
+    assert!(!grants(&mut one, 9, at(2, 7)), "node 3 has not responded yet");
     assert_eq!(ops(&one.hear(3, answer(&one, id, term, at(1, 9)))), Vec::<&Op>::new());
     assert!(!grants(&mut one, 9, at(2, 5)));
     assert!(!grants(&mut one, 9, at(1, 9)));
     assert!(grants(&mut one, 9, at(2, 6)));
     assert_eq!(one.replica.status().faulty, [end_unknown(5)]);
     assert_eq!(one.replica.status().given_up, None);
-    assert!(grants(&mut one, 9, at(4, 5)), "a later term has all of it");
-    // More is found to be lost: what was concluded before says nothing of that.
+    assert!(grants(&mut one, 9, at(4, 5)), "a log of a later term is complete");
+    // New damage invalidates the earlier conclusion.
     one.input(Input::Damaged { ranges: vec![corrupt(2, 2)] });
     assert!(!grants(&mut one, 9, at(2, 6)));
 }
 
-/// F16: when as many voters as commit an entry know that they lost something, it may have
-/// been committed. Nothing is given up, and nobody is elected without it.
+/// F16: if a commit quorum knows that it lost entries, they may have been committed. Nothing is discarded, and no
+/// log without them is elected.
 #[test]
-fn trap_13_what_a_commit_quorum_surely_lost_is_not_given_up() {
+fn trap_13_entries_lost_by_a_commit_quorum_are_not_discarded() {
     let (lost_there, shorter) = ((at(1, 2), at(1, 4)), (at(1, 2), at(1, 2)));
     for (faulty, other, goes) in [
         (corrupt(3, 4), lost_there, false),
         (corrupt(3, 4), shorter, true),
         (suspect(3, 4), lost_there, true),
-        // A hole, with an entry above it that can be read.
+        // A hole, followed by a readable entry.
         (corrupt(3, 3), lost_there, false),
         (corrupt(3, 3), shorter, true),
         (suspect(3, 3), lost_there, true),
@@ -224,9 +224,9 @@ fn trap_13_what_a_commit_quorum_surely_lost_is_not_given_up() {
     }
 }
 
-/// What is known to be committed waits for a voter that can read it: no shorter log gets the vote.
+/// A committed entry waits for a voter that can read it, and no shorter log gets the vote.
 #[test]
-fn trap_13_what_is_committed_outlives_all_answers() {
+fn trap_13_committed_entry_is_never_discarded() {
     let entries = (1..=4).map(|index| entry(1, index)).collect();
     let (commit, faulty) = (Index(4), vec![suspect(4, 4)]);
     let mut one = linked(Boot { commit, faulty, ..bound_boot(3, TERM, entries) }, 3);
@@ -238,10 +238,10 @@ fn trap_13_what_is_committed_outlives_all_answers() {
     assert!(grants(&mut one, 9, at(1, 4)));
 }
 
-/// Trap 13: a crash in the middle of a write may leave readable entries above lost ones. When no other
-/// log comes to the lost ones they were never committed, and all goes that is above them.
+/// Trap 13: a torn write may leave readable entries after lost ones. If no other log reaches the lost ones, they
+/// were never committed, and the log is truncated there.
 #[test]
-fn trap_13_a_hole_that_no_other_log_comes_to_is_given_up() {
+fn trap_13_hole_that_no_other_log_reaches_is_discarded() {
     for (end, goes) in [(at(1, 1), true), (at(2, 1), true), (at(1, 2), false), (at(2, 9), false)] {
         let mut one = doubtful(3, vec![suspect(2, 3)]);
         let (id, term, _) = in_new_term(&mut one);
@@ -255,9 +255,9 @@ fn trap_13_a_hole_that_no_other_log_comes_to_is_given_up() {
     }
 }
 
-/// Below an entry that can be read nothing is given up that another log comes to: it comes back from there.
+/// A hole that another log reaches is not discarded, because it can be repaired from there.
 #[test]
-fn only_the_end_is_given_up() {
+fn repairable_hole_is_kept_when_the_end_is_settled() {
     let hole = corrupt(2, 2);
     let mut one = doubtful(3, vec![hole, end_unknown(5)]);
     let (id, term, _) = in_new_term(&mut one);
@@ -266,34 +266,34 @@ fn only_the_end_is_given_up() {
     assert_eq!(one.replica.status().faulty, [hole]);
     one.now = one.now.plus(Micros::from_millis(1_000));
     one.input(Input::Wake);
-    assert_eq!(one.replica.status().role, Role::Follower, "it cannot read all of its log");
+    assert_eq!(one.replica.status().role, Role::Follower, "the log is still damaged");
 }
 
-/// Doubt deposes nobody: while any voter hears a leader no term is begun, and what was answered before
-/// one was heard counts no more.
+/// A damaged node deposes no leader: no term starts while any voter has one, and responses from before a leader
+/// contact expire.
 #[test]
-fn trap_28_a_doubt_deposes_no_leader() {
+fn trap_28_damaged_node_does_not_depose_a_leader() {
     let mut one = doubtful(3, vec![end_unknown(5)]);
     let (id, term, _) = next_asked(&mut one);
     one.hear(2, answer(&one, id, term, at(1, 2)));
     let effects = one.hear(3, hears_a_leader(&one, id, term));
     assert_eq!(ops(&effects), Vec::<&Op>::new());
-    // Three is heard from as a leader itself, and then no more.
+    // Node 3 sends one heartbeat as leader, and then stops.
     one.hear(3, heartbeat(TERM + 1, 0, 1));
     assert!(asked(&one.input(Input::Wake)).is_none());
-    assert!(one.replica.deadline() > one.now, "it does not wake again and again meanwhile");
+    assert!(one.replica.deadline() > one.now, "the replica does not busy-loop");
     assert_eq!(ops(&one.hear(3, answer(&one, id, TERM + 1, at(1, 2)))), Vec::<&Op>::new());
     one.now = one.now.plus(Micros::from_millis(1_000));
     let (id, term, _) = next_asked(&mut one);
     assert_eq!(term, TERM + 1);
     let before = one.hear(2, answer(&one, id, term, at(1, 2)));
-    assert_eq!(ops(&before), Vec::<&Op>::new(), "three has to answer anew");
+    assert_eq!(ops(&before), Vec::<&Op>::new(), "node 3 must respond again");
     assert_eq!(ops(&one.hear(3, answer(&one, id, term, at(1, 2)))), [&Op::Settle]);
 }
 
-/// A node that is asked adopts the term before it answers, unless it hears a leader.
+/// The receiver adopts the term before it responds, unless it has a leader.
 #[test]
-fn an_answer_waits_for_the_term_and_the_log() {
+fn response_waits_for_the_term_and_the_log() {
     let mut one = One::new(1, vec![entry(1, 1)]);
     let (readable, config) = (at(1, 1), one.replica.status().config.encode());
     let recall = |term| Message::Recall { id: 7, term: Term(term) };
@@ -309,7 +309,7 @@ fn an_answer_waits_for_the_term_and_the_log() {
     let effects = one.hear(3, recall(4));
     assert!(effects.contains(&persist(1, new_term(4))), "{effects:?}");
     assert_eq!(effects.last(), Some(&send(3, recalled(4, false, readable), 1)));
-    // The entries of a leader are in the log before an answer tells of them.
+    // A leader's entries are durable before a response reports them.
     one.hear(2, append(4, at(1, 1), 0, vec![entry(4, 2)]));
     assert_eq!(one.hear(3, recall(9)), [send(3, recalled(4, true, at(4, 2)), 2)]);
     let mut leader = One::lead(1, Vec::new());
@@ -317,9 +317,10 @@ fn an_answer_waits_for_the_term_and_the_log() {
     assert_eq!(leader.hear(3, recall(9)), [send(3, recalled(term, true, at(term, 1)), 2)]);
 }
 
-/// Traps 13 and 14: a voter that cannot read its own end says how far it can, and what more it had for certain.
+/// Traps 13 and 14: a voter with a damaged end reports its last readable entry, and the last one that it certainly
+/// held.
 #[test]
-fn a_damaged_voter_answers_by_what_it_can_read() {
+fn damaged_voter_reports_what_it_can_read() {
     for (faulty, readable, held) in [
         (vec![suspect(3, 4), end_unknown(5)], 2, 2),
         (vec![corrupt(3, 3), suspect(4, 4)], 2, 3),
@@ -338,10 +339,10 @@ fn a_damaged_voter_answers_by_what_it_can_read() {
     }
 }
 
-/// Trap 20: the voters are those of the newest configuration that anybody can read; another disk under
-/// one's number is nobody.
+/// Trap 20: the voters come from the newest readable configuration. Another store with a voter's node id does not
+/// count.
 #[test]
-fn trap_20_the_voters_of_the_newest_configuration_are_asked() {
+fn trap_20_voters_of_the_newest_configuration_are_queried() {
     let mut one = doubtful(3, vec![end_unknown(5)]);
     let mut newest = one.replica.status().config;
     let fourth = voter(4);
@@ -365,8 +366,8 @@ fn trap_20_the_voters_of_the_newest_configuration_are_asked() {
     assert_eq!(ops(&one.hear(4, told(id, term, 4))), [&Op::Settle]);
 }
 
-/// Of two that are away one may hold it: nothing is concluded without every voter, nor from an answer to
-/// another question, nor before the own new term.
+/// Any absent voter may have the entry. Nothing is concluded without every voter, from a response to another
+/// request, or before the new term.
 #[test]
 fn nothing_is_concluded_without_every_voter() {
     let mut one = doubtful(5, vec![suspect(4, 4)]);
@@ -385,5 +386,5 @@ fn nothing_is_concluded_without_every_voter() {
         last: Some(Index(4)),
         asked: [2, 3, 4].map(|node| voter(node).node).to_vec(),
     };
-    assert_eq!(one.replica.status().unread, [unread], "no voter that could be asked has it");
+    assert_eq!(one.replica.status().unread, [unread], "no reachable voter has the entry");
 }

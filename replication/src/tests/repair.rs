@@ -1,4 +1,4 @@
-//! What a node does about a log that it cannot read all of: what it says, writes and refuses, in order.
+//! Log repair: the messages, writes and refused votes of a node with a damaged log.
 
 use election::{EntryId, Index, NodeId, Term};
 use wal::{Entry, EntryKind, FaultyKind, FaultyRange, Op};
@@ -36,7 +36,7 @@ fn of_term_one(count: u64) -> Vec<Entry> {
     (1..=count).map(|index| entry(1, index)).collect()
 }
 
-/// What was asked: of whom, under which name, for what.
+/// The receiver, id, range and anchor of a repair request.
 fn asked(effects: &Effects) -> Option<(u64, u64, (u64, u64), EntryId)> {
     effects.iter().find_map(|effect| match effect {
         Effect::Send { to, message: Message::Mend { id, first, last, anchor, .. }, .. } => {
@@ -46,7 +46,7 @@ fn asked(effects: &Effects) -> Option<(u64, u64, (u64, u64), EntryId)> {
     })
 }
 
-/// The next question, when it is due.
+/// Advances time to the next request.
 fn next_asked(one: &mut One) -> (u64, u64, (u64, u64), EntryId) {
     for _ in 0..9 {
         one.now = one.now.max(one.replica.deadline());
@@ -54,7 +54,7 @@ fn next_asked(one: &mut One) -> (u64, u64, (u64, u64), EntryId) {
             return asked;
         }
     }
-    panic!("nobody is asked: {:?}", one.replica.status());
+    panic!("no request was sent: {:?}", one.replica.status());
 }
 
 fn mended(id: u64, term: u64, end: Option<u64>, entries: Option<Vec<Entry>>) -> Message {
@@ -87,24 +87,28 @@ fn ops(effects: &Effects) -> Vec<&Op> {
     ops.collect()
 }
 
-/// Trap 13, F16: a node that cannot read its log does not stand, and votes for nobody whose log ends
-/// before the last entry that it may have lost.
+/// Trap 13, F16: a node with a damaged log does not campaign, and votes for no log that ends before the last entry
+/// it may have lost.
 #[test]
-fn trap_13_what_cannot_be_read_counts_when_votes_are_given() {
+fn trap_13_unreadable_entries_count_when_voting() {
     for (faulty, refused, granted) in [
-        // Lost and named: it was the last one.
+        // The last entry is lost, and its term is known.
         (lost(3, 3, (1, 1)), at(1, 2), at(1, 3)),
-        // Of a term that nobody knows: the highest counts.
+        // The term is unknown, so the highest possible one counts.
         (lost(3, 3, (1, 4)), at(3, 9), at(4, 3)),
-        // Nobody knows how many there were: only a log of a later term is surely no shorter.
+        // The length is unknown, so only a log of a later term is certainly no shorter.
         (end_unknown(4, 1), at(5, 99), at(6, 1)),
-        // In the middle: the end is known.
+        // A hole in the middle leaves the end known.
         (lost(2, 2, (1, 1)), at(1, 2), at(1, 3)),
     ] {
         let mut one = damaged(5, of_term_one(3), vec![faulty]);
         one.now = one.now.plus(election::Micros::from_millis(10_000));
         one.input(Input::Wake);
-        assert_eq!(one.replica.status().role, Role::Follower, "{faulty:?} does not stand");
+        assert_eq!(
+            one.replica.status().role,
+            Role::Follower,
+            "a node with {faulty:?} does not campaign"
+        );
         let pre_vote =
             Message::Election(election::Message::PreVote { term: Term(8), last: refused });
         let answer =
@@ -115,9 +119,10 @@ fn trap_13_what_cannot_be_read_counts_when_votes_are_given() {
     }
 }
 
-/// What no log has any more a checkpoint brings back: without a leader this log may be the one that can lead.
+/// A checkpoint restores entries that every other log has purged. Without a leader, this log may be the only one
+/// that can lead.
 #[test]
-fn a_lost_entry_that_others_have_purged_is_left_to_a_checkpoint() {
+fn lost_entry_purged_elsewhere_triggers_a_state_transfer() {
     let mut one = damaged(1, of_term_one(5), vec![lost(2, 3, (1, 1))]);
     for (first, is_purged) in [(2, false), (4, true)] {
         let (to, id, ..) = next_asked(&mut one);
@@ -129,17 +134,16 @@ fn a_lost_entry_that_others_have_purged_is_left_to_a_checkpoint() {
     }
 }
 
-/// Traps 11 and 17, F16: lost entries come back from whoever holds the next one whose term is known, a
-/// leader or not.
+/// Traps 11 and 17, F16: lost entries are repaired from any node that has the anchor, leader or not.
 #[test]
-fn trap_17_a_lost_entry_comes_back_from_any_log_that_holds_the_next_one() {
+fn trap_17_lost_entry_is_repaired_from_any_log_with_the_anchor() {
     let mut one = damaged(1, of_term_one(5), vec![lost(2, 3, (1, 1))]);
     let (to, id, wanted, anchor) = next_asked(&mut one);
     assert_eq!((wanted, anchor), ((2, 3), at(1, 3)), "its term is known");
-    // The answerer does not hold the anchor, and does not lead: nothing follows.
+    // The responder lacks the anchor and is not the leader, so nothing happens.
     assert_eq!(ops(&one.hear(to, mended(id, 1, None, None))), Vec::<&Op>::new());
     let (to, id, ..) = next_asked(&mut one);
-    // An answer to another question, or of another node, is none.
+    // A response to another request, or from another node, is ignored.
     let good = || Some(vec![entry(1, 2), entry(1, 3)]);
     assert_eq!(one.hear(5 - to, mended(id, 1, None, good())), []);
     assert_eq!(one.hear(to, mended(id + 1, 1, None, good())), []);
@@ -149,48 +153,48 @@ fn trap_17_a_lost_entry_comes_back_from_any_log_that_holds_the_next_one() {
         [persist(1, Op::Repair(entry(1, 2))), persist(2, Op::Repair(entry(1, 3))),]
     );
     assert_eq!(one.replica.status().faulty, []);
-    assert_eq!(one.replica.status().durable, Index(1), "not before it is on the disk again");
+    assert_eq!(one.replica.status().durable, Index(1), "not durable until the repair is synced");
     one.sync();
     assert_eq!(one.replica.status().durable, Index(5));
 }
 
-/// Log matching within one log: a foreign entry is never put below an own one that is not the
-/// leader's. Until it is known the leader's entries wait; when it is known not to be, it is cut first.
+/// Log matching: the leader's entry is never written before a local entry that the leader may not have. It waits
+/// until that is known, and a conflicting local entry is truncated first.
 #[test]
-fn trap_36_no_foreign_entry_is_put_below_an_own_one() {
+fn trap_36_repair_never_mixes_two_logs() {
     let entries = vec![entry(1, 1), entry(1, 2), entry(3, 3)];
     let mut one = damaged(4, entries, vec![lost(2, 2, (1, 3))]);
-    // The leader of 5 has (2, 2), which fits the lost one's terms; it may not be that one.
+    // The leader of term 5 has (2, 2), which fits the lost entry's term range but may be a different entry.
     let effects = one.hear(2, append(5, at(1, 1), 0, vec![entry(2, 2)]));
     assert_eq!(ops(&effects).len(), 1, "the term alone is written: {effects:?}");
     assert!(effects.contains(&send(2, appended(5, 1), 1)));
     let (to, id, wanted, anchor) = asked(&effects).unwrap_or_else(|| next_asked(&mut one));
-    assert_eq!((to, wanted, anchor), (2, (2, 2), at(3, 3)), "the leader is asked first");
+    assert_eq!((to, wanted, anchor), (2, (2, 2), at(3, 3)), "the leader is queried first");
     let effects = one.hear(2, mended(id, 5, Some(3), None));
-    assert_eq!(ops(&effects), [&Op::TruncateAfter(2)], "the own one was never committed");
+    assert_eq!(ops(&effects), [&Op::TruncateAfter(2)], "the local entry was never committed");
     assert!(!one.replica.status().faulty.is_empty());
-    // Now nothing stands on it, and the leader's takes its place.
+    // No entry follows the lost one now, so the leader's replaces it.
     let effects = one.hear(2, append(5, at(1, 1), 0, vec![entry(2, 2), entry(5, 3)]));
     assert_eq!(ops(&effects), [&Op::Repair(entry(2, 2)), &Op::Append(vec![entry(5, 3)])]);
     assert_eq!(one.replica.status().faulty, []);
 }
 
-/// F16: the end of the log, and with it the votes that it refuses, does not go back before the
-/// leader's entries are there: they are put in, and nothing is cut for being unreadable.
+/// F16: the end of the log, which decides the votes it refuses, does not move back until the leader's entries
+/// replace it. Nothing is truncated just for being unreadable.
 #[test]
-fn trap_14_a_lost_end_is_replaced_and_not_cut() {
+fn trap_14_lost_end_is_replaced_not_truncated() {
     let mut one = damaged(2, of_term_one(4), vec![lost(3, 4, (1, 2))]);
     let effects = one.hear(2, append(2, at(1, 2), 0, vec![entry(2, 3)]));
     assert_eq!(ops(&effects), [&Op::Repair(entry(2, 3))]);
     assert_eq!(one.replica.status().last, at(2, 4));
     assert!(!grants(&one.hear(3, vote(9, at(2, 3)))), "4 may have been of term 2 as well");
-    // Another entry than the lost one can be: that one was never committed.
+    // This entry cannot be the lost one, so the lost one was never committed.
     let effects = one.hear(2, append(9, at(2, 3), 0, vec![entry(9, 4)]));
     assert_eq!(ops(&effects)[1..], [&Op::TruncateAfter(3), &Op::Append(vec![entry(9, 4)])]);
     assert_eq!(one.replica.status().faulty, []);
 }
 
-/// Trap 10 and 17: what cannot be read is acknowledged to no leader and shown to no fold.
+/// Traps 10 and 17: an unreadable entry is neither acknowledged to a leader nor published to the fold.
 #[test]
 fn trap_10_a_lost_entry_is_neither_acknowledged_nor_applied() {
     let mut one = damaged(2, of_term_one(3), vec![lost(2, 2, (1, 1))]);
@@ -203,15 +207,15 @@ fn trap_10_a_lost_entry_is_neither_acknowledged_nor_applied() {
     assert!(effects.contains(&send(2, appended(2, 4), 2)), "after the repair: {effects:?}");
 }
 
-/// Trap 12: the doubt about the end is over when the log equals a leader's, whose term this disk
-/// remembers and who has committed in it, up to an end asked for in this life.
+/// Trap 12: the end stays in doubt until the log matches a leader's up to an end that this process requested. The
+/// leader's term must be durable here, and have a committed entry.
 #[test]
-fn trap_12_a_doubt_about_the_end_is_settled_by_the_leader_alone() {
+fn trap_12_only_the_leader_settles_a_doubtful_end() {
     let mut one = damaged(2, of_term_one(2), vec![end_unknown(3, 1)]);
     let (to, id, wanted, _) = next_asked(&mut one);
     assert_eq!(wanted, (1, 0), "nothing but the end");
     assert_eq!(ops(&one.hear(to, mended(id, 2, Some(2), Some(Vec::new())))), Vec::<&Op>::new());
-    // Three leads term 3. Its end is known; its entry is not committed yet.
+    // Node 3 leads term 3. Its end is known, but its entry is not committed yet.
     let effects = one.hear(3, append(3, at(1, 2), 0, vec![entry(3, 3)]));
     let (to, id, ..) = asked(&effects).unwrap_or_else(|| next_asked(&mut one));
     let (to, id) = if to == 3 {
@@ -221,7 +225,7 @@ fn trap_12_a_doubt_about_the_end_is_settled_by_the_leader_alone() {
         let (to, id, ..) = next_asked(&mut one);
         (to, id)
     };
-    assert_eq!(to, 3, "the leader is asked");
+    assert_eq!(to, 3, "the leader is queried");
     one.hear(3, heartbeat(3, 0, 1));
     let effects = one.hear(3, mended(id, 3, Some(3), Some(Vec::new())));
     assert_eq!(ops(&effects), Vec::<&Op>::new());
@@ -231,17 +235,17 @@ fn trap_12_a_doubt_about_the_end_is_settled_by_the_leader_alone() {
     assert_eq!(one.replica.status().faulty, []);
 }
 
-/// Trap 37: a voter that no longer holds what it acknowledged remembers that, says so, and votes on
-/// the strength of nothing; the leader counts it for nothing until it holds all of it again.
+/// Trap 37: a voter that lost acknowledged entries persists and reports that, and does not vote on its shortened
+/// log. The leader does not count it until it has them again.
 #[test]
-fn trap_37_a_lost_suffix_is_fenced_on_both_sides() {
+fn trap_37_voter_that_lost_a_suffix_neither_votes_nor_counts() {
     let mut one = damaged(2, vec![entry(2, 1)], Vec::new());
     let effects = one.hear(2, counting_heartbeat(2, 0, 1, 3));
     let regressed = Message::Regressed { term: Term(2), matched: Index(3), end: Index(1) };
     assert_eq!(ops(&effects), [&Op::Doubt]);
     assert!(effects.contains(&send(2, regressed.clone(), 1)));
-    assert!(!grants(&one.hear(3, vote(3, at(2, 3)))), "four may have been there as well");
-    // A copy of the heartbeat changes nothing more.
+    assert!(!grants(&one.hear(3, vote(3, at(2, 3)))), "entry 4 may also have existed");
+    // A duplicate heartbeat changes nothing.
     assert_eq!(ops(&one.hear(2, counting_heartbeat(2, 0, 1, 3))), Vec::<&Op>::new());
 
     let mut leader = One::lead(1, vec![entry(1, 1)]);
@@ -260,9 +264,9 @@ fn regressed_to(term: u64, matched: u64, end: u64) -> Message {
     Message::Regressed { term: Term(term), matched: Index(matched), end: Index(end) }
 }
 
-/// Trap 32: a leader that finds that it cannot read its log hands over, and is chosen by nobody.
+/// Trap 32: a leader that finds its log damaged transfers leadership, and is not chosen as a successor.
 #[test]
-fn trap_32_a_leader_with_a_lost_entry_hands_over() {
+fn trap_32_leader_with_a_lost_entry_transfers_leadership() {
     let mut one = One::lead(1, of_term_one(3));
     one.sync();
     for peer in [2, 3] {
@@ -274,7 +278,7 @@ fn trap_32_a_leader_with_a_lost_entry_hands_over() {
     let told = |to| effects.contains(&send(to, over.clone(), 1));
     assert!(told(2) || told(3), "{effects:?}");
     assert_eq!(one.replica.status().faulty, ranges);
-    // As a follower it says with every answer that it is not to lead.
+    // As a follower, it reports itself as draining in every response.
     let effects = one.hear(2, heartbeat(3, 0, 1));
     let fitness = Fitness { draining: true, ..Fitness::default() };
     assert!(effects.iter().any(|effect| matches!(effect,
@@ -282,9 +286,9 @@ fn trap_32_a_leader_with_a_lost_entry_hands_over() {
             if *found == fitness)));
 }
 
-/// Others are given what can be read, if they hold what the asker holds.
+/// A node supplies its readable entries if it has the requester's anchor.
 #[test]
-fn a_question_is_answered_from_memory_or_the_disk() {
+fn repair_request_is_served_from_memory_or_disk() {
     let mut one = One::new(1, of_term_one(2));
     one.hear(2, append(2, at(1, 2), 0, vec![entry(2, 3), entry(2, 4)]));
     let mend = |first, last, anchor| Message::Mend {
@@ -316,12 +320,12 @@ fn a_question_is_answered_from_memory_or_the_disk() {
     assert_eq!(one.input(fetched), [], "once");
 }
 
-/// Two histories are never mended: an anchor that is committed here and not held by a leader stops all.
+/// Diverged histories are never repaired: the node halts if a leader lacks a committed anchor.
 #[test]
 fn a_leader_without_a_committed_entry_is_never_followed() {
     let mut one = damaged(2, of_term_one(3), vec![lost(3, 3, (1, 1))]);
     one.hear(2, append(2, at(1, 2), 0, vec![entry(1, 3), entry(2, 4)]));
-    assert_eq!(one.replica.status().faulty, [], "the leader's own word repairs it");
+    assert_eq!(one.replica.status().faulty, [], "the leader's append repairs it");
     let found = vec![lost(2, 2, (1, 1))];
     one.hear(2, append(2, at(2, 4), 4, Vec::new()));
     let effects = one.input(Input::Damaged { ranges: found });
@@ -331,9 +335,9 @@ fn a_leader_without_a_committed_entry_is_never_followed() {
     assert_eq!(effects, [Effect::Halt(Halt::Diverged { by: NodeId(2), at: Index(2) })]);
 }
 
-/// A configuration that comes back counts from then on.
+/// A repaired configuration entry takes effect.
 #[test]
-fn a_configuration_that_comes_back_is_in_force() {
+fn repaired_configuration_becomes_active() {
     let mut boot = bound_boot(3, 1, of_term_one(3));
     let mut config = boot.genesis.clone();
     config.target_size = 5;

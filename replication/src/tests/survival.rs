@@ -1,4 +1,4 @@
-//! Down to the last survivor and back: who is left goes on, and never two of them.
+//! Shrinking to a sole voter and growing back. The survivor continues, and there are never two.
 
 use election::{Micros, NodeId};
 
@@ -11,11 +11,11 @@ use crate::{
     Survival,
 };
 
-/// How often a lock is tried.
+/// The interval between attempts to take a lock.
 const TRIES: Micros = Micros::from_millis(20);
 
 impl Cluster {
-    /// Fresh nodes that shrink by themselves; with `locks` they are on one machine.
+    /// Starts a cluster with `auto_shrink`. With `locks`, the nodes share a host.
     pub(super) fn surviving(count: u64, seed: u64, locks: bool) -> Self {
         let mut cluster = Self::new(count, seed);
         let dead_after = millis(500);
@@ -36,7 +36,7 @@ impl Cluster {
         self.input(node, Input::Proves(peers));
     }
 
-    /// What [`Effect::Prove`] wants.
+    /// Executes [`Effect::Prove`].
     pub(super) fn prove(&mut self, node: NodeId, whom: Option<NodeId>) {
         self.note(node, &format!("prove {whom:?}"));
         self.proving.remove(&node);
@@ -58,11 +58,11 @@ impl Cluster {
         }
     }
 
-    /// A node starts when nobody holds the lock of its directory.
+    /// Waits until no other node holds the lock on this node's data directory.
     pub(super) fn wait_for_lock(&mut self, node: NodeId) {
         let until = self.now.plus(millis(10_000));
         while self.proving.iter().any(|(by, about)| *about == node && self.is_alive(*by)) {
-            assert!(self.step(until), "a lock is let go");
+            assert!(self.step(until), "the lock is released");
         }
     }
 
@@ -88,7 +88,7 @@ impl Cluster {
     }
 }
 
-/// Kill these one after the other, a second apart, and start them again; the rest serves all the time.
+/// Kills the victims a second apart, and restarts them. The rest must keep serving.
 fn demonstration(locks: bool, victims: [usize; 2], seed: u64) {
     let mut cluster = Cluster::surviving(3, seed, locks);
     for (nth, victim) in victims.into_iter().enumerate() {
@@ -123,8 +123,8 @@ fn any_two_of_three_on_one_machine_may_be_lost() {
 }
 
 #[test]
-fn the_survivor_of_an_armed_pair_goes_on() {
-    // The leader is lost, and so is the next one: the follower is the survivor.
+fn survivor_of_an_armed_pair_continues() {
+    // The second node to die is the leader, so the follower is the survivor.
     for (seed, victims) in [[0, 0], [1, 0], [2, 0]].into_iter().enumerate() {
         demonstration(false, victims, seed as u64);
     }
@@ -137,7 +137,7 @@ fn the_loss_of_the_survivor_stops_an_armed_pair_until_it_is_back() {
     cluster.kill(first, false);
     cluster.run_for(millis(2_000));
     let Mode::Armed { survivor } = cluster.config().mode else { panic!("{:?}", cluster.config()) };
-    assert_ne!(Some(survivor), cluster.leader(), "the follower may go on");
+    assert_ne!(Some(survivor), cluster.leader(), "the follower is the survivor");
     let committed = cluster.committed.len();
     cluster.kill(survivor, false);
     cluster.start(first);
@@ -145,7 +145,7 @@ fn the_loss_of_the_survivor_stops_an_armed_pair_until_it_is_back() {
     assert_eq!(
         cluster.committed.len(),
         committed,
-        "two of three are there, and nothing is committed"
+        "nothing commits although two of three nodes are up"
     );
     cluster.start(survivor);
     cluster.serves_within(millis(2_000));
@@ -153,23 +153,23 @@ fn the_loss_of_the_survivor_stops_an_armed_pair_until_it_is_back() {
 }
 
 #[test]
-fn who_was_silent_comes_back_over_the_link_that_it_had() {
+fn removed_voter_rejoins_over_its_existing_link() {
     let mut cluster = Cluster::surviving(3, 11, false);
     let silent = cluster.follower();
     cluster.isolate(silent);
     let left_out = |cluster: &Cluster| !cluster.config().known.is_empty();
-    cluster.run_until("it is left out", left_out);
-    // No end of a link was seen, and so there is no new one.
+    cluster.run_until("the voter is removed", left_out);
+    // The link never went down, so there is no new link event.
     for peer in cluster.peers_of(silent) {
         cluster.set_link(silent, peer, true, false);
     }
     cluster.run_until_voters(&[1, 2, 3]);
 }
 
-/// A voter is cut off for a moment, and just before it would be left out another one dies: the step towards the
-/// dead one could not be committed, and nobody could take it back.
+/// One voter is briefly partitioned, and another dies just before the first would be removed. That change could
+/// neither commit nor be undone.
 #[test]
-fn nobody_is_left_out_towards_one_that_has_just_died() {
+fn no_shrink_to_a_quorum_with_a_node_that_just_died() {
     for early in (5..205).step_by(20) {
         let mut cluster = Cluster::surviving(3, 30 + early, false);
         let (leader, silent) = (cluster.leader().unwrap(), cluster.follower());
@@ -187,10 +187,10 @@ fn nobody_is_left_out_towards_one_that_has_just_died() {
 }
 
 #[test]
-fn who_hears_nobody_leaves_nobody_out() {
+fn isolated_leader_removes_no_voter() {
     let mut cluster = Cluster::surviving(3, 12, false);
     let leader = cluster.leader().unwrap();
-    // Before it steps down for want of answers.
+    // Make `dead_after` expire before the leader steps down.
     let change = Change::Set(Setting::DeadAfter(millis(200)));
     cluster.input(leader, Input::Reconfigure { id: ProposalId(1_000), change });
     cluster.run_for(millis(200));
@@ -200,7 +200,7 @@ fn who_hears_nobody_leaves_nobody_out() {
 }
 
 #[test]
-fn who_knows_nothing_of_the_leader_comes_back() {
+fn node_that_does_not_know_the_leader_rejoins() {
     let mut cluster = Cluster::surviving(3, 13, true);
     let [stays, follows] = [cluster.leader().unwrap(), cluster.follower()];
     let third = *cluster.nodes.keys().find(|node| ![stays, follows].contains(node)).unwrap();
@@ -216,13 +216,13 @@ fn who_knows_nothing_of_the_leader_comes_back() {
     let change = Change::Transfer(Some(third));
     cluster.input(stays, Input::Reconfigure { id: ProposalId(1_000), change });
     cluster.run_until("it leads", |cluster| cluster.leader() == Some(third));
-    // Its log ends with the pair of before, and it asks nobody else for votes.
+    // Its log ends with the earlier pair, so it requests votes from no other node.
     cluster.start(follows);
     cluster.run_until_voters(&[1, 2, 3]);
 }
 
 #[test]
-fn a_word_makes_a_proof_void() {
+fn message_from_the_peer_cancels_the_fence_proof() {
     let mut cluster = Cluster::surviving(2, 15, false);
     let nodes = [NodeId(1), NodeId(2)];
     for (node, other) in [(nodes[0], nodes[1]), (nodes[1], nodes[0])] {
@@ -232,18 +232,18 @@ fn a_word_makes_a_proof_void() {
     cluster.run_for(millis(1_000));
     let (leader, other) = (cluster.leader().unwrap(), cluster.follower());
     cluster.set_link(leader, other, false, false);
-    cluster.run_until("one is asked about", |cluster| cluster.proving.contains_key(&leader));
+    cluster.run_until("the leader fences", |cluster| cluster.proving.contains_key(&leader));
     cluster.set_link(leader, other, true, false);
-    cluster.run_until("it speaks", |cluster| !cluster.proving.contains_key(&leader));
-    // It was off for a moment, and the command says so late.
+    cluster.run_until("the peer responds", |cluster| !cluster.proving.contains_key(&leader));
+    // The peer was briefly down, and the command reports that late.
     cluster.input(leader, Input::Off(other));
     cluster.run_for(millis(1_000));
     assert_eq!(cluster.replica(leader).status().config.mode, Mode::Fenced);
 }
 
-/// Its disk is stalled, or full: the other one of two goes on, and is the next that may be lost.
+/// One voter's disk is stalled or full. The other continues, and after recovery may fail in turn.
 #[test]
-fn of_two_one_that_makes_nothing_durable_is_survived() {
+fn pair_survives_a_stalled_or_full_disk() {
     for (seed, (leads, is_full)) in
         [(true, false), (false, false), (false, true)].into_iter().enumerate()
     {
@@ -274,9 +274,9 @@ fn of_two_one_that_makes_nothing_durable_is_survived() {
     }
 }
 
-/// Both disks are one, as on one machine: when it is slow for a while, both may still go on alone afterwards.
+/// Both nodes share one disk. After it stalls for a while, either may still become sole voter.
 #[test]
-fn two_that_make_nothing_durable_keep_their_rights() {
+fn two_stalled_voters_keep_their_sole_voter_rights() {
     let mut cluster = Cluster::surviving(2, 24, true);
     let at = cluster.status(1).config_index;
     for node in cluster.alive() {
@@ -293,22 +293,22 @@ fn two_that_make_nothing_durable_keep_their_rights() {
     assert_eq!(cluster.status(1).config_index, at);
 }
 
-/// The word was given, and whoever asked for it did not use it.
+/// Consent was given, but the requester did not use it.
 #[test]
-fn who_gave_up_its_right_has_it_again_in_the_next_pair() {
+fn voter_that_consented_regains_its_right_in_the_next_pair() {
     let mut cluster = Cluster::surviving(2, 25, true);
     let (leader, other) = (cluster.leader().unwrap(), cluster.follower());
     let at = cluster.status(leader.0).config_index;
     let from = cluster.nodes[&leader].id;
     let ask = Input::Message { from, message: Message::Survival(Survival::GiveUp { at }) };
     cluster.input(other, ask.clone());
-    assert!(cluster.status(other.0).may_go_alone, "it makes durable what it has");
+    assert!(cluster.status(other.0).may_go_alone, "a healthy voter does not consent");
     cluster.input(other, Input::Space(Room::None));
     cluster.input(other, ask);
     cluster.input(other, Input::Space(Room::Enough));
     cluster.run_for(millis(100));
-    assert_eq!(cluster.config().mode, Mode::Fenced, "nobody waited for that word");
-    assert!(!cluster.status(other.0).may_go_alone, "whatever its leader says");
+    assert_eq!(cluster.config().mode, Mode::Fenced, "the leader was not waiting for consent");
+    assert!(!cluster.status(other.0).may_go_alone, "the leader cannot restore the right");
     cluster.run_until("a new pair", |cluster| cluster.status(other.0).may_go_alone);
     assert!(cluster.status(other.0).config_index > at);
 }
@@ -337,9 +337,9 @@ fn five_go_down_to_one_and_back() {
     }
 }
 
-/// If it could, the other one, cut off meanwhile, would go on by its old right.
+/// Otherwise the partitioned voter could become sole voter under its old right.
 #[test]
-fn an_operator_cannot_take_away_who_may_go_on_alone() {
+fn operator_cannot_remove_a_voter_with_a_sole_voter_right() {
     let mut cluster = Cluster::surviving(2, 3, true);
     assert_eq!(cluster.config().mode, Mode::Fenced);
     let (leader, other) = (cluster.leader().unwrap(), cluster.follower());
@@ -357,9 +357,9 @@ fn an_operator_cannot_take_away_who_may_go_on_alone() {
     assert_eq!(cluster.config().mode, Mode::Solo);
 }
 
-/// Whatever `dead_after` says: who is told to stop waits until the others can do without it.
+/// Regardless of `dead_after`, a graceful shutdown waits until the others can continue without the node.
 #[test]
-fn three_are_told_to_stop_one_after_the_other_and_the_last_one_serves() {
+fn last_of_three_serves_after_two_graceful_shutdowns() {
     for (seed, order) in [[0, 0], [0, 1], [1, 0], [1, 1]].into_iter().enumerate() {
         let mut cluster = Cluster::new(3, seed as u64);
         cluster.genesis.settings = Settings { auto_shrink: true, ..Settings::default() };
@@ -370,7 +370,7 @@ fn three_are_told_to_stop_one_after_the_other_and_the_last_one_serves() {
             let asked = cluster.now;
             cluster.input(goes, Input::Leave);
             let spared = format!("n{goes} spared");
-            cluster.run_until("it is spared", |cluster| {
+            cluster.run_until("shutdown may proceed", |cluster| {
                 cluster.journal.iter().any(|line| line.ends_with(&spared))
             });
             assert!(cluster.now.since(asked) < millis(1_000), "{}", cluster.journal.join("\n"));
@@ -387,7 +387,7 @@ fn three_are_told_to_stop_one_after_the_other_and_the_last_one_serves() {
 }
 
 #[test]
-fn when_all_are_told_to_stop_the_configuration_stays() {
+fn configuration_is_unchanged_when_all_nodes_shut_down() {
     let mut cluster = Cluster::surviving(3, 5, true);
     for node in cluster.alive() {
         cluster.input(node, Input::Leave);

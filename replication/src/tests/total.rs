@@ -1,4 +1,4 @@
-//! `handle` is total: whatever a peer says, in whatever order, nothing panics.
+//! `handle` never panics, whatever peers send and in whatever order.
 
 use bytes::Bytes;
 use election::{EntryId, Index, Micros, NodeId, Random, StoreId, Term, VoterId};
@@ -13,13 +13,13 @@ use crate::{
     LineageReport, LinkEvent, Member, Message, ProposalId, ReadId, Refusal, Role, Room, Survival,
 };
 
-/// Draws what a confused or hostile peer might say: numbers near the true ones, rarely far ones.
+/// Generates messages from a buggy or hostile peer, with numbers that are usually close to the true ones.
 struct Liar {
     random: Random,
-    /// What the replica's last entry and term are.
+    /// The replica's last entry and term.
     last: EntryId,
     term: Term,
-    /// What the replica asked for its repair.
+    /// The id of the replica's latest repair request.
     asked: Option<u64>,
     /// Messages name epochs, and some are lineage reports.
     has_lineage: bool,
@@ -238,7 +238,7 @@ impl Liar {
     }
 }
 
-/// Somewhere in the first three entries, of known terms or not, and the end.
+/// Random faulty ranges in the first three entries and at the end, with known or unknown terms.
 fn damage(seed: u64) -> Vec<FaultyRange> {
     let mut random = Random::new(seed);
     let kind = if random.up_to(1) == 0 { FaultyKind::Corrupt } else { FaultyKind::Suspect };
@@ -253,7 +253,7 @@ fn damage(seed: u64) -> Vec<FaultyRange> {
 }
 
 #[test]
-fn nothing_that_a_peer_says_panics() {
+fn no_peer_input_panics() {
     let (mut led, mut committed, mut halted, mut gave_up) = (0, 0, 0, 0);
     for seed in 0..SEEDS + SEEDS / 2 {
         let mut liar = Liar::new(seed);

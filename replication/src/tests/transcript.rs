@@ -1,19 +1,18 @@
-//! Scenarios as text: `testdata/*.txt` hold commands and what followed, and the test compares.
+//! Transcript tests: `testdata/*.txt` hold commands and their expected output.
 //!
-//! `REWRITE=1 cargo test -p replication transcripts` writes what follows now; read the difference,
-//! and commit only what you understand.
+//! `REWRITE=1 cargo test -p replication transcripts` regenerates the output. Review the diff before committing it.
 //!
-//! A command stands on a line of its own, then `----`, then what happened until it was done:
+//! Each command is on its own line, followed by `----` and its output:
 //!
 //! ```text
 //! cluster N [seed S]         N fresh nodes, none started
-//! start N...                 kill N (in silence)      crash N (its links tell)
-//! run MS                     let time pass
+//! start N...                 kill N (silently)        crash N (peers get link events)
+//! run MS                     advance time
 //! propose N TEXT             read N                   leave N
 //! cut A B                    isolate N                heal
-//! stall N, unstall N         its disk                 wipe N (another disk under its number)
-//! rot N FIRST LAST           these entries of a node that is down cannot be read any more
-//! trace on, trace off        messages too             status (a line per node)
+//! stall N, unstall N         its disk                 wipe N (a new disk with its node id)
+//! rot N FIRST LAST           corrupt these entries of a stopped node
+//! trace on, trace off        also log messages        status (a line per node)
 //! ```
 
 use std::{env, fs, path::PathBuf};
@@ -37,12 +36,12 @@ fn transcripts() {
         if env::var_os("REWRITE").is_some() {
             fs::write(&path, after).unwrap();
         } else {
-            assert!(before == after, "{} differs; it went like this:\n{after}", path.display());
+            assert!(before == after, "{} differs; actual output:\n{after}", path.display());
         }
     }
 }
 
-/// Do what the text says, and give it back with what followed.
+/// Runs a transcript's commands, and returns it with the actual output.
 fn replay(text: &str) -> String {
     let mut out = String::new();
     let mut cluster = Cluster::new(1, 1);

@@ -1,4 +1,4 @@
-//! Checkpoints and history on their way between real logs, over a link that loses answers.
+//! State transfer between real logs, over a link that loses responses.
 
 use std::{path::Path, sync::Arc};
 
@@ -44,7 +44,7 @@ fn open(dir: &Path, identity: Identity) -> (Log, Archive) {
     (log, Archive::open(io, identity, &options()).unwrap())
 }
 
-/// A node whose log has so many entries.
+/// A node whose log has `last` entries.
 fn disk(node: u64, last: u64) -> Disk {
     disk_with(node, (1..=last).map(entry).collect())
 }
@@ -65,7 +65,7 @@ fn live() -> IndexSet {
     (1..=LAST - 100).filter(|index| index % 3 != 0).collect()
 }
 
-/// It has a checkpoint a little before its end, and history up to the middle.
+/// A node with a checkpoint shortly before the end of its log, and history up to the middle.
 fn source() -> (Disk, CheckpointId) {
     let disk = disk(1, LAST);
     let mut writer = disk.archive.begin_checkpoint(LAST - 100, 1).unwrap();
@@ -77,7 +77,7 @@ fn source() -> (Disk, CheckpointId) {
     (disk, id)
 }
 
-/// The head of a checkpoint whose history has been in this epoch from its first entry on.
+/// The header of a checkpoint whose whole history is in this epoch.
 fn head(epoch: EpochId) -> CheckpointHead {
     let mut head = CheckpointHead::default();
     if epoch != EpochId::GENESIS {
@@ -98,9 +98,9 @@ impl Disk {
 
 const EPOCH: EpochId = EpochId(7);
 
-/// Whatever the taker has of its own, and whatever gets lost on the way.
+/// The transfer completes regardless of the receiver's own entries and of lost responses.
 #[test]
-fn a_node_takes_what_it_lacks_over_a_lossy_link() {
+fn transfer_completes_over_a_lossy_link() {
     let (source, id) = source();
     let mut random = Random::new(7);
     for own in [0, 400, LAST] {
@@ -119,7 +119,7 @@ fn a_node_takes_what_it_lacks_over_a_lossy_link() {
                 }
                 Next::Ask(want) => {
                     asked += 1;
-                    assert!(asked < 200, "it goes on and on");
+                    assert!(asked < 200, "the transfer does not finish");
                     let given = answer(&source.archive, &source.log.reader(), want).unwrap();
                     if let Given::History { entries, .. } = &given {
                         given_entries += entries.len();
@@ -127,7 +127,7 @@ fn a_node_takes_what_it_lacks_over_a_lossy_link() {
                     match random.up_to(9) {
                         0 => {}
                         1 => transfer = begin(),
-                        // It comes twice.
+                        // A duplicate response.
                         2 => {
                             assert!(transfer.take(given.clone()).unwrap());
                             transfer.take(given).unwrap();
@@ -152,7 +152,7 @@ fn a_node_takes_what_it_lacks_over_a_lossy_link() {
 }
 
 #[test]
-fn a_node_without_a_newer_checkpoint_gives_none() {
+fn node_without_a_checkpoint_offers_none() {
     let (there, here) = (disk(1, 5), disk(2, 0));
     let mut transfer = here.transfer(0, EPOCH);
     let Next::Ask(want) = transfer.go_on().unwrap() else { panic!() };
@@ -162,9 +162,9 @@ fn a_node_without_a_newer_checkpoint_gives_none() {
     assert_eq!(transfer.go_on().unwrap(), Next::Ask(Want::Checkpoint));
 }
 
-/// Trap 38: what is older than the own commit index takes the place of nothing.
+/// Trap 38: a checkpoint older than the local commit index replaces nothing.
 #[test]
-fn a_checkpoint_below_the_own_commit_index_is_not_taken() {
+fn checkpoint_below_the_local_commit_index_is_ignored() {
     let (there, id) = source();
     let here = disk(2, id.index + 10);
     let mut transfer = here.transfer(id.index + 10, EPOCH);
@@ -175,9 +175,9 @@ fn a_checkpoint_below_the_own_commit_index_is_not_taken() {
     assert_eq!(transfer.go_on().unwrap(), Next::Ask(Want::Checkpoint));
 }
 
-/// The staged files go when the node writes a checkpoint as new itself: nothing may read them any more.
+/// The staged files are deleted when the node writes an equally new checkpoint, and must not be read afterwards.
 #[test]
-fn a_checkpoint_that_the_node_has_overtaken_is_left() {
+fn transfer_is_abandoned_when_a_local_checkpoint_overtakes_it() {
     let (there, id) = source();
     let here = disk(2, LAST);
     let mut transfer = here.transfer(LAST - 200, EPOCH);
@@ -222,7 +222,7 @@ fn without_a_lineage_local_entries_are_compared_before_they_are_reused() {
 
     let forked = disk_with(2, (1..=400).map(|index| forked_entry(302, index)).collect());
     let end = run(&mut forked.transfer(400, EpochId::GENESIS), &there, EpochId::GENESIS, |_| false);
-    // The source has erased entry 303, and a missing entry is no difference.
+    // The source has erased entry 303, and a missing entry is not a difference.
     assert_eq!(end, Next::Forked(Fork { differs_at: Index(304), common: Index(302) }));
     assert_eq!((forked.archive.checkpoints(), forked.archive.upto()), (vec![], 0));
 }

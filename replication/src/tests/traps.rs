@@ -1,4 +1,4 @@
-//! One test for each trap of consensus (`docs/traps.md`) that the ordered effects do not name already.
+//! One test for each consensus pitfall (`docs/internals/pitfalls.md`) that the effect sequence tests do not cover.
 
 use bytes::Bytes;
 use election::{Index, Micros, NodeId, Term, Ticket};
@@ -51,7 +51,7 @@ fn trap_9_an_old_write_of_a_rewritten_index_makes_nothing_durable() {
 }
 
 #[test]
-fn trap_10_the_leaders_own_copy_counts_after_its_fsync() {
+fn trap_10_leader_counts_its_copy_only_after_fsync() {
     let mut one = One::lead_with(bound_boot(2, 1, Vec::new()));
     assert_eq!(commits(&one.hear(2, appended(2, 1))), [], "two of two, one of them not durable");
     assert_eq!(commits(&one.sync()), [1]);
@@ -86,13 +86,13 @@ fn trap_20_no_configuration_before_an_own_entry_is_committed() {
 }
 
 #[test]
-fn trap_23_a_node_cut_off_for_long_disturbs_nobody() {
+fn trap_23_long_partitioned_node_does_not_disrupt_the_cluster() {
     let mut cluster = Cluster::settled(3, 4);
     let (leader, away) = (cluster.leader().unwrap(), cluster.follower());
     let term = cluster.replica(leader).status().term;
     cluster.isolate(away);
     cluster.run_for(millis(3_000));
-    assert_eq!(cluster.replica(away).status().term, term, "asking raises no term");
+    assert_eq!(cluster.replica(away).status().term, term, "pre-votes do not raise the term");
     cluster.heal();
     cluster.run_for(millis(1_000));
     assert_eq!(cluster.leader(), Some(leader));
@@ -101,7 +101,7 @@ fn trap_23_a_node_cut_off_for_long_disturbs_nobody() {
 
 #[test]
 fn trap_27_a_partial_partition_changes_no_leader() {
-    // n_a hears everybody but the leader.
+    // Node `a` can reach every node except the leader.
     let mut cluster = Cluster::settled(3, 5);
     let (leader, a) = (cluster.leader().unwrap(), cluster.follower());
     let term = cluster.replica(leader).status().term;
@@ -115,8 +115,8 @@ fn trap_27_a_partial_partition_changes_no_leader() {
 }
 
 #[test]
-fn trap_28_a_leader_that_hears_nobody_stops_its_heartbeats() {
-    // Its heartbeats still arrive, and would keep the others loyal for ever.
+fn trap_28_leader_without_responses_steps_down() {
+    // Its heartbeats still arrive, and would prevent an election indefinitely.
     let mut cluster = Cluster::settled(3, 6);
     let deaf = cluster.leader().unwrap();
     for peer in cluster.peers_of(deaf) {
@@ -130,7 +130,7 @@ fn trap_28_a_leader_that_hears_nobody_stops_its_heartbeats() {
 }
 
 #[test]
-fn trap_29_a_stale_leader_is_told_the_newer_term() {
+fn trap_29_stale_leader_learns_the_newer_term() {
     let mut one = One::new(5, vec![entry(5, 1)]);
     let refusal = conflict(5, at(0, 0), at(0, 0));
     assert_eq!(one.hear(2, append(3, at(0, 0), 9, vec![entry(3, 1)])), [send(2, refusal, 0)]);
@@ -154,7 +154,7 @@ fn trap_31_a_message_carries_the_term_it_was_made_in() {
         Effect::Send { message: Message::Append { term, .. }, .. } => Some(*term),
         _ => None,
     });
-    assert!(terms.eq([]), "the first probe is still under way, nothing else is sent");
+    assert!(terms.eq([]), "nothing else is sent while the first probe is in flight");
     assert_eq!(one.replica.status().role, Role::Follower);
     one.now = one.now.plus(millis(50));
     assert!(
@@ -162,12 +162,12 @@ fn trap_31_a_message_carries_the_term_it_was_made_in() {
             effect,
             Effect::Send { message: Message::Heartbeat { .. }, .. }
         )),
-        "and no heartbeat of a term that it does not lead"
+        "no heartbeat is sent after stepping down"
     );
 }
 
 #[test]
-fn trap_32_a_leader_with_a_stalled_disk_gives_way() {
+fn trap_32_leader_with_a_stalled_disk_steps_down() {
     let mut cluster = Cluster::settled(3, 8);
     let zombie = cluster.leader().unwrap();
     cluster.nodes.get_mut(&zombie).unwrap().stalled = true;
@@ -184,13 +184,17 @@ fn trap_32_a_leader_with_a_stalled_disk_gives_way() {
 }
 
 #[test]
-fn trap_33_only_entries_of_the_own_term_commit_by_counting() {
+fn trap_33_only_current_term_entries_commit_by_counting() {
     // Raft figure 8: two copies of an entry of term 1 prove nothing in term 2.
     let mut one = One::lead(1, vec![entry(1, 1), entry(1, 2)]);
     one.sync();
     assert_eq!(commits(&one.hear(2, appended(2, 2))), []);
     assert_eq!(commits(&one.hear(3, appended(2, 2))), []);
-    assert_eq!(commits(&one.hear(3, appended(2, 3))), [3], "the own entry takes them along");
+    assert_eq!(
+        commits(&one.hear(3, appended(2, 3))),
+        [3],
+        "the current term's entry commits the earlier ones"
+    );
 }
 
 #[test]
@@ -204,22 +208,22 @@ fn trap_36_stale_and_repeated_appends_change_nothing() {
         let effects = one.hear(2, again);
         assert_eq!(effects, [send(2, appended(2, matched), 2)]);
     }
-    assert_eq!(one.replica.status().last, at(2, 3), "nothing was cut");
+    assert_eq!(one.replica.status().last, at(2, 3), "nothing was truncated");
     assert_eq!(one.replica.status().commit, Index(2));
 }
 
 #[test]
-fn trap_36_what_is_committed_is_never_cut() {
+fn trap_36_committed_entries_are_never_truncated() {
     let mut one = One::new(2, Vec::new());
     one.hear(2, append(2, at(0, 0), 1, vec![entry(2, 1), entry(2, 2)]));
     let effects = one.hear(3, append(3, at(0, 0), 0, vec![entry(3, 1)]));
     assert_eq!(effects.last(), Some(&Effect::Halt(Halt::Diverged { by: NodeId(3), at: Index(1) })));
-    assert_eq!(one.hear(3, heartbeat(3, 1, 1)), [], "nothing more is said");
+    assert_eq!(one.hear(3, heartbeat(3, 1, 1)), [], "a halted node sends nothing");
     assert_eq!(one.replica.deadline(), Micros(u64::MAX));
 }
 
 #[test]
-fn trap_36_a_leader_whose_log_meets_a_committed_entry_otherwise_is_not_followed() {
+fn trap_36_leader_that_contradicts_a_committed_entry_is_not_followed() {
     let mut one = One::new(3, Vec::new());
     one.hear(2, append(3, at(0, 0), 2, vec![entry(2, 1), entry(3, 2)]));
     assert_eq!(one.replica.status().commit, Index(2));
@@ -243,12 +247,12 @@ fn trap_37_the_commit_index_stops_where_the_logs_are_known_to_match() {
     leader.now = leader.now.plus(millis(50));
     let effects = leader.input(Input::Wake);
     assert!(effects.contains(&send(2, counting_heartbeat(2, 2, 2, 2), 1)));
-    assert!(effects.contains(&send(3, heartbeat(2, 0, 2), 1)), "three has acknowledged nothing");
+    assert!(effects.contains(&send(3, heartbeat(2, 0, 2), 1)), "node 3 has acknowledged nothing");
 }
 
 #[test]
-fn trap_37_what_matched_goes_on_matching_within_a_term() {
-    // A short silence makes it ask for an election; nothing is sent again afterwards.
+fn trap_37_matched_entries_stay_matched_within_a_term() {
+    // A brief timeout starts a pre-vote. The leader resends nothing afterwards.
     let mut one = One::new(1, Vec::new());
     one.hear(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
     one.now = one.replica.deadline();
@@ -258,7 +262,7 @@ fn trap_37_what_matched_goes_on_matching_within_a_term() {
 }
 
 #[test]
-fn trap_34_a_leader_that_leaves_hands_over_without_loss() {
+fn trap_34_stopping_leader_transfers_without_losing_proposals() {
     for seed in 0..20 {
         let mut cluster = Cluster::settled(3, seed);
         let leaving = cluster.leader().unwrap();
@@ -284,7 +288,7 @@ fn trap_34_a_leader_that_leaves_hands_over_without_loss() {
         }
         let status = cluster.replica(leaving).status();
         assert!(status.draining && status.role == Role::Follower);
-        // What its clients still ask goes to the successor.
+        // Its clients' later proposals are forwarded to the successor.
         let passed_on = cluster.propose(leaving, "passed on");
         cluster.run_for(millis(100));
         assert!(matches!(cluster.outcomes[&passed_on], Outcome::Committed(_)));
@@ -293,7 +297,7 @@ fn trap_34_a_leader_that_leaves_hands_over_without_loss() {
 }
 
 #[test]
-fn trap_34_a_hand_over_to_nobody_ends() {
+fn trap_34_transfer_without_a_successor_ends() {
     let mut cluster = Cluster::settled(3, 2);
     let leaving = cluster.leader().unwrap();
     cluster.isolate(leaving);
@@ -311,7 +315,7 @@ fn trap_34_a_hand_over_to_nobody_ends() {
 }
 
 #[test]
-fn trap_40_a_deposed_leader_answers_no_read() {
+fn trap_40_deposed_leader_serves_no_read() {
     let mut cluster = Cluster::settled(3, 9);
     let old = cluster.leader().unwrap();
     cluster.isolate(old);
@@ -323,16 +327,16 @@ fn trap_40_a_deposed_leader_answers_no_read() {
     cluster.propose(new, "news");
     let during = cluster.read(old);
     cluster.run_for(millis(500));
-    assert_eq!(cluster.reads[&stale], None, "it failed, and did not wait for ever");
+    assert_eq!(cluster.reads[&stale], None, "the read fails instead of hanging");
     assert_eq!(cluster.reads[&during], None);
 }
 
 #[test]
-fn trap_40_a_round_that_started_before_the_question_does_not_count() {
+fn trap_40_round_started_before_the_read_does_not_count() {
     let mut one = One::lead(1, Vec::new());
     one.sync();
     one.hear(2, appended(2, 1));
-    // Round 1 went out when it was elected.
+    // Round 1 was sent at the election.
     one.input(Input::Read { id: ReadId(1) });
     assert_eq!(one.hear(2, heartbeat_answer(2, 1, EPOCH)), []);
     one.input(Input::Read { id: ReadId(2) });
@@ -345,7 +349,7 @@ fn trap_40_a_round_that_started_before_the_question_does_not_count() {
 }
 
 #[test]
-fn trap_41_a_new_leader_answers_no_read_before_its_first_entry_is_committed() {
+fn trap_41_new_leader_serves_no_read_before_its_first_commit() {
     let mut one = One::lead(1, vec![entry(1, 1)]);
     one.input(Input::Read { id: ReadId(1) });
     one.hear(2, heartbeat_answer(2, 1, EPOCH));
@@ -364,12 +368,12 @@ fn trap_43_an_outcome_that_cannot_be_known_is_unknown() {
         [Effect::Reply { id: ProposalId(1), outcome: Outcome::NotAccepted(Refusal::NoLeader) }]
     );
     let unknown = |id| Effect::Reply { id: ProposalId(id), outcome: Outcome::Unknown };
-    // The link to the leader breaks before it says where the entry stands.
+    // The link to the leader breaks before its response arrives.
     one.hear(2, heartbeat(2, 0, 1));
     one.propose(2, b"x");
     let lost = Input::Link { peer: NodeId(2), event: LinkEvent::Lost };
     assert_eq!(one.input(lost)[0], unknown(2));
-    // Another entry is committed at its place.
+    // Another entry is committed at the proposal's index.
     one.hear(2, heartbeat(2, 0, 2));
     let up = Input::Link { peer: NodeId(2), event: LinkEvent::Up(voter(2)) };
     one.input(up);
@@ -380,7 +384,7 @@ fn trap_43_an_outcome_that_cannot_be_known_is_unknown() {
     one.hear(2, Message::Forwarded { id, outcome: Ok(at(2, 1)) });
     let effects = one.hear(3, append(3, at(0, 0), 1, vec![entry(3, 1)]));
     assert!(effects.contains(&unknown(3)));
-    // Nothing is heard of its place any more.
+    // The leader disappears after responding.
     let asked = one.propose(4, b"x");
     let Effect::Send { message: Message::Forward { id, .. }, .. } = asked[0] else {
         panic!("{asked:?}")
@@ -395,9 +399,9 @@ fn trap_43_an_outcome_that_cannot_be_known_is_unknown() {
     assert!(replies.contains(&unknown(4)), "within an election of losing the leader");
 }
 
-/// trap 43: behind an entry of a newer term nothing older is ever committed, so nobody waits for it.
+/// Trap 43: no older entry can commit after one of a newer term, so its proposal fails immediately.
 #[test]
-fn trap_43_a_place_behind_the_next_leaders_first_entry_is_given_up_at_once() {
+fn trap_43_proposal_fails_at_the_next_leaders_first_commit() {
     let mut one = One::new(1, Vec::new());
     one.hear(2, heartbeat(2, 0, 1));
     let ask = |one: &mut One, id, place| {
@@ -414,13 +418,13 @@ fn trap_43_a_place_behind_the_next_leaders_first_entry_is_given_up_at_once() {
     let reply = |effects: &crate::Effects| {
         effects.iter().any(|effect| matches!(effect, Effect::Reply { .. }))
     };
-    assert!(!reply(&effects), "it may have: that is known when something of its own is committed");
+    assert!(!reply(&effects), "the outcome is open until the new leader commits");
     let unknown = Effect::Reply { id: ProposalId(1), outcome: Outcome::Unknown };
     assert_eq!(one.hear(3, heartbeat(3, 1, 1))[1..], [Effect::Commit(Index(1)), unknown]);
 }
 
 #[test]
-fn trap_43_a_client_is_answered_soon_after_its_leader_died() {
+fn trap_43_client_gets_an_outcome_soon_after_its_leader_dies() {
     for seed in 0..20 {
         let mut cluster = Cluster::settled(3, seed);
         let (leader, other) = (cluster.leader().unwrap(), cluster.follower());
@@ -428,7 +432,7 @@ fn trap_43_a_client_is_answered_soon_after_its_leader_died() {
         cluster.run_for(Micros(seed * 100));
         cluster.kill(leader, false);
         let killed = cluster.now;
-        cluster.run_until("an answer", |cluster| cluster.outcomes.contains_key(&id));
+        cluster.run_until("an outcome", |cluster| cluster.outcomes.contains_key(&id));
         assert!(cluster.now.since(killed) <= millis(550), "{:?}", cluster.now.since(killed));
     }
 }
@@ -446,14 +450,18 @@ fn fast_back_up_skips_a_term_at_a_time() {
     assert_eq!(refusal[1], send(2, conflict(6, at(5, 7), at(3, 7)), 0), "{refusal:?}");
     let next = leader.hear(2, conflict(6, at(5, 7), at(3, 7)));
     let [Effect::Fetch { fetch, first, last, .. }] = next[..] else { panic!("{next:?}") };
-    assert_eq!((first, last), (Index(4), Index(7)), "one question found where they meet");
+    assert_eq!((first, last), (Index(4), Index(7)), "one probe finds the match point");
     let entries = terms(&[1, 1, 1, 4, 4, 5, 5]).split_off(3);
     let next = leader.input(Input::Fetched { fetch, entries: entries.clone() });
     assert_eq!(next, [send(2, append(6, at(1, 3), 0, entries), 1)]);
-    assert_eq!(leader.hear(2, conflict(6, at(5, 7), at(3, 7))), [], "the same answer again is old");
+    assert_eq!(
+        leader.hear(2, conflict(6, at(5, 7), at(3, 7))),
+        [],
+        "a duplicate response is stale"
+    );
 }
 
-/// Trap 17: and so is one with a flipped bit.
+/// Trap 17: this includes an append with a flipped bit.
 #[test]
 fn a_malformed_append_is_ignored() {
     let mut broken = entry(2, 1);
@@ -490,21 +498,21 @@ fn log_time_is_the_median_of_the_voters_clocks() {
     assert_eq!(
         one.propose(1, b"x"),
         [Effect::Reply { id: ProposalId(1), outcome: refused }],
-        "its own clock alone is no clock: log time cannot be taken back"
+        "one clock is not enough, because log time cannot be turned back"
     );
     one.hear(2, heartbeat_answer(2, 1, EPOCH.plus(hour)));
-    assert_eq!(stamp(&one.propose(2, b"x")), EPOCH.0, "of two the lower");
+    assert_eq!(stamp(&one.propose(2, b"x")), EPOCH.0, "the lower of two clocks");
     one.hear(3, heartbeat_answer(2, 1, EPOCH.plus(Micros(5))));
-    assert_eq!(stamp(&one.propose(3, b"x")), EPOCH.0 + 5, "one wrong clock moves it by nothing");
+    assert_eq!(stamp(&one.propose(3, b"x")), EPOCH.0 + 5, "one wrong clock has no effect");
 }
 
 #[test]
-fn a_clock_that_is_set_moves_log_time_by_nothing() {
+fn setting_the_leaders_clock_does_not_move_log_time() {
     let mut one = One::elected(bound_boot(3, 1, Vec::new()));
     for node in [2, 3] {
         one.hear(node, heartbeat_answer(2, 1, EPOCH));
     }
-    // The others' clocks were compared with one that no longer shows what it did.
+    // The leader's wall clock jumps after the others' offsets were measured.
     one.wall = EPOCH.plus(millis(3_600_000));
     let Effect::Persist { op: Op::Append(entries), .. } = &one.propose(1, b"x")[0] else {
         panic!("it leads and knows two clocks");
@@ -513,7 +521,7 @@ fn a_clock_that_is_set_moves_log_time_by_nothing() {
 }
 
 #[test]
-fn two_wrong_clocks_of_five_move_log_time_by_nothing() {
+fn two_wrong_clocks_of_five_do_not_move_log_time() {
     let mut one = One::elected(bound_boot(5, 1, Vec::new()));
     let stamp = |one: &mut One, id| match &one.propose(id, b"x")[..] {
         [Effect::Persist { op: Op::Append(entries), .. }, ..] => {
@@ -522,7 +530,7 @@ fn two_wrong_clocks_of_five_move_log_time_by_nothing() {
         _ => None,
     };
     let mut stamps = Vec::new();
-    // The two wrong ones answer first.
+    // The two nodes with wrong clocks respond first.
     for (node, ahead) in [(2, 3_600_000), (3, 7_200_000), (4, 5), (5, 9)] {
         one.hear(node, heartbeat_answer(2, 1, EPOCH.plus(millis(ahead))));
         stamps.push(stamp(&mut one, node));
@@ -565,7 +573,7 @@ fn an_announced_step_down_elects_at_once() {
 }
 
 #[test]
-fn the_largest_numbers_are_answered_or_ignored() {
+fn maximum_values_do_not_panic() {
     let largest = at(u64::MAX, u64::MAX);
     let term = Term(u64::MAX);
     for term in [term, Term(2), Term(1)] {

@@ -1,4 +1,4 @@
-//! Changes of the cluster and what became of them. Frozen as all of format 1: new variants at the end.
+//! Wire format of membership changes and their outcomes. Frozen: add new variants at the end.
 
 use election::{EntryId, NodeId, StoreId};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Questions and answers of a state transfer. Frozen like the rest of the format.
+//! Wire format of state transfer requests and responses. Frozen like the rest of format 1.
 
 use bytes::Bytes;
 use election::Index;

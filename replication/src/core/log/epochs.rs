@@ -39,7 +39,7 @@ impl Log {
     /// entry before `entries`, and the entries themselves start the later epochs.
     pub(crate) fn append_conflict(&self, epoch: EpochSpan, entries: &[Entry]) -> Option<Index> {
         let mut span = epoch;
-        // New entries, the usual case, need no look.
+        // Skip new entries, which are the usual case.
         for entry in entries.iter().take_while(|entry| entry.index <= self.last.index.0) {
             let index = Index(entry.index);
             if let Some(id) = EpochId::of(entry) {

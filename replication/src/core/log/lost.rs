@@ -1,8 +1,8 @@
-//! What the log holds and cannot read.
+//! Tracking of unreadable log entries.
 //!
-//! What always holds: this account and the log's own are changed by the same operations in the same
-//! order; `possible_last` is no lower than anything that this disk ever acknowledged, or than anything of
-//! it that can have been committed where all voters were asked.
+//! Invariants: this view and the WAL's own apply the same operations in the same order. `possible_last` is at least
+//! as new as every entry that this store acknowledged, or, once all voters have been queried, every such entry that
+//! can have been committed.
 
 use election::{EntryId, Index, Term, Ticket};
 use wal::{Entry, FAULTY_RANGES_MAX, Faulty, FaultyKind, FaultyRange};
@@ -19,7 +19,7 @@ impl Log {
         self.faulty.is_empty()
     }
 
-    /// The last entry that the log may have held: nobody is elected over its head (trap 13).
+    /// The last entry that the log may have held. No candidate with an older log gets this node's vote (trap 13).
     pub(crate) fn possible_last(&self) -> EntryId {
         let last = self.last;
         if self.faulty.is_empty() {
@@ -44,7 +44,7 @@ impl Log {
         end
     }
 
-    /// The last entry that was on this disk for certain, whether it can be read or not.
+    /// The last entry known to have been on this disk, readable or not.
     pub(crate) fn held_last(&self) -> EntryId {
         let readable = self.readable_last();
         let held = self.faulty.list().into_iter().rfind(|lost| lost.kind == FaultyKind::Corrupt);
@@ -52,33 +52,33 @@ impl Log {
         held.map_or(readable, |held| held.max(readable))
     }
 
-    /// The entry below a range.
+    /// The entry just before a range.
     pub(crate) fn before(&self, lost: &FaultyRange) -> EntryId {
         self.id_at_least(Index(lost.first - 1))
     }
 
-    /// Is the last entry lost, or may there have been later ones?
+    /// Whether the last entry is lost, or later ones may have existed.
     pub(crate) fn is_end_lost(&self) -> bool {
         self.faulty.is_end_in_doubt() || self.faulty.get(self.last.index.0).is_some()
     }
 
-    /// The lost entries below others that can be read, the lowest first.
+    /// The lost ranges that are followed by readable entries, ascending.
     pub(crate) fn holes(&self) -> impl Iterator<Item = FaultyRange> {
         let readable = self.readable_last().index.0;
         self.faulty.list().into_iter().take_while(move |lost| lost.first <= readable)
     }
 
-    /// The newest term in which what is lost can have been acknowledged.
+    /// The newest term in which a lost entry can have been acknowledged.
     pub(crate) const fn doubt_term(&self) -> Term {
         self.doubt_term
     }
 
-    /// Nothing newer than this entry can have been committed of what the end lost.
+    /// Records that no lost entry newer than `newest` can have been committed.
     pub(crate) fn bound_loss(&mut self, newest: EntryId) {
         self.loss_max = Some(newest);
     }
 
-    /// Up to here the log says what it holds: the entry here has a term that is known.
+    /// The last index whose term is known.
     pub(crate) fn sure_end(&self) -> Index {
         let mut end = self.last.index;
         while let Some(lost) = self.faulty.get(end.0).filter(|lost| lost.term().is_none()) {
@@ -87,14 +87,14 @@ impl Log {
         end
     }
 
-    /// The last entry up to which everything above `index` can be read.
+    /// The end of the run of readable entries after `index`.
     pub(crate) fn readable_from(&self, index: Index) -> Index {
         let lost = self.faulty.next_from(index.0 + 1);
         lost.map_or(self.last.index, |lost| Index(lost.first.max(index.0 + 1) - 1))
     }
 
-    /// The first entry at or above the end of a faulty range whose term is known for certain: a log that holds the
-    /// same one is equal below it.
+    /// The first entry at or after the end of a faulty range whose term is known. A log with the same entry matches
+    /// up to it.
     pub(crate) fn anchor(&self, lost: &FaultyRange) -> Option<EntryId> {
         let mut lost = *lost;
         while lost.term().is_none() {
@@ -106,7 +106,7 @@ impl Log {
         self.id_of(Index(lost.last))
     }
 
-    /// Does the log hold another entry than this one in its place, known or lost?
+    /// Whether the log has, or is known to have lost, a different entry at this index.
     pub(crate) fn contradicts(&self, told: EntryId) -> bool {
         match self.faulty.get(told.index.0) {
             Some(lost) => !(lost.term_min..=lost.term_max).contains(&told.term.0),
@@ -114,8 +114,8 @@ impl Log {
         }
     }
 
-    /// May this entry be put where one was lost? A place that would divide a range waits when there are
-    /// many ranges: it is repaired from an end of its range.
+    /// Whether this entry can replace a lost one. When there are many ranges, a repair that would split one is
+    /// refused; the range is repaired from its ends instead.
     pub(crate) fn can_repair(&self, entry: &Entry) -> bool {
         let Ok(()) = self.faulty.admits(entry.index, entry.term) else { return false };
         let divides = self
@@ -125,7 +125,8 @@ impl Log {
         !divides || self.faulty.list().len() < FAULTY_RANGES_MAX / 2
     }
 
-    /// This entry is there again once `ticket` is durable. Says whether the configurations changed.
+    /// Records the repair of an entry, which `ticket` makes durable. Returns whether the active configuration
+    /// changed.
     pub(crate) fn repair(
         &mut self,
         ticket: Ticket,
@@ -157,7 +158,7 @@ impl Log {
         self.config_index() != before
     }
 
-    /// More was found to be faulty, in this term. Says whether any of it is news.
+    /// Records a faulty range found in term `now`. Returns whether any of it was new.
     pub(crate) fn lose(&mut self, found: &FaultyRange, now: Term) -> bool {
         let Some(term) = found.term().filter(|_| found.kind != FaultyKind::EndUnknown) else {
             return false;
@@ -186,7 +187,7 @@ impl Log {
         is_news
     }
 
-    /// The disk may have acknowledged more than the log holds, in this term at the latest.
+    /// Marks the end of the log as in doubt: this store may have acknowledged more, in terms up to `term`.
     pub(crate) fn doubt(&mut self, term: Term) {
         self.faulty.doubt_end(self.last.index.0 + 1, self.last.term.0);
         self.doubt_term = self.doubt_term.max(term);

@@ -1,4 +1,4 @@
-//! Identities in and out of certificates.
+//! Tests for formatting and parsing certificate identities.
 
 use election::NodeId;
 
@@ -12,7 +12,7 @@ fn names_are_frozen() {
 }
 
 #[test]
-fn anything_else_is_no_identity() {
+fn malformed_uris_are_rejected() {
     let refused = [
         "",
         "holdfast://",

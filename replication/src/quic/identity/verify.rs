@@ -1,6 +1,6 @@
-//! The TLS half of an identity: chains are checked by webpki against the cluster's authority alone,
-//! and then the certificate must name the right node of this cluster. TLS 1.3 only, certificates on
-//! both sides, no early data and no resumption: every connection proves itself anew.
+//! Certificate verification. webpki checks the chain against the cluster CA only, and the certificate must then
+//! name the right node of this cluster. Connections use TLS 1.3 with mutual authentication, without early data or
+//! resumption, so each is fully authenticated.
 
 use core::fmt;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ use crate::quic::{
     error::{StartError, TlsError},
 };
 
-/// The certificates of a node, found fit for it.
+/// A node's validated certificates and key.
 #[derive(Debug)]
 pub(in crate::quic) struct Credentials {
     cluster: u128,
@@ -43,7 +43,7 @@ pub(in crate::quic) struct Credentials {
 }
 
 impl Credentials {
-    /// Read the certificates and check that they are this node's and would be accepted by its peers.
+    /// Parses the certificates, and checks that they belong to this node and that peers would accept them.
     pub(in crate::quic) fn load(
         tls: &TlsOptions,
         cluster: u128,
@@ -64,7 +64,7 @@ impl Credentials {
             .map_err(|error| StartError::Tls { what: "node key", source: TlsError::Pem(error) })?;
         let credentials = Self { cluster, provider, chain, key, servers, clients };
         credentials.check_own(me).map_err(cert)?;
-        // Making a configuration refuses a key that does not belong to the certificate.
+        // Building a configuration fails if the key does not match the certificate.
         credentials.client(me).map_err(|error| StartError::Tls {
             what: "node key",
             source: TlsError::Rustls(error),
@@ -90,7 +90,7 @@ impl Credentials {
         Ok(config)
     }
 
-    /// The configuration that lets nodes of this cluster in. Which of them is the caller's to decide.
+    /// The configuration that accepts any node of this cluster. The caller checks membership.
     pub(in crate::quic) fn server(&self) -> Result<rustls::ServerConfig, rustls::Error> {
         let verifier = IncomingVerifier { chain: Arc::clone(&self.clients), cluster: self.cluster };
         let mut config = rustls::ServerConfig::builder_with_provider(Arc::clone(&self.provider))
@@ -110,10 +110,10 @@ impl Credentials {
         let salt = hkdf::Salt::new(hkdf::HKDF_SHA256, b"holdfast quic");
         let secret = salt.extract(self.key.secret_der());
         let key = secret.expand(&[b"stateless reset"], hmac::HMAC_SHA256);
-        key.expect("the length of an HMAC key is within what HKDF gives").into()
+        key.expect("HKDF can produce an HMAC key of this length").into()
     }
 
-    /// Check here what peers will check: this side finds a fault earlier, and says better what it is.
+    /// Runs the checks that peers will run, to fail earlier and with a clearer error.
     fn check_own(&self, me: NodeId) -> Result<(), TlsError> {
         let Some((own, between)) = self.chain.split_first() else {
             return Err(TlsError::Pem(pem::Error::NoItemsFound));
@@ -130,7 +130,7 @@ impl Credentials {
     }
 }
 
-/// The signatures of a handshake, which both verifiers leave to the one below them.
+/// Delegates handshake signature verification to the inner verifier.
 macro_rules! signatures_as_the_chain_says {
     () => {
         fn verify_tls12_signature(
@@ -157,7 +157,7 @@ macro_rules! signatures_as_the_chain_says {
     };
 }
 
-/// Judges the certificate of a node that was dialled.
+/// Verifies the certificate of a node that was dialled.
 #[derive(Debug)]
 struct DialledVerifier {
     chain: Arc<WebPkiServerVerifier>,
@@ -191,7 +191,7 @@ impl ServerCertVerifier for DialledVerifier {
     signatures_as_the_chain_says!();
 }
 
-/// Judges the certificate of a node that dialled this one.
+/// Verifies the certificate of a node that dialled this one.
 #[derive(Debug)]
 struct IncomingVerifier {
     chain: Arc<dyn ClientCertVerifier>,
@@ -225,7 +225,7 @@ fn refuse(error: IdentityError) -> rustls::Error {
     CertificateError::Other(OtherError(Arc::new(Said(error)))).into()
 }
 
-/// An error whose debug form, which rustls puts into its own, is its text.
+/// An error whose `Debug` output is its message, because rustls embeds that output in its own errors.
 #[derive(thiserror::Error)]
 #[error(transparent)]
 struct Said(IdentityError);

@@ -1,4 +1,4 @@
-//! Nodes of the cluster that are named nowhere: let in, heard, bounded in number, given no service.
+//! Guests: nodes outside the configuration can connect in limited numbers and send messages, but get no service.
 
 use bytes::Bytes;
 use election::{NodeId, Term};
@@ -21,7 +21,7 @@ fn bind(guest: &Node) {
     guest.transport.send(voter(1), Lane::Control, Packet::Core(Message::Bind { joined: true }));
 }
 
-/// Node 9, and node 1 has heard it.
+/// Starts node 9, and waits until node 1 has received a message from it.
 async fn heard_guest(ca: &Ca, one: &mut Node) -> Node {
     let mut nine = guest(ca, 9, one);
     nine.up(1).await;
@@ -32,7 +32,7 @@ async fn heard_guest(ca: &Ca, one: &mut Node) -> Node {
 }
 
 #[tokio::test]
-async fn a_guest_is_heard_and_answered_and_gets_no_service() {
+async fn guest_exchanges_messages_but_gets_no_service() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
     let mut nine = guest(&ca, 9, &one);
@@ -44,7 +44,7 @@ async fn a_guest_is_heard_and_answered_and_gets_no_service() {
     say(Packet::Core(Message::Forward { id: 1, body: Bytes::from_static(b"dropped") }));
     say(Packet::Core(Message::Read { id: 1 }));
     say(Packet::GenesisQuestion);
-    // It may lead the cluster, and this node be the one that has not heard of it.
+    // The guest may be a leader that this node does not know yet.
     let heartbeat = Message::Heartbeat {
         term: Term(7),
         commit: election::Index(0),
@@ -67,7 +67,7 @@ async fn a_guest_is_a_peer_while_it_is_named() {
     let mut nine = heard_guest(&ca, &mut one).await;
     let named = [(2, two.address()), (9, nine.address())];
     one.meet(&named);
-    // Over the connection that it has.
+    // The existing connection is reused.
     assert_eq!(one.link(9).await, LinkEvent::Up(voter(9)));
     one.meet(&named);
     nine.report(1, "as a peer");
@@ -82,13 +82,13 @@ async fn a_guest_is_a_peer_while_it_is_named() {
         one.event().await,
         Event::Message { from: voter(9), message: Message::Bind { joined: true } }
     );
-    // It leaves as it came, without a word.
+    // A guest's departure causes no event.
     nine.transport.close(true);
     two.report(1, "still there");
     assert_eq!(one.event().await, Event::Report { from: voter(2), bytes: "still there".into() });
 }
 
-/// A certificate of the cluster is no key to all of a node's memory.
+/// A cluster certificate must not allow exhausting a node's memory.
 #[tokio::test]
 async fn guests_are_bounded() {
     let ca = Ca::new();
@@ -106,7 +106,7 @@ async fn guests_are_bounded() {
     late.hello(hello(9)).await;
     late.closed_with(CloseCode::NoGuestRoom).await;
     still_talking(&mut one, &mut two).await;
-    // Whoever is named has left a place to the next.
+    // A guest that becomes a peer frees its slot.
     one.transport.set_peers(vec![
         (NodeId(2), two.address()),
         (NodeId(3), NOWHERE.to_owned()),

@@ -1,4 +1,4 @@
-//! Certificates, nodes, and a peer that may say anything.
+//! Test helpers: certificates, nodes, and a raw client that can send anything.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -32,9 +32,9 @@ pub(super) fn voter(node: u64) -> VoterId {
     VoterId { node: NodeId(node), store: StoreId(u128::from(node) + 100) }
 }
 
-/// Nothing in these tests takes longer, unless it does not happen.
+/// Awaits `future`, and panics if it takes longer than `DEADLINE`.
 pub(super) async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
-    let Ok(value) = timeout(DEADLINE, future).await else { panic!("never happened: {what}") };
+    let Ok(value) = timeout(DEADLINE, future).await else { panic!("timed out waiting for {what}") };
     value
 }
 
@@ -44,7 +44,7 @@ pub(super) struct Ca {
     pem: String,
 }
 
-/// What is written into a node's certificate.
+/// The contents of a node's certificate.
 pub(super) struct Names {
     pub(super) uris: Vec<String>,
     pub(super) dns: String,
@@ -74,7 +74,7 @@ impl Names {
         params
     }
 
-    /// A certificate that nobody but its own key vouches for.
+    /// Creates a self-signed certificate.
     pub(super) fn self_signed(&self) -> TlsOptions {
         let key = KeyPair::generate().unwrap();
         let pem = self.params().self_signed(&key).unwrap().pem();
@@ -111,7 +111,7 @@ impl Ca {
     }
 }
 
-/// A node: its transport and what it was told.
+/// A transport and its event channel.
 pub(super) struct Node {
     pub(super) transport: Transport,
     pub(super) events: mpsc::Receiver<Event>,
@@ -141,7 +141,7 @@ impl Node {
         self.transport.local_addr().to_string()
     }
 
-    /// Let these in, and dial those whose address is known.
+    /// Sets the node's peers.
     pub(super) fn meet(&self, peers: &[(u64, String)]) {
         let peers = peers.iter().map(|(node, address)| (NodeId(*node), address.clone()));
         self.transport.set_peers(peers.collect());
@@ -151,7 +151,7 @@ impl Node {
         soon("an event", self.events.recv()).await.unwrap()
     }
 
-    /// The next event about links; messages of links that have ended since are passed over.
+    /// The next link event for `peer`, skipping all other events.
     pub(super) async fn link(&mut self, peer: u64) -> LinkEvent {
         loop {
             match self.event().await {
@@ -169,7 +169,7 @@ impl Node {
         }
     }
 
-    /// Wait for a link. The first connection may give way to one dialled at the same time.
+    /// Waits for a link. The first connection may be replaced after a simultaneous dial.
     pub(super) async fn up(&mut self, peer: u64) {
         while self.link(peer).await != LinkEvent::Up(voter(peer)) {}
     }
@@ -179,7 +179,7 @@ impl Node {
         self.transport.send(voter(to), Lane::Log, packet);
     }
 
-    /// The next report, whoever sends it, with its sender.
+    /// The next report and its sender.
     pub(super) async fn reported(&mut self) -> (VoterId, String) {
         loop {
             if let Event::Report { from, bytes } = self.event().await {
@@ -200,10 +200,10 @@ pub(super) async fn pair(ca: &Ca) -> (Node, Node) {
     (one, two)
 }
 
-/// An address at which nobody answers.
+/// An address with no listener.
 pub(super) const NOWHERE: &str = "127.0.0.1:9";
 
-/// Nodes 1 and 2 still talk to each other, over the link they had.
+/// Asserts that the link between nodes 1 and 2 still works.
 pub(super) async fn still_talking(one: &mut Node, two: &mut Node) {
     one.report(2, "still there?");
     assert_eq!(two.reported().await, (voter(1), "still there?".to_owned()));
@@ -211,7 +211,7 @@ pub(super) async fn still_talking(one: &mut Node, two: &mut Node) {
     assert_eq!(one.reported().await, (voter(2), "still here".to_owned()));
 }
 
-/// Whoever has a certificate, and says what the test wants.
+/// A raw QUIC client that sends whatever the test wants.
 pub(super) struct Stranger {
     pub(super) connection: Connection,
     pub(super) control: SendStream,
@@ -247,7 +247,7 @@ impl Stranger {
         self.say(&codec::encode(&Packet::Hello(hello)).unwrap()).await;
     }
 
-    /// How the connection was ended.
+    /// Waits for the connection to close, and returns the reason.
     pub(super) async fn ended(self) -> ConnectionError {
         soon("the end of a connection", self.connection.closed()).await
     }
@@ -259,7 +259,7 @@ impl Stranger {
     }
 }
 
-/// An honest hello of `node`.
+/// A valid hello from `node`.
 pub(super) fn hello(node: u64) -> Hello {
     Hello { version_min: 1, version_max: 1, cluster: CLUSTER, from: voter(node), epoch: 1 }
 }

@@ -1,4 +1,4 @@
-//! Links come up, carry, break and come back.
+//! Link tests: connecting, delivery, loss and reconnection.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ fn heartbeat(round: u64) -> Message {
 }
 
 #[tokio::test]
-async fn every_lane_carries_in_order_both_ways() {
+async fn every_lane_delivers_in_order_in_both_directions() {
     let (mut one, mut two) = pair(&Ca::new()).await;
     for lane in [Lane::Bulk, Lane::Log, Lane::Control] {
         for round in 0..100 {
@@ -64,7 +64,7 @@ async fn dialling_each_other_leaves_one_link() {
         two.meet(&[(1, one.address()), (2, two.address())]);
         one.up(2).await;
         two.up(1).await;
-        // Whichever connection had to give way has done so once a report gets through both ways.
+        // The duplicate connection is gone once a report arrives in both directions.
         for attempt in 0.. {
             one.report(2, &format!("{attempt}"));
             two.report(1, &format!("{attempt}"));
@@ -79,7 +79,7 @@ async fn dialling_each_other_leaves_one_link() {
 }
 
 #[tokio::test]
-async fn nothing_goes_to_another_identity() {
+async fn packet_for_another_store_is_dropped() {
     let (one, mut two) = pair(&Ca::new()).await;
     let other_disk = VoterId { store: StoreId(1), ..voter(2) };
     one.transport.send(other_disk, Lane::Log, Packet::Core(heartbeat(1)));
@@ -89,7 +89,7 @@ async fn nothing_goes_to_another_identity() {
 }
 
 #[tokio::test]
-async fn a_close_says_whether_a_leader_steps_down() {
+async fn close_reports_whether_a_leader_steps_down() {
     for (stepped_down, expected) in [(true, LinkEvent::SteppedDown), (false, LinkEvent::Lost)] {
         let (one, mut two) = pair(&Ca::new()).await;
         one.transport.close(stepped_down);
@@ -100,7 +100,7 @@ async fn a_close_says_whether_a_leader_steps_down() {
 }
 
 #[tokio::test]
-async fn who_is_no_longer_named_is_disconnected_and_stays_out() {
+async fn removed_peer_is_disconnected_until_re_added() {
     let (mut one, mut two) = pair(&Ca::new()).await;
     two.meet(&[]);
     assert_eq!(two.link(1).await, LinkEvent::Lost);
@@ -112,7 +112,7 @@ async fn who_is_no_longer_named_is_disconnected_and_stays_out() {
     still_talking(&mut one, &mut two).await;
 }
 
-/// A driver that does not take its events stops the peer's lane, not the peer's memory.
+/// A driver that stops reading events fills the peer's lane, but not the peer's memory.
 #[tokio::test]
 async fn a_full_lane_is_reset() {
     let (mut one, mut two) = pair(&Ca::new()).await;
@@ -134,7 +134,7 @@ async fn a_full_lane_is_reset() {
     still_talking(&mut one, &mut two).await;
 }
 
-/// Heartbeats pass while the bulk lane is choked.
+/// Heartbeats get through while the bulk lane is congested.
 #[tokio::test]
 async fn control_does_not_wait_for_bulk() {
     let (one, mut two) = pair(&Ca::new()).await;
@@ -149,7 +149,7 @@ async fn control_does_not_wait_for_bulk() {
     assert!(before < 14, "the heartbeat came last");
 }
 
-/// A node on a runtime of its own, which ends without a word when the runtime does: kill -9.
+/// Starts a node on its own runtime. Dropping the runtime simulates `kill -9`.
 fn doomed(tls: TlsOptions, epoch: u64, port: u16) -> (Runtime, Node) {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
@@ -162,14 +162,13 @@ fn doomed(tls: TlsOptions, epoch: u64, port: u16) -> (Runtime, Node) {
     (runtime, Node { transport, events })
 }
 
-/// End a node without a word to its peers; its port is free afterwards.
+/// Kills a node without notifying its peers, and frees its port.
 async fn kill((runtime, node): (Runtime, Node)) {
     tokio::task::spawn_blocking(|| drop(runtime)).await.unwrap();
     drop(node);
 }
 
-/// The peer of a restarted node hears of its end from the restarted node itself, by a stateless reset
-/// under the same key, long before the connection would have timed out.
+/// A restarted node sends a stateless reset under the same key, so its peer notices long before the idle timeout.
 #[tokio::test]
 async fn a_restarted_node_is_noticed_at_once() {
     let ca = Ca::new();
@@ -186,7 +185,7 @@ async fn a_restarted_node_is_noticed_at_once() {
     let dead = one.transport.node.link(NodeId(2)).unwrap().connection.clone();
     kill(two).await;
     let mut two = doomed(tls, 2, port);
-    // It lets nobody in yet, and dials nobody: only the reset can tell.
+    // The node accepts and dials no connections yet, so only the reset can reveal the restart.
     one.report(2, "anyone there?");
     assert_eq!(one.link(2).await, LinkEvent::Lost);
     assert_eq!(dead.close_reason(), Some(ConnectionError::Reset));
@@ -197,9 +196,9 @@ async fn a_restarted_node_is_noticed_at_once() {
     kill(two).await;
 }
 
-/// A restarted node dials, and its new connection replaces the dead one that the peer still believes in.
+/// A restarted node's new connection replaces the dead one that the peer still holds.
 #[tokio::test]
-async fn a_new_run_replaces_the_connection_of_the_old() {
+async fn new_process_replaces_the_old_connection() {
     let ca = Ca::new();
     let mut one = Node::start(1, ca.node(1));
     let two = doomed(ca.node(2), 1, 0);
@@ -208,7 +207,7 @@ async fn a_new_run_replaces_the_connection_of_the_old() {
     one.up(2).await;
     let dead = one.transport.node.link(NodeId(2)).unwrap().connection.clone();
     kill(two).await;
-    // At another port: no reset can come from it.
+    // A different port, so that no reset is sent.
     let mut two = doomed(ca.node(2), 2, 0);
     two.1.meet(&[(1, one.address())]);
     one.up(2).await;
@@ -218,8 +217,8 @@ async fn a_new_run_replaces_the_connection_of_the_old() {
     kill(two).await;
 }
 
-/// A copy of a data directory is started while the first process lives: the copy is refused, and told; the
-/// link of the first one stays.
+/// A process started from a copy of a running node's data directory is rejected and notified. The original keeps
+/// its link.
 #[tokio::test]
 async fn a_second_process_with_the_same_identity_is_refused() {
     let ca = Ca::new();

@@ -1,7 +1,7 @@
-//! Nodes on a simulated network and virtual time (turmoil): the transport as it is, over a socket
-//! that delays, loses, repeats and reorders.
+//! A simulated network on virtual time (turmoil). The real transport runs over a socket that delays, drops,
+//! duplicates and reorders datagrams.
 //!
-//! Everything but the keys and connection ids that TLS and QUIC draw follows from the seed.
+//! Everything except TLS keys and QUIC connection ids is determined by the seed.
 
 use std::{
     cell::{Cell, RefCell},
@@ -36,24 +36,24 @@ const ORDERS_MAX: usize = 1_024;
 const TICK: Duration = Duration::from_millis(1);
 const SPAN: Duration = Duration::from_millis(10);
 
-/// How datagrams fare beside their delay.
+/// Loss, duplication and bandwidth of the network.
 #[derive(Debug)]
 pub(super) struct Weather {
     pub(super) lost_percent: u64,
     pub(super) repeated_percent: u64,
-    /// What the network takes from one node in [`SPAN`]; more is lost.
+    /// The bytes that one node may send per [`SPAN`]. The excess is dropped.
     pub(super) bytes_per_span: usize,
     random: Random,
 }
 
-/// A node: a process with a transport and a driver that only notes what it is told.
+/// A node with a transport, and a driver that only records events.
 struct Process {
     node: u64,
     cluster: u128,
     tls: TlsOptions,
     weather: Arc<Mutex<Weather>>,
     runs: Cell<u64>,
-    /// The driver takes no events.
+    /// Whether the driver has stopped reading events.
     deaf: Cell<bool>,
     heard: RefCell<Vec<(Duration, Event)>>,
     orders: RefCell<Option<mpsc::Sender<Order>>>,
@@ -61,7 +61,7 @@ struct Process {
 
 type Order = Box<dyn FnOnce(&Transport)>;
 
-/// The nodes and what is between them.
+/// The nodes and the network between them.
 pub(super) struct Network {
     pub(super) sim: Sim<'static>,
     pub(super) weather: Arc<Mutex<Weather>>,
@@ -69,7 +69,7 @@ pub(super) struct Network {
 }
 
 impl Network {
-    /// Nodes with certificates of one authority, each the peer of all others, started.
+    /// Starts a full mesh of nodes with certificates from one CA.
     pub(super) fn new(count: u64, seed: u64) -> Self {
         let ca = Ca::new();
         Self::with((1..=count).map(|node| (node, CLUSTER, ca.node(node))).collect(), seed)
@@ -109,14 +109,14 @@ impl Network {
         Self { sim, weather, processes }
     }
 
-    /// Two linked nodes, and nothing heard yet.
+    /// Two linked nodes with no recorded messages.
     pub(super) fn pair(seed: u64) -> Self {
         let mut network = Self::new(2, seed);
         network.linked();
         network
     }
 
-    /// Run until all running nodes have links to each other, and forget what was heard so far.
+    /// Runs until all nodes are linked, and clears the recorded messages.
     pub(super) fn linked(&mut self) {
         let all: Vec<u64> = self.processes.keys().copied().collect();
         self.until("all links", Duration::from_secs(10), |network| {
@@ -125,11 +125,10 @@ impl Network {
                 peers.into_iter().all(|peer| network.is_linked(*node, *peer))
             })
         });
-        // A connection that has to give way has done so by then.
+        // Duplicate connections are resolved by then.
         self.run(Duration::from_millis(200));
         for (node, process) in &self.processes {
-            // Of two connections dialled at once one may have come up and given way: what stands now
-            // is all that a test builds on.
+            // After a simultaneous dial a link may have come up and been replaced. Keep only the current state.
             let peers = all.iter().filter(|peer| *peer != node);
             let last = peers.map(|peer| {
                 let (at, event) = *self.link_events(*node, *peer).last().unwrap();
@@ -140,12 +139,12 @@ impl Network {
         }
     }
 
-    /// From now on no datagram between two nodes overtakes another.
+    /// Disables reordering between two nodes.
     pub(super) fn keep_order(&self, a: u64, b: u64) {
         self.sim.set_link_latency(name(a), name(b), Duration::from_millis(2));
     }
 
-    /// Let time pass until it is so; gives how long that took.
+    /// Runs until the condition holds, and returns the elapsed time.
     pub(super) fn until(
         &mut self,
         what: &str,
@@ -168,7 +167,7 @@ impl Network {
         }
     }
 
-    /// Have the transport of a node do something, within its own time.
+    /// Runs a closure on a node's transport, inside its simulated host.
     pub(super) fn order(&self, node: u64, order: impl FnOnce(&Transport) + 'static) {
         let orders = self.processes[&node].orders.borrow();
         assert!(orders.as_ref().unwrap().try_send(Box::new(order)).is_ok(), "node {node} runs");
@@ -178,10 +177,10 @@ impl Network {
         self.order(from, move |transport| transport.send(voter(to), lane, packet));
     }
 
-    /// Does the driver of a node take its events?
+    /// Stops or resumes reading a node's events.
     pub(super) fn set_deaf(&self, node: u64, deaf: bool) {
         self.processes[&node].deaf.set(deaf);
-        // So that it looks.
+        // Wake the driver so that it sees the change.
         self.order(node, |_| {});
     }
 
@@ -189,7 +188,7 @@ impl Network {
         matches!(self.link_events(node, peer).last(), Some((_, LinkEvent::Up(_))))
     }
 
-    /// What a node was told of the link to a peer.
+    /// The link events that a node received for a peer.
     pub(super) fn link_events(&self, node: u64, peer: u64) -> Vec<(Duration, LinkEvent)> {
         let heard = self.processes[&node].heard.borrow();
         let events = heard.iter().filter_map(|(at, event)| {
@@ -199,7 +198,7 @@ impl Network {
         events.collect()
     }
 
-    /// What a node heard since the last look, with the time of its process.
+    /// Takes the events recorded since the last call, with their times.
     pub(super) fn take(&self, node: u64) -> Vec<(Duration, Event)> {
         let mut heard = self.processes[&node].heard.borrow_mut();
         let taken = heard.clone();
@@ -207,14 +206,14 @@ impl Network {
         taken
     }
 
-    /// End a process without a word.
+    /// Kills a process without notifying its peers.
     pub(super) fn kill(&mut self, node: u64) {
         self.sim.crash(name(node));
         *self.processes[&node].orders.borrow_mut() = None;
         self.processes[&node].heard.borrow_mut().clear();
     }
 
-    /// A killed process lives again.
+    /// Restarts a killed process.
     pub(super) fn restart(&mut self, node: u64) {
         self.sim.bounce(name(node));
     }
@@ -231,7 +230,7 @@ pub(super) fn name(node: u64) -> String {
     format!("n{node}")
 }
 
-/// One run of a process.
+/// The main function of a simulated process.
 async fn live(me: Rc<Process>, peers: Vec<u64>) -> turmoil::Result {
     me.runs.set(me.runs.get() + 1);
     let (events, mut received) = mpsc::channel(EVENTS_MAX);
@@ -261,13 +260,13 @@ async fn live(me: Rc<Process>, peers: Vec<u64>) -> turmoil::Result {
     }
 }
 
-/// A socket of the simulated network, as quinn wants one.
+/// Adapts a simulated socket for quinn.
 #[derive(Debug)]
 struct Socket {
     udp: Arc<UdpSocket>,
     received: Mutex<mpsc::Receiver<(Bytes, SocketAddr)>>,
     weather: Arc<Mutex<Weather>>,
-    /// The current span of time, and what was sent in it.
+    /// The start of the current interval, and the bytes sent in it.
     sent: Mutex<(Instant, usize)>,
 }
 
@@ -289,7 +288,7 @@ impl Socket {
         Ok(Self { udp, received: Mutex::new(received), weather, sent })
     }
 
-    /// Does the link take so many bytes more at once?
+    /// Counts `bytes` against the bandwidth limit, and returns whether they fit.
     fn has_room(&self, bytes: usize, bytes_per_span: usize) -> bool {
         let mut sent = self.sent.lock().unwrap();
         if sent.0.elapsed() >= SPAN {
@@ -314,7 +313,7 @@ impl AsyncUdpSocket for Socket {
             return Ok(());
         }
         for _ in 0..if repeated { 2 } else { 1 } {
-            // Where nobody is, nobody is reached.
+            // An unreachable destination is just packet loss.
             let _unreachable = self.udp.try_send_to(transmit.contents, transmit.destination);
         }
         Ok(())

@@ -1,5 +1,5 @@
-//! A stranger whose first datagram is sound, but for the transport parameters in it: no honest library
-//! writes these, so the datagram is made here.
+//! Initial packets that are valid except for their transport parameters. No library writes these, so they are built
+//! by hand.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,10 +16,10 @@ use crate::quic::identity::{Credentials, server_name};
 
 /// `TRANSPORT_PARAMETER_ERROR`.
 const PARAMETER_ERROR: u64 = 8;
-/// The connection id under which a client goes, repeated: the one parameter that it must give.
+/// `initial_source_connection_id`, the only parameter that a client must send.
 const NAMES_ITSELF: [u8; 10] = [0x0f, 8, 7, 7, 7, 7, 7, 7, 7, 7];
 
-/// Those of a client that gave the node this connection id: another for each client.
+/// The Initial keys for this destination connection id, which differs for each client.
 fn keys(id: [u8; 8]) -> Keys {
     let SupportedCipherSuite::Tls13(suite) = TLS13_AES_128_GCM_SHA256 else { panic!("TLS 1.3") };
     let side = rustls::Side::Client;
@@ -53,13 +53,13 @@ fn first_datagram(credentials: &Credentials, id: [u8; 8], parameters: Vec<u8>) -
     payload.extend_from_slice(tag.as_ref());
     let (start, number) = header.split_at_mut(26);
     assert_eq!(number.len(), 2);
-    // The sample starts four bytes behind the start of the packet number.
+    // The sample starts four bytes after the start of the packet number.
     keys.header.encrypt_in_place(&payload[2..18], &mut start[0], number).unwrap();
     header.extend_from_slice(&payload);
     header
 }
 
-/// A number of QUIC's, taken off the front.
+/// Reads a QUIC variable-length integer from the front.
 fn number(bytes: &mut &[u8]) -> u64 {
     let length = 1 << (bytes[0] >> 6);
     let (taken, rest) = bytes.split_at(length);
@@ -67,7 +67,7 @@ fn number(bytes: &mut &[u8]) -> u64 {
     taken[1..].iter().fold(u64::from(taken[0] & 0x3f), |sum, byte| sum << 8 | u64::from(*byte))
 }
 
-/// The code with which the node closes the connection in its first packet; none when it goes on.
+/// The close code in the node's first packet; `None` if it continues the handshake.
 fn close_code(id: [u8; 8], mut datagram: Vec<u8>) -> Option<u64> {
     // First byte, version, our connection id, its own, no token.
     let mut rest = &datagram[5 + 1 + 8..];
@@ -107,7 +107,7 @@ impl Stranger {
         Self { credentials, to: node.transport.local_addr() }
     }
 
-    /// How the node answers these parameters, if it does.
+    /// Sends these parameters. Returns the close code in the response, if there is a response.
     async fn says(&self, nth: u64, parameters: Vec<u8>) -> Option<Option<u64>> {
         let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let id = nth.to_le_bytes();
@@ -121,12 +121,12 @@ impl Stranger {
 }
 
 #[tokio::test]
-async fn parameters_that_contradict_themselves_are_refused_with_a_reason() {
+async fn invalid_transport_parameters_are_rejected_with_an_error_code() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
     let stranger = Stranger::before(&one, &ca);
-    let sound = soon("an answer", stranger.says(0, NAMES_ITSELF.to_vec())).await;
-    assert_eq!(sound, Some(None), "the datagram itself is sound");
+    let sound = soon("a response", stranger.says(0, NAMES_ITSELF.to_vec())).await;
+    assert_eq!(sound, Some(None), "the unmodified datagram is valid");
     let cases: [(&str, &[u8]); 9] = [
         ("another name", &[0x0f, 8, 8, 8, 8, 8, 8, 8, 8, 8]),
         ("no name", &[]),
@@ -147,7 +147,7 @@ async fn parameters_that_contradict_themselves_are_refused_with_a_reason() {
 }
 
 #[tokio::test]
-async fn random_parameters_harm_nobody() {
+async fn random_transport_parameters_do_not_disturb_the_node() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
     let stranger = Stranger::before(&one, &ca);
@@ -156,13 +156,13 @@ async fn random_parameters_harm_nobody() {
     for nth in 0_u64..300 {
         let mut parameters = NAMES_ITSELF.to_vec();
         for _ in 0..random.up_to(4) {
-            // A known parameter mostly, of about the length it says.
+            // Usually a known parameter, with roughly the declared length.
             parameters.push(random.up_to(0x20).to_le_bytes()[0]);
             let length = random.up_to(20);
             parameters.push((length + random.up_to(9) / 9).to_le_bytes()[0]);
             parameters.extend((0..length).map(|_| random.next().to_le_bytes()[0]));
         }
-        // Never sound as a whole, so that none stays half open and the next is read as well.
+        // Always end with an invalid parameter, so that no connection stays half open and blocks the next.
         parameters.extend_from_slice(&[4, 0x40]);
         let datagram = first_datagram(&stranger.credentials, nth.to_le_bytes(), parameters);
         socket.send_to(&datagram, stranger.to).await.unwrap();

@@ -1,5 +1,4 @@
-//! A peer that is not who it should be, or says what it should not, is refused, and the node goes on serving the
-//! others.
+//! Peers with a wrong identity or invalid frames are rejected, and the node keeps serving the others.
 
 use std::{net::UdpSocket, sync::Arc};
 
@@ -22,7 +21,7 @@ use crate::{
     },
 };
 
-/// The TLS of a stranger who knows the cluster's authority, with any certificate or none.
+/// A TLS client configuration that trusts the cluster CA, with any certificate or none.
 fn reckless(ca: &Ca, certificate: Option<&TlsOptions>, alpn: &[u8]) -> rustls::ClientConfig {
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(&ca.node(3).ca_pem).unwrap()).unwrap();
@@ -43,7 +42,7 @@ fn reckless(ca: &Ca, certificate: Option<&TlsOptions>, alpn: &[u8]) -> rustls::C
     config
 }
 
-/// How a stranger's connection to `node` ends who gets no further than the handshake.
+/// Returns the error of a connection that is rejected in the handshake.
 async fn turned_away(node: &Node, config: rustls::ClientConfig) -> ConnectionError {
     match Stranger::with(node, config).await {
         Ok(stranger) => stranger.ended().await,
@@ -52,7 +51,7 @@ async fn turned_away(node: &Node, config: rustls::ClientConfig) -> ConnectionErr
 }
 
 #[tokio::test]
-async fn strangers_are_turned_away_in_the_handshake() {
+async fn invalid_certificates_and_protocols_fail_the_handshake() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
     let issue = |change: fn(&mut Names)| {
@@ -88,7 +87,7 @@ async fn strangers_are_turned_away_in_the_handshake() {
 }
 
 #[tokio::test]
-async fn nobody_comes_as_the_node_itself_nor_before_the_members_are_named() {
+async fn own_node_id_and_connections_before_set_peers_are_refused() {
     let ca = Ca::new();
     let early = Node::start(4, ca.node(4));
     let stranger = Stranger::connect(&early, &ca.node(9), 9).await;
@@ -99,7 +98,7 @@ async fn nobody_comes_as_the_node_itself_nor_before_the_members_are_named() {
     still_talking(&mut one, &mut two).await;
 }
 
-/// A dialler wants one node, and takes no other in its place.
+/// A dialler accepts only the node that it intended to reach.
 #[tokio::test]
 async fn another_node_at_the_dialled_address_is_refused() {
     let ca = Ca::new();
@@ -113,10 +112,10 @@ async fn another_node_at_the_dialled_address_is_refused() {
     };
     // The name in the certificate is right, the identity is not.
     let error = dial(&one, 2).await;
-    assert!(error.contains("of node 1, not of node 2"), "{error}");
+    assert!(error.contains("for node 1, not node 2"), "{error}");
     still_talking(&mut one, &mut two).await;
 
-    // Through the front door: no link comes up, and the right node is found once the address is right.
+    // With a real transport no link comes up, until the address is corrected.
     let mut three = Node::start(3, ca.node(3));
     three.meet(&[(2, one.address())]);
     three.meet(&[(2, two.address())]);
@@ -124,7 +123,7 @@ async fn another_node_at_the_dialled_address_is_refused() {
 }
 
 #[tokio::test]
-async fn false_hellos_are_refused() {
+async fn invalid_hellos_are_refused() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
     let honest = hello(3);
@@ -207,7 +206,7 @@ async fn malformed_frames_on_a_link_end_it() {
         let mut three = Stranger::connect(&one, &ca.node(3), 3).await;
         three.hello(hello(3)).await;
         assert_eq!(one.link(3).await, LinkEvent::Up(voter(3)), "{case}");
-        // On the log lane: what a lane carries is treated alike.
+        // Use the log lane, since all lanes are handled alike.
         let mut log = three.connection.open_uni().await.unwrap();
         log.write_all(&bytes).await.unwrap();
         let error = three.ended().await;
@@ -240,19 +239,19 @@ async fn a_lane_that_ends_ends_the_link() {
 }
 
 #[tokio::test]
-async fn who_says_no_hello_is_not_waited_for() {
+async fn missing_hello_times_out() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
     let mut stranger = Stranger::connect(&one, &ca.node(3), 3).await;
-    // One byte of one, and then silence.
+    // Send one byte of a hello, then nothing.
     stranger.say(&[40]).await;
     stranger.closed_with(CloseCode::Timeout).await;
     still_talking(&mut one, &mut two).await;
 }
 
-/// Three streams, and no more: the limits are told in the handshake, and enforced.
+/// The limit of three streams is announced in the handshake and enforced.
 #[tokio::test]
-async fn nobody_opens_more_streams_than_there_are_lanes() {
+async fn peer_cannot_open_more_streams_than_lanes() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
     let mut three = Stranger::connect(&one, &ca.node(3), 3).await;
@@ -272,8 +271,7 @@ async fn nobody_opens_more_streams_than_there_are_lanes() {
     still_talking(&mut one, &mut two).await;
 }
 
-/// Those who hold their connections half open get no further than the bound, and keep nobody out
-/// who has a link; once they are timed out, others get in.
+/// Half-open connections are limited and do not affect existing links. Once they time out, others can connect.
 #[tokio::test]
 async fn half_open_connections_are_bounded() {
     let ca = Ca::new();
@@ -286,7 +284,7 @@ async fn half_open_connections_are_bounded() {
             silent.push(stranger);
         }
     }
-    assert!(silent.len() >= 16, "{} were let in", silent.len());
+    assert!(silent.len() >= 16, "{} were accepted", silent.len());
     still_talking(&mut one, &mut two).await;
     for stranger in silent {
         stranger.ended().await;
@@ -298,7 +296,7 @@ async fn half_open_connections_are_bounded() {
     still_talking(&mut one, &mut two).await;
 }
 
-/// Datagrams that are not QUIC, or only begin like it.
+/// Datagrams that are not QUIC, or only start like it.
 #[tokio::test]
 async fn random_datagrams_are_ignored() {
     let (mut one, mut two) = pair(&Ca::new()).await;
@@ -319,9 +317,9 @@ async fn random_datagrams_are_ignored() {
     still_talking(&mut one, &mut two).await;
 }
 
-/// A peer that cannot be reached, or whose name cannot be resolved, costs the others nothing.
+/// An unreachable or unresolvable peer does not affect the others.
 #[tokio::test]
-async fn unreachable_peers_are_tried_on() {
+async fn unreachable_peers_do_not_affect_the_others() {
     let ca = Ca::new();
     let mut one = Node::start(1, ca.node(1));
     let mut two = Node::start(2, ca.node(2));

@@ -1,4 +1,4 @@
-//! What a transport refuses to start with.
+//! Transport startup errors.
 
 use election::NodeId;
 use rcgen::ExtendedKeyUsagePurpose;
@@ -19,7 +19,7 @@ fn refusal(node: u64, tls: TlsOptions) -> (&'static str, TlsError) {
 }
 
 #[tokio::test]
-async fn a_port_in_use_is_named() {
+async fn bind_error_names_the_address() {
     let ca = Ca::new();
     let first = Node::start(1, ca.node(1));
     let (mut options, _events) = options(1, ca.node(1));
@@ -30,7 +30,7 @@ async fn a_port_in_use_is_named() {
 }
 
 #[tokio::test]
-async fn certificates_of_others_are_refused() {
+async fn certificates_for_another_identity_are_refused() {
     let ca = Ca::new();
     let (what, error) = refusal(1, ca.node(2));
     let other = IdentityError::Node { found: NodeId(2), expected: NodeId(1) };
@@ -67,12 +67,12 @@ async fn certificates_that_peers_would_refuse_are_refused() {
     }
     let foreign = TlsOptions { ca_pem: Ca::new().node(1).ca_pem, ..ca.node(1) };
     let error = invalid(foreign);
-    // The two authorities have the same name, so it is the signature that gives it away.
+    // The two CAs have the same name, so only the signature differs.
     assert!(matches!(error, CertificateError::BadSignature), "{error}");
 }
 
 #[tokio::test]
-async fn files_that_are_no_certificates_are_named() {
+async fn error_names_the_invalid_pem_file() {
     let good = Ca::new().node(1);
     let junk = || b"-----BEGIN CERTIFICATE-----\n!!!!\n-----END CERTIFICATE-----\n".to_vec();
     for bad in [Vec::new(), b"junk".to_vec(), junk()] {

@@ -1,4 +1,4 @@
-//! Those who do not even speak proper QUIC or TLS, or speak it too slowly.
+//! Clients that send invalid QUIC or TLS, or send too slowly.
 
 use std::{
     net::{SocketAddr, UdpSocket},
@@ -21,7 +21,7 @@ use crate::{
     },
 };
 
-/// The first datagram of an honest node that dials.
+/// Captures the first datagram of a valid client.
 async fn first_datagram(ca: &Ca) -> Vec<u8> {
     let listener = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let endpoint = Endpoint::client(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
@@ -56,7 +56,7 @@ async fn a_truncated_or_damaged_initial_is_ignored() {
 }
 
 #[tokio::test]
-async fn another_version_of_quic_is_told_which_are_spoken() {
+async fn unknown_quic_version_gets_version_negotiation() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
     let mut datagram = first_datagram(&ca).await;
@@ -64,15 +64,14 @@ async fn another_version_of_quic_is_told_which_are_spoken() {
     let socket = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
     socket.send_to(&datagram, one.transport.local_addr()).await.unwrap();
     let mut answer = [0; 2048];
-    let bytes = soon("an answer", socket.recv(&mut answer)).await.unwrap();
-    // A negotiation has version 0; it is shorter than what asked for it.
+    let bytes = soon("a response", socket.recv(&mut answer)).await.unwrap();
+    // A version negotiation packet has version 0, and is shorter than the request.
     assert_eq!(answer[1..5], [0; 4]);
-    assert!(bytes < datagram.len(), "nothing to amplify with: {bytes}");
+    assert!(bytes < datagram.len(), "no amplification: {bytes}");
     still_talking(&mut one, &mut two).await;
 }
 
-/// Nobody is offered to speak before the handshake is done, not even who was here before: what could
-/// be said then could be said again by others.
+/// 0-RTT data is never offered, even to a returning client, because it could be replayed.
 #[tokio::test]
 async fn early_data_is_not_offered() {
     let ca = Ca::new();
@@ -88,7 +87,7 @@ async fn early_data_is_not_offered() {
         let connecting = endpoint.connect_with(config.clone(), to, &name).unwrap();
         let connecting = connecting.into_0rtt().map(|_early| ()).expect_err("no early data");
         let connection = soon("a handshake", connecting).await.unwrap();
-        // A ticket for the next time would come with the first data of the node.
+        // A session ticket would arrive with the node's first data.
         soon("its hello", connection.accept_uni()).await.unwrap();
         connection.close(0_u32.into(), b"");
     }
@@ -96,7 +95,7 @@ async fn early_data_is_not_offered() {
 }
 
 #[tokio::test]
-async fn a_hello_byte_by_byte_is_not_waited_for() {
+async fn slow_hello_times_out() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
     let mut stranger = Stranger::connect(&one, &ca.node(3), 3).await;
@@ -105,7 +104,7 @@ async fn a_hello_byte_by_byte_is_not_waited_for() {
     let mut pause = interval(Duration::from_millis(100));
     for byte in &bytes {
         pause.tick().await;
-        // The node has hung up in the middle.
+        // The node has closed the connection.
         if stranger.control.write_all(&[*byte]).await.is_err() {
             break;
         }
@@ -115,9 +114,9 @@ async fn a_hello_byte_by_byte_is_not_waited_for() {
     still_talking(&mut one, &mut two).await;
 }
 
-/// A lane on which a large frame is begun and dribbled holds up no other lane and no other peer.
+/// A large frame that trickles in blocks no other lane or peer.
 #[tokio::test]
-async fn a_frame_byte_by_byte_holds_nobody_up() {
+async fn slow_frame_blocks_no_other_lane() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
     let mut three = Stranger::connect(&one, &ca.node(3), 3).await;

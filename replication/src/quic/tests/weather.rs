@@ -1,4 +1,4 @@
-//! Links through bad weather: what a simulated network may do to a connection.
+//! Links under simulated network faults.
 
 use std::time::Duration;
 
@@ -16,9 +16,9 @@ use crate::{
 };
 
 const LANES: [Lane; 3] = [Lane::Control, Lane::Log, Lane::Bulk];
-/// The idle timeout, which starts with the first probe after the last sign of life.
+/// The idle timeout, which starts with the first probe after the last received packet.
 const NOTICED: Duration = Duration::from_millis(1_500 + 400 + 50);
-/// The longest pause between two attempts to dial, a handshake that fails, and one that does not.
+/// The maximum backoff, plus one failed and one successful handshake.
 const FOUND_AGAIN: Duration = Duration::from_millis(2_500);
 
 fn heartbeat(round: u64) -> Packet {
@@ -33,7 +33,7 @@ fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
-/// The heartbeats among what was heard.
+/// The heartbeats among the events.
 fn rounds(heard: &[(Duration, Event)]) -> Vec<(Duration, u64)> {
     let rounds = heard.iter().filter_map(|(at, event)| {
         let Event::Message { message, .. } = event else { return None };
@@ -48,7 +48,7 @@ fn never_lost(network: &Network, node: u64, peer: u64) -> bool {
     events.iter().all(|(_, event)| *event == LinkEvent::Up(voter(peer)))
 }
 
-/// Each message arrives once, unchanged, in the order of its lane, whatever becomes of the datagrams.
+/// Each message arrives once, unchanged and in lane order, despite loss and duplication.
 #[test]
 fn a_bad_network_changes_neither_order_nor_content() {
     for seed in 1..=5 {
@@ -79,8 +79,8 @@ fn a_bad_network_changes_neither_order_nor_content() {
     }
 }
 
-/// An idle link is kept alive, for ever; a cut one is noticed by silence on both sides, and found again
-/// when it heals. What was sent into the cut never comes, nor anything twice.
+/// An idle link stays up. A partitioned one times out on both sides, and reconnects when the partition heals.
+/// Messages sent during the partition never arrive, and none arrives twice.
 #[test]
 fn a_partition_is_noticed_and_heals() {
     let mut network = Network::pair(1);
@@ -96,8 +96,8 @@ fn a_partition_is_noticed_and_heals() {
         network.run(Duration::from_secs(5 * cut));
         network.sim.repair(name(1), name(2));
         let up = |network: &Network| network.is_linked(1, 2) && network.is_linked(2, 1);
-        network.until("both meet again", FOUND_AGAIN, up);
-        // The first connection may give way to one dialled at the same time.
+        network.until("both reconnect", FOUND_AGAIN, up);
+        // The first connection may be replaced after a simultaneous dial.
         network.run(ms(200));
         network.send(1, 2, Lane::Log, heartbeat(1_000 * cut + 900));
         network.run(ms(500));
@@ -106,9 +106,9 @@ fn a_partition_is_noticed_and_heals() {
     }
 }
 
-/// A side that still hears the other gives the link up as well: nothing it says arrives.
+/// The side that still receives packets also drops the link, since its own are never acknowledged.
 #[test]
-fn half_a_partition_is_noticed_by_both() {
+fn one_way_partition_is_noticed_by_both_sides() {
     for (from, to) in [(1, 2), (2, 1)] {
         let mut network = Network::pair(2);
         network.sim.partition_oneway(name(from), name(to));
@@ -119,10 +119,10 @@ fn half_a_partition_is_noticed_by_both() {
     }
 }
 
-/// A process that ends without a word is noticed by silence; its next run is met under a new epoch, and
-/// nothing of its life before is delivered.
+/// A killed process is detected by timeout. After a restart it connects with a new epoch, and nothing from the old
+/// process is delivered.
 #[test]
-fn a_dead_peer_is_noticed_and_met_again() {
+fn dead_peer_is_noticed_and_reconnects() {
     let mut network = Network::pair(3);
     for round in 0..20 {
         network.send(2, 1, Lane::Bulk, heartbeat(round));
@@ -139,7 +139,7 @@ fn a_dead_peer_is_noticed_and_met_again() {
     assert_eq!(rounds, [100]);
 }
 
-/// A process that is back before its silence was noticed says itself that the old link is dead.
+/// A process that restarts before the timeout invalidates the old link itself.
 #[test]
 fn a_quick_restart_is_noticed_at_once() {
     let mut network = Network::pair(4);
@@ -154,7 +154,7 @@ fn a_quick_restart_is_noticed_at_once() {
     network.linked();
 }
 
-/// Heartbeats arrive in time though the other lanes are full of what the network takes a second to carry.
+/// Heartbeats arrive on time although the other lanes hold a second's worth of data.
 #[test]
 fn full_lanes_do_not_delay_control() {
     let mut network = Network::pair(5);
@@ -162,7 +162,7 @@ fn full_lanes_do_not_delay_control() {
     network.weather.lock().unwrap().bytes_per_span = 25_000;
     let mut sent = Vec::new();
     for round in 0..60 {
-        // As much as the lanes may hold, each time that they are nearly empty.
+        // Refill the lanes whenever they are nearly empty.
         if round % 20 == 0 {
             for _ in 0..14 {
                 network.send(1, 2, Lane::Bulk, bulk());
@@ -188,10 +188,10 @@ fn full_lanes_do_not_delay_control() {
     assert!(never_lost(&network, 1, 2));
 }
 
-/// A driver that takes nothing stops its peers, not their memory: what they hold for it is bounded, and
-/// then the connection is reset. The others do not notice.
+/// Data queued for a driver that stops reading is limited, and the connection is then reset. Other peers are
+/// unaffected.
 #[test]
-fn a_slow_peer_is_cut_off_and_holds_nobody_up() {
+fn slow_peer_is_disconnected_without_blocking_others() {
     let mut network = Network::new(3, 6);
     network.linked();
     network.keep_order(1, 3);
@@ -206,7 +206,7 @@ fn a_slow_peer_is_cut_off_and_holds_nobody_up() {
         }
         network.run(ms(10));
     }
-    // The lane, what may be under way, and the events that wait for the driver.
+    // The send queue, the flow control window and the event channel.
     let bound = QUEUES.log_bytes + (4 << 20) + 2 * EVENTS_MAX * 4096;
     assert!(sent * 4096 < bound, "{sent} reports");
     assert_eq!(network.link_events(1, 2)[before].1, LinkEvent::Lost);
@@ -219,17 +219,16 @@ fn a_slow_peer_is_cut_off_and_holds_nobody_up() {
     network.linked();
 }
 
-/// A close says whether a leader steps down, and only its own close says that: a cut says that the link
-/// is lost, also when the close is lost in it.
+/// Only a node's own close reports `SteppedDown`. A partition reports `Lost`, even if it swallows such a close.
 #[test]
-fn only_an_authenticated_close_says_that_a_leader_steps_down() {
+fn only_an_authenticated_close_reports_stepping_down() {
     let last = |network: &Network| network.link_events(1, 2).last().map(|(_, event)| *event);
     for seed in 0..10 {
         let mut network = Network::pair(seed);
         network.weather.lock().unwrap().lost_percent = 30;
         network.order(2, |transport| transport.close(true));
         network.until("the end is seen", NOTICED, |network| !network.is_linked(1, 2));
-        // The one datagram may be lost; then it is sent again for whatever comes.
+        // The close may be lost. It is then resent in response to any packet.
         assert!(matches!(last(&network), Some(LinkEvent::SteppedDown | LinkEvent::Lost)));
     }
     let mut network = Network::pair(7);
@@ -243,14 +242,13 @@ fn only_an_authenticated_close_says_that_a_leader_steps_down() {
     let mut network = Network::pair(7);
     network.sim.partition(name(1), name(2));
     network.order(2, |transport| transport.close(true));
-    network.until("the silence", NOTICED, |network| !network.is_linked(1, 2));
+    network.until("the timeout", NOTICED, |network| !network.is_linked(1, 2));
     assert_eq!(last(&network), Some(LinkEvent::Lost));
 }
 
-/// Nodes of another cluster or authority get no link, however long they try, and the members keep
-/// theirs.
+/// Nodes of another cluster or CA never get a link, and the members keep theirs.
 #[test]
-fn who_is_of_another_cluster_gets_no_link() {
+fn node_of_another_cluster_gets_no_link() {
     let ca = Ca::new();
     let other = Names { uris: vec![san_uri(7, NodeId(3))], ..Names::of(3) };
     let strangers = [

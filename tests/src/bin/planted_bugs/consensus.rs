@@ -1,17 +1,16 @@
-//! The rules, each with the smallest change that takes it away: the traps of
-//! `docs/traps.md`, put back.
+//! Mutation tests of the consensus rules. Each is the smallest change that reintroduces a pitfall from
+//! `docs/internals/pitfalls.md`.
 
 use super::mutant::{
     By::{Scenario, Seeds},
     Mutant,
 };
 
-/// All of them.
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(1),
         name: "vote-before-fsync",
-        removed: "the wait of a vote for its fsync",
+        removed: "the fsync before a vote is sent",
         caught: Seeds(300),
         changes: &[(
             "replication",
@@ -22,14 +21,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(1),
         name: "own-vote-before-fsync",
-        removed: "the wait of a candidate for its own vote",
-        caught: Scenario("a_candidate_asks_while_its_own_vote_is_written_and_leads_after_it"),
+        removed: "the fsync of a candidate's own vote before it leads",
+        caught: Scenario("candidate_requests_votes_during_its_own_write_and_leads_after_it"),
         changes: &[("election", "if «durable && »self.electorate.elects", "")],
     },
     Mutant {
         trap: Some(1),
         name: "vote-not-written",
-        removed: "the vote in the record that is written",
+        removed: "the vote in the persisted hard state",
         caught: Seeds(300),
         changes: &[(
             "replication",
@@ -40,7 +39,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(3),
         name: "vote-forgotten",
-        removed: "the memory of a vote when a node goes back to following",
+        removed: "keeping the vote when a node becomes a follower again",
         caught: Seeds(300),
         changes: &[(
             "election",
@@ -53,7 +52,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(4),
         name: "entry-before-term",
-        removed: "the term on disk before its first entry",
+        removed: "persisting a term before its first entry",
         caught: Seeds(300),
         changes: &[(
             "replication",
@@ -64,21 +63,21 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(5),
         name: "acknowledge-before-fsync",
-        removed: "the wait of an acknowledgement for its fsync",
+        removed: "the fsync before an acknowledgement",
         caught: Seeds(300),
         changes: &[("replication", "self.acknowledge_after()", "Ticket(0)")],
     },
     Mutant {
         trap: Some(9),
         name: "old-write-counts",
-        removed: "the order of tickets: an old write makes a rewritten index durable",
+        removed: "ticket ordering: an old write makes a rewritten index durable",
         caught: Seeds(1_000),
         changes: &[("replication", "*end = (*end).min(index);", "")],
     },
     Mutant {
         trap: Some(10),
         name: "own-copy-before-fsync",
-        removed: "the wait of the leader's own copy for its fsync",
+        removed: "the fsync before the leader counts its own copy",
         caught: Seeds(300),
         changes: &[(
             "replication",
@@ -89,7 +88,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(13),
         name: "stand-with-a-damaged-log",
-        removed: "the rule that who cannot read its log leads nobody",
+        removed: "the rule that a node with a damaged log does not lead",
         caught: Seeds(300),
         changes: &[(
             "replication",
@@ -100,8 +99,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(13),
         name: "vote-over-the-lost",
-        removed: "what cannot be read in the length of the voter's own log",
-        caught: Scenario("trap_13_what_cannot_be_read_counts_when_votes_are_given"),
+        removed: "counting unreadable entries in the length of a voter's log",
+        caught: Scenario("trap_13_unreadable_entries_count_when_voting"),
         changes: &[(
             "replication",
             "self.core.log.possible_last()",
@@ -111,14 +110,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(13),
         name: "no-recall",
-        removed: "the question how far the voters can read, when nobody leads",
+        removed: "leaderless recovery of a damaged log",
         caught: Seeds(300),
         changes: &[("replication", "«self.is_damaged()» && self.lead.is_none()", "false")],
     },
     Mutant {
         trap: Some(13),
         name: "recall-without-one",
-        removed: "the wait for every voter before a doubtful end is given up",
+        removed: "waiting for every voter before a doubtful end is discarded",
         caught: Scenario("nothing_is_concluded_without_every_voter"),
         changes: &[(
             "replication",
@@ -129,29 +128,29 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(13),
         name: "recall-in-the-old-term",
-        removed: "the newer term from which a voter says how far it can read",
-        caught: Scenario("trap_13_what_no_voter_can_read_is_given_up_in_a_new_term"),
+        removed: "the newer term from which a voter reports how far it can read",
+        caught: Scenario("trap_13_entries_no_voter_can_read_are_discarded_in_a_new_term"),
         changes: &[("replication", "answered_in > term", "answered_in >= term")],
     },
     Mutant {
         trap: Some(13),
         name: "recall-over-a-longer-log",
-        removed: "the voter that reads further than the one in doubt",
-        caught: Scenario("trap_13_who_reads_furthest_may_be_elected_and_nobody_else"),
+        removed: "the check for a voter that can read further than the damaged one",
+        caught: Scenario("trap_13_only_the_longest_readable_log_gets_the_vote"),
         changes: &[("replication", "newest > mine", "false")],
     },
     Mutant {
         trap: Some(13),
         name: "recall-of-what-a-quorum-lost",
-        removed: "the stop when a commit quorum knows that it lost something",
-        caught: Scenario("trap_13_what_a_commit_quorum_surely_lost_is_not_given_up"),
+        removed: "the check for a commit quorum that knows it lost entries",
+        caught: Scenario("trap_13_entries_lost_by_a_commit_quorum_are_not_discarded"),
         changes: &[("replication", "!voters.commits(is_lost)", "true")],
     },
     Mutant {
         trap: Some(13),
         name: "recall-of-what-one-did-alone",
-        removed: "the stop when one of two that may have gone on alone knows that it lost something",
-        caught: Scenario("what_one_of_two_may_have_committed_alone_is_not_given_up"),
+        removed: "the check for lost entries that may have been committed as sole voter",
+        caught: Scenario("entries_possibly_committed_as_sole_voter_are_not_discarded"),
         changes: &[("replication", "«!went_on» && electorate(config)", "true")],
     },
     Mutant {
@@ -176,7 +175,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(18),
         name: "any-disk-of-its-number",
-        removed: "the disk in an identity: an empty one stands for the lost one",
+        removed: "the store id in an identity: an empty disk passes for the lost one",
         caught: Seeds(300),
         changes: &[
             ("replication", "store == id.store", "store == id.store || id.node.0 > 0"),
@@ -192,8 +191,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(18),
         name: "joined-and-bound",
-        removed: "the rule that nobody binds a disk that came after the genesis",
-        caught: Scenario("who_joined_is_bound_by_no_founder"),
+        removed: "the rule that a store that joined after the genesis is never bound",
+        caught: Scenario("founder_does_not_bind_a_joining_store"),
         changes: &[(
             "replication",
             "self.core.on_bind(now, from, joined, effects)",
@@ -203,8 +202,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(18),
         name: "joined-and-binds",
-        removed: "the rule that a disk that came after the genesis binds nobody",
-        caught: Scenario("who_joined_is_bound_by_no_founder"),
+        removed: "the rule that a store that joined after the genesis binds no other",
+        caught: Scenario("founder_does_not_bind_a_joining_store"),
         changes: &[(
             "replication",
             "!self.electorate.contains(self.me.node) || self.binding.joined",
@@ -214,8 +213,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(18),
         name: "whoever-has-the-number",
-        removed: "the disks that a node has bound in what it counts in the genesis",
-        caught: Scenario("trap_18_the_genesis_counts_whom_it_has_bound"),
+        removed: "the rule that only bound stores count under the genesis",
+        caught: Scenario("trap_18_genesis_counts_only_bound_stores"),
         changes: &[(
             "replication",
             "index == Index(0) && !self.binding.may_be_bound()",
@@ -225,7 +224,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(18),
         name: "told-by-a-lost-disk",
-        removed: "the wait of an empty disk for the end of the lost one",
+        removed: "the wait of an empty disk until the lost one is replaced",
         caught: Scenario("an_empty_disk_waits_until_the_lost_one_is_replaced"),
         changes: &[(
             "replication",
@@ -236,14 +235,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(19),
         name: "members-from-the-genesis",
-        removed: "the configurations of the log at a restart",
+        removed: "loading the log's configurations at a restart",
         caught: Seeds(300),
         changes: &[("replication", "configs.extend(boot.configs);", "drop(boot.configs);")],
     },
     Mutant {
         trap: Some(20),
         name: "two-changes-at-once",
-        removed: "the wait of a configuration for the one before, and for an own entry",
+        removed: "waiting for the previous configuration and a current-term entry to commit",
         caught: Seeds(300),
         changes: &[(
             "replication",
@@ -254,7 +253,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(21),
         name: "quorums-that-do-not-meet",
-        removed: "the check that all old and new quorums meet",
+        removed: "the check that all old and new quorums intersect",
         caught: Seeds(300),
         changes: &[
             (
@@ -270,14 +269,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(22),
         name: "configuration-stays",
-        removed: "the end of a configuration when its entry is cut",
+        removed: "undoing a configuration when its entry is truncated",
         caught: Seeds(1_000),
         changes: &[("replication", "self.configs.retain(|(at, _)| *at <= index);", "")],
     },
     Mutant {
         trap: Some(25),
         name: "learner-counts",
-        removed: "the rule that a learner's copy counts for nothing",
+        removed: "the rule that a learner counts towards no quorum",
         caught: Seeds(1_000),
         changes: &[(
             "replication",
@@ -289,7 +288,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(26),
         name: "stand-by-its-number",
-        removed: "the disk in what a node finds of itself in its log",
+        removed: "the store id check when a node looks for itself in its log",
         caught: Seeds(1_000),
         changes: &[
             (
@@ -303,7 +302,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(27),
         name: "no-pre-vote",
-        removed: "the question before an election",
+        removed: "the pre-vote",
         caught: Seeds(300),
         changes: &[(
             "election",
@@ -314,7 +313,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(27),
         name: "no-loyalty",
-        removed: "the loyalty of those who hear a leader",
+        removed: "the refusal of votes while a leader is active",
         caught: Seeds(300),
         changes: &[(
             "election",
@@ -325,14 +324,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(28),
         name: "no-check-of-quorum",
-        removed: "the end of a leader that hears no quorum",
+        removed: "the step-down of a leader without a quorum (CheckQuorum)",
         caught: Seeds(300),
         changes: &[("election", "self.electorate.elects(fresh)", "true")],
     },
     Mutant {
         trap: Some(29),
         name: "refusal-without-term",
-        removed: "the refuser's term in its refusal",
+        removed: "the sender's term in a vote rejection",
         caught: Seeds(1_000),
         changes: &[
             (
@@ -350,14 +349,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(29),
         name: "learner-never-leads",
-        removed: "the candidacy of a learner whose newer log is in everybody's way",
+        removed: "the campaign of a learner whose newer log blocks every other candidate",
         caught: Scenario("trap_29_a_learner_with_the_newest_log_leads_until_a_voter_has_it"),
         changes: &[("election", "!hears && last < self.last", "false")],
     },
     Mutant {
         trap: Some(29),
         name: "old-leader-unanswered",
-        removed: "the answer to a leader of an older term",
+        removed: "the response to a leader of an older term",
         caught: Seeds(1_000),
         changes: &[
             ("replication", "self.core.answer_heartbeat(now, from, round, effects);", ""),
@@ -371,7 +370,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(30),
         name: "faith-in-the-old-leader",
-        removed: "the end of faith when a node itself asks for an election",
+        removed: "granting pre-votes while a node is itself campaigning",
         caught: Seeds(300),
         changes: &[(
             "election",
@@ -382,7 +381,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(31),
         name: "append-of-another-term",
-        removed: "the term of an append: one of an older term is taken in the newer",
+        removed: "the term check on appends: one from an older term is accepted",
         caught: Seeds(300),
         changes: &[(
             "replication",
@@ -393,8 +392,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(31),
         name: "answer-of-another-term",
-        removed: "the term of an answer: one to a leader of an older term counts in the newer",
-        caught: Scenario("trap_31_an_answer_of_an_older_term_counts_for_nothing"),
+        removed: "the term check on responses: one from an older term is counted",
+        caught: Scenario("trap_31_response_from_an_older_term_is_ignored"),
         changes: &[(
             "replication",
             "term == self.core.term && self.core.lead.is_some()",
@@ -404,7 +403,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(32),
         name: "stalled-leader-stays",
-        removed: "the end of a leader whose disk has stalled",
+        removed: "the step-down of a leader whose disk has stalled",
         caught: Seeds(300),
         changes: &[(
             "replication",
@@ -415,14 +414,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(33),
         name: "commit-by-counting",
-        removed: "the own-term rule: entries of older terms commit by counting",
+        removed: "the current-term rule: entries of older terms commit by counting",
         caught: Seeds(1_000),
         changes: &[("replication", "self.log.term_of(index) == Some(self.term)", "true")],
     },
     Mutant {
         trap: Some(34),
         name: "hand-over-for-ever",
-        removed: "the end of a hand-over that nobody takes",
+        removed: "the timeout of a leadership transfer",
         caught: Seeds(300),
         changes: &[(
             "replication",
@@ -433,14 +432,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(36),
         name: "truncate-always",
-        removed: "the look for a real conflict before a suffix is cut",
+        removed: "the check for a real conflict before truncating",
         caught: Seeds(300),
         changes: &[("replication", "fits.iter().take_while(is_here).count()", "0")],
     },
     Mutant {
         trap: Some(37),
         name: "commit-beyond-match",
-        removed: "the bounds of a commit index by what is known to match",
+        removed: "capping the commit index at the match index",
         caught: Seeds(300),
         changes: &[
             (
@@ -469,7 +468,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(40),
         name: "read-in-an-older-round",
-        removed: "the start of a new round for a read: it joins the one that is under way",
+        removed: "the new round for a read: it joins the one in flight",
         caught: Seeds(1_000),
         changes: &[(
             "replication",
@@ -481,7 +480,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(41),
         name: "read-before-own-entry",
-        removed: "the wait of reads for a committed entry of the leader's own term",
+        removed: "the wait of reads for the leader's first commit",
         caught: Seeds(300),
         changes: &[
             ("replication", "wanted && self.has_committed_own()", "wanted"),
@@ -495,7 +494,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(43),
         name: "unknown-as-refused",
-        removed: "the outcome \"unknown\": what may yet be committed counts as refused",
+        removed: "the outcome \"unknown\": a proposal that may still commit counts as rejected",
         caught: Seeds(300),
         changes: &[(
             "replication",
@@ -506,14 +505,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(43),
         name: "retry-applied-again",
-        removed: "the memory of requests: a retry takes effect again",
+        removed: "request deduplication: a retry is applied again",
         caught: Seeds(300),
         changes: &[("chat", "actor.requests.admit(request, body_hash, entry)", "Admission::Fresh")],
     },
     Mutant {
         trap: Some(44),
         name: "time-of-the-node",
-        removed: "the leader's stamp: log time is taken from the node's clock",
+        removed: "the leader's timestamp: log time is taken from the node's clock",
         caught: Seeds(300),
         changes: &[(
             "chat",
@@ -525,14 +524,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(45),
         name: "level-for-itself",
-        removed: "what the others understand in the level that a leader raises",
+        removed: "the check that all members support a new feature level",
         caught: Seeds(300),
         changes: &[("replication", "said.fold(self.understands, u16::min)", "self.understands")],
     },
     Mutant {
         trap: Some(45),
         name: "level-beyond-the-build",
-        removed: "the end of a build that does not understand the level of its log",
+        removed: "the halt of a build that does not support its log's feature level",
         caught: Seeds(300),
         changes: &[(
             "replication",
@@ -543,7 +542,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(45),
         name: "order-of-a-hash",
-        removed: "the one order of a pair: a hash with a random key decides",
+        removed: "the deterministic order of a pair: a randomly keyed hash decides",
         caught: Seeds(300),
         changes: &[(
             "chat",
@@ -556,28 +555,28 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(15),
         name: "purge-up-to-newest",
-        removed: "the way back to the older checkpoint: the log begins at the newest",
+        removed: "the fallback to the older checkpoint: the log is purged up to the newest",
         caught: Seeds(300),
         changes: &[("wal", "checkpoints.get(1).map_or(0, |older| older.index)", "newest.index")],
     },
     Mutant {
         trap: Some(19),
         name: "configurations-purged",
-        removed: "the configurations that stood before the log's beginning",
+        removed: "the configurations from before the start of the log",
         caught: Seeds(300),
         changes: &[("replication", "entry.index <= at.0", "entry.index > at.0")],
     },
     Mutant {
         trap: Some(38),
         name: "log-not-rebased",
-        removed: "the new beginning of a log that lacks the checkpoint's entry",
+        removed: "rebasing a log that lacks the checkpoint's entry",
         caught: Seeds(300),
         changes: &[("wal", "at.0 == 0", "at.0 < u64::MAX")],
     },
     Mutant {
         trap: Some(38),
         name: "transfer-not-whole",
-        removed: "the wait for the history that belongs to a checkpoint from others",
+        removed: "waiting for the history that belongs to a transferred checkpoint",
         caught: Seeds(300),
         changes: &[
             ("replication", "after < id.index", "after == 0"),

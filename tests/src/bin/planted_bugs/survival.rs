@@ -1,17 +1,16 @@
-//! Planted bugs in the rules by which a cluster shrinks to one voter and grows back. Each replaces a rule by
-//! a naive one that lets the history split in two.
+//! Mutation tests of shrinking to a sole voter and growing back. Each replaces a rule by a naive one that lets the
+//! history fork.
 
 use super::mutant::{
     By::{Scenario, Seeds},
     Mutant,
 };
 
-/// All of them.
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(21),
         name: "alone-by-silence",
-        removed: "the proof: the leader of a fenced pair takes silence for it",
+        removed: "the fence proof: the leader of a fenced pair treats a timeout as proof",
         caught: Seeds(300),
         changes: &[(
             "replication",
@@ -33,7 +32,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(21),
         name: "right-by-the-log",
-        removed: "the end of a right to go alone: whoever has the entry has the right",
+        removed: "the expiry of the sole-voter right: any node with the entry has it",
         caught: Seeds(1_000),
         changes: &[(
             "replication",
@@ -44,8 +43,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(21),
         name: "words-after-the-question",
-        removed: "the silence between the question and the step to one voter",
-        caught: Scenario("a_word_makes_a_proof_void"),
+        removed: "ignoring the peer between the fence request and becoming sole voter",
+        caught: Scenario("message_from_the_peer_cancels_the_fence_proof"),
         changes: &[
             (
                 "replication",
@@ -58,7 +57,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         trap: Some(20),
         name: "alone-before-the-pair",
-        removed: "the commit of a pair before its leader goes on alone",
+        removed: "the commit of a pair before its leader becomes sole voter",
         caught: Seeds(300),
         changes: &[(
             "replication",
