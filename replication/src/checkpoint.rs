@@ -22,7 +22,7 @@ const WHAT: &str = "the head of a checkpoint";
 const FORMAT: u8 = 2;
 const LENGTH_BYTES: usize = 4;
 /// Bytes read at once.
-const PIECE_BYTES: usize = 1 << 20;
+const READ_BYTES: usize = 1 << 20;
 
 /// The header of a checkpoint (Raft's snapshot).
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -183,7 +183,7 @@ pub fn pieces<E>(
     read: impl Fn(u64, usize) -> Result<Bytes, E>,
     mut offset: u64,
 ) -> impl Iterator<Item = Result<Bytes, E>> {
-    std::iter::from_fn(move || match read(offset, PIECE_BYTES) {
+    std::iter::from_fn(move || match read(offset, READ_BYTES) {
         Ok(piece) if piece.is_empty() => None,
         read => {
             offset += read.as_ref().map_or(0, Bytes::len) as u64;

@@ -16,57 +16,58 @@ use crate::{
     Boot, ClusterConfig, Committed, Effect, Effects, Limits, Member, Message, Now, PeerStatus,
     Role, Room, Status, Timing,
     core::{
-        alone::Alone, binding::Binding, fork::Forks, leader::Leader, log::Log, older::Past,
-        proposal::Proposals, read::Questions, recall::Recall, repair::Repair, shrink::Returns,
+        binding::Binding, disk_rollback::RollbackState, fork::Forks, leader::Leader,
+        leaderless_recovery::RecoveryState, log::Log, proposal::Proposals,
+        read_queue::ReadRequests, repair::Repair, shrink::RejoinHistory, solo::SoloState,
         ticket::Tickets,
     },
 };
 
-mod alone;
 mod binding;
 mod commit;
-mod due;
+mod disk_rollback;
+mod feature_level;
 mod fence;
 mod follower;
 pub(crate) mod fork;
 mod forward;
-mod handover;
+mod identity;
 mod leader;
+mod leader_transfer;
+mod leaderless_recovery;
 mod learner;
-mod level;
 mod log;
-mod members;
-mod older;
+mod membership;
 mod progress;
 mod proposal;
-mod read;
-mod reading;
-mod recall;
+mod read_index;
+mod read_queue;
 pub(crate) mod repair;
 mod shrink;
-pub(crate) mod stamp;
-mod standing;
+mod solo;
+mod solo_consent;
 mod ticket;
-mod word;
+mod timers;
+pub(crate) mod timestamp;
 
 #[cfg(test)]
 pub(crate) use self::{
-    handover::{COOL_DOWN, PAUSE},
-    older::LISTENS,
+    disk_rollback::STARTUP_WAIT,
+    leader_transfer::{COOL_DOWN, TRANSFER_RETRY_DELAY},
 };
 
 #[derive(Debug)]
 pub(crate) struct Core {
     pub(crate) me: VoterId,
     /// The newest feature level that this build understands.
-    understands: u16,
+    supported_level: u16,
     pub(crate) timing: Timing,
     limits: Limits,
     pub(crate) log: Log,
     pub(crate) tickets: Tickets,
     pub(crate) commit: Index,
     /// The commit index last published to the fold (Raft's state machine apply).
-    shown: Index,
+    published_commit: Index,
     /// The local log matches that of the current leader up to this index.
     verified: Index,
     pub(crate) role: Role,
@@ -85,27 +86,27 @@ pub(crate) struct Core {
     links: BTreeMap<NodeId, Link>,
     proposals: Proposals,
     /// Responses to forwarded proposals, sent together with the corresponding appends.
-    answers: Vec<(NodeId, Message)>,
+    responses: Vec<(NodeId, Message)>,
     /// The latest local append. While it is the last effect of this batch, new local entries are added to it.
     pub(crate) open_append: Option<OpenAppend>,
-    questions: Questions,
+    read_requests: ReadRequests,
     repair: Repair,
-    recall: Recall,
-    past: Past,
+    recovery: RecoveryState,
+    rollback: RollbackState,
     pub(crate) forks: Forks,
-    pub(crate) alone: Alone,
-    returns: Returns,
+    pub(crate) solo: SoloState,
+    rejoins: RejoinHistory,
     /// The leader that this node followed last.
     led_by: Option<NodeId>,
     /// The start time of this process.
     began: Micros,
     /// Recent request ids of forwarded proposals from each peer, for deduplication.
-    forwards_seen: forward::Seen,
+    forwards_seen: forward::SeenForwards,
     /// The last request id issued. Ids start at a random number, so a response to an earlier process matches no
     /// request of this one.
     names: u64,
     fetches: u64,
-    pub(crate) room: Room,
+    pub(crate) disk_space: Room,
     /// Whether a graceful shutdown is in progress.
     pub(crate) leaving: bool,
     /// The time at which this node began waiting to be removed before shutdown; `None` if it need not wait.
@@ -172,12 +173,12 @@ impl Core {
         let names = Random::new(boot.seed).next() >> 1;
         Self {
             me,
-            understands: boot.level,
+            supported_level: boot.level,
             timing: boot.timing,
             limits: boot.limits,
             tickets: Tickets::new(boot.ticket),
             commit,
-            shown: commit,
+            published_commit: commit,
             verified: commit,
             role: Role::Follower,
             term: hard_state.term,
@@ -191,21 +192,21 @@ impl Core {
             log,
             links: BTreeMap::new(),
             proposals: Proposals::default(),
-            answers: Vec::new(),
+            responses: Vec::new(),
             open_append: None,
-            questions: Questions::default(),
+            read_requests: ReadRequests::default(),
             repair: Repair::default(),
-            recall: Recall::new(names),
-            past: Past::new(now, boot.run, boot.committed, last),
+            recovery: RecoveryState::new(names),
+            rollback: RollbackState::new(now, boot.run, boot.committed, last),
             forks: Forks::new(u128::from(boot.seed) << 64),
-            alone: Alone::default(),
-            returns: Returns::default(),
+            solo: SoloState::default(),
+            rejoins: RejoinHistory::default(),
             led_by: None,
             began: now.monotonic,
-            forwards_seen: forward::Seen::default(),
+            forwards_seen: forward::SeenForwards::default(),
             names,
             fetches: 0,
-            room: Room::Enough,
+            disk_space: Room::Enough,
             leaving: false,
             waits_since: None,
             draining: false,
@@ -217,28 +218,28 @@ impl Core {
     pub(crate) fn flush(&mut self, now: Now, effects: &mut Effects) {
         // The report goes first: the peer may need it before it accepts anything else.
         self.report_lineage(now, effects);
-        for (to, answer) in std::mem::take(&mut self.answers) {
+        for (to, answer) in std::mem::take(&mut self.responses) {
             // No other entry can have this index and term, so the response waits only for the term to be durable.
             // The entry may commit before it is on the local disk.
             self.send(to, answer, self.tickets.hard_state, effects);
         }
         if self.lead.is_some() {
-            self.hand_over_if_wanted(now);
-            self.go_alone_if_may(now, effects);
+            self.transfer_if_needed(now);
+            self.go_solo_if_allowed(now, effects);
             self.fill_stores(now, effects);
             self.promote_if_ready(now, effects);
             self.raise_level(now, effects);
             self.resize(now, effects);
             self.start_round_if_wanted(now, effects);
             self.send_appends(now, effects);
-            self.hand_over_if_ready(now, effects);
+            self.send_timeout_now_if_ready(now, effects);
         } else {
-            self.ask_read(now, effects);
+            self.request_read_index(now, effects);
         }
-        self.ask_for_repair(now, effects);
-        self.ask_for_proof(now, effects);
-        self.ask_for_word(now, effects);
-        self.go_if_spared(now, effects);
+        self.request_repair(now, effects);
+        self.request_fencing(now, effects);
+        self.request_consent(now, effects);
+        self.finish_shutdown_wait(now, effects);
     }
 
     /// Persists the term and vote for the election.
@@ -272,7 +273,7 @@ impl Core {
         if (self.term, leader) != (self.role_term, self.leader) {
             let give_up_at = now.monotonic.plus(self.timing.quorum_silence);
             self.proposals.leader_lost(give_up_at, effects);
-            self.questions.fail(effects);
+            self.read_requests.fail(effects);
             self.leader_store = None;
         }
         self.led_by = leader.filter(|leader| *leader != self.me.node).or(self.led_by);
@@ -309,7 +310,7 @@ impl Core {
         self.forwards_seen.link_up(id.node);
         let is_member = self.meet(now, id, effects);
         if (!self.am_named() || self.is_unknown()) && id.node != self.me.node {
-            self.ask_binding(id, effects);
+            self.request_binding(id, effects);
         }
         if !is_member {
             return;
@@ -318,8 +319,8 @@ impl Core {
             progress.restart();
         }
         if self.leader == Some(id.node) {
-            self.proposals.answers_lost(effects);
-            self.questions.lost();
+            self.proposals.responses_lost(effects);
+            self.read_requests.lost();
         }
     }
 
@@ -332,8 +333,8 @@ impl Core {
             self.links.remove(&peer);
         }
         if self.leader == Some(peer) {
-            self.proposals.answers_lost(effects);
-            self.questions.fail(effects);
+            self.proposals.responses_lost(effects);
+            self.read_requests.fail(effects);
         }
     }
 
@@ -378,7 +379,7 @@ impl Core {
 
     /// The committed history up to the last entry that the fold may apply.
     pub(crate) fn committed(&self) -> Committed {
-        let index = self.shown;
+        let index = self.published_commit;
         let configs = self.log.configs().filter(|(at, _)| (Index(1)..=index).contains(at));
         let epoch = self.log.epoch(index).map(|span| span.up_to(index));
         Committed { index, epoch, configs: configs.cloned().collect() }
@@ -401,7 +402,7 @@ impl Core {
         }
     }
 
-    fn name(&mut self) -> u64 {
+    fn next_request_id(&mut self) -> u64 {
         self.names += 1;
         self.names
     }
@@ -413,7 +414,7 @@ impl Core {
         self.electorate_changed = true;
         effects.push(Effect::Config(config.clone()));
         self.end_right();
-        self.meet_members();
+        self.sync_progress();
     }
 }
 

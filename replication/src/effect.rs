@@ -111,7 +111,7 @@ pub enum Halt {
     Forked {
         /// The serving peer.
         by: NodeId,
-        /// Where the histories differ.
+        /// The position of the fork.
         fork: Fork,
     },
     /// Another process runs with a copy of this node's data directory, or this one has the copy.

@@ -138,7 +138,7 @@ pub enum Input {
     ForkedCheckpoint {
         /// The peer that offered the checkpoint.
         from: VoterId,
-        /// Where the histories differ.
+        /// The position of the fork.
         fork: Fork,
     },
     /// Fresh random bits for epoch ids. The driver renews them often, so that a virtual machine that is resumed

@@ -27,6 +27,7 @@
 //! Each file in `core` lists its invariants. Together they guarantee that no node reports an entry as committed
 //! unless it is durable on a commit quorum of the active configuration.
 
+mod archive_repair;
 mod boot;
 mod checkpoint;
 pub mod codec;
@@ -36,17 +37,17 @@ mod effect;
 mod error;
 mod input;
 mod lineage;
-mod mend;
 mod message;
 #[cfg(feature = "quic")]
 pub mod quic;
 mod replica;
-mod seen;
+mod state_transfer;
 mod status;
-mod steady;
+mod steady_clock;
 mod survival;
-mod transfer;
+mod watermarks;
 
+pub use archive_repair::{mend, stretches};
 pub use boot::{Boot, Limits, Timing};
 pub use checkpoint::{CheckpointHead, pieces};
 pub use codec::ENTRY_OVERHEAD_BYTES;
@@ -58,14 +59,13 @@ pub use effect::{Effect, Effects, Halt, Lane, Outcome, Refusal, Role, STAMP_BYTE
 pub use error::DecodeError;
 pub use input::{Change, FetchId, Input, LinkEvent, Now, ProposalId, ReadId, Room};
 pub use lineage::{EPOCHS_MAX, EpochId, EpochSpan, Fork, LINEAGE_LEVEL, Lineage, LineageReport};
-pub use mend::{mend, stretches};
 pub use message::{Fitness, Message, NO_ROUND, TERM_MAX};
 pub use replica::Replica;
-pub use seen::{DISKS_MAX, Memory, Seen};
+pub use state_transfer::{Committed, Given, Next, Transfer, Want, answer};
 pub use status::{PeerStatus, Status, Unread};
-pub use steady::SteadyClock;
+pub use steady_clock::SteadyClock;
 pub use survival::{Proof, Survival};
-pub use transfer::{Committed, Given, Next, Transfer, Want, answer};
+pub use watermarks::{DISKS_MAX, Memory, Seen};
 
 #[cfg(test)]
 mod tests;

@@ -178,7 +178,7 @@ pub enum Message {
         /// The responder's term.
         term: Term,
         /// Whether the responder has a leader. If so, it adopted no term, and that leader will do the repair.
-        hears: bool,
+        has_leader: bool,
         /// The last entry that the responder can read.
         readable: EntryId,
         /// The last entry known to have been on its disk, readable or not.
@@ -228,8 +228,8 @@ pub enum Message {
 }
 
 impl From<election::Message> for Message {
-    fn from(said: election::Message) -> Self {
-        Self::Election(said)
+    fn from(inner: election::Message) -> Self {
+        Self::Election(inner)
     }
 }
 
@@ -289,7 +289,7 @@ impl Message {
     /// and adopting it would end all elections.
     pub(crate) fn is_plausible(&self) -> bool {
         let term = match self {
-            Self::Election(said) => said.term(),
+            Self::Election(inner) => inner.term(),
             Self::Heartbeat { term, .. }
             | Self::HeartbeatAnswer { term, .. }
             | Self::Append { term, .. }
@@ -315,21 +315,21 @@ impl Message {
             | Self::Removed { .. }
             | Self::Lineage(_)
             | Self::Lacks { .. } => Term(0),
-            Self::Survival(said) => return said.is_plausible(),
+            Self::Survival(inner) => return inner.is_plausible(),
         };
         term <= TERM_MAX
     }
 
     /// Whether this is a vote or pre-vote response.
-    pub(crate) const fn is_ballot_answer(&self) -> bool {
-        matches!(self, Self::Election(said) if said.is_answer())
+    pub(crate) const fn is_vote_response(&self) -> bool {
+        matches!(self, Self::Election(inner) if inner.is_answer())
     }
 
     /// Whether the message is accepted from an unknown identity. That applies to messages from a leader or
     /// candidate, including their responses.
-    pub(crate) const fn is_for_strangers(&self) -> bool {
+    pub(crate) const fn is_accepted_from_unknown(&self) -> bool {
         self.is_about_binding()
-            || matches!(self, Self::Election(said) if !said.is_answer())
+            || matches!(self, Self::Election(inner) if !inner.is_answer())
             || matches!(
                 self,
                 Self::Heartbeat { .. }

@@ -9,7 +9,7 @@ use election::{Election, EntryId, Index, Micros, NodeId, Term, VoterId};
 use crate::{
     Boot, Committed, Effect, Effects, Fork, Input, LinkEvent, Message, Now, Role, Seen, Status,
     Survival,
-    core::{Core, fork::TrustChange, repair::Answer},
+    core::{Core, fork::TrustChange, repair::RepairReply},
 };
 
 /// The consensus state machine of one node.
@@ -81,7 +81,7 @@ impl Replica {
         if self.core.halted {
             return;
         }
-        self.recall(now, effects);
+        self.run_recovery(now, effects);
         self.core.flush(now, effects);
         if self.core.must_step_down(now) {
             self.elect(now, election::Input::StepDown, effects);
@@ -169,8 +169,8 @@ impl Replica {
         }
         effects.push(Effect::Config(self.core.log.config().clone()));
         self.core.start_binding(now, effects);
-        self.core.know_committed(now, effects);
-        self.announce_part(now, effects);
+        self.core.restore_commit_hint(now, effects);
+        self.announce_role(now, effects);
     }
 
     fn take(&mut self, now: Now, input: Input, effects: &mut Effects) {
@@ -218,13 +218,13 @@ impl Replica {
                 self.core.link_lost(peer, true, effects);
                 self.elect(now, election::Input::SteppedDown(peer), effects);
             }
-            Input::Space(room) => self.core.room = room,
+            Input::Space(disk_space) => self.core.disk_space = disk_space,
             Input::Leave => self.core.leave(now),
             Input::Drain { node, undo } => self.core.drain(now, node, undo, effects),
-            Input::Proves(proves) => self.core.set_proves(proves),
+            Input::Proves(proves) => self.core.set_fence_methods(proves),
             Input::FenceTimeout { peer, timeout } => self.core.set_fence_timeout(peer, timeout),
-            Input::Off(node) => self.core.on_off(node),
-            Input::Unproven(node) => self.core.on_unproven(now, node, effects),
+            Input::Off(node) => self.core.on_peer_fenced(node),
+            Input::Unproven(node) => self.core.on_fence_failed(now, node, effects),
             Input::Pace { rtt, fsync } => {
                 self.elect(now, election::Input::Pace { rtt, fsync }, effects);
                 let timing = *self.election.timing();
@@ -286,7 +286,7 @@ impl Replica {
                 if self.follows(now, from, term, effects) {
                     self.core.on_heartbeat(now, from, (commit, round, matched), effects);
                 } else {
-                    self.core.answer_heartbeat(now, from, round, effects);
+                    self.core.respond_to_heartbeat(now, from, round, effects);
                 }
             }
             Message::Append { term, previous, mut commit, entries, epoch } => {
@@ -308,13 +308,13 @@ impl Replica {
                 }
             }
             Message::HeartbeatAnswer { term, round, wall, fitness, level } => {
-                if self.answers_me(now, from, term, effects) {
-                    let said = (round, wall, fitness, level);
-                    self.core.on_heartbeat_answer(now, from, said, effects);
+                if self.is_response_to_leader(now, from, term, effects) {
+                    let reported = (round, wall, fitness, level);
+                    self.core.on_heartbeat_response(now, from, reported, effects);
                 }
             }
             Message::Appended { .. } | Message::Conflict { .. } | Message::Regressed { .. } => {
-                self.about_appends(now, from, &message, effects);
+                self.on_append_response(now, from, &message, effects);
             }
             Message::Forward { id, body } => self.core.on_forward(now, from, (id, body), effects),
             Message::Reconfigure { id, change } => {
@@ -323,21 +323,21 @@ impl Replica {
             Message::Forwarded { id, outcome } => self.core.on_forwarded(id, outcome, effects),
             Message::Read { id } => self.core.on_read(from.node, id, effects),
             Message::ReadAnswer { id, index } => {
-                self.core.on_read_answer(from.node, id, index, effects);
+                self.core.on_read_response(from.node, id, index, effects);
             }
-            Message::TimeoutNow { term } => self.handed_over(now, from, term, effects),
+            Message::TimeoutNow { term } => self.on_timeout_now(now, from, term, effects),
             Message::Drain { undo } => self.core.drain(now, self.core.me.node, undo, effects),
             Message::Mend { .. }
             | Message::Mended { .. }
             | Message::Recall { .. }
-            | Message::Recalled { .. } => self.about_damage(now, from, message, effects),
+            | Message::Recalled { .. } => self.on_repair_message(now, from, message, effects),
             Message::Bind { .. }
             | Message::Bound { .. }
             | Message::Named { .. }
             | Message::Removed { .. }
             | Message::Seen(_)
-            | Message::Lacks { .. } => self.about_disks(now, from, &message, effects),
-            Message::Survival(said) => self.about_survival(now, from, said, effects),
+            | Message::Lacks { .. } => self.on_identity_message(now, from, &message, effects),
+            Message::Survival(reported) => self.on_shrink_message(now, from, reported, effects),
             // `Self::receive` has handled it.
             Message::Lineage(_) => {}
         }
@@ -345,14 +345,20 @@ impl Replica {
 
     /// Handles responses to appends.
     #[expect(clippy::wildcard_enum_match_arm, reason = "the caller passes only append responses")]
-    fn about_appends(&mut self, now: Now, from: VoterId, message: &Message, effects: &mut Effects) {
+    fn on_append_response(
+        &mut self,
+        now: Now,
+        from: VoterId,
+        message: &Message,
+        effects: &mut Effects,
+    ) {
         let (Message::Appended { term, .. }
         | Message::Conflict { term, .. }
         | Message::Regressed { term, .. }) = *message
         else {
             return;
         };
-        if !self.answers_me(now, from, term, effects) {
+        if !self.is_response_to_leader(now, from, term, effects) {
             return;
         }
         match *message {
@@ -368,15 +374,21 @@ impl Replica {
     }
 
     /// Handles messages about shrinking and becoming sole voter.
-    fn about_survival(&mut self, now: Now, from: VoterId, said: Survival, effects: &mut Effects) {
-        match said {
+    fn on_shrink_message(
+        &mut self,
+        now: Now,
+        from: VoterId,
+        reported: Survival,
+        effects: &mut Effects,
+    ) {
+        match reported {
             Survival::Fenced { term, at } => {
                 if self.follows(now, from, term, effects) {
                     self.core.on_fenced(at);
                 }
             }
-            Survival::Part { proves, alone, leaving } => {
-                let may_go_alone = alone == self.core.log.config_index() && alone > Index(0);
+            Survival::Part { proves, solo, leaving } => {
+                let may_go_alone = solo == self.core.log.config_index() && solo > Index(0);
                 self.core.on_part(from.node, &proves, (may_go_alone, leaving));
             }
             Survival::Spared { term } => self.core.on_spared(from, term, effects),
@@ -387,7 +399,13 @@ impl Replica {
 
     /// Handles messages about store identity and rollback.
     #[expect(clippy::wildcard_enum_match_arm, reason = "the caller passes only identity messages")]
-    fn about_disks(&mut self, now: Now, from: VoterId, message: &Message, effects: &mut Effects) {
+    fn on_identity_message(
+        &mut self,
+        now: Now,
+        from: VoterId,
+        message: &Message,
+        effects: &mut Effects,
+    ) {
         match *message {
             Message::Bind { joined } => self.core.on_bind(now, from, joined, effects),
             Message::Bound { node, store } => {
@@ -397,7 +415,7 @@ impl Replica {
             Message::Removed { committed } => self.core.on_removed(committed, effects),
             Message::Seen(seen) if self.core.is_older_than(seen) => {
                 self.elect(now, election::Input::TermSeen(seen.term), effects);
-                self.core.on_older(now, from, seen, effects);
+                self.core.on_rollback(now, from, seen, effects);
             }
             // The driver reports `Lacks` to the operator.
             _ => {}
@@ -406,44 +424,50 @@ impl Replica {
 
     /// Handles messages about damaged logs.
     #[expect(clippy::wildcard_enum_match_arm, reason = "the caller passes only repair messages")]
-    fn about_damage(&mut self, now: Now, from: VoterId, message: Message, effects: &mut Effects) {
+    fn on_repair_message(
+        &mut self,
+        now: Now,
+        from: VoterId,
+        message: Message,
+        effects: &mut Effects,
+    ) {
         match message {
             Message::Mend { id, first, epoch: Some(epoch), .. }
                 if self.core.log.conflict(epoch).is_some() =>
             {
-                self.core.refuse_mend(from.node, id, first, effects);
+                self.core.refuse_repair(from.node, id, first, effects);
             }
             Message::Mend { id, first, last, anchor, .. } => {
-                self.core.on_mend(from, id, (first, last, anchor), effects);
+                self.core.on_repair_request(from, id, (first, last, anchor), effects);
             }
             Message::Mended { id, term, end, holds, first, entries } => {
-                let answer = Answer { id, term, end, holds, first, entries };
-                self.core.on_mended(now, from, answer, effects);
+                let answer = RepairReply { id, term, end, holds, first, entries };
+                self.core.on_repair_response(now, from, answer, effects);
             }
             Message::Recall { id, term } => {
-                let hears = self.election.hears_leader(now.monotonic);
-                if !hears {
+                let has_leader = self.election.hears_leader(now.monotonic);
+                if !has_leader {
                     self.elect(now, election::Input::TermSeen(term), effects);
                 }
-                self.core.on_recall(from, id, hears, effects);
+                self.core.on_recovery_request(from, id, has_leader, effects);
             }
             Message::Recalled { .. } if !self.election.hears_leader(now.monotonic) => {
-                self.core.on_recalled(now, from, message, effects);
+                self.core.on_recovery_response(now, from, message, effects);
             }
             _ => {}
         }
     }
 
     /// Runs leaderless recovery, adopting a newer term if it needs one.
-    fn recall(&mut self, now: Now, effects: &mut Effects) {
-        let hears = self.election.hears_leader(now.monotonic);
-        if let Some(term) = self.core.recall(now, hears, effects) {
+    fn run_recovery(&mut self, now: Now, effects: &mut Effects) {
+        let has_leader = self.election.hears_leader(now.monotonic);
+        if let Some(term) = self.core.run_recovery(now, has_leader, effects) {
             self.elect(now, election::Input::TermSeen(term), effects);
-            self.core.recall(now, hears, effects);
+            self.core.run_recovery(now, has_leader, effects);
         }
     }
 
-    fn handed_over(&mut self, now: Now, from: VoterId, term: Term, effects: &mut Effects) {
+    fn on_timeout_now(&mut self, now: Now, from: VoterId, term: Term, effects: &mut Effects) {
         if term == self.core.term && self.core.leader == Some(from.node) {
             self.elect(now, election::Input::HandedOver, effects);
         }
@@ -462,7 +486,13 @@ impl Replica {
 
     /// Whether this is a response to this node as leader of the current term. A higher term is adopted from any
     /// response.
-    fn answers_me(&mut self, now: Now, from: VoterId, term: Term, effects: &mut Effects) -> bool {
+    fn is_response_to_leader(
+        &mut self,
+        now: Now,
+        from: VoterId,
+        term: Term,
+        effects: &mut Effects,
+    ) -> bool {
         self.elect(now, election::Input::TermSeen(term), effects);
         let mine = term == self.core.term && self.core.lead.is_some();
         if mine {
@@ -479,7 +509,7 @@ impl Replica {
         self.election.handle(now.monotonic, last, &mut decided);
         self.election.handle(now.monotonic, floor, &mut decided);
         let before = self.core.tickets.issued;
-        let asker =
+        let requester =
             if let election::Input::Message { from, .. } = &input { Some(*from) } else { None };
         self.election.handle(now.monotonic, input, &mut decided);
         for effect in decided {
@@ -494,8 +524,10 @@ impl Replica {
                     let after = if is_question { before } else { self.core.tickets.issued };
                     let message = Message::Election(message);
                     // A response goes to the requesting candidate, which may not be in the configuration yet.
-                    match asker.filter(|asker| asker.node == to && message.is_ballot_answer()) {
-                        Some(asker) => self.core.send_to(asker, message, after, effects),
+                    match requester
+                        .filter(|requester| requester.node == to && message.is_vote_response())
+                    {
+                        Some(requester) => self.core.send_to(requester, message, after, effects),
                         None => self.core.send(to, message, after, effects),
                     }
                 }
@@ -523,10 +555,11 @@ impl Replica {
             self.patient = patient;
             self.elect(now, election::Input::Patient(patient), effects);
         }
-        self.announce_part(now, effects);
+        self.announce_role(now, effects);
         let fitness = self.core.fitness(now);
-        let listens = self.core.listens(now);
-        let electable = self.core.am_named() && !fitness.draining && !fitness.stalled && !listens;
+        let is_in_startup_wait = self.core.is_in_startup_wait(now);
+        let electable =
+            self.core.am_named() && !fitness.draining && !fitness.stalled && !is_in_startup_wait;
         let electable = electable && !self.core.yields_to_fork(now);
         if electable != self.electable {
             self.electable = electable;
@@ -535,7 +568,7 @@ impl Replica {
     }
 
     /// Reports a change between follower and learner caused by a configuration.
-    fn announce_part(&mut self, now: Now, effects: &mut Effects) {
+    fn announce_role(&mut self, now: Now, effects: &mut Effects) {
         let role = self.role(self.election.role());
         if role != self.core.role {
             self.core.set_role(now, role, self.election.leader(), effects);

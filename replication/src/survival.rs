@@ -30,7 +30,7 @@ pub enum Survival {
         /// The nodes that the follower can fence.
         proves: Vec<NodeId>,
         /// The index of the fenced configuration under which the follower may become sole voter; 0 if none.
-        alone: Index,
+        solo: Index,
         /// Whether the follower is waiting to shut down.
         leaving: bool,
     },
@@ -69,19 +69,19 @@ impl Survival {
 #[derive(Deserialize, Serialize)]
 pub(crate) enum SurvivalV1 {
     Fenced { term: u64, at: u64 },
-    Part { proves: Vec<u64>, alone: u64, leaving: bool },
+    Part { proves: Vec<u64>, solo: u64, leaving: bool },
     Spared { term: u64 },
     GiveUp { at: u64 },
     GaveUp { at: u64 },
 }
 
 impl From<&Survival> for SurvivalV1 {
-    fn from(said: &Survival) -> Self {
-        match said {
+    fn from(inner: &Survival) -> Self {
+        match inner {
             Survival::Fenced { term, at } => Self::Fenced { term: term.0, at: at.0 },
-            Survival::Part { proves, alone, leaving } => {
+            Survival::Part { proves, solo, leaving } => {
                 let proves = proves.iter().map(|node| node.0).collect();
-                Self::Part { proves, alone: alone.0, leaving: *leaving }
+                Self::Part { proves, solo: solo.0, leaving: *leaving }
             }
             Survival::Spared { term } => Self::Spared { term: term.0 },
             Survival::GiveUp { at } => Self::GiveUp { at: at.0 },
@@ -91,12 +91,12 @@ impl From<&Survival> for SurvivalV1 {
 }
 
 impl From<SurvivalV1> for Survival {
-    fn from(said: SurvivalV1) -> Self {
-        match said {
+    fn from(inner: SurvivalV1) -> Self {
+        match inner {
             SurvivalV1::Fenced { term, at } => Self::Fenced { term: Term(term), at: Index(at) },
-            SurvivalV1::Part { proves, alone, leaving } => {
+            SurvivalV1::Part { proves, solo, leaving } => {
                 let proves = proves.into_iter().map(NodeId).collect();
-                Self::Part { proves, alone: Index(alone), leaving }
+                Self::Part { proves, solo: Index(solo), leaving }
             }
             SurvivalV1::Spared { term } => Self::Spared { term: Term(term) },
             SurvivalV1::GiveUp { at } => Self::GiveUp { at: Index(at) },

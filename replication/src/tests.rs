@@ -4,29 +4,29 @@
 #![expect(clippy::cast_possible_truncation, reason = "logs of tests are short")]
 #![expect(clippy::wildcard_enum_match_arm, reason = "tests look for one effect among many")]
 
-mod bounds;
 mod churn;
 mod cluster;
 mod disk;
+mod disk_rollback;
 mod effects;
+mod feature_levels;
 mod fencing;
 mod forks;
+mod fuzz;
 mod genesis;
-mod handover;
+mod helpers;
 mod joining;
-mod kit;
-mod levels;
-mod lone;
-mod members;
-mod older;
-mod one;
+mod leader_transfer;
+mod leaderless_recovery;
+mod limits;
+mod membership;
 mod purged;
 mod random;
 mod reads;
-mod recall;
 mod repair;
-mod survival;
-mod total;
+mod shrink;
+mod single_replica;
+mod sole_voter;
+mod state_transfer;
 mod transcript;
-mod transfer;
 mod traps;

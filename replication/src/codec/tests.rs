@@ -6,7 +6,9 @@
 )]
 
 use bytes::{BufMut, Bytes, BytesMut};
-use election::{EntryId, Index, Message as Said, Micros, NodeId, StoreId, Term, VoterId};
+use election::{
+    EntryId, Index, Message as ElectionMessage, Micros, NodeId, StoreId, Term, VoterId,
+};
 use proptest::prelude::*;
 use wal::{CheckpointId, Entry, EntryKind};
 
@@ -70,22 +72,22 @@ fn golden_members() -> Vec<(Message, &'static str)> {
 /// Shrink and sole-voter messages with their encoding.
 fn golden_survival() -> Vec<(Message, &'static str)> {
     let (proves, at) = (vec![NodeId(4)], Index(128));
-    let said = [
+    let inner = [
         (Survival::Fenced { term: TERM, at }, "011c00ac028001"),
-        (Survival::Part { proves, alone: at, leaving: true }, "011c010104800101"),
+        (Survival::Part { proves, solo: at, leaving: true }, "011c010104800101"),
         (Survival::Spared { term: TERM }, "011c02ac02"),
         (Survival::GiveUp { at }, "011c038001"),
         (Survival::GaveUp { at }, "011c048001"),
     ];
-    said.into_iter().map(|(said, bytes)| (Message::Survival(said), bytes)).collect()
+    inner.into_iter().map(|(inner, bytes)| (Message::Survival(inner), bytes)).collect()
 }
 
 fn recalled(config: Bytes) -> Message {
     let (readable, held, config_index) = (ID, EntryId { index: Index(5), ..ID }, Index(128));
-    Message::Recalled { id: 9, term: TERM, hears: true, readable, held, config_index, config }
+    Message::Recalled { id: 9, term: TERM, has_leader: true, readable, held, config_index, config }
 }
 
-fn mended(entries: Vec<Entry>) -> Packet {
+fn repair_response(entries: Vec<Entry>) -> Packet {
     let (end, first) = (Some(Index(130)), Index(129));
     Packet::Core(Message::Mended { id: 9, term: TERM, end, holds: true, first, entries })
 }
@@ -116,15 +118,22 @@ fn golden_transfer() -> Vec<(Packet, &'static str)> {
     ]
 }
 
+#[expect(clippy::too_many_lines, reason = "one row per message")]
 fn golden() -> Vec<(Packet, &'static str)> {
     let core = [
-        (Message::Election(Said::PreVote { term: TERM, last: ID }), "0100ac02038001"),
-        (Message::Election(Said::PreVoteAnswer { term: TERM, granted: true }), "0101ac0201"),
+        (Message::Election(ElectionMessage::PreVote { term: TERM, last: ID }), "0100ac02038001"),
         (
-            Message::Election(Said::Vote { term: TERM, last: ID, transfer: true }),
+            Message::Election(ElectionMessage::PreVoteAnswer { term: TERM, granted: true }),
+            "0101ac0201",
+        ),
+        (
+            Message::Election(ElectionMessage::Vote { term: TERM, last: ID, transfer: true }),
             "0102ac0203800101",
         ),
-        (Message::Election(Said::VoteAnswer { term: TERM, granted: false }), "0103ac0200"),
+        (
+            Message::Election(ElectionMessage::VoteAnswer { term: TERM, granted: false }),
+            "0103ac0200",
+        ),
         (
             Message::Heartbeat { term: TERM, commit: Index(5), round: 9, matched: Index(6) },
             "0104ac02050906",
@@ -177,7 +186,10 @@ fn golden() -> Vec<(Packet, &'static str)> {
         (Packet::Report(Bytes::from_static(b"ok")), "02026f6b"),
         (Packet::GenesisQuestion, "03"),
         (Packet::Genesis(Bytes::from_static(b"ok")), "04026f6b"),
-        (mended(vec![entry(129, b"hi")]), "011609ac020182010181010181010301079aae3e026869"),
+        (
+            repair_response(vec![entry(129, b"hi")]),
+            "011609ac020182010181010181010301079aae3e026869",
+        ),
         (append(vec![]), "0106ac020380017f00"),
         (append(vec![entry(129, b"hi")]), "0106ac020380017f0181010301079aae3e026869"),
     ];

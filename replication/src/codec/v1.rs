@@ -5,7 +5,9 @@ mod change;
 mod transfer;
 
 use bytes::Bytes;
-use election::{EntryId, Index, Message as Said, Micros, NodeId, StoreId, Term, VoterId};
+use election::{
+    EntryId, Index, Message as ElectionMessage, Micros, NodeId, StoreId, Term, VoterId,
+};
 use postcard::ser_flavors::Size;
 use serde::{Deserialize, Serialize};
 use wal::EntryKind;
@@ -22,8 +24,8 @@ use super::{
 use crate::{
     DecodeError, EpochSpan, Fitness, Message,
     lineage::{EpochSpanV1, LineageReportV1},
-    seen::SeenV1,
     survival::SurvivalV1,
+    watermarks::SeenV1,
 };
 
 /// Decodes a packet that must fill `body` exactly.
@@ -168,7 +170,7 @@ pub(super) enum MessageV1<'a> {
         matched: u64,
         end: u64,
     },
-    Mend(MendV1),
+    Mend(RepairRequestV1),
     Mended {
         id: u64,
         term: u64,
@@ -185,7 +187,7 @@ pub(super) enum MessageV1<'a> {
     Recalled {
         id: u64,
         term: u64,
-        hears: bool,
+        has_leader: bool,
         readable: IdV1,
         held: IdV1,
         config_index: u64,
@@ -200,7 +202,7 @@ pub(super) enum MessageV1<'a> {
     Survival(SurvivalV1),
     Lineage(LineageReportV1),
     AppendInEpoch(AppendV1<'a>, EpochSpanV1),
-    MendInEpoch(MendV1, EpochSpanV1),
+    RepairRequestInEpoch(RepairRequestV1, EpochSpanV1),
 }
 
 #[derive(Deserialize, Serialize)]
@@ -221,14 +223,14 @@ impl AppendV1<'_> {
 }
 
 #[derive(Deserialize, Serialize)]
-pub(super) struct MendV1 {
+pub(super) struct RepairRequestV1 {
     id: u64,
     first: u64,
     last: u64,
     anchor: IdV1,
 }
 
-impl MendV1 {
+impl RepairRequestV1 {
     fn take(self, epoch: Option<EpochSpan>) -> Message {
         let (first, last) = (Index(self.first), Index(self.last));
         Message::Mend { id: self.id, first, last, anchor: self.anchor.into(), epoch }
@@ -297,23 +299,30 @@ impl From<HelloV1> for Hello {
     }
 }
 
-impl From<Said> for MessageV1<'_> {
-    fn from(said: Said) -> Self {
-        match said {
-            Said::PreVote { term, last } => Self::PreVote { term: term.0, last: last.into() },
-            Said::PreVoteAnswer { term, granted } => Self::PreVoteAnswer { term: term.0, granted },
-            Said::Vote { term, last, transfer } => {
+impl From<ElectionMessage> for MessageV1<'_> {
+    fn from(inner: ElectionMessage) -> Self {
+        match inner {
+            ElectionMessage::PreVote { term, last } => {
+                Self::PreVote { term: term.0, last: last.into() }
+            }
+            ElectionMessage::PreVoteAnswer { term, granted } => {
+                Self::PreVoteAnswer { term: term.0, granted }
+            }
+            ElectionMessage::Vote { term, last, transfer } => {
                 Self::Vote { term: term.0, last: last.into(), transfer }
             }
-            Said::VoteAnswer { term, granted } => Self::VoteAnswer { term: term.0, granted },
+            ElectionMessage::VoteAnswer { term, granted } => {
+                Self::VoteAnswer { term: term.0, granted }
+            }
         }
     }
 }
 
 impl<'a> From<&'a Message> for MessageV1<'a> {
+    #[expect(clippy::too_many_lines, reason = "one arm per message")]
     fn from(message: &'a Message) -> Self {
         match *message {
-            Message::Election(said) => said.into(),
+            Message::Election(inner) => inner.into(),
             Message::Heartbeat { term, commit, round, matched } => {
                 Self::Heartbeat { term: term.0, commit: commit.0, round, matched: matched.0 }
             }
@@ -358,16 +367,17 @@ impl<'a> From<&'a Message> for MessageV1<'a> {
             Message::Removed { committed } => Self::Removed { committed: committed.into() },
             Message::Seen(seen) => Self::Seen(seen.into()),
             Message::Lacks { held } => Self::Lacks(held.into()),
-            Message::Survival(ref said) => Self::Survival(said.into()),
+            Message::Survival(ref inner) => Self::Survival(inner.into()),
             Message::Regressed { term, matched, end } => {
                 Self::Regressed { term: term.0, matched: matched.0, end: end.0 }
             }
             Message::Lineage(report) => Self::Lineage(report.into()),
             Message::Mend { id, first, last, anchor, epoch } => {
-                let mend = MendV1 { id, first: first.0, last: last.0, anchor: anchor.into() };
+                let repair_request =
+                    RepairRequestV1 { id, first: first.0, last: last.0, anchor: anchor.into() };
                 match epoch {
-                    Some(epoch) => Self::MendInEpoch(mend, epoch.into()),
-                    None => Self::Mend(mend),
+                    Some(epoch) => Self::RepairRequestInEpoch(repair_request, epoch.into()),
+                    None => Self::Mend(repair_request),
                 }
             }
             Message::Mended { id, term, end, holds, first, ref entries } => {
@@ -376,10 +386,18 @@ impl<'a> From<&'a Message> for MessageV1<'a> {
                 Self::Mended { id, term: term.0, end, holds, first, entries }
             }
             Message::Recall { id, term } => Self::Recall { id, term: term.0 },
-            Message::Recalled { id, term, hears, readable, held, config_index, ref config } => {
+            Message::Recalled {
+                id,
+                term,
+                has_leader,
+                readable,
+                held,
+                config_index,
+                ref config,
+            } => {
                 let (term, config_index) = (term.0, config_index.0);
                 let (readable, held, config) = (readable.into(), held.into(), Blob(config));
-                Self::Recalled { id, term, hears, readable, held, config_index, config }
+                Self::Recalled { id, term, has_leader, readable, held, config_index, config }
             }
         }
     }
@@ -393,16 +411,16 @@ impl MessageV1<'_> {
     fn take(self, body: &Bytes) -> Result<Message, DecodeError> {
         Ok(match self {
             Self::PreVote { term, last } => {
-                Said::PreVote { term: Term(term), last: last.into() }.into()
+                ElectionMessage::PreVote { term: Term(term), last: last.into() }.into()
             }
             Self::PreVoteAnswer { term, granted } => {
-                Said::PreVoteAnswer { term: Term(term), granted }.into()
+                ElectionMessage::PreVoteAnswer { term: Term(term), granted }.into()
             }
             Self::Vote { term, last, transfer } => {
-                Said::Vote { term: Term(term), last: last.into(), transfer }.into()
+                ElectionMessage::Vote { term: Term(term), last: last.into(), transfer }.into()
             }
             Self::VoteAnswer { term, granted } => {
-                Said::VoteAnswer { term: Term(term), granted }.into()
+                ElectionMessage::VoteAnswer { term: Term(term), granted }.into()
             }
             Self::Heartbeat { term, commit, round, matched } => {
                 let (commit, matched) = (Index(commit), Index(matched));
@@ -437,13 +455,15 @@ impl MessageV1<'_> {
             Self::Removed { committed } => Message::Removed { committed: committed.into() },
             Self::Seen(seen) => Message::Seen(seen.into()),
             Self::Lacks(held) => Message::Lacks { held: held.into() },
-            Self::Survival(said) => Message::Survival(said.into()),
+            Self::Survival(inner) => Message::Survival(inner.into()),
             Self::Regressed { term, matched, end } => {
                 Message::Regressed { term: Term(term), matched: Index(matched), end: Index(end) }
             }
             Self::Lineage(report) => Message::Lineage(report.into()),
-            Self::Mend(mend) => mend.take(None),
-            Self::MendInEpoch(mend, epoch) => mend.take(Some(epoch.into())),
+            Self::Mend(repair_request) => repair_request.take(None),
+            Self::RepairRequestInEpoch(repair_request, epoch) => {
+                repair_request.take(Some(epoch.into()))
+            }
             Self::Mended { id, term, end, holds, first, entries } => {
                 let before = first.checked_sub(1).map(Index);
                 let before = before.ok_or(DecodeError::Invalid { what: "an index" })?;
@@ -451,10 +471,10 @@ impl MessageV1<'_> {
                 Message::Mended { id, term: Term(term), end: end.map(Index), holds, first, entries }
             }
             Self::Recall { id, term } => Message::Recall { id, term: Term(term) },
-            Self::Recalled { id, term, hears, readable, held, config_index, config } => {
+            Self::Recalled { id, term, has_leader, readable, held, config_index, config } => {
                 let (term, config_index, held) = (Term(term), Index(config_index), held.into());
                 let (readable, config) = (readable.into(), body.slice_ref(config.0));
-                Message::Recalled { id, term, hears, readable, held, config_index, config }
+                Message::Recalled { id, term, has_leader, readable, held, config_index, config }
             }
             Self::Behind { term, base } => Message::Behind { term: Term(term), base: base.into() },
         })

@@ -55,7 +55,7 @@ impl ClusterConfig {
     }
 
     /// Re-adds a known node as a learner.
-    pub(crate) fn taking_back(&self, index: Index, node: NodeId) -> Self {
+    pub(crate) fn re_adding(&self, index: Index, node: NodeId) -> Self {
         let mut next = Self { predecessor: index, ..self.clone() };
         if let Some(member) = next.take(node) {
             insert(&mut next.learners, member);

@@ -36,14 +36,14 @@ pub(crate) struct Binding {
     joined: bool,
     /// The newest configuration that, according to a peer, names this store. It may not be in the local log yet.
     named_at: Option<EntryId>,
-    ask_at: Micros,
+    request_at: Micros,
 }
 
 impl Binding {
     pub(crate) fn new(me: VoterId, known: BTreeMap<NodeId, StoreId>, joined: bool) -> Self {
         let bound = known.get(&me.node) == Some(&me.store);
         let confirmed = BTreeSet::new();
-        Self { known, confirmed, bound, joined, named_at: None, ask_at: Micros(0) }
+        Self { known, confirmed, bound, joined, named_at: None, request_at: Micros(0) }
     }
 
     /// Whether a majority of the genesis voters has bound this store.
@@ -68,7 +68,7 @@ impl Binding {
 
 impl Core {
     pub(crate) fn binding_deadline(&self) -> Option<Micros> {
-        self.asks().then_some(self.binding.ask_at)
+        self.needs_binding().then_some(self.binding.request_at)
     }
 
     /// At startup, halts if this node id is bound to another store, or binds it if there are no other voters.
@@ -84,7 +84,7 @@ impl Core {
 
     /// Whether this node sends `Bind` requests. A learner does too: it never campaigns, so it has no other way to
     /// learn that it was removed while offline.
-    fn asks(&self) -> bool {
+    fn needs_binding(&self) -> bool {
         !self.am_voter() || self.is_unknown()
     }
 
@@ -98,22 +98,22 @@ impl Core {
     }
 
     /// Resends `Bind` to every voter that has not confirmed.
-    pub(crate) fn ask_binding_if_due(&mut self, now: Now, effects: &mut Effects) {
-        if !self.asks() || now.monotonic < self.binding.ask_at {
+    pub(crate) fn request_binding_if_due(&mut self, now: Now, effects: &mut Effects) {
+        if !self.needs_binding() || now.monotonic < self.binding.request_at {
             return;
         }
-        self.binding.ask_at = now.monotonic.plus(self.timing.election_timeout);
+        self.binding.request_at = now.monotonic.plus(self.timing.election_timeout);
         let voters = self.electorate.voters().iter().filter_map(|voter| self.identity(*voter));
         let linked = self.links.values().filter(|link| link.up).map(|link| link.id);
         let asked: BTreeSet<VoterId> = voters.chain(linked).collect();
         for id in asked {
             if id.node != self.me.node && !self.binding.confirmed.contains(&id.node) {
-                self.ask_binding(id, effects);
+                self.request_binding(id, effects);
             }
         }
     }
 
-    pub(crate) fn ask_binding(&self, of: VoterId, effects: &mut Effects) {
+    pub(crate) fn request_binding(&self, of: VoterId, effects: &mut Effects) {
         let message = Message::Bind { joined: self.binding.joined };
         self.send_to(of, message, self.tickets.issued, effects);
     }
@@ -146,7 +146,7 @@ impl Core {
         let store = match member.store.or_else(|| self.binding.store_of(from.node)) {
             // Only a leader that knows the commit index reports a conflict: the genesis may be outdated, and the
             // node id may belong to another store by now.
-            Some(store) if store != from.store && !self.speaks_against(now, from, joined) => {
+            Some(store) if store != from.store && !self.reports_conflict(now, from, joined) => {
                 return None;
             }
             Some(store) if store != from.store => store,
@@ -178,20 +178,22 @@ impl Core {
             let at = self.log.id_at_least(self.log.config_index());
             return Some(Message::Named { store, at });
         }
-        let is_told = self.speaks_against(now, from, joined);
+        let is_told = self.reports_conflict(now, from, joined);
         is_told.then_some(Message::Bound { node: from.node, store })
     }
 
     /// Whether to report that the requester's node id belongs to another store. Only a leader that knows the commit
     /// index does. For a joining node the other store must also be alive: a lost store will be replaced, and the
     /// response could arrive after that.
-    fn speaks_against(&mut self, now: Now, asker: VoterId, joined: bool) -> bool {
+    fn reports_conflict(&mut self, now: Now, requester: VoterId, joined: bool) -> bool {
         if !self.may_reconfigure() {
             return false;
         }
         let peers = self.lead.as_mut().map(|lead| &mut lead.peers);
-        let holder = peers.and_then(|peers| peers.get_mut(&asker.node));
-        !joined || holder.is_some_and(|holder| holder.has_rival(now.monotonic, asker.store))
+        let holder = peers.and_then(|peers| peers.get_mut(&requester.node));
+        !joined
+            || holder
+                .is_some_and(|holder| holder.has_conflicting_store(now.monotonic, requester.store))
     }
 
     /// Handles a voter's report of the store it has bound to `node`.
@@ -265,8 +267,8 @@ impl Core {
     fn fill_joiner(&mut self, now: Now, from: VoterId, effects: &mut Effects) {
         let waits = |m: &Member| m.node == from.node && m.store.is_none();
         let config = self.log.config();
-        let was_struck_out = self.was_named_before(self.log.config_index(), from);
-        if !config.learners.iter().any(waits) || was_struck_out || !self.may_append_config() {
+        let was_removed = self.was_named_before(self.log.config_index(), from);
+        if !config.learners.iter().any(waits) || was_removed || !self.may_append_config() {
             return;
         }
         let mut named = ClusterConfig { predecessor: self.log.config_index(), ..config.clone() };
@@ -279,16 +281,16 @@ impl Core {
     /// Fills in every voter's store id. Returns `None` if one is unknown.
     pub(super) fn with_stores(&self, mut config: ClusterConfig) -> Option<ClusterConfig> {
         for member in config.voters.iter_mut().filter(|member| member.store.is_none()) {
-            member.store = Some(self.acting_store(member.node)?);
+            member.store = Some(self.acked_store_of(member.node)?);
         }
         Some(config)
     }
 
-    fn acting_store(&self, node: NodeId) -> Option<StoreId> {
+    fn acked_store_of(&self, node: NodeId) -> Option<StoreId> {
         if node == self.me.node {
             return Some(self.me.store);
         }
-        self.lead.as_ref()?.peers.get(&node)?.acted
+        self.lead.as_ref()?.peers.get(&node)?.acked_store
     }
 
     pub(crate) fn halt(&mut self, why: Halt, effects: &mut Effects) {

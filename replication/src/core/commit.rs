@@ -10,11 +10,11 @@ use crate::{Effect, Effects};
 
 impl Core {
     /// Publishes the index up to which the log is committed and readable. The fold stops there.
-    pub(crate) fn show_commit(&mut self, effects: &mut Effects) {
-        let shown = self.commit.min(self.log.readable_from(self.shown));
-        if shown > self.shown {
-            self.shown = shown;
-            effects.push(Effect::Commit(shown));
+    pub(crate) fn publish_commit(&mut self, effects: &mut Effects) {
+        let published_commit = self.commit.min(self.log.readable_from(self.published_commit));
+        if published_commit > self.published_commit {
+            self.published_commit = published_commit;
+            effects.push(Effect::Commit(published_commit));
         }
     }
 
@@ -53,7 +53,7 @@ impl Core {
         }
         assert!(index <= self.log.last().index, "the commit index must not exceed the last index");
         self.commit = index;
-        self.show_commit(effects);
+        self.publish_commit(effects);
         self.proposals.committed(index, &self.log, effects);
         if let Some(lead) = &mut self.lead {
             while let Some((_, bytes)) = lead.uncommitted.pop_front_if(|(at, _)| *at <= index) {

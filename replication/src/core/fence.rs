@@ -10,7 +10,7 @@
 //! Without a timeout the follower starts one margin after the leader, however long the command takes.
 //!
 //! The schedule affects availability only: it keeps both nodes from being switched off. Safety rests on the
-//! proof (`super::alone`).
+//! proof (`super::solo`).
 
 use std::collections::BTreeMap;
 
@@ -55,7 +55,7 @@ pub(crate) struct FenceSchedule {
 
 impl Core {
     pub(crate) fn set_fence_timeout(&mut self, peer: NodeId, timeout: Micros) {
-        let timeouts = &mut self.alone.schedule.timeouts;
+        let timeouts = &mut self.solo.schedule.timeouts;
         if timeouts.len() < crate::MEMBERS_MAX || timeouts.contains_key(&peer) {
             timeouts.insert(peer, timeout);
         }
@@ -70,35 +70,35 @@ impl Core {
     /// scheduling hiccup hardly delays a failover.
     pub(crate) fn note_pause(&mut self, now: Now, length: Micros) {
         let grace = length.plus(length).min(self.delay_without_timeout().plus(RECONNECT));
-        let schedule = &mut self.alone.schedule;
+        let schedule = &mut self.solo.schedule;
         schedule.resumed_at = now.monotonic;
         schedule.grace_until = schedule.grace_until.max(now.monotonic.plus(grace));
     }
 
     /// The end of this node's last pause, while that pause may explain the peer's silence.
     pub(super) fn recently_resumed(&self, now: Now, peer: NodeId) -> Option<Micros> {
-        let FenceSchedule { resumed_at, grace_until, .. } = self.alone.schedule;
-        let is_reconnected = || self.spoke(peer) > Some(resumed_at.plus(BACKLOG));
+        let FenceSchedule { resumed_at, grace_until, .. } = self.solo.schedule;
+        let is_reconnected = || self.last_message(peer) > Some(resumed_at.plus(BACKLOG));
         (now.monotonic < grace_until && !is_reconnected()).then_some(resumed_at)
     }
 
     /// Updates the schedule. Called once for each batch of inputs.
     pub(super) fn update_fence_schedule(&mut self, now: Now) {
         if self.lead.is_some() {
-            self.alone.schedule.led = Some(self.term);
+            self.solo.schedule.led = Some(self.term);
         }
         let other = self.right().and_then(|_| self.other_voter());
         let turns = other.and_then(|other| self.turns(other));
-        self.alone.schedule.next_turn = turns.map(|turns| turns.next_after(now.monotonic));
+        self.solo.schedule.next_turn = turns.map(|turns| turns.next_after(now.monotonic));
     }
 
     pub(super) const fn fence_deadline(&self) -> Option<Micros> {
-        self.alone.schedule.next_turn
+        self.solo.schedule.next_turn
     }
 
     /// Delays the next command after one that failed.
     pub(super) fn note_fence_failure(&mut self, now: Now, other: NodeId) {
-        let schedule = &mut self.alone.schedule;
+        let schedule = &mut self.solo.schedule;
         let delay = if schedule.timeouts.contains_key(&other) { START_WINDOW } else { RETRY_DELAY };
         schedule.retry_at = now.monotonic.plus(delay);
     }
@@ -107,10 +107,10 @@ impl Core {
     pub(super) fn may_start_fence(&self, now: Now, other: NodeId) -> bool {
         let is_due = match self.turns(other) {
             Some(turns) => turns.is_starting(now.monotonic),
-            None => now.monotonic.since(self.heard(other)) >= self.delay_without_timeout(),
+            None => now.monotonic.since(self.last_contact(other)) >= self.delay_without_timeout(),
         };
         is_due
-            && now.monotonic >= self.alone.schedule.retry_at
+            && now.monotonic >= self.solo.schedule.retry_at
             && self.recently_resumed(now, other).is_none()
     }
 
@@ -120,10 +120,10 @@ impl Core {
     }
 
     fn turns(&self, other: NodeId) -> Option<Turns> {
-        let turn = self.alone.schedule.timeouts.get(&other)?.plus(MARGIN);
-        let first = self.heard(other).plus(self.log.config().settings.solo_after);
+        let turn = self.solo.schedule.timeouts.get(&other)?.plus(MARGIN);
+        let first = self.last_contact(other).plus(self.log.config().settings.solo_after);
         // A leader that stepped down keeps the first turn: its follower cannot know, and takes the second.
-        let goes_first = self.alone.schedule.led == Some(self.term);
+        let goes_first = self.solo.schedule.led == Some(self.term);
         Some(Turns {
             first: if goes_first { first } else { first.plus(turn) },
             period: turn.plus(turn),

@@ -22,15 +22,15 @@ impl Core {
     ) {
         self.check_counted(now, from, matched, effects);
         if round != NO_ROUND {
-            self.answer_heartbeat(now, from, round, effects);
-            self.tell_part(from, effects);
+            self.respond_to_heartbeat(now, from, round, effects);
+            self.report_fence_state(from, effects);
         }
         self.set_commit(commit.min(self.verified), effects);
     }
 
     /// Responds to a heartbeat. This includes one from an older term, whose leader thereby learns the new term
     /// (trap 29), and one from a leader that is not in the local configuration yet.
-    pub(crate) fn answer_heartbeat(
+    pub(crate) fn respond_to_heartbeat(
         &self,
         now: Now,
         to: VoterId,
@@ -38,7 +38,7 @@ impl Core {
         effects: &mut Effects,
     ) {
         let fitness = self.fitness(now);
-        let (term, wall, level) = (self.term, now.wall, self.understands);
+        let (term, wall, level) = (self.term, now.wall, self.supported_level);
         let message = Message::HeartbeatAnswer { term, round, wall, fitness, level };
         self.send_to(to, message, self.tickets.hard_state, effects);
     }
@@ -63,12 +63,13 @@ impl Core {
         effects: &mut Effects,
     ) {
         let Some(configs) = self.check(previous, &entries) else { return };
-        if let Some(level) = self.beyond_me(configs.iter().map(|(_, config)| config)) {
+        if let Some(level) = self.unsupported_level(configs.iter().map(|(_, config)| config)) {
             return self.halt(Halt::TooOld { level }, effects);
         }
-        let mut told = std::iter::once(previous).chain(entries.iter().map(id));
-        let contradicts = |told: &EntryId| told.index <= self.commit && self.log.contradicts(*told);
-        if let Some(conflict) = told.find(contradicts) {
+        let mut remote = std::iter::once(previous).chain(entries.iter().map(id));
+        let contradicts =
+            |remote: &EntryId| remote.index <= self.commit && self.log.contradicts(*remote);
+        if let Some(conflict) = remote.find(contradicts) {
             return self.halt(Halt::Diverged { by: from.node, at: conflict.index }, effects);
         }
         if previous.index > self.commit && !self.log.holds(previous) {
@@ -76,9 +77,9 @@ impl Core {
             return self.refuse_append(from, previous, hint, effects);
         }
         self.verified = self.verified.max(previous.index);
-        let (mut end, mut news) = self.mend(now, previous.index, entries, effects);
+        let (mut end, mut news) = self.repair_from_append(now, previous.index, entries, effects);
         let first_command = news.iter().position(|entry| entry.kind == EntryKind::Command);
-        if let Some(first_command) = first_command.filter(|_| self.room == Room::None) {
+        if let Some(first_command) = first_command.filter(|_| self.disk_space == Room::None) {
             // A full disk rejects commands, but accepts a new leader's first entry: it is small, occurs once per
             // term, and reads wait for it.
             news.truncate(first_command);
@@ -118,9 +119,12 @@ impl Core {
         let Some(conflict) = conflict.filter(|conflict| *conflict > self.commit) else { return };
         // The leader of this term may be the second one, and only the first one vouched for these entries.
         self.verified = self.verified.min(self.commit);
-        let mut told = std::iter::once(previous).chain(entries.iter().map(id));
+        let mut remote = std::iter::once(previous).chain(entries.iter().map(id));
         // Where the terms differ too, ordinary log matching truncates.
-        if told.find(|told| told.index >= conflict).is_some_and(|told| self.log.holds(told)) {
+        if remote
+            .find(|remote| remote.index >= conflict)
+            .is_some_and(|remote| self.log.holds(remote))
+        {
             self.truncate_after(now, Index(conflict.0 - 1), effects);
         }
     }
@@ -137,17 +141,17 @@ impl Core {
 
     /// Repairs lost entries from the leader's append. Returns the index of the last accepted entry, and the entries
     /// that still have to be appended.
-    fn mend(
+    fn repair_from_append(
         &mut self,
         now: Now,
         previous: Index,
         mut entries: Vec<Entry>,
         effects: &mut Effects,
     ) -> (Index, Vec<Entry>) {
-        let (verified, has_space) = (self.verified, self.room != Room::None);
+        let (verified, has_space) = (self.verified, self.disk_space != Room::None);
         let fits: Vec<Fit> =
             entries.iter().map(|entry| self.log.fit(entry, verified, has_space)).collect();
-        let is_here = |fit: &&Fit| matches!(fit, Fit::Held | Fit::Mends);
+        let is_here = |fit: &&Fit| matches!(fit, Fit::Held | Fit::Repairs);
         let here = fits.iter().take_while(is_here).count();
         let is_unsure = fits.get(here) == Some(&Fit::Unsure);
         let mut news = entries.split_off(here);
@@ -156,7 +160,7 @@ impl Core {
         }
         let end = entries.last().map_or(previous, |entry| Index(entry.index));
         let end = news.last().map_or(end, |entry| Index(entry.index));
-        for (entry, _) in entries.into_iter().zip(fits).filter(|(_, fit)| *fit == Fit::Mends) {
+        for (entry, _) in entries.into_iter().zip(fits).filter(|(_, fit)| *fit == Fit::Repairs) {
             self.repair_one(now, entry, effects);
         }
         (end, news)

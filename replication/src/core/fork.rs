@@ -34,7 +34,7 @@ pub(crate) struct Forks {
     peers: BTreeMap<NodeId, Peer>,
     /// Random bits from the driver, for the next epoch id.
     pub(crate) entropy: u128,
-    /// The first index of the committed epoch that the peers were last told about.
+    /// The first index of the committed epoch that was last reported to the peers.
     reported_epoch: Option<Index>,
     /// Since when this node has been without a leader while a forked peer serves.
     leaderless_since: Option<Micros>,
@@ -141,7 +141,7 @@ impl Peer {
 impl Core {
     /// Whether this build compares lineages. An older one only responds.
     pub(crate) const fn compares(&self) -> bool {
-        self.understands >= LINEAGE_LEVEL
+        self.supported_level >= LINEAGE_LEVEL
     }
 
     /// Whether anything but lineage reports may be exchanged with this peer.

@@ -21,9 +21,9 @@ const SEEN_MAX: usize = 256;
 /// A sender's request ids increase, and no message outlives its link. So it is enough to keep the highest ids of
 /// the current link, and to treat all lower ones as duplicates.
 #[derive(Debug, Default)]
-pub(crate) struct Seen(BTreeMap<NodeId, BTreeSet<u64>>);
+pub(crate) struct SeenForwards(BTreeMap<NodeId, BTreeSet<u64>>);
 
-impl Seen {
+impl SeenForwards {
     /// Records a request id, and returns whether it is new.
     pub(super) fn is_new(&mut self, from: NodeId, name: u64) -> bool {
         let names = self.0.entry(from).or_default();
@@ -63,7 +63,7 @@ impl Core {
                 Err(refusal) => reply(id, Outcome::NotAccepted(refusal), effects),
             }
         } else if let Some(leader) = self.reachable_leader() {
-            let name = self.name();
+            let name = self.next_request_id();
             self.proposals.ask(now.monotonic, name, id);
             let message = Message::Forward { id: name, body };
             // A forward promises nothing, so it waits for no fsync, and a slow local disk delays no client.
@@ -85,7 +85,7 @@ impl Core {
             return;
         }
         let outcome = self.accept(now, body, effects);
-        self.answers.push((from.node, Message::Forwarded { id: name, outcome }));
+        self.responses.push((from.node, Message::Forwarded { id: name, outcome }));
     }
 
     /// Handles the leader's response to a forwarded proposal.
@@ -104,10 +104,10 @@ impl Core {
         let lead = self.lead.as_ref().ok_or(Refusal::NoLeader)?;
         let size_bytes = body.len() + STAMP_BYTES;
         // During a leadership transfer, new proposals go to the successor.
-        if lead.handover.is_some() {
+        if lead.leader_transfer.is_some() {
             return Err(Refusal::Draining);
         }
-        if self.room != Room::Enough {
+        if self.disk_space != Room::Enough {
             return Err(Refusal::NoSpace);
         }
         let copies_min = self.log.config().settings.min_copies;
@@ -137,7 +137,7 @@ mod tests {
 
     #[test]
     fn late_duplicate_is_not_proposed_again() {
-        let mut seen = Seen::default();
+        let mut seen = SeenForwards::default();
         let bound = u64::try_from(SEEN_MAX).unwrap();
         for name in 1..=bound {
             assert!(seen.is_new(PEER, name));
@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn restarted_peer_may_use_lower_ids() {
-        let mut seen = Seen::default();
+        let mut seen = SeenForwards::default();
         assert!((900..1_900).all(|name| seen.is_new(PEER, name)));
         seen.link_up(PEER);
         assert!(seen.is_new(PEER, 5));

@@ -11,10 +11,10 @@ use wal::{Entry, EntryKind};
 
 use super::{
     Core, OpenAppend,
-    handover::Handover,
+    leader_transfer::LeaderTransfer,
     log::{id, size_bytes},
-    progress::{Pace, Progress},
-    read::Rounds,
+    progress::{Progress, ProgressState},
+    read_queue::Rounds,
 };
 use crate::{
     ClusterConfig, Effect, Effects, EpochId, FetchId, Fitness, Limits, Member, Message, NO_ROUND,
@@ -33,15 +33,15 @@ pub(crate) struct Leader {
     pub(crate) uncommitted: VecDeque<(Index, usize)>,
     pub(crate) uncommitted_bytes: usize,
     pub(crate) rounds: Rounds,
-    pub(crate) handover: Option<Handover>,
+    pub(crate) leader_transfer: Option<LeaderTransfer>,
     /// No automatic leadership transfer starts before this time.
-    pub(crate) rests_until: Micros,
+    pub(crate) transfer_paused_until: Micros,
     /// A pair is not armed or fenced before this time.
     pub(crate) plain_until: Micros,
     /// The configuration index and time of the last check whether to resize the cluster.
-    pub(crate) looked: (Index, Micros),
+    pub(crate) last_resize_check: (Index, Micros),
     /// The time at which the pending removal of a voter was decided.
-    pub(crate) leaves_out_since: Option<Micros>,
+    pub(crate) removal_since: Option<Micros>,
     /// The time at which this node became leader.
     pub(crate) since: Micros,
     /// The last checkpoint entry that this leader appended.
@@ -50,8 +50,11 @@ pub(crate) struct Leader {
 
 impl Leader {
     pub(crate) fn deadline(&self) -> Micros {
-        let handover = self.handover.as_ref().map_or(Micros(u64::MAX), |handover| handover.until);
-        self.heartbeat_at.min(handover)
+        let leader_transfer = self
+            .leader_transfer
+            .as_ref()
+            .map_or(Micros(u64::MAX), |leader_transfer| leader_transfer.until);
+        self.heartbeat_at.min(leader_transfer)
     }
 }
 
@@ -68,15 +71,15 @@ impl Core {
             uncommitted: VecDeque::new(),
             uncommitted_bytes: 0,
             rounds: Rounds::default(),
-            handover: None,
-            rests_until: now.monotonic,
+            leader_transfer: None,
+            transfer_paused_until: now.monotonic,
             plain_until: now.monotonic,
-            looked: (Index(u64::MAX), now.monotonic),
-            leaves_out_since: None,
+            last_resize_check: (Index(u64::MAX), now.monotonic),
+            removal_since: None,
             since: now.monotonic,
             checkpoint: Index(0),
         });
-        self.meet_members();
+        self.sync_progress();
         let epoch = self.new_epoch(now, self.log.config().level);
         self.append_own(
             now,
@@ -90,13 +93,13 @@ impl Core {
     pub(crate) fn stop_leading(&mut self, effects: &mut Effects) {
         if let Some(lead) = self.lead.take() {
             for reader in lead.rounds.give_up() {
-                self.answer_read(reader, None, effects);
+                self.complete_read(reader, None, effects);
             }
         }
     }
 
     /// Syncs the progress table with the active configuration. A node's progress is reset if its store id changed.
-    pub(crate) fn meet_members(&mut self) {
+    pub(crate) fn sync_progress(&mut self) {
         let Some(lead) = &mut self.lead else { return };
         let config = self.log.config();
         let next = self.log.last().index.next();
@@ -194,15 +197,15 @@ impl Core {
         let last = self.log.last().index;
         for progress in lead.peers.values_mut() {
             progress.retry(now.monotonic, self.timing.append_retry);
-            progress.look(now.monotonic, last);
+            progress.update_target(now.monotonic, last);
         }
         let (round, peers) = (lead.round, lead.peers.keys().copied().collect::<Vec<_>>());
         for node in peers {
             self.heartbeat(node, round, effects);
         }
-        self.tell_struck_out(effects);
-        self.tell_survival(now, effects);
-        self.look_at_learners(now);
+        self.notify_removed_peers(effects);
+        self.send_shrink_updates(now, effects);
+        self.update_learners(now);
         self.confirm_reads(effects);
     }
 
@@ -211,13 +214,13 @@ impl Core {
         let Some(lead) = &mut self.lead else { return };
         let Some(progress) = lead.peers.get_mut(&to) else { return };
         let commit = self.commit.min(progress.matched);
-        progress.told = progress.told.max(commit);
+        progress.sent_commit = progress.sent_commit.max(commit);
         let matched = progress.matched;
         let message = Message::Heartbeat { term: self.term, commit, round, matched };
         self.send(to, message, self.tickets.hard_state, effects);
     }
 
-    pub(crate) fn on_heartbeat_answer(
+    pub(crate) fn on_heartbeat_response(
         &mut self,
         now: Now,
         from: VoterId,
@@ -229,9 +232,9 @@ impl Core {
         if round > lead.round {
             return;
         }
-        progress.answered_round = progress.answered_round.max(round);
+        progress.acked_round = progress.acked_round.max(round);
         progress.heard = Some(now.monotonic);
-        progress.wall_offset = Some(super::stamp::offset(wall, now.monotonic));
+        progress.wall_offset = Some(super::timestamp::offset(wall, now.monotonic));
         progress.fitness = Some(fitness);
         progress.level = level;
         self.confirm_reads(effects);
@@ -247,7 +250,7 @@ impl Core {
         let last = self.log.last().index;
         let Some(lead) = &mut self.lead else { return };
         let Some(progress) = lead.peers.get_mut(&from.node) else { return };
-        if matched > last || *progress.acted.get_or_insert(from.store) != from.store {
+        if matched > last || *progress.acked_store.get_or_insert(from.store) != from.store {
             return;
         }
         progress.heard = Some(now.monotonic);
@@ -269,9 +272,9 @@ impl Core {
         let Some(lead) = &mut self.lead else { return };
         let Some(progress) = lead.peers.get_mut(&from.node) else { return };
         progress.heard = Some(now.monotonic);
-        let expected = match progress.pace {
-            Pace::Probe { .. } => refused.index.0 == progress.next.0 - 1,
-            Pace::Stream => refused.index < progress.next,
+        let expected = match progress.state {
+            ProgressState::Probe { .. } => refused.index.0 == progress.next.0 - 1,
+            ProgressState::Stream => refused.index < progress.next,
         };
         if !expected || refused.index <= progress.matched {
             return;
@@ -280,11 +283,11 @@ impl Core {
             return progress.probe(meet.next().min(refused.index));
         }
         progress.pause(now.monotonic);
-        self.tell_behind(from.node, effects);
+        self.send_behind(from.node, effects);
     }
 
     /// Notifies a peer that it needs a state transfer.
-    pub(super) fn tell_behind(&self, to: NodeId, effects: &mut Effects) {
+    pub(super) fn send_behind(&self, to: NodeId, effects: &mut Effects) {
         if let Some(base) = self.log.id_of(Index(self.log.first().0 - 1)) {
             let message = Message::Behind { term: self.term, base };
             self.send(to, message, self.tickets.hard_state, effects);
@@ -294,7 +297,8 @@ impl Core {
     /// Appends a checkpoint entry, at which every node takes a checkpoint, unless one is already pending.
     pub(crate) fn checkpoint(&mut self, now: Now, effects: &mut Effects) {
         let committed_own = self.has_committed_own();
-        let is_free = |lead: &Leader| lead.checkpoint <= self.commit && lead.handover.is_none();
+        let is_free =
+            |lead: &Leader| lead.checkpoint <= self.commit && lead.leader_transfer.is_none();
         if committed_own && self.lead.as_ref().is_some_and(is_free) {
             let made = self.append_own(now, EntryKind::Checkpoint, Bytes::new(), effects);
             if let Some(lead) = &mut self.lead {
@@ -312,7 +316,7 @@ impl Core {
             let Some(progress) = self.lead.as_ref().and_then(|lead| lead.peers.get(&node)) else {
                 continue;
             };
-            if progress.is_idle() && progress.told < self.commit.min(progress.matched) {
+            if progress.is_idle() && progress.sent_commit < self.commit.min(progress.matched) {
                 self.heartbeat(node, NO_ROUND, effects);
             }
         }
@@ -331,7 +335,7 @@ impl Core {
         let nothing_new = next > self.log.last().index;
         if !progress.is_open(&self.limits)
             || progress.fetch.is_some()
-            || (nothing_new && progress.pace == Pace::Stream)
+            || (nothing_new && progress.state == ProgressState::Stream)
         {
             return false;
         }
@@ -372,8 +376,8 @@ impl Core {
             return;
         }
         let Some(lead) = &mut self.lead else { return };
-        let asker = lead.peers.iter_mut().find(|(_, progress)| progress.fetch == Some(fetch));
-        let Some((node, progress)) = asker else { return };
+        let requester = lead.peers.iter_mut().find(|(_, progress)| progress.fetch == Some(fetch));
+        let Some((node, progress)) = requester else { return };
         let (node, next) = (*node, progress.next);
         progress.fetch = None;
         let fits = fitting(entries.iter(), &self.limits);
@@ -402,7 +406,7 @@ impl Core {
         let bytes = entries.iter().map(size_bytes).sum();
         let last = entries.last().map_or(previous.index, |entry| Index(entry.index));
         progress.sent(now.monotonic, last, bytes);
-        progress.told = progress.told.max(self.commit.min(last));
+        progress.sent_commit = progress.sent_commit.max(self.commit.min(last));
         let epoch = self.epoch_for(to, previous.index).map(|span| span.up_to(previous.index));
         let message =
             Message::Append { term: self.term, previous, commit: self.commit, entries, epoch };

@@ -6,7 +6,7 @@
 //! - the period restarts if the learner falls behind (trap 25) or its log may be damaged: as a voter it would
 //!   enlarge the quorum without granting votes;
 //! - one learner is promoted at a time, and its own log names it by then, so it knows that it may vote;
-//! - when a sole voter shuts down, it is enough that the learner has caught up (`super::handover`), since the
+//! - when a sole voter shuts down, it is enough that the learner has caught up (`super::leader_transfer`), since the
 //!   cluster would otherwise stop.
 
 use election::{Index, Micros, NodeId};
@@ -26,7 +26,7 @@ pub(crate) struct CatchingUp {
 
 impl CatchingUp {
     /// Updates the round from the learner's match index. A round may take at most `span`.
-    fn look(&mut self, now: Micros, (matched, commit): (Index, Index), span: Micros) {
+    fn update_target(&mut self, now: Micros, (matched, commit): (Index, Index), span: Micros) {
         if let Some((goal, since)) = self.goal {
             if now.since(since) > span {
                 self.steady_since = None;
@@ -42,7 +42,7 @@ impl CatchingUp {
 
 impl Core {
     /// Updates every learner's catch-up progress. Called at each heartbeat.
-    pub(crate) fn look_at_learners(&mut self, now: Now) {
+    pub(crate) fn update_learners(&mut self, now: Now) {
         // A leader does not know the commit index before its first commit, so every learner would seem caught up.
         if !self.has_committed_own() {
             return;
@@ -57,7 +57,7 @@ impl Core {
             // A learner with a damaged log also reports itself as draining.
             let may_lead = progress.fitness.is_none_or(|fitness| !fitness.draining);
             if connected && may_lead {
-                progress.catching_up.look(now.monotonic, (progress.matched, commit), span);
+                progress.catching_up.update_target(now.monotonic, (progress.matched, commit), span);
             } else {
                 progress.catching_up = CatchingUp::default();
             }
@@ -81,7 +81,7 @@ impl Core {
             // A sole voter never grows into a plain pair: the new voter's failure would stop a working server.
             Mode::Solo if config.settings.auto_shrink => {
                 next.promote(node);
-                let is_fenced = self.readied(now, node) == Some(Mode::Fenced);
+                let is_fenced = self.best_pair_mode(now, node) == Some(Mode::Fenced);
                 let armed = Mode::Armed { survivor: self.me.node };
                 next.mode = if is_fenced { Mode::Fenced } else { armed };
             }

@@ -17,7 +17,7 @@ use wal::{Entry, Faulty, FaultyRange};
 use crate::{ClusterConfig, ENTRY_OVERHEAD_BYTES, Lineage};
 
 mod epochs;
-mod lost;
+mod faulty;
 
 #[derive(Debug)]
 pub(crate) struct Log {

@@ -22,7 +22,7 @@ pub(crate) struct Progress {
     pub(crate) matched: Index,
     /// The next index to send.
     pub(crate) next: Index,
-    pub(crate) pace: Pace,
+    pub(crate) state: ProgressState,
     inflight: VecDeque<Sent>,
     inflight_bytes: usize,
     /// The time at which the window last advanced.
@@ -30,9 +30,9 @@ pub(crate) struct Progress {
     /// The pending disk read of older entries for this peer.
     pub(crate) fetch: Option<FetchId>,
     /// The commit index last sent to the peer.
-    pub(crate) told: Index,
+    pub(crate) sent_commit: Index,
     /// The newest heartbeat round that the peer acknowledged.
-    pub(crate) answered_round: u64,
+    pub(crate) acked_round: u64,
     /// The time of the peer's last response.
     pub(crate) heard: Option<Micros>,
     /// The peer's wall clock minus this node's monotonic clock, in microseconds.
@@ -44,11 +44,11 @@ pub(crate) struct Progress {
     /// The peer lost acknowledged entries up to this index, and counts towards no quorum until it has them again.
     fence: Index,
     /// The store that acknowledged an append in this term. Only the bound store does.
-    pub(crate) acted: Option<StoreId>,
+    pub(crate) acked_store: Option<StoreId>,
     /// The store id in the configuration.
     pub(crate) store: Option<StoreId>,
     /// Another store that claims the peer's node id, and the time of its first request.
-    rival: Option<(StoreId, Micros)>,
+    conflicting_store: Option<(StoreId, Micros)>,
     /// The index that the peer must make durable to count as responsive, and the time at which it was set.
     pub(crate) keeps_up: (Index, Micros),
     /// The peer's last report on fencing and shutdown.
@@ -58,7 +58,7 @@ pub(crate) struct Progress {
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Pace {
+pub(crate) enum ProgressState {
     /// Searching for the point where the logs match.
     Probe {
         /// The send time of the outstanding probe.
@@ -80,21 +80,21 @@ impl Progress {
         Self {
             matched: Index(0),
             next,
-            pace: Pace::Probe { sent: None },
+            state: ProgressState::Probe { sent: None },
             inflight: VecDeque::new(),
             inflight_bytes: 0,
             moved: Micros(0),
             fetch: None,
-            told: Index(0),
-            answered_round: 0,
+            sent_commit: Index(0),
+            acked_round: 0,
             heard: None,
             wall_offset: None,
             fitness: None,
             level: 0,
             fence: Index(0),
-            acted: None,
+            acked_store: None,
             store: None,
-            rival: None,
+            conflicting_store: None,
             keeps_up: (Index(0), Micros(0)),
             part: Part::default(),
             catching_up: CatchingUp::default(),
@@ -104,18 +104,19 @@ impl Progress {
     /// Whether this progress belongs to `store`. A store that the genesis does not name is identified by its
     /// acknowledgement, and one that is yet to be named has sent none.
     pub(crate) fn is_of(&self, store: Option<StoreId>) -> bool {
-        self.store.or(self.acted) == store
+        self.store.or(self.acked_store) == store
     }
 
     /// Records that another store claims the peer's node id. Returns whether the peer has responded since.
-    pub(crate) fn has_rival(&mut self, now: Micros, store: StoreId) -> bool {
-        let known = self.rival.filter(|(rival, _)| *rival == store);
-        let (_, since) = *self.rival.insert(known.unwrap_or((store, now)));
+    pub(crate) fn has_conflicting_store(&mut self, now: Micros, store: StoreId) -> bool {
+        let known =
+            self.conflicting_store.filter(|(conflicting_store, _)| *conflicting_store == store);
+        let (_, since) = *self.conflicting_store.insert(known.unwrap_or((store, now)));
         self.heard.is_some_and(|heard| heard > since)
     }
 
     /// Moves the peer's target to `last` once it has reached the previous one.
-    pub(crate) fn look(&mut self, now: Micros, last: Index) {
+    pub(crate) fn update_target(&mut self, now: Micros, last: Index) {
         if self.matched >= self.keeps_up.0 {
             self.keeps_up = (last, now);
         }
@@ -123,9 +124,9 @@ impl Progress {
 
     /// Whether the window allows another append.
     pub(crate) fn is_open(&self, limits: &Limits) -> bool {
-        match self.pace {
-            Pace::Probe { sent } => sent.is_none(),
-            Pace::Stream => {
+        match self.state {
+            ProgressState::Probe { sent } => sent.is_none(),
+            ProgressState::Stream => {
                 self.inflight.len() < limits.inflight_appends_max
                     && self.inflight_bytes < limits.inflight_bytes_max
             }
@@ -134,14 +135,14 @@ impl Progress {
 
     /// Whether no append is in flight.
     pub(crate) fn is_idle(&self) -> bool {
-        self.pace == Pace::Stream && self.inflight.is_empty()
+        self.state == ProgressState::Stream && self.inflight.is_empty()
     }
 
     /// Records a sent append with entries up to `last`.
     pub(crate) fn sent(&mut self, now: Micros, last: Index, bytes: usize) {
-        match &mut self.pace {
-            Pace::Probe { sent } => *sent = Some(now),
-            Pace::Stream => {
+        match &mut self.state {
+            ProgressState::Probe { sent } => *sent = Some(now),
+            ProgressState::Stream => {
                 if self.inflight.is_empty() {
                     self.moved = now;
                 }
@@ -154,8 +155,8 @@ impl Progress {
 
     /// Records an acknowledgement up to `matched`.
     pub(crate) fn appended(&mut self, now: Micros, matched: Index) {
-        if self.pace != Pace::Stream && matched.next() >= self.next {
-            self.pace = Pace::Stream;
+        if self.state != ProgressState::Stream && matched.next() >= self.next {
+            self.state = ProgressState::Stream;
         }
         if matched <= self.matched {
             return;
@@ -183,25 +184,26 @@ impl Progress {
     /// Returns to probing, starting at `next`.
     pub(crate) fn probe(&mut self, next: Index) {
         self.next = next.max(self.matched.next());
-        self.pace = Pace::Probe { sent: None };
+        self.state = ProgressState::Probe { sent: None };
         self.inflight.clear();
         self.inflight_bytes = 0;
         self.fetch = None;
         // The last commit index sent may have been lost as well.
-        self.told = self.told.min(self.matched);
+        self.sent_commit = self.sent_commit.min(self.matched);
     }
 
     /// Treats all in-flight appends as lost.
     pub(crate) fn restart(&mut self) {
-        let next = if self.pace == Pace::Stream { self.matched.next() } else { self.next };
+        let next =
+            if self.state == ProgressState::Stream { self.matched.next() } else { self.next };
         self.probe(next);
     }
 
     /// Treats in-flight appends as lost after `span`, if the peer responds to other messages.
     pub(crate) fn retry(&mut self, now: Micros, span: Micros) {
-        let since = match self.pace {
-            Pace::Probe { sent } => sent,
-            Pace::Stream => (!self.inflight.is_empty()).then_some(self.moved),
+        let since = match self.state {
+            ProgressState::Probe { sent } => sent,
+            ProgressState::Stream => (!self.inflight.is_empty()).then_some(self.moved),
         };
         let Some(since) = since else { return };
         let answers = self.heard.is_some_and(|heard| heard >= since);
@@ -213,6 +215,6 @@ impl Progress {
     /// Backs off because the entries to send are unavailable.
     pub(crate) fn pause(&mut self, now: Micros) {
         self.probe(self.next);
-        self.pace = Pace::Probe { sent: Some(now) };
+        self.state = ProgressState::Probe { sent: Some(now) };
     }
 }

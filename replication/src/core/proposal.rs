@@ -94,14 +94,14 @@ impl Proposals {
 
     /// Handles the loss of the leader, whose responses will not arrive.
     pub(crate) fn leader_lost(&mut self, give_up_at: Micros, effects: &mut Effects) {
-        self.answers_lost(effects);
+        self.responses_lost(effects);
         if !self.placed.is_empty() {
             self.give_up_at.get_or_insert(give_up_at);
         }
     }
 
     /// Fails the forwarded proposals that were in flight on a lost link.
-    pub(crate) fn answers_lost(&mut self, effects: &mut Effects) {
+    pub(crate) fn responses_lost(&mut self, effects: &mut Effects) {
         for (id, _) in std::mem::take(&mut self.asked).into_values() {
             reply(id, Outcome::Unknown, effects);
         }

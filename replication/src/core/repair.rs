@@ -36,13 +36,13 @@ use crate::{ClusterConfig, Effect, Effects, FetchId, Halt, Message, Now, Room};
 
 /// The empty range, requested when no lost entry has an anchor. The response only reports the end of the peer's
 /// log.
-const END_ALONE: (u64, u64) = (1, 0);
+const END_ONLY: (u64, u64) = (1, 0);
 
 #[derive(Debug, Default)]
 pub(crate) struct Repair {
-    asked: Option<Asked>,
+    asked: Option<PendingRepair>,
     /// No request is sent before this time.
-    ask_at: Micros,
+    request_at: Micros,
     /// The index at which the search for the next range starts.
     from: u64,
     /// A counter of failed requests, used to rotate through the peers.
@@ -56,7 +56,7 @@ pub(crate) struct Repair {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Asked {
+struct PendingRepair {
     name: u64,
     to: NodeId,
     since: Micros,
@@ -75,14 +75,14 @@ struct Served {
 }
 
 impl Repair {
-    pub(super) const fn ask_now(&mut self, now: Micros) {
-        self.ask_at = now;
+    pub(super) const fn request_now(&mut self, now: Micros) {
+        self.request_at = now;
     }
 }
 
 /// The fields of a repair response.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct RepairReply {
     pub(crate) id: u64,
     pub(crate) term: Term,
     pub(crate) end: Option<Index>,
@@ -97,7 +97,7 @@ impl Core {
     pub(crate) fn repair_deadline(&self) -> Option<Micros> {
         let is_due = !self.log.is_whole() && self.others().next().is_some();
         let asked = self.repair.asked.map(|asked| asked.since.plus(self.timing.answer));
-        is_due.then(|| asked.unwrap_or(self.repair.ask_at))
+        is_due.then(|| asked.unwrap_or(self.repair.request_at))
     }
 
     /// Handles newly found faulty ranges.
@@ -112,25 +112,26 @@ impl Core {
         // Earlier responses predate this damage.
         (self.repair.asked, self.repair.end) = (None, None);
         self.repair.refused.clear();
-        self.repair.ask_at = now.monotonic;
+        self.repair.request_at = now.monotonic;
     }
 
     /// Requests lost entries, one request at a time.
-    pub(crate) fn ask_for_repair(&mut self, now: Now, effects: &mut Effects) {
+    pub(crate) fn request_repair(&mut self, now: Now, effects: &mut Effects) {
         if self.repair_deadline().is_none_or(|due| now.monotonic < due) {
             return;
         }
         if self.repair.asked.take().is_some() {
             self.repair.turn += 1;
         }
-        self.repair.ask_at = now.monotonic.plus(self.timing.append_retry);
+        self.repair.request_at = now.monotonic.plus(self.timing.append_retry);
         let Some(to) = self.repairer() else { return };
         let (first, last, anchor) = self.wanted().unwrap_or_else(|| {
-            let (first, last) = END_ALONE;
+            let (first, last) = END_ONLY;
             (first, last, EntryId::default())
         });
-        let name = self.name();
-        self.repair.asked = Some(Asked { name, to, since: now.monotonic, anchor, first, last });
+        let name = self.next_request_id();
+        self.repair.asked =
+            Some(PendingRepair { name, to, since: now.monotonic, anchor, first, last });
         let (first, last) = (Index(first), Index(last));
         let epoch = self.epoch_for(to, anchor.index).map(|span| span.up_to(anchor.index));
         let message = Message::Mend { id: name, first, last, anchor, epoch };
@@ -170,7 +171,7 @@ impl Core {
     }
 
     /// Serves a peer's repair request.
-    pub(crate) fn on_mend(
+    pub(crate) fn on_repair_request(
         &mut self,
         from: VoterId,
         name: u64,
@@ -181,7 +182,7 @@ impl Core {
         let is_purged = first <= last && last < self.log.first()
             || anchor != EntryId::default() && anchor.index.0 < self.log.first().0 - 1;
         if is_purged && self.lead.is_some() {
-            return self.tell_behind(from.node, effects);
+            return self.send_behind(from.node, effects);
         }
         let there = first.max(self.log.first());
         let mut first = there;
@@ -193,13 +194,13 @@ impl Core {
         if !self.log.holds(anchor) || first > last {
             // An entry that is lost here too must not be reported as purged.
             served.first = there;
-            return self.answer_mend(from.node, served, Vec::new(), effects);
+            return self.send_repair_response(from.node, served, Vec::new(), effects);
         }
         if let Some(recent) = self.log.recent(first) {
             let wanted = recent.take_while(|entry| entry.index <= last.0);
             let count = fitting(wanted.clone(), &self.limits);
             let entries = wanted.take(count).cloned().collect();
-            return self.answer_mend(from.node, served, entries, effects);
+            return self.send_repair_response(from.node, served, entries, effects);
         }
         self.fetches += 1;
         self.repair.served.insert(from.node, served);
@@ -208,7 +209,7 @@ impl Core {
     }
 
     /// Refuses a repair for a log of another history, whose anchor can have the index and term of a local entry.
-    pub(crate) fn refuse_mend(&self, to: NodeId, name: u64, first: Index, effects: &mut Effects) {
+    pub(crate) fn refuse_repair(&self, to: NodeId, name: u64, first: Index, effects: &mut Effects) {
         let end = self.lead.is_some().then(|| self.log.last().index);
         let (term, first, entries) = (self.term, first.max(Index(1)), Vec::new());
         let message = Message::Mended { id: name, term, end, holds: false, first, entries };
@@ -235,11 +236,17 @@ impl Core {
         if !expected {
             entries.clear();
         }
-        self.answer_mend(to, served, entries, effects);
+        self.send_repair_response(to, served, entries, effects);
         true
     }
 
-    fn answer_mend(&self, to: NodeId, served: Served, entries: Vec<Entry>, effects: &mut Effects) {
+    fn send_repair_response(
+        &self,
+        to: NodeId,
+        served: Served,
+        entries: Vec<Entry>,
+        effects: &mut Effects,
+    ) {
         let Served { name, anchor, first, .. } = served;
         let holds = self.log.holds(anchor);
         let end = self.lead.is_some().then(|| self.log.last().index);
@@ -248,15 +255,16 @@ impl Core {
         self.send(to, message, self.tickets.hard_state, effects);
     }
 
-    pub(crate) fn on_mended(
+    pub(crate) fn on_repair_response(
         &mut self,
         now: Now,
         from: VoterId,
-        answer: Answer,
+        answer: RepairReply,
         effects: &mut Effects,
     ) {
-        let is_it = |asked: &mut Asked| asked.name == answer.id && asked.to == from.node;
-        let Some(Asked { anchor, first, last, .. }) = self.repair.asked.take_if(is_it) else {
+        let is_it = |asked: &mut PendingRepair| asked.name == answer.id && asked.to == from.node;
+        let Some(PendingRepair { anchor, first, last, .. }) = self.repair.asked.take_if(is_it)
+        else {
             return;
         };
         let end = answer.end.filter(|_| {
@@ -273,7 +281,7 @@ impl Core {
             effects.push(Effect::Transfer { from });
         }
         if answer.holds {
-            self.put_back(now, anchor, answer.entries, effects);
+            self.repair_entries(now, anchor, answer.entries, effects);
         } else if end.is_some() && self.log.holds(anchor) {
             // The responder leads the current term, so it has every committed entry.
             if anchor.index <= self.commit {
@@ -289,11 +297,11 @@ impl Core {
             }
             self.repair.from = last.saturating_add(1);
             self.repair.turn += 1;
-            self.repair.ask_at = now.monotonic.plus(self.timing.append_retry);
+            self.repair.request_at = now.monotonic.plus(self.timing.append_retry);
         } else {
             self.repair.refused.clear();
-            self.repair.ask_at = now.monotonic;
-            self.show_repaired(effects);
+            self.repair.request_at = now.monotonic;
+            self.publish_repaired(effects);
         }
     }
 
@@ -304,12 +312,18 @@ impl Core {
 
     /// The non-leaders that responded to a request for the end of the log.
     pub(super) fn refused_end(&self) -> impl Iterator<Item = NodeId> {
-        self.repair.refused.get(&END_ALONE).into_iter().flatten().copied()
+        self.repair.refused.get(&END_ONLY).into_iter().flatten().copied()
     }
 
     /// Repairs entries from a log that has `anchor`.
-    fn put_back(&mut self, now: Now, anchor: EntryId, entries: Vec<Entry>, effects: &mut Effects) {
-        if !self.log.holds(anchor) || self.room == Room::None {
+    fn repair_entries(
+        &mut self,
+        now: Now,
+        anchor: EntryId,
+        entries: Vec<Entry>,
+        effects: &mut Effects,
+    ) {
+        if !self.log.holds(anchor) || self.disk_space == Room::None {
             return;
         }
         for entry in entries {
@@ -338,8 +352,8 @@ impl Core {
     }
 
     /// Reports the newly readable entries to the fold and to the leader, which must not count lost entries.
-    pub(super) fn show_repaired(&mut self, effects: &mut Effects) {
-        self.show_commit(effects);
+    pub(super) fn publish_repaired(&mut self, effects: &mut Effects) {
+        self.publish_commit(effects);
         if let Some(leader) = self.leader.filter(|_| self.lead.is_none()) {
             let matched = self.verified.min(self.log.readable_from(self.commit));
             let message = Message::Appended { term: self.term, matched };
@@ -352,8 +366,8 @@ impl Core {
         if self.log.is_whole() || self.lead.is_some() || self.leader.is_none() {
             return;
         }
-        let said = self.repair.end.filter(|(term, _)| *term == self.term);
-        let Some((_, end)) = said.filter(|(_, end)| *end <= self.verified) else { return };
+        let reported = self.repair.end.filter(|(term, _)| *term == self.term);
+        let Some((_, end)) = reported.filter(|(_, end)| *end <= self.verified) else { return };
         let own_committed = self.log.term_of(self.commit) == Some(self.term);
         if !own_committed || self.log.readable_from(Index(0)) < end {
             return;
@@ -395,7 +409,7 @@ impl Core {
         let last = self.log.last().index;
         let Some(lead) = &mut self.lead else { return };
         let Some(progress) = lead.peers.get_mut(&from.node) else { return };
-        if progress.acted == Some(from.store) && end < matched {
+        if progress.acked_store == Some(from.store) && end < matched {
             progress.regressed(matched, end.min(last));
         }
     }
@@ -412,7 +426,7 @@ pub(super) enum Fit {
     /// The entry is already present.
     Held,
     /// The entry replaces a lost one.
-    Mends,
+    Repairs,
     /// The log has a different entry at that index, or none.
     Differs,
     /// The local entry is lost, and a known one follows it. That one must first be checked against the leader, or
@@ -423,18 +437,18 @@ pub(super) enum Fit {
 impl Log {
     /// Classifies an entry, given that this log matches the leader's up to `verified` and up to the previous entry.
     pub(super) fn fit(&self, entry: &Entry, verified: Index, may_write: bool) -> Fit {
-        let told = id(entry);
+        let remote = id(entry);
         let Some(lost) = self.faulty().get(entry.index) else {
-            let is_held = told.index <= verified || self.holds(told);
+            let is_held = remote.index <= verified || self.holds(remote);
             return if is_held { Fit::Held } else { Fit::Differs };
         };
-        if self.contradicts(told) {
+        if self.contradicts(remote) {
             return Fit::Differs;
         }
-        let is_same = told.index <= verified || lost.term().is_some();
+        let is_same = remote.index <= verified || lost.term().is_some();
         if !is_same && (self.anchor(lost).is_some() || !may_write) {
             return Fit::Unsure;
         }
-        if may_write && self.can_repair(entry) { Fit::Mends } else { Fit::Held }
+        if may_write && self.can_repair(entry) { Fit::Repairs } else { Fit::Held }
     }
 }

@@ -24,29 +24,29 @@ use super::Core;
 use crate::{ClusterConfig, Effect, Effects, Message, Mode, Now, Survival};
 
 /// A node counts as responsive if it responded within this many heartbeats.
-const LATELY: u64 = 3;
+const RESPONSIVE_HEARTBEATS: u64 = 3;
 
 /// The initial and maximum delay before re-adding a flapping node. The delay doubles each time.
 const BACK_OFF: [Micros; 2] = [Micros::from_millis(250), Micros::from_millis(5_000)];
 
 /// The minimum interval between resize checks under one configuration.
-const LOOKS_EVERY: Micros = Micros::from_millis(10);
+const RESIZE_INTERVAL: Micros = Micros::from_millis(10);
 
 /// The time that a pair stays disarmed for a pending change.
-const PLAIN: Micros = Micros::from_millis(1_000);
+const DISARM_DURATION: Micros = Micros::from_millis(1_000);
 
 /// The time that a node waits for a leader during shutdown.
-const LEADERLESS: Micros = Micros::from_millis(1_000);
+const LEADERLESS_WAIT: Micros = Micros::from_millis(1_000);
 
 /// A running known node responds to each heartbeat, so more often than this.
-const SPEAKS: Micros = Micros::from_millis(400);
+const RESPONSE_INTERVAL_MAX: Micros = Micros::from_millis(400);
 
 /// A voter that has no sole-voter right after this many heartbeats has given it up.
-const RIGHT_COMES: u32 = 20;
+const RIGHT_TIMEOUT_HEARTBEATS: u32 = 20;
 
 /// For each member, the number of times it was re-added and the time at which this node last removed it.
 #[derive(Debug, Default)]
-pub(crate) struct Returns(BTreeMap<NodeId, (u32, Micros)>);
+pub(crate) struct RejoinHistory(BTreeMap<NodeId, (u32, Micros)>);
 
 /// A peer's last report on fencing and shutdown.
 #[derive(Clone, Debug, Default)]
@@ -60,8 +60,8 @@ pub(crate) struct Part {
 
 impl Core {
     /// The time since the node last responded or made progress on its disk.
-    pub(crate) fn absence(&self, now: Now, node: NodeId) -> Micros {
-        let heard = self.heard(node);
+    pub(crate) fn unresponsive_for(&self, now: Now, node: NodeId) -> Micros {
+        let heard = self.last_contact(node);
         let progress = self.lead.as_ref().and_then(|lead| lead.peers.get(&node));
         // A peer that has caught up since the last heartbeat counts as present at once.
         let progress = progress.filter(|progress| progress.matched < progress.keeps_up.0);
@@ -71,19 +71,19 @@ impl Core {
     }
 
     /// Whether the node has responded to this leader recently.
-    pub(super) fn answers(&self, now: Now, node: NodeId) -> bool {
-        let lately = Micros(self.timing.heartbeat.0.saturating_mul(LATELY));
+    pub(super) fn is_responsive(&self, now: Now, node: NodeId) -> bool {
+        let lately = Micros(self.timing.heartbeat.0.saturating_mul(RESPONSIVE_HEARTBEATS));
         let peer = self.lead.as_ref().and_then(|lead| lead.peers.get(&node));
         let heard = peer.and_then(|peer| peer.heard);
         node == self.me.node || heard.is_some_and(|heard| now.monotonic.since(heard) < lately)
     }
 
-    pub(crate) fn on_part(&mut self, from: NodeId, proves: &[NodeId], said: (bool, bool)) {
+    pub(crate) fn on_part(&mut self, from: NodeId, proves: &[NodeId], reported: (bool, bool)) {
         let me = self.me.node;
         let Some(progress) = self.lead.as_mut().and_then(|lead| lead.peers.get_mut(&from)) else {
             return;
         };
-        let (may_go_alone, leaving) = said;
+        let (may_go_alone, leaving) = reported;
         let at = self.log.config_index();
         let (under, times) = progress.part.without_right;
         let times = if may_go_alone || under != at { 0 } else { times.saturating_add(1) };
@@ -92,22 +92,22 @@ impl Core {
     }
 
     /// Sends this node's fencing and shutdown state with a heartbeat response, if `auto_shrink` is on.
-    pub(crate) fn tell_part(&self, to: VoterId, effects: &mut Effects) {
+    pub(crate) fn report_fence_state(&self, to: VoterId, effects: &mut Effects) {
         if self.log.config().settings.auto_shrink {
-            self.say_part(to, effects);
+            self.send_fence_state(to, effects);
         }
     }
 
-    fn say_part(&self, to: VoterId, effects: &mut Effects) {
-        let alone = self.right().unwrap_or_default();
+    fn send_fence_state(&self, to: VoterId, effects: &mut Effects) {
+        let solo = self.right().unwrap_or_default();
         let proves = self.proves().collect();
-        let said = Survival::Part { proves, alone, leaving: self.leaving };
-        self.send_to(to, Message::Survival(said), self.tickets.hard_state, effects);
+        let reported = Survival::Part { proves, solo, leaving: self.leaving };
+        self.send_to(to, Message::Survival(reported), self.tickets.hard_state, effects);
     }
 
     /// Sends the sole-voter right to a fenced peer, and releases nodes that are shutting down. Runs at each
     /// heartbeat round.
-    pub(crate) fn tell_survival(&mut self, now: Now, effects: &mut Effects) {
+    pub(crate) fn send_shrink_updates(&mut self, now: Now, effects: &mut Effects) {
         self.keep_right();
         let (term, after) = (self.term, self.tickets.hard_state);
         if let (Some(at), Some(other)) = (self.right(), self.other_voter()) {
@@ -135,7 +135,7 @@ impl Core {
     fn is_needed(&self, now: Now, node: NodeId) -> bool {
         let config = self.log.config();
         let stays = |other: &NodeId| {
-            *other != node && !self.is_leaving(*other) && self.answers(now, *other)
+            *other != node && !self.is_leaving(*other) && self.is_responsive(now, *other)
         };
         let staying: Vec<NodeId> = self.electorate.voters().iter().copied().filter(stays).collect();
         let serves = self.electorate.commits(|voter| staying.contains(&voter));
@@ -153,16 +153,16 @@ impl Core {
     }
 
     /// Ends the shutdown wait if no other node stays up, or none could release this one.
-    pub(crate) fn go_if_spared(&mut self, now: Now, effects: &mut Effects) {
+    pub(crate) fn finish_shutdown_wait(&mut self, now: Now, effects: &mut Effects) {
         let Some(since) = self.waits_since else { return };
         let auto = self.log.config().settings.auto_shrink;
         let others = self.electorate.voters().iter().filter(|node| **node != self.me.node);
         let nobody_stays =
-            || others.clone().all(|node| self.is_leaving(*node) || !self.answers(now, *node));
+            || others.clone().all(|node| self.is_leaving(*node) || !self.is_responsive(now, *node));
         let may_go = match self.leader {
             Some(leader) if leader == self.me.node => nobody_stays() && !self.waits_for_heir(now),
             Some(_) => !auto,
-            None => !auto || now.monotonic.since(since) >= LEADERLESS,
+            None => !auto || now.monotonic.since(since) >= LEADERLESS_WAIT,
         };
         if may_go {
             self.spared(effects);
@@ -170,7 +170,7 @@ impl Core {
     }
 
     pub(crate) fn leaving_deadline(&self) -> Option<Micros> {
-        self.waits_since.filter(|_| self.leader.is_none()).map(|since| since.plus(LEADERLESS))
+        self.waits_since.filter(|_| self.leader.is_none()).map(|since| since.plus(LEADERLESS_WAIT))
     }
 
     /// Handles a leader's notice that it does not need this node. The response shows that this node is up: in the
@@ -179,7 +179,7 @@ impl Core {
         if term == self.term {
             self.spared(effects);
         }
-        self.say_part(from, effects);
+        self.send_fence_state(from, effects);
     }
 
     pub(crate) fn spared(&mut self, effects: &mut Effects) {
@@ -201,14 +201,14 @@ impl Core {
         }
         let at = self.log.config_index();
         let Some(lead) = &mut self.lead else { return };
-        let (looked_at, when) = lead.looked;
-        if looked_at == at && now.monotonic.since(when) < LOOKS_EVERY {
+        let (checked_at, when) = lead.last_resize_check;
+        if checked_at == at && now.monotonic.since(when) < RESIZE_INTERVAL {
             return;
         }
-        lead.looked = (at, now.monotonic);
-        let next = self.taken_back(now).or_else(|| self.refitted(now));
+        lead.last_resize_check = (at, now.monotonic);
+        let next = self.config_with_returned_node(now).or_else(|| self.resized_config(now));
         let next = next.filter(|next| self.refusal(now.monotonic, next).is_none());
-        let next = next.filter(|next| self.all_live(now, next));
+        let next = next.filter(|next| self.remaining_voters_responded(now, next));
         if let Some(next) = next {
             self.append_config(now, &next, effects);
             self.note_known(now);
@@ -217,21 +217,22 @@ impl Core {
 
     /// Whether all remaining voters have responded since the removal was decided. One that died in the meantime
     /// could not commit the change, and it could not be undone.
-    fn all_live(&mut self, now: Now, next: &ClusterConfig) -> bool {
-        let leaves_out = next.voters.len() < self.log.config().voters.len();
+    fn remaining_voters_responded(&mut self, now: Now, next: &ClusterConfig) -> bool {
+        let removes_voter = next.voters.len() < self.log.config().voters.len();
         let dead_after = self.log.config().settings.dead_after;
-        let stays = |node: &NodeId| *node != self.me.node && self.absence(now, *node) < dead_after;
+        let stays =
+            |node: &NodeId| *node != self.me.node && self.unresponsive_for(now, *node) < dead_after;
         let staying = next.voters.iter().map(|member| member.node).filter(stays);
         let staying: Vec<NodeId> = staying.collect();
         let Some(lead) = &mut self.lead else { return false };
-        if !leaves_out {
-            lead.leaves_out_since = None;
+        if !removes_voter {
+            lead.removal_since = None;
             return true;
         }
-        let since = *lead.leaves_out_since.get_or_insert(now.monotonic);
+        let since = *lead.removal_since.get_or_insert(now.monotonic);
         let heard = |node: &NodeId| lead.peers.get(node).and_then(|peer| peer.heard);
         let all = staying.iter().all(|node| heard(node).is_some_and(|heard| heard > since));
-        lead.leaves_out_since = lead.leaves_out_since.filter(|_| !all);
+        lead.removal_since = lead.removal_since.filter(|_| !all);
         all
     }
 
@@ -240,34 +241,34 @@ impl Core {
         let config = self.log.config();
         let (_, before) = self.log.config_at(config.predecessor);
         for member in config.known.iter().filter(|member| !before.known.contains(member)) {
-            self.returns.0.entry(member.node).or_default().1 = now.monotonic;
+            self.rejoins.0.entry(member.node).or_default().1 = now.monotonic;
         }
         for member in before.known.iter().filter(|member| config.learners.contains(member)) {
-            self.returns.0.entry(member.node).or_default().0 += 1;
+            self.rejoins.0.entry(member.node).or_default().0 += 1;
         }
     }
 
     /// The configuration that re-adds a reconnected known node as a learner, if there is one.
-    fn taken_back(&self, now: Now) -> Option<ClusterConfig> {
+    fn config_with_returned_node(&self, now: Now) -> Option<ClusterConfig> {
         let config = self.log.config();
         let is_back = |node: &NodeId| {
-            let (times, left_out) = self.returns.0.get(node).copied().unwrap_or_default();
+            let (times, removed) = self.rejoins.0.get(node).copied().unwrap_or_default();
             let [least, most] = BACK_OFF;
             let wait = least.0.checked_shl(times.min(16)).unwrap_or(u64::MAX).min(most.0);
             let wait = if times == 0 { Micros(0) } else { Micros(wait) };
             let Some(since) = self.linked_since(*node) else { return false };
             // The link to a killed node stays up for a while, but carries no messages.
-            let spoke = self.spoke(*node).unwrap_or(since).max(since.plus(wait));
+            let last_message = self.last_message(*node).unwrap_or(since).max(since.plus(wait));
             self.is_connected(*node)
                 && now.monotonic.since(since) >= wait
-                && spoke > left_out
-                && now.monotonic.since(spoke) < SPEAKS
+                && last_message > removed
+                && now.monotonic.since(last_message) < RESPONSE_INTERVAL_MAX
         };
         let node = config.known.iter().map(|member| member.node).find(is_back)?;
-        Some(config.taking_back(self.log.config_index(), node))
+        Some(config.re_adding(self.log.config_index(), node))
     }
 
-    fn refitted(&self, now: Now) -> Option<ClusterConfig> {
+    fn resized_config(&self, now: Now) -> Option<ClusterConfig> {
         let config = self.log.config();
         let (index, auto) = (self.log.config_index(), config.settings.auto_shrink);
         let with = |mode: Mode| ClusterConfig { mode, predecessor: index, ..config.clone() };
@@ -276,19 +277,19 @@ impl Core {
             return None;
         }
         let other = self.other_voter();
-        let is_there = other.is_some_and(|other| self.answers(now, other));
+        let is_there = other.is_some_and(|other| self.is_responsive(now, other));
         match config.mode {
-            Mode::Majority => Some(config.without(index, self.to_leave_out(now)?)),
+            Mode::Majority => Some(config.without(index, self.voter_to_remove(now)?)),
             Mode::Pair if other.is_some_and(|other| self.is_leaving(other)) && !self.leaving => {
                 other.map(|other| config.without(index, other))
             }
             // A pair that is about to become three voters stays a plain pair.
             Mode::Pair if is_there && !self.is_about_to_change(now) => {
-                self.readied(now, other?).map(with)
+                self.best_pair_mode(now, other?).map(with)
             }
             Mode::Armed { .. } | Mode::Fenced if is_there => {
                 let wanted = if auto && !self.is_kept_waiting(now) {
-                    self.readied(now, other?)
+                    self.best_pair_mode(now, other?)
                 } else {
                     Some(Mode::Pair)
                 };
@@ -311,8 +312,8 @@ impl Core {
         let Some(peer) = other.and_then(|other| peers?.get(&other)) else { return false };
         let is_fit = peer.fitness.is_some_and(|fit| fit.has_space && !fit.stalled);
         let (under, times) = peer.part.without_right;
-        let is_without = under == at && times >= RIGHT_COMES;
-        self.is_fenced() && is_fit && (is_without || self.alone.word.is_given(at))
+        let is_without = under == at && times >= RIGHT_TIMEOUT_HEARTBEATS;
+        self.is_fenced() && is_fit && (is_without || self.solo.consent.is_given(at))
     }
 
     /// The plain pair that must precede `next` if it changes the voters of an armed or fenced pair. Otherwise a
@@ -334,7 +335,7 @@ impl Core {
     /// Keeps the pair disarmed for a while, so that the operator's change can be made.
     pub(super) fn stay_plain(&mut self, now: Now) {
         if let Some(lead) = &mut self.lead {
-            lead.plain_until = now.monotonic.plus(PLAIN);
+            lead.plain_until = now.monotonic.plus(DISARM_DURATION);
         }
     }
 
@@ -346,7 +347,7 @@ impl Core {
     }
 
     /// The voter to remove: the one unresponsive for longest, if one more failure would stop the cluster.
-    fn to_leave_out(&self, now: Now) -> Option<NodeId> {
+    fn voter_to_remove(&self, now: Now) -> Option<NodeId> {
         let voters = self.electorate.voters();
         // One voter fewer must still tolerate a failure, unless a single copy is enough.
         if self.voters_needed_to_serve() > 1 && voters.len() <= 3 {
@@ -357,23 +358,24 @@ impl Core {
             if waits { self.timing.quorum_silence } else { self.log.config().settings.dead_after };
         let is_gone = |node: &NodeId| {
             *node != self.me.node
-                && (self.absence(now, *node) >= span || waits && self.said_goodbye(*node))
+                && (self.unresponsive_for(now, *node) >= span
+                    || waits && self.announced_shutdown(*node))
         };
         let gone: Vec<NodeId> = voters.iter().copied().filter(is_gone).collect();
         let mut there = voters.iter().filter(|node| !gone.contains(*node));
         let staying = there.clone().filter(|node| !self.is_leaving(**node)).count();
-        let bears_a_loss = staying > voters.len() / 2 + 1;
+        let tolerates_a_failure = staying > voters.len() / 2 + 1;
         // An isolated leader removes no voter: the remaining voters must commit the change.
         let are_enough = there.clone().count() > (voters.len() - 1) / 2;
-        if bears_a_loss || !are_enough || !there.all(|node| self.answers(now, *node)) {
+        if tolerates_a_failure || !are_enough || !there.all(|node| self.is_responsive(now, *node)) {
             return None;
         }
-        gone.into_iter().max_by_key(|node| self.absence(now, *node))
+        gone.into_iter().max_by_key(|node| self.unresponsive_for(now, *node))
     }
 
     /// The best mode for a pair to tolerate one failure. An armed pair prefers the follower as survivor, since the
     /// next node to fail may be the leader again.
-    pub(crate) fn readied(&self, now: Now, other: NodeId) -> Option<Mode> {
+    pub(crate) fn best_pair_mode(&self, now: Now, other: NodeId) -> Option<Mode> {
         let peer = self.lead.as_ref()?.peers.get(&other)?;
         if self.proves().any(|node| node == other) && peer.part.proves_me {
             return Some(Mode::Fenced);

@@ -203,7 +203,7 @@ async fn admit(node: Arc<Node>, incoming: Incoming, half_open: HalfOpen) {
         // The dialling side knows the cause better, and logs it.
         Ok(())
         | Err(LinkError::Duplicate | LinkError::Connection(quinn::ConnectionError::TimedOut)) => {}
-        Err(error) if node.may_complain() => {
+        Err(error) if node.may_warn() => {
             warn!(%remote, error = &error as &dyn std::error::Error, "refused a connection");
         }
         Err(error) => debug!(%remote, %error, "refused a connection"),

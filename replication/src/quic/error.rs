@@ -86,7 +86,7 @@ pub(super) enum LinkError {
     #[error("node {0} is not a member of this cluster")]
     NotMember(NodeId),
     #[error("node {0} is not a member of this cluster, and the guest limit is reached")]
-    NoGuestRoom(NodeId),
+    GuestLimit(NodeId),
     #[error("the hello claims {claimed}, which does not match the certificate")]
     ForgedHello { claimed: String },
     #[error("the peer supports protocol versions {min} to {max}, but this node uses {ours}")]
@@ -125,7 +125,7 @@ pub(super) enum CloseCode {
     /// The peer sent no hello.
     Timeout = 9,
     /// The peer is not a member, and the guest limit is reached.
-    NoGuestRoom = 10,
+    GuestLimit = 10,
     /// Another process runs under the peer's identity.
     Twin = 11,
 }
@@ -158,7 +158,7 @@ impl LinkError {
             }
             Self::Identity(_) | Self::ForgedHello { .. } | Self::Tls(_) => CloseCode::Identity,
             Self::NotMember(_) => CloseCode::NotMember,
-            Self::NoGuestRoom(_) => CloseCode::NoGuestRoom,
+            Self::GuestLimit(_) => CloseCode::GuestLimit,
             Self::Duplicate => CloseCode::Duplicate,
             Self::Twin(_) => CloseCode::Twin,
             Self::Timeout { .. } => CloseCode::Timeout,

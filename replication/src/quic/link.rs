@@ -23,7 +23,7 @@ use super::{
     error::{CloseCode, LinkError},
     identity::{IdentityError, read_identity, server_name},
     lane::{Full, Queue, Reader},
-    peer::{GuestPlace, Node, Peer},
+    peer::{GuestSlot, Node, Peer},
 };
 use crate::{
     Lane, LinkEvent,
@@ -43,7 +43,7 @@ pub(super) const HELLO_TIMEOUT: Duration = Duration::from_millis(1_000);
 /// The assumed maximum flight time of a packet, unless two round trips are longer.
 const IN_FLIGHT: Duration = Duration::from_millis(20);
 /// The longest gap between packets from a live peer: slightly more than the keep-alive interval.
-const SIGN_OF_LIFE: Duration = Duration::from_millis(KEEP_ALIVE_INTERVAL_MS + 100);
+const LIVENESS_TIMEOUT: Duration = Duration::from_millis(KEEP_ALIVE_INTERVAL_MS + 100);
 
 /// The longest reason that is sent with a close, in bytes.
 const REASON_BYTES_MAX: usize = 200;
@@ -101,15 +101,15 @@ impl Link {
     }
 
     /// Whether the peer process is still alive. Waits out the packets in flight, then expects another within
-    /// [`SIGN_OF_LIFE`].
-    pub(super) async fn lives(&self) -> bool {
+    /// [`LIVENESS_TIMEOUT`].
+    pub(super) async fn is_alive(&self) -> bool {
         let heard = || {
             let frames = self.connection.stats().frame_rx;
             frames.acks + frames.ping + frames.stream
         };
         tokio::time::sleep(IN_FLIGHT.max(self.connection.rtt() * 2)).await;
         let (before, begun) = (heard(), Instant::now());
-        while self.connection.close_reason().is_none() && begun.elapsed() < SIGN_OF_LIFE {
+        while self.connection.close_reason().is_none() && begun.elapsed() < LIVENESS_TIMEOUT {
             if heard() > before {
                 return true;
             }
@@ -198,9 +198,9 @@ async fn serve(node: Arc<Node>, connection: Connection, side: Side) -> Result<()
             return Err(error);
         }
     };
-    let Greeted { peer, link, place, sender, reader } = greeted;
-    let is_guest = place.is_some();
-    if let Err(error) = peer.register(&node, &link, place).await {
+    let Greeted { peer, link, slot, sender, reader } = greeted;
+    let is_guest = slot.is_some();
+    if let Err(error) = peer.register(&node, &link, slot).await {
         if matches!(error, LinkError::Twin(_)) {
             tracing::error!(remote = %connection.remote_address(), %error, "refused");
         }
@@ -219,7 +219,7 @@ struct Greeted {
     peer: Arc<Peer>,
     link: Arc<Link>,
     /// The guest slot, if the peer is a guest.
-    place: Option<GuestPlace>,
+    slot: Option<GuestSlot>,
     sender: SendStream,
     reader: Reader,
 }
@@ -227,7 +227,7 @@ struct Greeted {
 /// Exchanges hellos and identifies the peer.
 async fn greet(node: &Node, connection: &Connection, side: &Side) -> Result<Greeted, LinkError> {
     let certified = identity(connection, node.cluster)?;
-    let (peer, place) = node.peer(certified)?;
+    let (peer, slot) = node.peer(certified)?;
 
     let mut sender = open(connection, Lane::Control).await?;
     let hello = Hello {
@@ -262,7 +262,7 @@ async fn greet(node: &Node, connection: &Connection, side: &Side) -> Result<Gree
             Queue::new(node.queues.bulk_bytes),
         ],
     };
-    Ok(Greeted { peer, link: Arc::new(link), place, sender, reader })
+    Ok(Greeted { peer, link: Arc::new(link), slot, sender, reader })
 }
 
 /// Checks that a hello matches the certificate and offers a supported version.
@@ -313,7 +313,7 @@ async fn run(
     while readers.join_next().await.is_some() {}
     info!(peer = %link.voter, %reason, "link lost");
     if is_closed_with(&reason, CloseCode::Twin) {
-        node.tell_of_twin(link.voter.node).await;
+        node.report_duplicate_process(link.voter.node).await;
     }
     if is_closed_with(&reason, CloseCode::SteppedDown) {
         return LinkEvent::SteppedDown;

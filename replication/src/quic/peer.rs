@@ -50,7 +50,7 @@ const GOOD_LINK: Duration = Duration::from_millis(1_000);
 const SIMULTANEOUS: Duration =
     Duration::from_millis(500).saturating_add(HANDSHAKE_TIMEOUT).saturating_add(HELLO_TIMEOUT);
 /// The minimum interval between warnings about refused connections.
-const COMPLAINT_INTERVAL_MS: u64 = 1_000;
+const WARNING_INTERVAL_MS: u64 = 1_000;
 
 /// The state shared by all tasks of a transport.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ pub(super) struct Node {
     open: AtomicBool,
     closed: AtomicBool,
     started: Instant,
-    complained_ms: AtomicU64,
+    warned_ms: AtomicU64,
 }
 
 /// One other node.
@@ -89,22 +89,22 @@ pub(super) struct Peer {
 struct Pass {
     link: u64,
     /// The guest slot, while the peer is a guest.
-    guest: Option<GuestPlace>,
+    guest: Option<GuestSlot>,
 }
 
 /// A guard that holds one of the [`GUESTS_MAX`] slots.
 #[derive(Debug)]
-pub(super) struct GuestPlace(Arc<AtomicUsize>);
+pub(super) struct GuestSlot(Arc<AtomicUsize>);
 
-impl GuestPlace {
+impl GuestSlot {
     fn take(count: &Arc<AtomicUsize>) -> Option<Self> {
         let before = count.fetch_add(1, Ordering::Relaxed);
-        let place = Self(Arc::clone(count));
-        (before < GUESTS_MAX).then_some(place)
+        let slot = Self(Arc::clone(count));
+        (before < GUESTS_MAX).then_some(slot)
     }
 }
 
-impl Drop for GuestPlace {
+impl Drop for GuestSlot {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -143,7 +143,7 @@ impl Node {
             open: AtomicBool::new(false),
             closed: AtomicBool::new(false),
             started: Instant::now(),
-            complained_ms: AtomicU64::new(0),
+            warned_ms: AtomicU64::new(0),
         }
     }
 
@@ -161,7 +161,7 @@ impl Node {
     }
 
     /// Returns the peer with this node id, and a guest slot if it is not a member.
-    pub(super) fn peer(&self, node: NodeId) -> Result<(Arc<Peer>, Option<GuestPlace>), LinkError> {
+    pub(super) fn peer(&self, node: NodeId) -> Result<(Arc<Peer>, Option<GuestSlot>), LinkError> {
         let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
         if let Some(peer) = peers.get(&node).filter(|peer| peer.state().address.is_some()) {
             return Ok((Arc::clone(peer), None));
@@ -169,10 +169,10 @@ impl Node {
         if node == self.me.node || !self.open.load(Ordering::Relaxed) {
             return Err(LinkError::NotMember(node));
         }
-        let place = GuestPlace::take(&self.guests).ok_or(LinkError::NoGuestRoom(node))?;
+        let slot = GuestSlot::take(&self.guests).ok_or(LinkError::GuestLimit(node))?;
         // Peers are never removed. Their number is limited by the node ids that the cluster CA has certified.
         let peer = peers.entry(node).or_insert_with(|| Arc::new(Peer::new(node)));
-        Ok((Arc::clone(peer), Some(place)))
+        Ok((Arc::clone(peer), Some(slot)))
     }
 
     pub(super) fn send(&self, to: VoterId, lane: Lane, packet: &Packet) {
@@ -213,17 +213,17 @@ impl Node {
     }
 
     /// Rate-limits warnings about refused connections, so that remote hosts cannot flood the log.
-    pub(super) fn may_complain(&self) -> bool {
+    pub(super) fn may_warn(&self) -> bool {
         let now = u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX);
-        let last = self.complained_ms.load(Ordering::Relaxed);
-        let due = last == 0 || now.saturating_sub(last) >= COMPLAINT_INTERVAL_MS;
+        let last = self.warned_ms.load(Ordering::Relaxed);
+        let due = last == 0 || now.saturating_sub(last) >= WARNING_INTERVAL_MS;
         let swap = |_| due.then_some(now.max(1));
-        self.complained_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, swap).is_ok()
+        self.warned_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, swap).is_ok()
     }
 
     /// Reports that a peer rejected this process because another one has its identity.
-    pub(super) async fn tell_of_twin(&self, by: NodeId) {
-        if self.tell(Event::Twin { by }).await.is_err() {
+    pub(super) async fn report_duplicate_process(&self, by: NodeId) {
+        if self.emit(Event::Twin { by }).await.is_err() {
             debug!(peer = %by, "cannot report a duplicate process: the driver has stopped");
         }
     }
@@ -233,11 +233,11 @@ impl Node {
         if link.has_lineage() {
             Ok(())
         } else {
-            self.tell(Event::OldProtocol { from: link.voter }).await
+            self.emit(Event::OldProtocol { from: link.voter }).await
         }
     }
 
-    async fn tell(&self, event: Event) -> Result<(), LinkError> {
+    async fn emit(&self, event: Event) -> Result<(), LinkError> {
         if self.closed.load(Ordering::Relaxed) {
             return Err(LinkError::NoDriver);
         }
@@ -260,7 +260,7 @@ impl Peer {
         &self,
         node: &Node,
         link: &Arc<Link>,
-        place: Option<GuestPlace>,
+        slot: Option<GuestSlot>,
     ) -> Result<(), LinkError> {
         if self.has_twin(link).await {
             return Err(LinkError::Twin(self.node));
@@ -269,7 +269,7 @@ impl Peer {
         let (replaced, guest) = {
             let mut state = self.state();
             // The peer may have been added or removed since the hello.
-            let guest = if state.address.is_some() { None } else { place };
+            let guest = if state.address.is_some() { None } else { slot };
             if state.address.is_none() && guest.is_none() {
                 return Err(LinkError::NotMember(self.node));
             }
@@ -288,7 +288,7 @@ impl Peer {
         let is_peer = guest.is_none();
         *gate = Some(Pass { link: link.id, guest });
         self.linked.send_replace(true);
-        if is_peer { self.tell_up(node, link).await } else { node.report_protocol(link).await }
+        if is_peer { self.emit_link_up(node, link).await } else { node.report_protocol(link).await }
     }
 
     /// Whether another live process with the same identity is connected. If so, the new one runs from a copy of the
@@ -297,13 +297,13 @@ impl Peer {
         let current = self.state().link.clone();
         let is_other = |old: &Arc<Link>| old.voter == link.voter && old.epoch != link.epoch;
         match current.filter(is_other) {
-            Some(other) => other.lives().await,
+            Some(other) => other.is_alive().await,
             None => false,
         }
     }
 
-    async fn tell_up(&self, node: &Node, link: &Link) -> Result<(), LinkError> {
-        node.tell(Event::Link { peer: self.node, event: LinkEvent::Up(link.voter) }).await?;
+    async fn emit_link_up(&self, node: &Node, link: &Link) -> Result<(), LinkError> {
+        node.emit(Event::Link { peer: self.node, event: LinkEvent::Up(link.voter) }).await?;
         node.report_protocol(link).await
     }
 
@@ -311,8 +311,8 @@ impl Peer {
     async fn admit(self: Arc<Self>, node: Arc<Node>, link: Arc<Link>) {
         let mut gate = self.gate.lock().await;
         let pass = gate.as_mut().filter(|pass| pass.link == link.id);
-        let place = pass.and_then(|pass| pass.guest.take());
-        if place.is_some() && self.tell_up(&node, &link).await.is_err() {
+        let slot = pass.and_then(|pass| pass.guest.take());
+        if slot.is_some() && self.emit_link_up(&node, &link).await.is_err() {
             debug!(peer = %self.node, "cannot report a new peer: the driver has stopped");
         }
     }
@@ -327,11 +327,11 @@ impl Peer {
         let gate = self.gate.lock().await;
         match gate.as_ref() {
             Some(pass) if pass.link == link.id => {
-                if pass.guest.is_some() && asks_service(&event) {
+                if pass.guest.is_some() && is_service_request(&event) {
                     debug!(peer = %link.voter, "dropped a service request from a guest");
                     return Ok(());
                 }
-                node.tell(event).await
+                node.emit(event).await
             }
             Some(_) | None => Err(LinkError::Duplicate),
         }
@@ -346,7 +346,7 @@ impl Peer {
         let guest = gate.take().and_then(|pass| pass.guest);
         self.state().link = None;
         let told = Event::Link { peer: self.node, event };
-        if guest.is_none() && node.tell(told).await.is_err() {
+        if guest.is_none() && node.emit(told).await.is_err() {
             debug!(peer = %self.node, "cannot report a lost link: the driver has stopped");
         }
         self.linked.send_replace(false);
@@ -382,7 +382,7 @@ impl Peer {
 }
 
 /// Whether the event requests a service that is reserved for members.
-const fn asks_service(event: &Event) -> bool {
+const fn is_service_request(event: &Event) -> bool {
     matches!(
         event,
         Event::Report { .. }
@@ -425,7 +425,7 @@ impl Claim {
 async fn keep_dialling(node: Arc<Node>, peer: Arc<Peer>) {
     let mut linked = peer.linked.subscribe();
     let mut backoff = Backoff::new(node.me.node > peer.node);
-    let mut complaint = String::new();
+    let mut last_error = String::new();
     for attempt in 0.. {
         let since = *linked.borrow_and_update();
         let waiting = Instant::now();
@@ -440,17 +440,17 @@ async fn keep_dialling(node: Arc<Node>, peer: Arc<Peer>) {
             continue;
         }
         match link::dial(&node, &peer, attempt).await {
-            Ok(()) => complaint.clear(),
+            Ok(()) => last_error.clear(),
             // Both sides keep the other connection, so this is not a failure.
             Err(error) if error.is_duplicate() => {}
             Err(error) => {
                 // Warn about a dead peer once, not on every attempt.
                 let new = describe(&error);
-                if new == complaint {
+                if new == last_error {
                     debug!(peer = %peer.node, error = new, "cannot connect");
                 } else {
                     warn!(peer = %peer.node, error = new, "cannot connect; trying on");
-                    complaint = new;
+                    last_error = new;
                 }
             }
         }

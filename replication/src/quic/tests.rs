@@ -2,11 +2,11 @@
 //! simulated network on virtual time.
 
 mod guests;
-mod kit;
+mod helpers;
+mod hostile_clients;
 mod links;
 mod network;
+mod network_faults;
 mod parameters;
 mod refusals;
 mod start;
-mod strangers;
-mod weather;

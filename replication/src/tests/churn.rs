@@ -4,9 +4,9 @@ use election::{Micros, NodeId, VoterId};
 use wal::EntryKind;
 
 use super::{
-    cluster::{Cluster, Weather},
-    kit::{member, millis, numbers},
-    random::{happen, weather},
+    cluster::{Cluster, NetworkFaults},
+    helpers::{member, millis, numbers},
+    random::{faults, happen},
 };
 use crate::{Change, ClusterConfig, Halt, Member, Outcome, Role};
 
@@ -63,7 +63,7 @@ fn life(seed: u64) {
     cluster.timing.promote_after = millis(200);
     cluster.start_all();
     cluster.run_for(millis(1_000));
-    cluster.weather = weather(seed / 4);
+    cluster.faults = faults(seed / 4);
     let mut proposals = 0;
     for _ in 0..80 {
         let number = cluster.random.up_to(NUMBERS - 1) + 1;
@@ -105,7 +105,7 @@ fn named(cluster: &Cluster) -> Vec<Vec<VoterId>> {
 
 /// Restarts every remaining member, and checks that the cluster serves and agrees.
 fn heal(cluster: &mut Cluster, seed: u64) {
-    cluster.weather = Weather { drop_percent: 0, repeat_percent: 0, ..cluster.weather };
+    cluster.faults = NetworkFaults { drop_percent: 0, repeat_percent: 0, ..cluster.faults };
     // Use the store that the last configuration names, even if the test had replaced it.
     for named in named(cluster).pop().unwrap_or_default() {
         if cluster.nodes[&named.node].id != named {
@@ -140,7 +140,7 @@ fn heal(cluster: &mut Cluster, seed: u64) {
                 story(cluster, seed)
             ),
             Some(Halt::Removed) => {
-                assert!(!is_named, "seed {seed}: {node} halted as removed, but is a member")
+                assert!(!is_named, "seed {seed}: {node} was wrongly removed")
             }
             // This store started before its node id was free. It would be accepted after a restart.
             Some(Halt::BoundElsewhere { bound, .. }) => assert_ne!(*bound, this.id.store),

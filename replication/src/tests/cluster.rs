@@ -81,7 +81,7 @@ pub(super) enum Event {
 
 /// Message delay, loss and duplication.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Weather {
+pub(super) struct NetworkFaults {
     pub(super) delay_min: Micros,
     pub(super) delay_max: Micros,
     pub(super) drop_percent: u64,
@@ -94,7 +94,7 @@ pub(super) struct Cluster {
     pub(super) genesis: ClusterConfig,
     pub(super) timing: Timing,
     pub(super) limits: Limits,
-    pub(super) weather: Weather,
+    pub(super) faults: NetworkFaults,
     /// The probability that an input is deferred and batched with the next.
     pub(super) busy_percent: u64,
     pub(super) random: Random,
@@ -130,7 +130,7 @@ impl Cluster {
             genesis: genesis(count),
             timing: Timing::default(),
             limits: Limits::default(),
-            weather: Weather {
+            faults: NetworkFaults {
                 delay_min: Micros(300),
                 delay_max: Micros(300),
                 drop_percent: 0,
@@ -464,11 +464,11 @@ impl Cluster {
             return;
         }
         let lives = (self.nodes[&node].life, self.nodes[&to.node].life);
-        let copies = if self.random.up_to(99) < self.weather.repeat_percent { 2 } else { 1 };
+        let copies = if self.random.up_to(99) < self.faults.repeat_percent { 2 } else { 1 };
         for _ in 0..copies {
-            if self.random.up_to(99) >= self.weather.drop_percent {
-                let spread = self.weather.delay_max.0 - self.weather.delay_min.0;
-                let delay = self.weather.delay_min.plus(Micros(self.random.up_to(spread)));
+            if self.random.up_to(99) >= self.faults.drop_percent {
+                let spread = self.faults.delay_max.0 - self.faults.delay_min.0;
+                let delay = self.faults.delay_min.plus(Micros(self.random.up_to(spread)));
                 let message = message.clone();
                 self.schedule(self.now.plus(delay), Event::Deliver { from, to, lives, message });
             }
@@ -544,7 +544,7 @@ impl Cluster {
                 }
             }
             Event::Transferred { node, life, from } => self.transfer((node, life), from),
-            Event::Proof { node, life, about } => self.look_whether_off((node, life), about),
+            Event::Proof { node, life, about } => self.check_fenced((node, life), about),
         }
     }
 

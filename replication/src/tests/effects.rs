@@ -7,9 +7,9 @@ use wal::{Entry, EntryKind, Op};
 use super::{
     cluster::EPOCH,
     disk::{Disk, boot, genesis, voter},
-    one::{
-        One, append, appended, at, bound_boot, counting_heartbeat, entry, hard_state, heartbeat,
-        heartbeat_answer, persist, role, send,
+    single_replica::{
+        Harness, append, appended, at, bound_boot, counting_heartbeat, entry, hard_state,
+        heartbeat, heartbeat_response, persist, role, send,
     },
 };
 use crate::{
@@ -18,8 +18,8 @@ use crate::{
 
 #[test]
 fn vote_response_waits_for_the_vote_to_be_durable() {
-    let mut one = One::new(1, vec![entry(1, 1)]);
-    let effects = one.hear(
+    let mut one = Harness::new(1, vec![entry(1, 1)]);
+    let effects = one.receive(
         2,
         Message::Election(election::Message::Vote {
             term: Term(2),
@@ -44,15 +44,15 @@ fn vote_response_waits_for_the_vote_to_be_durable() {
 /// The candidate's and the voter's writes overlap, which saves one fsync of latency per election.
 #[test]
 fn candidate_requests_votes_during_its_own_write_and_leads_after_it() {
-    let mut one = One::new(1, vec![entry(1, 1)]);
-    one.hear(2, append(1, at(1, 1), 0, vec![entry(1, 2)]));
+    let mut one = Harness::new(1, vec![entry(1, 1)]);
+    one.receive(2, append(1, at(1, 1), 0, vec![entry(1, 2)]));
     one.now = one.replica.deadline();
     one.input(Input::Wake);
     let says = |message| Message::Election(message);
     let granted = election::Message::PreVoteAnswer { term: Term(2), granted: true };
     let vote = election::Message::Vote { term: Term(2), last: at(1, 2), transfer: false };
     assert_eq!(
-        one.hear(3, says(granted)),
+        one.receive(3, says(granted)),
         [
             persist(2, hard_state(2, Some(1))),
             send(2, says(vote), 1),
@@ -63,7 +63,7 @@ fn candidate_requests_votes_during_its_own_write_and_leads_after_it() {
     );
     let vote = election::Message::VoteAnswer { term: Term(2), granted: true };
     for voter in [2, 3] {
-        assert_eq!(one.hear(voter, says(vote)), [], "its own vote may still be lost");
+        assert_eq!(one.receive(voter, says(vote)), [], "its own vote may still be lost");
     }
     one.sync();
     assert_eq!(one.replica.status().role, Role::Leader);
@@ -72,8 +72,8 @@ fn candidate_requests_votes_during_its_own_write_and_leads_after_it() {
 #[test]
 fn an_append_of_a_new_term_writes_term_then_entries_then_acknowledges() {
     // Traps 4 and 5: the term is written before its first entry, and the acknowledgement waits for both.
-    let mut one = One::new(1, Vec::new());
-    let effects = one.hear(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
+    let mut one = Harness::new(1, Vec::new());
+    let effects = one.receive(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
     assert_eq!(
         effects,
         [
@@ -84,32 +84,32 @@ fn an_append_of_a_new_term_writes_term_then_entries_then_acknowledges() {
         ]
     );
     // A duplicate may not be durable yet, so its acknowledgement waits for the latest ticket.
-    let again = one.hear(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
+    let again = one.receive(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
     assert_eq!(again, [send(2, appended(2, 1), 2)]);
 }
 
 #[test]
 fn heartbeats_wait_for_the_term_and_not_for_entries() {
-    let mut one = One::new(1, Vec::new());
-    one.hear(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
-    let effects = one.hear(2, heartbeat(2, 0, 1));
-    assert_eq!(effects, [send(2, heartbeat_answer(2, 1, EPOCH), 1)]);
+    let mut one = Harness::new(1, Vec::new());
+    one.receive(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
+    let effects = one.receive(2, heartbeat(2, 0, 1));
+    assert_eq!(effects, [send(2, heartbeat_response(2, 1, EPOCH), 1)]);
 }
 
 /// A commit notification is sent immediately and needs no response.
 #[test]
 fn commit_only_heartbeat_gets_no_response() {
-    let mut one = One::new(1, Vec::new());
-    one.hear(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
-    assert_eq!(one.hear(2, heartbeat(2, 1, NO_ROUND)), [Effect::Commit(Index(1))]);
+    let mut one = Harness::new(1, Vec::new());
+    one.receive(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
+    assert_eq!(one.receive(2, heartbeat(2, 1, NO_ROUND)), [Effect::Commit(Index(1))]);
 }
 
 #[test]
 fn a_leader_sends_in_parallel_with_its_own_fsync() {
-    let mut one = One::lead(1, vec![entry(1, 1)]);
+    let mut one = Harness::lead(1, vec![entry(1, 1)]);
     let mut effects = one.sync();
-    effects.extend(one.hear(2, appended(2, 2)));
-    effects.extend(one.hear(3, appended(2, 2)));
+    effects.extend(one.receive(2, appended(2, 2)));
+    effects.extend(one.receive(3, appended(2, 2)));
     let commit = |to| send(to, counting_heartbeat(2, 2, NO_ROUND, 2), 1);
     assert_eq!(effects, [Effect::Commit(Index(2)), commit(2), commit(3)]);
 
@@ -122,7 +122,7 @@ fn a_leader_sends_in_parallel_with_its_own_fsync() {
         [persist(3, Op::Append(vec![made])), send(2, message.clone(), 1), send(3, message, 1),],
         "after the hard state of the term, ticket 1, and nothing newer"
     );
-    assert_eq!(one.hear(3, appended(2, 3)), [], "one copy of three");
+    assert_eq!(one.receive(3, appended(2, 3)), [], "one copy of three");
     assert_eq!(
         one.sync(),
         [
@@ -133,18 +133,18 @@ fn a_leader_sends_in_parallel_with_its_own_fsync() {
         "node 2 gets the commit once it has the entry"
     );
     let told = send(2, counting_heartbeat(2, 3, NO_ROUND, 3), 1);
-    assert_eq!(one.hear(2, appended(2, 3)), [told]);
+    assert_eq!(one.receive(2, appended(2, 3)), [told]);
 }
 
 #[test]
 fn no_commit_heartbeat_while_appends_are_in_flight() {
-    let mut one = One::lead(1, Vec::new());
+    let mut one = Harness::lead(1, Vec::new());
     one.sync();
-    one.hear(2, appended(2, 1));
+    one.receive(2, appended(2, 1));
     one.propose(1, b"one");
     one.sync();
     one.input(Input::Propose { id: ProposalId(2), body: Bytes::from_static(b"two") });
-    let effects = one.hear(2, appended(2, 2));
+    let effects = one.receive(2, appended(2, 2));
     // Node 2 still has an append in flight, and gets the commit index after acknowledging it.
     assert_eq!(
         effects,
@@ -158,7 +158,7 @@ fn no_commit_heartbeat_while_appends_are_in_flight() {
 #[test]
 fn sole_voter_binds_elects_itself_and_records_its_store() {
     let genesis = genesis(1);
-    let mut one = One::boot(boot(voter(1), &genesis, &Disk::default(), 1));
+    let mut one = Harness::boot(boot(voter(1), &genesis, &Disk::default(), 1));
     // The first wake emits the configuration, the binding and the campaign together.
     let mut fresh = crate::Replica::new(one.clock(), boot(voter(1), &genesis, &Disk::default(), 1));
     let mut effects = Vec::new();
@@ -192,19 +192,19 @@ fn sole_voter_binds_elects_itself_and_records_its_store() {
 fn a_binding_is_written_before_it_is_confirmed() {
     let mut genesis = genesis(3);
     genesis.voters[0].store = Some(voter(1).store);
-    let mut one = One::boot(boot(voter(1), &genesis, &Disk::default(), 1));
+    let mut one = Harness::boot(boot(voter(1), &genesis, &Disk::default(), 1));
     let bound = |node| Message::Bound { node: NodeId(node), store: voter(node).store };
     let op = |node: u64| Op::Bind { node, store: voter(node).store.0 };
     assert_eq!(
-        one.hear(2, Message::Bind { joined: false }),
+        one.receive(2, Message::Bind { joined: false }),
         [persist(1, op(2)), send(2, bound(2), 1)]
     );
     assert_eq!(
-        one.hear(3, Message::Bind { joined: false }),
+        one.receive(3, Message::Bind { joined: false }),
         [persist(2, op(3)), send(3, bound(3), 2)]
     );
     assert_eq!(
-        one.hear(2, Message::Bind { joined: false }),
+        one.receive(2, Message::Bind { joined: false }),
         [send(2, bound(2), 2)],
         "the first binding stays"
     );
@@ -212,15 +212,15 @@ fn a_binding_is_written_before_it_is_confirmed() {
 
 #[test]
 fn forward_response_carries_the_entry_id() {
-    let mut one = One::lead(1, Vec::new());
+    let mut one = Harness::lead(1, Vec::new());
     one.sync();
     let body = Bytes::from_static(b"hi");
-    let effects = one.hear(3, Message::Forward { id: 9, body: body.clone() });
+    let effects = one.receive(3, Message::Forward { id: 9, body: body.clone() });
     assert!(matches!(effects[0], Effect::Persist { ticket: Ticket(3), .. }));
     let answer = Message::Forwarded { id: 9, outcome: Ok(at(2, 2)) };
     assert_eq!(effects[1], send(3, answer, 1));
     assert_eq!(
-        one.hear(3, Message::Forward { id: 9, body }),
+        one.receive(3, Message::Forward { id: 9, body }),
         [],
         "a duplicate is not proposed again"
     );
@@ -228,9 +228,9 @@ fn forward_response_carries_the_entry_id() {
 
 #[test]
 fn batched_proposals_share_one_write_and_one_append() {
-    let mut one = One::lead(1, Vec::new());
+    let mut one = Harness::lead(1, Vec::new());
     one.sync();
-    one.hear(2, appended(2, 1));
+    one.receive(2, appended(2, 1));
     let body = || Bytes::from_static(b"hi");
     let forward = |id| Message::Forward { id, body: body() };
     let effects = one.inputs(vec![
@@ -249,7 +249,7 @@ fn batched_proposals_share_one_write_and_one_append() {
         [send(3, answer(8, 3), 1), send(3, answer(9, 4), 1), send(2, sent, 1)]
     );
     // All three share one ticket, so none counts locally before it is durable.
-    let effects = one.hear(2, appended(2, 4));
+    let effects = one.receive(2, appended(2, 4));
     assert_eq!(effects, []);
     let effects = one.sync();
     let reply = Effect::Reply { id: ProposalId(1), outcome: Outcome::Committed(Index(2)) };
@@ -258,7 +258,7 @@ fn batched_proposals_share_one_write_and_one_append() {
 
 #[test]
 fn effect_between_two_proposals_splits_the_batch() {
-    let mut one = One::lead(1, Vec::new());
+    let mut one = Harness::lead(1, Vec::new());
     one.sync();
     let propose = |id| Input::Propose { id: ProposalId(id), body: Bytes::from_static(b"hi") };
     let committed = Input::Message { from: voter(2), message: appended(2, 1) };
@@ -276,15 +276,15 @@ fn effect_between_two_proposals_splits_the_batch() {
 
 #[test]
 fn forwarded_proposal_completes_at_the_local_commit() {
-    let mut one = One::new(1, Vec::new());
-    one.hear(2, heartbeat(2, 0, 1));
+    let mut one = Harness::new(1, Vec::new());
+    one.receive(2, heartbeat(2, 0, 1));
     let effects = one.propose(5, b"hi");
     let Effect::Send { message: Message::Forward { id, .. }, .. } = effects[0] else {
         panic!("{effects:?}")
     };
-    assert_eq!(one.hear(2, Message::Forwarded { id, outcome: Ok(at(2, 1)) }), []);
-    one.hear(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
-    let effects = one.hear(2, heartbeat(2, 1, 2));
+    assert_eq!(one.receive(2, Message::Forwarded { id, outcome: Ok(at(2, 1)) }), []);
+    one.receive(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
+    let effects = one.receive(2, heartbeat(2, 1, 2));
     assert_eq!(
         effects[1..],
         [
@@ -296,59 +296,63 @@ fn forwarded_proposal_completes_at_the_local_commit() {
 
 #[test]
 fn follower_batches_reads_into_one_request() {
-    let mut one = One::new(1, Vec::new());
-    one.hear(2, heartbeat(2, 0, 1));
+    let mut one = Harness::new(1, Vec::new());
+    one.receive(2, heartbeat(2, 0, 1));
     let first = one.input(Input::Read { id: ReadId(1) });
     let Effect::Send { message: Message::Read { id }, .. } = first[0] else { panic!("{first:?}") };
     assert_eq!(one.input(Input::Read { id: ReadId(2) }), [], "the read waits for the next request");
     assert_eq!(one.input(Input::Read { id: ReadId(3) }), []);
     let stale = Message::ReadAnswer { id: id.wrapping_sub(1), index: Some(Index(1)) };
-    assert_eq!(one.hear(2, stale), [], "a response to another request");
+    assert_eq!(one.receive(2, stale), [], "a response to another request");
     let other = Message::ReadAnswer { id, index: Some(Index(1)) };
-    assert_eq!(one.hear(3, other.clone()), [], "a response from another node");
-    let effects = one.hear(2, other);
+    assert_eq!(one.receive(3, other.clone()), [], "a response from another node");
+    let effects = one.receive(2, other);
     assert_eq!(effects[0], Effect::ReadReady { id: ReadId(1), index: Index(1) });
     assert_eq!(effects[1], send(2, Message::Read { id: id + 1 }, 1));
     assert_eq!(
-        one.hear(2, Message::ReadAnswer { id: id + 1, index: None }),
+        one.receive(2, Message::ReadAnswer { id: id + 1, index: None }),
         [Effect::ReadFailed { id: ReadId(2) }, Effect::ReadFailed { id: ReadId(3) }]
     );
 }
 
 #[test]
 fn a_link_that_comes_up_is_probed() {
-    let mut one = One::lead(1, vec![entry(1, 1)]);
+    let mut one = Harness::lead(1, vec![entry(1, 1)]);
     one.sync();
-    one.hear(2, appended(2, 2));
+    one.receive(2, appended(2, 2));
     let up = Input::Link { peer: NodeId(2), event: LinkEvent::Up(voter(2)) };
     assert_eq!(one.input(up), [send(2, append(2, at(2, 2), 2, Vec::new()), 1)]);
 }
 
 #[test]
 fn trap_31_response_from_an_older_term_is_ignored() {
-    let mut one = One::lead(1, vec![entry(1, 1)]);
+    let mut one = Harness::lead(1, vec![entry(1, 1)]);
     one.sync();
-    assert_eq!(one.hear(2, appended(1, 2)), []);
-    assert!(one.hear(2, appended(2, 2)).contains(&Effect::Commit(Index(2))));
+    assert_eq!(one.receive(2, appended(1, 2)), []);
+    assert!(one.receive(2, appended(2, 2)).contains(&Effect::Commit(Index(2))));
 }
 
 #[test]
 fn response_from_another_store_is_ignored() {
-    let mut one = One::lead(1, vec![entry(1, 1)]);
+    let mut one = Harness::lead(1, vec![entry(1, 1)]);
     one.sync();
     let mut wiped = voter(2);
     wiped.store.0 += 1;
-    assert_eq!(one.hear_from(wiped, appended(2, 2)), []);
-    assert_eq!(one.hear_from(wiped, heartbeat_answer(9, 1, EPOCH)), [], "even its term is ignored");
+    assert_eq!(one.receive_from(wiped, appended(2, 2)), []);
+    assert_eq!(
+        one.receive_from(wiped, heartbeat_response(9, 1, EPOCH)),
+        [],
+        "even its term is ignored"
+    );
     let answer = Message::Bound { node: NodeId(2), store: voter(2).store };
     let question = Message::Bind { joined: false };
     assert_eq!(
-        one.hear_from(wiped, question.clone()),
+        one.receive_from(wiped, question.clone()),
         [],
         "the leader does not know the commit index yet"
     );
-    one.hear(2, appended(2, 2));
-    let effects = one.hear_from(wiped, question);
+    one.receive(2, appended(2, 2));
+    let effects = one.receive_from(wiped, question);
     assert!(
         matches!(&effects[..], [Effect::Send { to, message, .. }] if *to == wiped && *message == answer),
         "the leader reports the bound store: {effects:?}"
@@ -358,9 +362,9 @@ fn response_from_another_store_is_ignored() {
 #[test]
 fn restart_does_not_repeat_the_binding() {
     let boot = bound_boot(3, 1, Vec::new());
-    let mut replica = crate::Replica::new(One::new(1, Vec::new()).clock(), boot.clone());
+    let mut replica = crate::Replica::new(Harness::new(1, Vec::new()).clock(), boot.clone());
     let mut effects = Vec::new();
-    replica.handle(One::new(1, Vec::new()).clock(), Input::Wake, &mut effects);
+    replica.handle(Harness::new(1, Vec::new()).clock(), Input::Wake, &mut effects);
     assert_eq!(effects, [Effect::Config(boot.genesis)]);
     assert!(replica.status().bound);
 }
@@ -368,15 +372,15 @@ fn restart_does_not_repeat_the_binding() {
 #[test]
 fn a_configuration_takes_effect_when_appended() {
     // Trap 22, and 24: it names its predecessor.
-    let mut one = One::new(1, Vec::new());
+    let mut one = Harness::new(1, Vec::new());
     let genesis = one.replica.status().config;
     let changed = ClusterConfig { target_size: 5, predecessor: Index(0), ..genesis.clone() };
     let config = Entry::new(1, 2, EntryKind::Config, changed.encode().into());
-    let effects = one.hear(2, append(2, at(0, 0), 0, vec![config]));
+    let effects = one.receive(2, append(2, at(0, 0), 0, vec![config]));
     assert_eq!(effects[3], Effect::Config(changed.clone()));
     assert_eq!(one.replica.status().config, changed);
     // A new leader does not have the entry.
-    let effects = one.hear(3, append(3, at(0, 0), 0, vec![entry(3, 1)]));
+    let effects = one.receive(3, append(3, at(0, 0), 0, vec![entry(3, 1)]));
     assert_eq!(
         effects,
         [
@@ -392,20 +396,20 @@ fn a_configuration_takes_effect_when_appended() {
 
 #[test]
 fn node_cannot_confirm_its_own_binding() {
-    let mut one = One::boot(boot(voter(1), &genesis(3), &Disk::default(), 1));
+    let mut one = Harness::boot(boot(voter(1), &genesis(3), &Disk::default(), 1));
     let bound = Message::Bound { node: NodeId(1), store: voter(1).store };
     let copy = VoterId { node: NodeId(1), store: StoreId(9) };
-    assert_eq!(one.hear_from(copy, bound.clone()), []);
-    assert_eq!(one.hear(2, bound.clone()), []);
+    assert_eq!(one.receive_from(copy, bound.clone()), []);
+    assert_eq!(one.receive(2, bound.clone()), []);
     assert!(!one.replica.status().bound, "one other voter is not a majority of two");
-    one.hear(3, bound);
+    one.receive(3, bound);
     assert!(one.replica.status().bound);
 }
 
 #[test]
 fn messages_without_promises_wait_for_no_fsync() {
-    let mut one = One::new(2, Vec::new());
-    one.hear(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
+    let mut one = Harness::new(2, Vec::new());
+    one.receive(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
     let waits = |effects: &Vec<Effect>| {
         let sends = effects.iter().filter_map(|effect| match effect {
             Effect::Send { after, .. } => Some(*after),
@@ -416,14 +420,14 @@ fn messages_without_promises_wait_for_no_fsync() {
     assert_eq!(waits(&one.propose(1, b"a")), [Ticket(0)], "a forward");
     assert_eq!(waits(&one.input(Input::Read { id: ReadId(1) })), [Ticket(0)], "a read request");
     let body = Bytes::from_static(b"b");
-    let refused = one.hear(3, Message::Forward { id: 7, body });
+    let refused = one.receive(3, Message::Forward { id: 7, body });
     assert_eq!(waits(&refused), [Ticket(0)], "a refusal");
 }
 
 #[test]
 fn two_proposals_at_one_position_both_get_an_outcome() {
-    let mut one = One::new(2, Vec::new());
-    one.hear(2, heartbeat(2, 0, 1));
+    let mut one = Harness::new(2, Vec::new());
+    one.receive(2, heartbeat(2, 0, 1));
     let mut names = Vec::new();
     for id in [1, 2] {
         for effect in one.propose(id, b"a") {
@@ -434,19 +438,19 @@ fn two_proposals_at_one_position_both_get_an_outcome() {
     }
     let mut answers = Vec::new();
     for id in names {
-        answers.extend(one.hear(2, Message::Forwarded { id, outcome: Ok(at(2, 1)) }));
+        answers.extend(one.receive(2, Message::Forwarded { id, outcome: Ok(at(2, 1)) }));
     }
     assert_eq!(answers, [Effect::Reply { id: ProposalId(1), outcome: Outcome::Unknown }]);
-    let effects = one.hear(2, append(2, at(0, 0), 1, vec![entry(2, 1)]));
+    let effects = one.receive(2, append(2, at(0, 0), 1, vec![entry(2, 1)]));
     let outcome = Outcome::Committed(Index(1));
     assert!(effects.contains(&Effect::Reply { id: ProposalId(2), outcome }), "{effects:?}");
 }
 
 #[test]
 fn lost_append_is_resent_under_read_load() {
-    let mut leader = One::lead(1, Vec::new());
+    let mut leader = Harness::lead(1, Vec::new());
     leader.sync();
-    leader.hear(2, appended(2, 1));
+    leader.receive(2, appended(2, 1));
     leader.propose(1, b"lost");
     let mut sent_again = false;
     for id in 0..40 {
@@ -460,7 +464,7 @@ fn lost_append_is_resent_under_read_load() {
                 Effect::Send { to, message: Message::Heartbeat { round, .. }, .. }
                     if to == voter(2) =>
                 {
-                    leader.hear(2, heartbeat_answer(2, round, EPOCH));
+                    leader.receive(2, heartbeat_response(2, round, EPOCH));
                 }
                 Effect::Send { to, message: Message::Append { .. }, .. } => {
                     sent_again |= to == voter(2);

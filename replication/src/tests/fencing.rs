@@ -6,7 +6,7 @@ use election::{Micros, NodeId};
 
 use super::{
     cluster::Cluster,
-    kit::{millis, numbers},
+    helpers::{millis, numbers},
 };
 use crate::{Input, Mode, Proof, Settings};
 

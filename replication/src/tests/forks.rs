@@ -5,7 +5,7 @@ use wal::{Entry, EntryKind, FaultyKind, FaultyRange, Op};
 
 use super::{
     disk::voter,
-    one::{One, append, at, bound_boot, commits, entry, heartbeat},
+    single_replica::{Harness, append, at, bound_boot, commits, entry, heartbeat},
 };
 use crate::{
     Boot, Effect, Effects, EpochId, EpochSpan, Fork, Halt, Input, LINEAGE_LEVEL, LineageReport,
@@ -34,8 +34,8 @@ fn boot(nodes: u64, committed: u64) -> Boot {
 }
 
 /// The node with a new link to node 2.
-fn linked(boot: Boot) -> One {
-    let mut one = One::boot(boot);
+fn linked(boot: Boot) -> Harness {
+    let mut one = Harness::boot(boot);
     let effects = one.input(Input::Link { peer: NodeId(2), event: LinkEvent::Up(voter(2)) });
     assert!(
         matches!(effects[..], [Effect::Send { message: Message::Lineage(_), .. }]),
@@ -71,12 +71,12 @@ fn halt(effects: &Effects) -> Option<&Halt> {
 }
 
 /// Lets the grace period pass, with a report from node 2 every 100 ms. Returns all effects.
-fn outlast_grace(one: &mut One, report: &Message) -> Effects {
+fn outlast_grace(one: &mut Harness, report: &Message) -> Effects {
     let end = one.now.plus(Micros(Timing::default().election_timeout.0 * (GRACE_ELECTIONS + 1)));
     let mut effects = Effects::new();
     while one.now < end {
         one.now = one.now.plus(Micros::from_millis(100));
-        effects.extend(one.hear(2, report.clone()));
+        effects.extend(one.receive(2, report.clone()));
         effects.extend(one.input(Input::Wake));
         effects.extend(one.sync());
     }
@@ -87,11 +87,11 @@ fn outlast_grace(one: &mut One, report: &Message) -> Effects {
 fn messages_wait_for_the_comparison_up_to_the_limit_and_the_greeting_is_never_dropped() {
     let mut one = linked(boot(3, 6));
     for round in 1..=HELD_MAX as u64 + 5 {
-        assert_eq!(one.hear(2, heartbeat(9, 0, round)), []);
+        assert_eq!(one.receive(2, heartbeat(9, 0, round)), []);
     }
-    assert_eq!(one.hear(2, Message::Seen(Seen { held: at(9, 50), ..Seen::default() })), []);
+    assert_eq!(one.receive(2, Message::Seen(Seen { held: at(9, 50), ..Seen::default() })), []);
     assert_eq!(one.replica.status().term, Term(2));
-    let effects = one.hear(2, report(6, span(OWN, 4, 6), true));
+    let effects = one.receive(2, report(6, span(OWN, 4, 6), true));
     let answers = |message: &&&Message| matches!(message, Message::HeartbeatAnswer { .. });
     assert_eq!(sent(&effects).iter().filter(answers).count(), HELD_MAX);
     assert!(sent(&effects).contains(&&Message::Lacks { held: at(9, 50) }));
@@ -101,11 +101,11 @@ fn messages_wait_for_the_comparison_up_to_the_limit_and_the_greeting_is_never_dr
 #[test]
 fn forked_peer_is_ignored_and_a_leaderless_node_stops() {
     let mut one = linked(boot(3, 6));
-    one.hear(2, heartbeat(9, 0, 1));
+    one.receive(2, heartbeat(9, 0, 1));
     let forked = report(8, span(OTHER, 4, 8), true);
-    let mut effects = one.hear(2, forked.clone());
-    effects.extend(one.hear(2, report(8, span(SHARED, 1, 3), true)));
-    effects.extend(one.hear(2, Message::Seen(Seen { term: Term(9), ..Seen::default() })));
+    let mut effects = one.receive(2, forked.clone());
+    effects.extend(one.receive(2, report(8, span(SHARED, 1, 3), true)));
+    effects.extend(one.receive(2, Message::Seen(Seen { term: Term(9), ..Seen::default() })));
     assert_eq!(halt(&effects), None, "an election in its own history may still succeed");
     effects.extend(outlast_grace(&mut one, &forked));
     let fork = Fork { differs_at: Index(4), common: Index(3) };
@@ -125,12 +125,12 @@ fn a_node_does_not_stop_for_a_forked_peer_that_does_not_serve() {
 fn a_follower_that_is_catching_up_does_not_stop_for_a_forked_peer() {
     let mut one = linked(boot(3, 6));
     one.input(Input::Link { peer: NodeId(3), event: LinkEvent::Up(voter(3)) });
-    one.hear(3, report(6, span(OWN, 4, 6), true));
+    one.receive(3, report(6, span(OWN, 4, 6), true));
     // Node 3 leads term 9, of which this node has no entry yet. 10 s are more than three grace periods.
     for round in 1..=100 {
         one.now = one.now.plus(Micros::from_millis(100));
-        let mut effects = one.hear(3, heartbeat(9, 0, round));
-        effects.extend(one.hear(2, report(8, span(OTHER, 4, 8), true)));
+        let mut effects = one.receive(3, heartbeat(9, 0, round));
+        effects.extend(one.receive(2, report(8, span(OTHER, 4, 8), true)));
         effects.extend(one.input(Input::Wake));
         effects.extend(one.sync());
         assert_eq!(halt(&effects), None);
@@ -157,14 +157,14 @@ fn an_epoch_that_cannot_be_read_is_no_mismatch() {
     let mut lineage = crate::Lineage::default();
     lineage.record(&epoch_start(1, 1, SHARED));
     let mut one = linked(Boot { faulty: vec![lost], lineage, ..boot(3, 6) });
-    one.hear(2, report(6, span(OWN, 4, 6), true));
+    one.receive(2, report(6, span(OWN, 4, 6), true));
     assert!(one.replica.trusts(voter(2)));
 }
 
 #[test]
 fn a_peer_with_an_older_protocol_is_trusted_and_gets_no_epochs() {
     let mut one = linked(boot(3, 6));
-    one.hear(2, heartbeat(2, 0, 1));
+    one.receive(2, heartbeat(2, 0, 1));
     let effects = one.input(Input::OldProtocol(voter(2)));
     assert!(matches!(sent(&effects)[..], [Message::HeartbeatAnswer { .. }]), "{effects:?}");
     let lost =
@@ -177,13 +177,13 @@ fn a_peer_with_an_older_protocol_is_trusted_and_gets_no_epochs() {
 #[test]
 fn an_uncommitted_tail_of_another_history_is_dropped_and_never_reused() {
     let mut one = linked(boot(3, 3));
-    one.hear(2, report(6, span(SHARED, 1, 3), true));
+    one.receive(2, report(6, span(SHARED, 1, 3), true));
     let Message::Append { term, previous, commit, entries, .. } = append(2, at(2, 6), 6, vec![])
     else {
         unreachable!("it is an append")
     };
-    let effects =
-        one.hear(2, Message::Append { term, previous, commit, entries, epoch: span(OTHER, 4, 6) });
+    let effects = one
+        .receive(2, Message::Append { term, previous, commit, entries, epoch: span(OTHER, 4, 6) });
     assert!(
         matches!(effects[..], [.., Effect::Persist { op: Op::TruncateAfter(3), .. }, _]),
         "{effects:?}"
@@ -195,24 +195,24 @@ fn an_uncommitted_tail_of_another_history_is_dropped_and_never_reused() {
 #[test]
 fn a_repair_is_refused_to_a_log_of_another_history() {
     let mut one = linked(boot(3, 3));
-    one.hear(2, report(3, span(SHARED, 1, 3), false));
-    let mend = |id| Message::Mend {
+    one.receive(2, report(3, span(SHARED, 1, 3), false));
+    let repair_request = |id| Message::Mend {
         id: 1,
         first: Index(5),
         last: Index(5),
         anchor: at(2, 6),
         epoch: span(id, 4, 4),
     };
-    let refused = one.hear(2, mend(OTHER));
+    let refused = one.receive(2, repair_request(OTHER));
     assert!(matches!(sent(&refused)[..], [Message::Mended { holds: false, .. }]), "{refused:?}");
-    assert!(matches!(one.hear(2, mend(OWN))[..], [Effect::Fetch { .. }]));
+    assert!(matches!(one.receive(2, repair_request(OWN))[..], [Effect::Fetch { .. }]));
 }
 
 /// The link was compared before the fork began.
 #[test]
 fn an_append_that_contradicts_the_committed_lineage_is_a_fork_before_its_term_counts() {
     let mut one = linked(boot(3, 6));
-    one.hear(2, report(3, span(SHARED, 1, 3), false));
+    one.receive(2, report(3, span(SHARED, 1, 3), false));
     let (previous, entries) = (at(1, 3), vec![epoch_start(9, 4, OTHER)]);
     let append = Message::Append {
         term: Term(9),
@@ -221,9 +221,9 @@ fn an_append_that_contradicts_the_committed_lineage_is_a_fork_before_its_term_co
         entries,
         epoch: span(SHARED, 1, 3),
     };
-    assert_eq!(sent(&one.hear(2, append)).len(), 0);
+    assert_eq!(sent(&one.receive(2, append)).len(), 0);
     assert_eq!((one.replica.status().term, one.replica.trusts(voter(2))), (Term(2), false));
     // If the sender was only a deposed leader, its log is overwritten in time.
-    one.hear(2, report(6, span(OWN, 4, 6), true));
+    one.receive(2, report(6, span(OWN, 4, 6), true));
     assert!(one.replica.trusts(voter(2)));
 }

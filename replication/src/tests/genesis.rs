@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use election::{Micros, NodeId, StoreId, VoterId};
 
-use super::{cluster::Cluster, kit::millis};
+use super::{cluster::Cluster, helpers::millis};
 use crate::{Halt, Mode, Outcome};
 
 #[test]
@@ -83,7 +83,7 @@ fn at_most_one_copy_of_a_data_directory_ever_votes() {
     // Two directories claim node id 3, and each reaches some of the others first.
     for seed in 0..40 {
         let mut cluster = Cluster::new(5, seed);
-        cluster.weather.delay_max = Micros(3_000);
+        cluster.faults.delay_max = Micros(3_000);
         (1..=4).for_each(|node| {
             if node != 3 {
                 cluster.start(NodeId(node));

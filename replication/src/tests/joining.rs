@@ -10,8 +10,10 @@ use wal::{Entry, EntryKind, Op};
 use super::{
     cluster::{Cluster, EPOCH},
     disk::{Disk, boot, genesis, voter},
-    kit::{member, millis, numbers},
-    one::{One, append, appended, at, bound_boot, commits, entry, heartbeat_answer, send},
+    helpers::{member, millis, numbers},
+    single_replica::{
+        Harness, append, appended, at, bound_boot, commits, entry, heartbeat_response, send,
+    },
 };
 use crate::{
     Boot, Change, ClusterConfig, Effect, Fitness, Halt, Input, LinkEvent, MEMBERS_MAX, Message,
@@ -19,22 +21,22 @@ use crate::{
 };
 
 /// The leader of `nodes` voters in term 2, with its no-op committed and all followers responding.
-fn leader(nodes: u64) -> One {
-    let mut one = One::elected(bound_boot(nodes, 1, Vec::new()));
+fn leader(nodes: u64) -> Harness {
+    let mut one = Harness::elected(bound_boot(nodes, 1, Vec::new()));
     one.sync();
     for node in 2..=nodes {
-        one.hear(node, heartbeat_answer(2, 1, EPOCH));
-        one.hear(node, appended(2, 1));
+        one.receive(node, heartbeat_response(2, 1, EPOCH));
+        one.receive(node, appended(2, 1));
     }
     assert_eq!(one.replica.status().commit, Index(1));
     one
 }
 
-fn change(one: &mut One, change: Change) -> Vec<Effect> {
+fn change(one: &mut Harness, change: Change) -> Vec<Effect> {
     one.input(Input::Reconfigure { id: ProposalId(7), change })
 }
 
-fn refused(one: &mut One, what: Change) -> Refusal {
+fn refused(one: &mut Harness, what: Change) -> Refusal {
     let effects = change(one, what);
     let refusal = effects.iter().find_map(|effect| match effect {
         Effect::Reply { outcome: Outcome::NotAccepted(refusal), .. } => Some(*refusal),
@@ -58,12 +60,12 @@ fn other(node: u64) -> VoterId {
 }
 
 /// A leader that has replaced node 3 (committed at index 2), and named its new store at index 3.
-fn with_a_learner() -> One {
+fn with_a_learner() -> Harness {
     let mut one = leader(3);
     change(&mut one, Change::Replace(NodeId(3), None));
     one.sync();
-    one.hear(2, appended(2, 2));
-    let named = one.hear_from(other(3), Message::Bind { joined: true });
+    one.receive(2, appended(2, 2));
+    let named = one.receive_from(other(3), Message::Bind { joined: true });
     let store = other(3).store;
     assert_eq!(written(&named).unwrap().learners[0].store, Some(store));
     let told = Message::Named { store, at: at(2, 3) };
@@ -89,19 +91,19 @@ fn invalid_changes_are_refused_with_a_reason() {
         assert_eq!(refused(&mut one, what.clone()), refusal, "{what:?}");
     }
     one.now = one.now.plus(millis(400));
-    one.hear(3, heartbeat_answer(2, 1, EPOCH));
+    one.receive(3, heartbeat_response(2, 1, EPOCH));
     assert_eq!(
         refused(&mut one, Change::Remove(NodeId(3))),
         Refusal::NoQuorum,
         "node 2 is unresponsive"
     );
 
-    let mut alone = One::elected(bound_boot(1, 1, Vec::new()));
+    let mut alone = Harness::elected(bound_boot(1, 1, Vec::new()));
     alone.sync();
     assert_eq!(refused(&mut alone, Change::Remove(NodeId(1))), Refusal::LastVoter);
     assert_eq!(refused(&mut alone, Change::Replace(NodeId(1), None)), Refusal::LastVoter);
 
-    let mut follower = One::new(1, vec![entry(1, 1)]);
+    let mut follower = Harness::new(1, vec![entry(1, 1)]);
     assert_eq!(refused(&mut follower, Change::Remove(NodeId(3))), Refusal::NoLeader);
 }
 
@@ -109,10 +111,11 @@ fn invalid_changes_are_refused_with_a_reason() {
 #[test]
 fn changes_are_idempotent() {
     let mut one = leader(3);
-    let asked_again = |one: &mut One, what: Change| {
+    let asked_again = |one: &mut Harness, what: Change| {
         let effects = one.input(Input::Reconfigure { id: ProposalId(8), change: what.clone() });
         assert_eq!(written(&effects), None, "{what:?}");
-        let committed = [one.sync(), one.hear(2, appended(2, one.replica.status().last.index.0))];
+        let committed =
+            [one.sync(), one.receive(2, appended(2, one.replica.status().last.index.0))];
         let index = one.replica.status().last.index;
         let reply = Effect::Reply { id: ProposalId(8), outcome: Outcome::Committed(index) };
         assert!(committed.concat().contains(&reply), "{what:?}: {committed:?}");
@@ -122,7 +125,7 @@ fn changes_are_idempotent() {
     change(&mut one, Change::Replace(NodeId(3), Some(voter(3).store)));
     asked_again(&mut one, Change::Replace(NodeId(3), Some(voter(3).store)));
     asked_again(&mut one, Change::Replace(NodeId(3), None));
-    one.hear_from(other(3), Message::Bind { joined: false });
+    one.receive_from(other(3), Message::Bind { joined: false });
     asked_again(&mut one, Change::Replace(NodeId(3), Some(voter(3).store)));
     assert_eq!(
         one.replica.status().config.learners[0].store,
@@ -145,8 +148,8 @@ fn member_count_is_limited() {
     let full = ClusterConfig { known, ..genesis(3) };
     assert_eq!(full.check(), Ok(()));
     assert_eq!(full.changed(Index(1), Change::Add(member(9))), Err(Refusal::Full));
-    let room = full.changed(Index(1), Change::Remove(NodeId(10))).unwrap();
-    assert_eq!(room.changed(Index(2), Change::Add(member(9))).unwrap().check(), Ok(()));
+    let with_space = full.changed(Index(1), Change::Remove(NodeId(10))).unwrap();
+    assert_eq!(with_space.changed(Index(2), Change::Add(member(9))).unwrap().check(), Ok(()));
 }
 
 /// Traps 20 and 24: one change at a time.
@@ -156,7 +159,7 @@ fn trap_24_a_change_waits_for_the_one_before_it() {
     assert_eq!(written(&change(&mut one, Change::Add(member(4)))).unwrap().predecessor, Index(0));
     assert_eq!(refused(&mut one, Change::Add(member(5))), Refusal::ConfigPending);
     one.sync();
-    let effects = one.hear(3, appended(2, 2));
+    let effects = one.receive(3, appended(2, 2));
     assert_eq!(commits(&effects), [2]);
     assert_eq!(written(&change(&mut one, Change::Add(member(5)))).unwrap().predecessor, Index(2));
 }
@@ -164,10 +167,10 @@ fn trap_24_a_change_waits_for_the_one_before_it() {
 /// Trap 20: a new leader does not know yet whether its predecessor's change is committed.
 #[test]
 fn trap_20_a_new_leader_changes_nothing_before_its_own_entry_is_committed() {
-    let mut one = One::lead(1, vec![entry(1, 1)]);
+    let mut one = Harness::lead(1, vec![entry(1, 1)]);
     assert_eq!(refused(&mut one, Change::Remove(NodeId(3))), Refusal::ConfigPending);
     one.sync();
-    one.hear(2, appended(2, 2));
+    one.receive(2, appended(2, 2));
     assert!(written(&change(&mut one, Change::Remove(NodeId(3)))).is_some());
 }
 
@@ -181,17 +184,17 @@ fn trap_24_follower_rejects_an_invalid_successor_configuration() {
         ClusterConfig { voters: named.voters[..1].to_vec(), mode: Mode::Solo, ..fits.clone() };
     let elsewhere = ClusterConfig { predecessor: Index(1), ..fits.clone() };
     let nameless = ClusterConfig { predecessor: Index(0), ..genesis(3) };
-    let send = |one: &mut One, config: &ClusterConfig| {
+    let send = |one: &mut Harness, config: &ClusterConfig| {
         let payload = Bytes::from(config.encode());
         let entry = Entry::new(1, 1, EntryKind::Config, payload);
-        one.hear(2, append(1, at(0, 0), 0, vec![entry]))
+        one.receive(2, append(1, at(0, 0), 0, vec![entry]))
     };
     for config in [two, elsewhere, nameless] {
-        let mut one = One::new(1, Vec::new());
+        let mut one = Harness::new(1, Vec::new());
         send(&mut one, &config);
         assert_eq!(one.replica.status().last.index, Index(0), "{config:?}");
     }
-    let mut one = One::new(1, Vec::new());
+    let mut one = Harness::new(1, Vec::new());
     send(&mut one, &fits);
     fits.predecessor = Index(0);
     assert_eq!(one.replica.status().config, fits);
@@ -202,15 +205,15 @@ fn trap_24_follower_rejects_an_invalid_successor_configuration() {
 fn trap_25_learner_counts_towards_no_quorum() {
     let mut one = with_a_learner();
     one.sync();
-    one.hear_from(other(3), heartbeat_answer(2, 1, EPOCH));
-    assert_eq!(commits(&one.hear_from(other(3), appended(2, 3))), [], "a learner has it");
-    assert_eq!(commits(&one.hear(3, appended(2, 3))), [], "the old disk has it");
-    assert_eq!(commits(&one.hear(2, appended(2, 3))), [3], "the other voter has it");
+    one.receive_from(other(3), heartbeat_response(2, 1, EPOCH));
+    assert_eq!(commits(&one.receive_from(other(3), appended(2, 3))), [], "a learner has it");
+    assert_eq!(commits(&one.receive(3, appended(2, 3))), [], "the old disk has it");
+    assert_eq!(commits(&one.receive(2, appended(2, 3))), [3], "the other voter has it");
     one.input(Input::Read { id: crate::ReadId(1) });
     let round = one.replica.status().term.0;
-    let effects = one.hear_from(other(3), heartbeat_answer(round, 2, EPOCH));
+    let effects = one.receive_from(other(3), heartbeat_response(round, 2, EPOCH));
     assert!(!effects.iter().any(|effect| matches!(effect, Effect::ReadReady { .. })));
-    let effects = one.hear(2, heartbeat_answer(round, 2, EPOCH));
+    let effects = one.receive(2, heartbeat_response(round, 2, EPOCH));
     assert!(effects.iter().any(|effect| matches!(effect, Effect::ReadReady { .. })));
     let peers = one.replica.status().peers;
     assert_eq!(peers.iter().map(|peer| peer.voter).collect::<Vec<_>>(), [true, false]);
@@ -220,7 +223,7 @@ fn trap_25_learner_counts_towards_no_quorum() {
 #[test]
 fn learner_is_promoted_only_with_an_intact_log() {
     let mut one = with_a_learner();
-    let promoted_after = |one: &mut One, is_damaged| {
+    let promoted_after = |one: &mut Harness, is_damaged| {
         (0..100).position(|_| {
             one.now = one.now.plus(millis(50));
             let effects = one.input(Input::Wake);
@@ -234,10 +237,10 @@ fn learner_is_promoted_only_with_an_intact_log() {
             let Some(round) = round else { return is_promoted };
             let answer =
                 Message::HeartbeatAnswer { term: Term(2), round, wall: EPOCH, fitness, level: 1 };
-            one.hear(2, heartbeat_answer(2, round, EPOCH));
-            one.hear(2, appended(2, 3));
-            one.hear_from(other(3), answer);
-            one.hear_from(other(3), appended(2, 3));
+            one.receive(2, heartbeat_response(2, round, EPOCH));
+            one.receive(2, appended(2, 3));
+            one.receive_from(other(3), answer);
+            one.receive_from(other(3), appended(2, 3));
             is_promoted
         })
     };
@@ -254,7 +257,7 @@ fn trap_28_learners_do_not_keep_a_leader_in_office() {
     let mut one = with_a_learner();
     for _ in 0..20 {
         one.now = one.now.plus(millis(50));
-        one.hear_from(other(3), heartbeat_answer(2, 1, EPOCH));
+        one.receive_from(other(3), heartbeat_response(2, 1, EPOCH));
         one.input(Input::Wake);
     }
     assert_ne!(one.replica.status().role, Role::Leader);
@@ -266,17 +269,17 @@ fn trap_23_removed_store_is_notified() {
     let mut one = leader(3);
     change(&mut one, Change::Replace(NodeId(3), None));
     let vote = Message::Election(election::Message::PreVote { term: Term(3), last: at(2, 9) });
-    let effects = one.hear(3, vote.clone());
+    let effects = one.receive(3, vote.clone());
     assert!(
         !effects.iter().any(|effect| matches!(effect, Effect::Send { message, .. }
         if matches!(message, Message::Removed { .. }))),
         "the removal is not committed yet"
     );
     one.sync();
-    one.hear(2, appended(2, 2));
+    one.receive(2, appended(2, 2));
     let removed = Message::Removed { committed: at(2, 2) };
     for message in [vote, append(9, at(1, 1), 0, Vec::new()), Message::Bind { joined: true }] {
-        let effects = one.hear(3, message);
+        let effects = one.receive(3, message);
         assert_eq!(effects, [send(3, removed.clone(), 3)]);
     }
     assert_eq!(one.replica.status().term, Term(2), "its term is ignored");
@@ -292,18 +295,18 @@ fn node_halts_on_removal_but_ignores_stale_notices() {
         vec![entry(1, 1), Entry::new(2, 1, EntryKind::Config, Bytes::from(config.encode()))];
     // A later term has overwritten this log's configuration.
     for committed in [at(1, 3), at(2, 1)] {
-        let mut one = One::boot(bound_boot(3, 1, entries.clone()));
-        assert_eq!(one.hear(2, Message::Removed { committed: at(1, 1) }), []);
-        let effects = one.hear(2, Message::Removed { committed });
+        let mut one = Harness::boot(bound_boot(3, 1, entries.clone()));
+        assert_eq!(one.receive(2, Message::Removed { committed: at(1, 1) }), []);
+        let effects = one.receive(2, Message::Removed { committed });
         assert_eq!(effects, [Effect::Halt(Halt::Removed)]);
     }
 }
 
 /// A joining node that has only the genesis of three voters.
-fn joiner(node: u64) -> One {
+fn joiner(node: u64) -> Harness {
     let genesis = genesis(3);
     let boot = boot(voter(node), &genesis, &Disk::default(), 1);
-    One::boot(Boot { joined: true, ..boot })
+    Harness::boot(Boot { joined: true, ..boot })
 }
 
 /// Trap 26: a node outside the configuration accepts the log, but neither votes nor campaigns.
@@ -316,16 +319,16 @@ fn trap_26_joining_node_accepts_the_log_and_does_not_vote() {
         last: at(9, 9),
         transfer: false,
     });
-    assert_eq!(one.hear(2, vote.clone()), []);
+    assert_eq!(one.receive(2, vote.clone()), []);
     assert_eq!(
-        one.hear(
+        one.receive(
             2,
             Message::Election(election::Message::PreVote { term: Term(2), last: at(9, 9) })
         ),
         []
     );
-    assert_eq!(one.hear(2, Message::TimeoutNow { term: Term(0) }), []);
-    one.hear(2, append(1, at(0, 0), 0, vec![entry(1, 1)]));
+    assert_eq!(one.receive(2, Message::TimeoutNow { term: Term(0) }), []);
+    one.receive(2, append(1, at(0, 0), 0, vec![entry(1, 1)]));
     assert_eq!(one.replica.status().last, at(1, 1));
     assert!(!one.replica.status().bound);
     for _ in 0..100 {
@@ -346,9 +349,9 @@ fn trap_26_old_configurations_do_not_make_a_new_store_a_voter() {
     let old = ClusterConfig { predecessor: Index(0), ..named };
     let entries = vec![Entry::new(1, 1, EntryKind::Config, Bytes::from(old.encode()))];
     let message = append(1, at(0, 0), 1, entries);
-    assert_eq!(one.hear(2, message.clone()), [], "its node id may belong to another store");
-    one.hear(2, Message::Named { store: voter(1).store, at: at(1, 9) });
-    one.hear(2, message);
+    assert_eq!(one.receive(2, message.clone()), [], "its node id may belong to another store");
+    one.receive(2, Message::Named { store: voter(1).store, at: at(1, 9) });
+    one.receive(2, message);
     assert_eq!(one.replica.status().commit, Index(1));
     assert_eq!(one.replica.status().role, Role::Learner);
     for _ in 0..100 {
@@ -363,10 +366,10 @@ fn trap_26_old_configurations_do_not_make_a_new_store_a_voter() {
 fn trap_18_wiped_founder_does_not_found_a_second_cluster() {
     let genesis = genesis(1);
     let boot = boot(voter(1), &genesis, &Disk::default(), 1);
-    let mut founder = One::boot(boot.clone());
+    let mut founder = Harness::boot(boot.clone());
     assert!(founder.replica.status().bound, "there is no other voter to confirm");
     founder.sync();
-    let mut wiped = One::boot(Boot { joined: true, ..boot });
+    let mut wiped = Harness::boot(Boot { joined: true, ..boot });
     for _ in 0..100 {
         wiped.now = wiped.now.max(wiped.replica.deadline());
         wiped.input(Input::Wake);
@@ -414,20 +417,20 @@ fn trap_18_joined_stores_do_not_start_a_second_history() {
 #[test]
 fn founder_does_not_bind_a_joining_store() {
     let founder = |node| boot(voter(node), &genesis(3), &Disk::default(), 1);
-    let mut one = One::boot(founder(1));
-    assert_eq!(one.hear_from(other(3), Message::Bind { joined: true }), []);
+    let mut one = Harness::boot(founder(1));
+    assert_eq!(one.receive_from(other(3), Message::Bind { joined: true }), []);
     let bound = Message::Bound { node: NodeId(3), store: voter(3).store };
-    let effects = one.hear(3, Message::Bind { joined: false });
+    let effects = one.receive(3, Message::Bind { joined: false });
     assert!(effects.contains(&send(3, bound, 1)), "the node id is still free: {effects:?}");
 
     let mut late = joiner(1);
     assert_eq!(
-        late.hear(3, Message::Bind { joined: false }),
+        late.receive(3, Message::Bind { joined: false }),
         [],
         "a joining store binds no founder"
     );
     for node in 2..=3 {
-        late.hear(node, Message::Bound { node: NodeId(1), store: voter(1).store });
+        late.receive(node, Message::Bound { node: NodeId(1), store: voter(1).store });
     }
     assert!(!late.replica.status().bound, "a joining store ignores confirmations");
 }
@@ -438,8 +441,8 @@ fn founder_does_not_bind_a_joining_store() {
 fn trap_18_store_that_claims_a_live_node_id_is_rejected() {
     let mut one = leader(3);
     let bound = Message::Bound { node: NodeId(3), store: voter(3).store };
-    let is_told = |one: &mut One| {
-        let effects = one.hear_from(other(3), Message::Bind { joined: true });
+    let is_told = |one: &mut Harness| {
+        let effects = one.receive_from(other(3), Message::Bind { joined: true });
         effects.iter().any(|effect| {
             matches!(effect, Effect::Send { to, message, .. }
             if *to == other(3) && *message == bound)
@@ -448,7 +451,7 @@ fn trap_18_store_that_claims_a_live_node_id_is_rejected() {
     assert!(!is_told(&mut one));
     one.now = one.now.plus(millis(10));
     assert!(!is_told(&mut one));
-    one.hear(3, heartbeat_answer(2, 1, EPOCH));
+    one.receive(3, heartbeat_response(2, 1, EPOCH));
     assert!(is_told(&mut one));
 }
 
@@ -459,7 +462,7 @@ fn trap_18_genesis_counts_only_bound_stores() {
     let bindings = BTreeMap::from([(NodeId(1), voter(1).store)]);
     let disk = Disk { bindings, ..Disk::default() };
     let elect = |elector: VoterId, joined: bool| {
-        let mut one = One::boot(boot(voter(1), &genesis(3), &disk, 1));
+        let mut one = Harness::boot(boot(voter(1), &genesis(3), &disk, 1));
         let (peer, event) = (elector.node, LinkEvent::Up(elector));
         let asked = one.input(Input::Link { peer, event });
         let asks = |effect: &Effect| {
@@ -467,17 +470,17 @@ fn trap_18_genesis_counts_only_bound_stores() {
             if *to == elector && *message == Message::Bind { joined: false })
         };
         assert!(asked.iter().any(asks), "the node requests its own binding too");
-        one.hear_from(elector, Message::Bind { joined });
+        one.receive_from(elector, Message::Bind { joined });
         while one.replica.status().role != Role::PreCandidate {
             one.now = one.now.max(one.replica.deadline());
             one.input(Input::Wake);
         }
-        one.hear_from(
+        one.receive_from(
             elector,
             Message::Election(election::Message::PreVoteAnswer { term: Term(1), granted: true }),
         );
         one.sync();
-        one.hear_from(
+        one.receive_from(
             elector,
             Message::Election(election::Message::VoteAnswer { term: Term(1), granted: true }),
         );
@@ -495,11 +498,11 @@ fn trap_37_progress_is_reset_for_a_replacement_store() {
     for member in &mut boot.genesis.voters[1..] {
         boot.bindings.insert(member.node, member.store.take().unwrap());
     }
-    let mut one = One::elected(boot);
+    let mut one = Harness::elected(boot);
     one.sync();
-    one.hear(2, heartbeat_answer(2, 1, EPOCH));
-    one.hear(3, heartbeat_answer(2, 1, EPOCH));
-    one.hear(2, appended(2, 1));
+    one.receive(2, heartbeat_response(2, 1, EPOCH));
+    one.receive(3, heartbeat_response(2, 1, EPOCH));
+    one.receive(2, appended(2, 1));
     let acted = Input::Message { from: voter(3), message: appended(2, 1) };
     let change = Input::Reconfigure { id: ProposalId(7), change: Change::Replace(NodeId(3), None) };
     let effects = one.inputs(vec![acted, change]);
@@ -513,21 +516,21 @@ fn trap_37_progress_is_reset_for_a_replacement_store() {
 /// A node that was offline for long follows and votes for nodes that it does not know.
 #[test]
 fn unknown_node_can_be_elected_and_followed() {
-    let mut one = One::new(1, vec![entry(1, 1)]);
+    let mut one = Harness::new(1, vec![entry(1, 1)]);
     let candidate = voter(9);
     let vote = Message::Election(election::Message::Vote {
         term: Term(2),
         last: at(1, 1),
         transfer: false,
     });
-    let effects = one.hear_from(candidate, vote);
+    let effects = one.receive_from(candidate, vote);
     let granted = Message::Election(election::Message::VoteAnswer { term: Term(2), granted: true });
     assert!(
         effects.iter().any(|effect| matches!(effect, Effect::Send { to, message, .. }
         if *to == candidate && *message == granted)),
         "{effects:?}"
     );
-    let effects = one.hear_from(candidate, append(2, at(1, 1), 0, vec![entry(2, 2)]));
+    let effects = one.receive_from(candidate, append(2, at(1, 1), 0, vec![entry(2, 2)]));
     let taken = Message::Appended { term: Term(2), matched: Index(2) };
     assert!(
         effects.iter().any(|effect| matches!(effect, Effect::Send { to, message, .. }

@@ -6,9 +6,9 @@ use wal::{EntryKind, FaultyKind, FaultyRange};
 use super::{
     cluster::Cluster,
     disk::voter,
-    kit::millis,
-    one::{One, at, bound_boot, entry, heartbeat, send},
-    random::{random_life, weather},
+    helpers::millis,
+    random::{faults, random_life},
+    single_replica::{Harness, at, bound_boot, entry, heartbeat, send},
 };
 use crate::{Boot, Effect, Input, Message};
 
@@ -104,7 +104,7 @@ fn random_histories_with_purged_logs_are_one_history() {
     // For more seeds: `LIVES=20000 cargo test -p replication purged`.
     let lives = std::env::var("LIVES").map_or(200, |lives| lives.parse().unwrap());
     for seed in 0..lives {
-        random_life(seed, weather(seed), true);
+        random_life(seed, faults(seed), true);
     }
 }
 
@@ -113,15 +113,15 @@ fn random_histories_with_purged_logs_are_one_history() {
 fn leader_reports_that_requested_entries_are_purged() {
     let entries = (1..=9).map(|index| entry(1, index)).collect();
     let boot = Boot { first: Index(6), commit: Index(5), ..bound_boot(3, 1, entries) };
-    let mut one = One::lead_with(boot);
-    let mend = |first, last, anchor| {
+    let mut one = Harness::lead_with(boot);
+    let repair_request = |first, last, anchor| {
         let (first, last) = (Index(first), Index(last));
         Message::Mend { id: 7, first, last, anchor, epoch: None }
     };
     let behind = send(2, Message::Behind { term: Term(2), base: at(1, 5) }, 1);
-    assert_eq!(one.hear(2, mend(3, 4, at(1, 5))), std::slice::from_ref(&behind));
-    assert_eq!(one.hear(2, mend(3, 3, at(1, 4))), [behind]);
-    let given = one.hear(2, mend(6, 6, at(1, 7)));
+    assert_eq!(one.receive(2, repair_request(3, 4, at(1, 5))), std::slice::from_ref(&behind));
+    assert_eq!(one.receive(2, repair_request(3, 3, at(1, 4))), [behind]);
+    let given = one.receive(2, repair_request(6, 6, at(1, 7)));
     assert!(
         !given
             .iter()
@@ -136,9 +136,9 @@ fn node_whose_lost_entries_are_purged_elsewhere_needs_a_checkpoint() {
     let lost = FaultyRange { first: 3, last: 3, term_min: 1, term_max: 1, kind };
     let transfer = Effect::Transfer { from: voter(2) };
     for (faulty, wanted) in [(vec![lost], true), (vec![], false)] {
-        let mut one = One::boot(Boot { faulty, ..bound_boot(3, 1, entries.clone()) });
-        one.hear(2, heartbeat(1, 9, 1));
-        let effects = one.hear(2, Message::Behind { term: Term(1), base: at(1, 5) });
+        let mut one = Harness::boot(Boot { faulty, ..bound_boot(3, 1, entries.clone()) });
+        one.receive(2, heartbeat(1, 9, 1));
+        let effects = one.receive(2, Message::Behind { term: Term(1), base: at(1, 5) });
         assert_eq!(effects.contains(&transfer), wanted);
     }
 }

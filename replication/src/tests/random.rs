@@ -2,7 +2,7 @@
 
 use election::{Index, Micros, NodeId};
 
-use super::cluster::{Cluster, Weather};
+use super::cluster::{Cluster, NetworkFaults};
 use crate::Input;
 
 /// The fault-free case: elect, propose at every node, and agree.
@@ -21,8 +21,8 @@ fn a_quiet_cluster_commits_and_agrees() {
     }
 }
 
-pub(super) fn weather(seed: u64) -> Weather {
-    Weather {
+pub(super) fn faults(seed: u64) -> NetworkFaults {
+    NetworkFaults {
         delay_min: Micros(200),
         delay_max: Micros(if seed.is_multiple_of(3) { 40_000 } else { 1_500 }),
         drop_percent: [0, 2, 10, 25][seed as usize % 4],
@@ -30,10 +30,10 @@ pub(super) fn weather(seed: u64) -> Weather {
     }
 }
 
-pub(super) fn random_life(seed: u64, weather: Weather, purges: bool) {
+pub(super) fn random_life(seed: u64, faults: NetworkFaults, purges: bool) {
     let count = [3, 5, 2, 3, 3, 1][seed as usize / 4 % 6];
     let mut cluster = Cluster::new(count, seed);
-    cluster.weather = weather;
+    cluster.faults = faults;
     cluster.busy_percent = [0, 30, 90][seed as usize / 7 % 3];
     if seed % 5 < 2 {
         // Almost everything comes from disk, two entries at a time.
@@ -55,7 +55,7 @@ pub(super) fn random_life(seed: u64, weather: Weather, purges: bool) {
         let pause = cluster.random.up_to(pause);
         cluster.run_for(Micros(pause));
     }
-    cluster.weather = Weather { drop_percent: 0, repeat_percent: 0, ..cluster.weather };
+    cluster.faults = NetworkFaults { drop_percent: 0, repeat_percent: 0, ..cluster.faults };
     cluster.busy_percent = 0;
     cluster.heal();
     for node in 1..=count {
@@ -149,6 +149,6 @@ fn random_histories_are_one_history() {
     // For more seeds: `LIVES=20000 cargo test -p replication random_histories`.
     let lives = std::env::var("LIVES").map_or(200, |lives| lives.parse().unwrap());
     for seed in 0..lives {
-        random_life(seed, weather(seed), false);
+        random_life(seed, faults(seed), false);
     }
 }

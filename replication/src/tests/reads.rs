@@ -4,11 +4,11 @@ use election::{Index, Micros, NodeId};
 
 use super::{
     cluster::{Cluster, EPOCH},
-    one::{One, appended, heartbeat_answer},
+    single_replica::{Harness, appended, heartbeat_response},
 };
 use crate::{Effect, Effects, Input, Message, ReadId};
 
-fn read(one: &mut One, id: u64) -> Effects {
+fn read(one: &mut Harness, id: u64) -> Effects {
     one.input(Input::Read { id: ReadId(id) })
 }
 
@@ -32,12 +32,12 @@ fn answered(effects: &Effects) -> Vec<u64> {
 }
 
 /// The leader of three in term 2, with its first entry committed and round 1 acknowledged by both followers.
-fn leader() -> One {
-    let mut one = One::lead(1, Vec::new());
+fn leader() -> Harness {
+    let mut one = Harness::lead(1, Vec::new());
     one.sync();
-    one.hear(2, appended(2, 1));
-    one.hear(3, appended(2, 1));
-    one.hear(3, heartbeat_answer(2, 1, EPOCH));
+    one.receive(2, appended(2, 1));
+    one.receive(3, appended(2, 1));
+    one.receive(3, heartbeat_response(2, 1, EPOCH));
     one
 }
 
@@ -49,9 +49,9 @@ fn reads_during_a_round_share_the_next_round() {
     for id in 2..=500 {
         assert_eq!(read(&mut one, id), []);
     }
-    let effects = one.hear(3, heartbeat_answer(2, 2, EPOCH));
+    let effects = one.receive(3, heartbeat_response(2, 2, EPOCH));
     assert_eq!((answered(&effects), rounds(&effects)), (vec![1], both(3).to_vec()));
-    let effects = one.hear(2, heartbeat_answer(2, 3, EPOCH));
+    let effects = one.receive(2, heartbeat_response(2, 3, EPOCH));
     assert_eq!(answered(&effects), (2..=500).collect::<Vec<_>>());
     assert_eq!(rounds(&effects), [], "one round for all of them");
 }
@@ -65,11 +65,11 @@ fn any_number_of_follower_reads_takes_two_requests() {
     let reads: Vec<ReadId> = (0..200).map(|_| cluster.read(follower)).collect();
     cluster.run_for(Micros::from_millis(5));
     assert!(reads.iter().all(|id| cluster.reads[id].is_some()), "within a few round trips");
-    let said = |what: &str| cluster.journal.iter().filter(|line| line.contains(what)).count();
+    let reported = |what: &str| cluster.journal.iter().filter(|line| line.contains(what)).count();
     // The first request is sent immediately, and the second covers all reads that arrived before its response.
-    assert_eq!(said(" Read { id"), 2);
-    assert_eq!(said(" ReadAnswer { id"), 2);
-    assert!(said(" Heartbeat {") <= 3 * 4, "a round each, and at most one that was due anyway");
+    assert_eq!(reported(" Read { id"), 2);
+    assert_eq!(reported(" ReadAnswer { id"), 2);
+    assert!(reported(" Heartbeat {") <= 3 * 4, "a round each, and at most one that was due anyway");
 }
 
 /// Only a round that starts after the request confirms a read, regardless of recent responses or clocks.
@@ -78,13 +78,13 @@ fn trap_42_reads_use_no_lease() {
     let mut one = leader();
     assert_eq!(answered(&read(&mut one, 1)), []);
     assert_eq!(
-        answered(&one.hear(3, heartbeat_answer(2, 1, EPOCH))),
+        answered(&one.receive(3, heartbeat_response(2, 1, EPOCH))),
         [],
         "this round predates the read"
     );
     // The process was paused for an hour, with an old response in its socket.
     one.now = one.now.plus(Micros::from_millis(3_600_000));
-    assert_eq!(answered(&one.hear(2, heartbeat_answer(2, 1, EPOCH))), []);
+    assert_eq!(answered(&one.receive(2, heartbeat_response(2, 1, EPOCH))), []);
     assert_eq!(one.replica.status().commit, Index(1));
-    assert_eq!(answered(&one.hear(2, heartbeat_answer(2, 2, EPOCH))), [1]);
+    assert_eq!(answered(&one.receive(2, heartbeat_response(2, 2, EPOCH))), [1]);
 }

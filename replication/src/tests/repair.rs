@@ -5,8 +5,8 @@ use wal::{Entry, EntryKind, FaultyKind, FaultyRange, Op};
 
 use super::{
     disk::voter,
-    one::{
-        One, append, appended, at, bound_boot, commits, counting_heartbeat, entry, heartbeat,
+    single_replica::{
+        Harness, append, appended, at, bound_boot, commits, counting_heartbeat, entry, heartbeat,
         persist, send,
     },
 };
@@ -23,8 +23,8 @@ fn end_unknown(first: u64, term_min: u64) -> FaultyRange {
 }
 
 /// Node 1 of three in `term`, linked to both others, with these entries, some of them lost.
-fn damaged(term: u64, entries: Vec<Entry>, faulty: Vec<FaultyRange>) -> One {
-    let mut one = One::boot(Boot { faulty, ..bound_boot(3, term, entries) });
+fn damaged(term: u64, entries: Vec<Entry>, faulty: Vec<FaultyRange>) -> Harness {
+    let mut one = Harness::boot(Boot { faulty, ..bound_boot(3, term, entries) });
     for peer in [2, 3] {
         let event = LinkEvent::Up(voter(peer));
         one.input(Input::Link { peer: voter(peer).node, event });
@@ -47,7 +47,7 @@ fn asked(effects: &Effects) -> Option<(u64, u64, (u64, u64), EntryId)> {
 }
 
 /// Advances time to the next request.
-fn next_asked(one: &mut One) -> (u64, u64, (u64, u64), EntryId) {
+fn next_asked(one: &mut Harness) -> (u64, u64, (u64, u64), EntryId) {
     for _ in 0..9 {
         one.now = one.now.max(one.replica.deadline());
         if let Some(asked) = asked(&one.input(Input::Wake)) {
@@ -57,7 +57,7 @@ fn next_asked(one: &mut One) -> (u64, u64, (u64, u64), EntryId) {
     panic!("no request was sent: {:?}", one.replica.status());
 }
 
-fn mended(id: u64, term: u64, end: Option<u64>, entries: Option<Vec<Entry>>) -> Message {
+fn repair_response(id: u64, term: u64, end: Option<u64>, entries: Option<Vec<Entry>>) -> Message {
     let (holds, entries) = (entries.is_some(), entries.unwrap_or_default());
     let first = Index(entries.first().map_or(1, |entry| entry.index));
     Message::Mended { id, term: Term(term), end: end.map(Index), holds, first, entries }
@@ -113,9 +113,9 @@ fn trap_13_unreadable_entries_count_when_voting() {
             Message::Election(election::Message::PreVote { term: Term(8), last: refused });
         let answer =
             Message::Election(election::Message::PreVoteAnswer { term: Term(5), granted: false });
-        assert!(one.hear(2, pre_vote).contains(&send(2, answer, 0)), "{faulty:?}");
-        assert!(!grants(&one.hear(2, vote(8, refused))), "{faulty:?} {refused:?}");
-        assert!(grants(&one.hear(3, vote(9, granted))), "{faulty:?} {granted:?}");
+        assert!(one.receive(2, pre_vote).contains(&send(2, answer, 0)), "{faulty:?}");
+        assert!(!grants(&one.receive(2, vote(8, refused))), "{faulty:?} {refused:?}");
+        assert!(grants(&one.receive(3, vote(9, granted))), "{faulty:?} {granted:?}");
     }
 }
 
@@ -128,9 +128,9 @@ fn lost_entry_purged_elsewhere_triggers_a_state_transfer() {
         let (to, id, ..) = next_asked(&mut one);
         let (first, entries) = (Index(first), Vec::new());
         let term = Term(1);
-        let mended = Message::Mended { id, term, end: None, holds: false, first, entries };
+        let repair_response = Message::Mended { id, term, end: None, holds: false, first, entries };
         let transfer = Effect::Transfer { from: voter(to) };
-        assert_eq!(one.hear(to, mended).contains(&transfer), is_purged, "{first}");
+        assert_eq!(one.receive(to, repair_response).contains(&transfer), is_purged, "{first}");
     }
 }
 
@@ -141,13 +141,13 @@ fn trap_17_lost_entry_is_repaired_from_any_log_with_the_anchor() {
     let (to, id, wanted, anchor) = next_asked(&mut one);
     assert_eq!((wanted, anchor), ((2, 3), at(1, 3)), "its term is known");
     // The responder lacks the anchor and is not the leader, so nothing happens.
-    assert_eq!(ops(&one.hear(to, mended(id, 1, None, None))), Vec::<&Op>::new());
+    assert_eq!(ops(&one.receive(to, repair_response(id, 1, None, None))), Vec::<&Op>::new());
     let (to, id, ..) = next_asked(&mut one);
     // A response to another request, or from another node, is ignored.
     let good = || Some(vec![entry(1, 2), entry(1, 3)]);
-    assert_eq!(one.hear(5 - to, mended(id, 1, None, good())), []);
-    assert_eq!(one.hear(to, mended(id + 1, 1, None, good())), []);
-    let effects = one.hear(to, mended(id, 1, None, good()));
+    assert_eq!(one.receive(5 - to, repair_response(id, 1, None, good())), []);
+    assert_eq!(one.receive(to, repair_response(id + 1, 1, None, good())), []);
+    let effects = one.receive(to, repair_response(id, 1, None, good()));
     assert_eq!(
         effects[..2],
         [persist(1, Op::Repair(entry(1, 2))), persist(2, Op::Repair(entry(1, 3))),]
@@ -165,16 +165,16 @@ fn trap_36_repair_never_mixes_two_logs() {
     let entries = vec![entry(1, 1), entry(1, 2), entry(3, 3)];
     let mut one = damaged(4, entries, vec![lost(2, 2, (1, 3))]);
     // The leader of term 5 has (2, 2), which fits the lost entry's term range but may be a different entry.
-    let effects = one.hear(2, append(5, at(1, 1), 0, vec![entry(2, 2)]));
+    let effects = one.receive(2, append(5, at(1, 1), 0, vec![entry(2, 2)]));
     assert_eq!(ops(&effects).len(), 1, "the term alone is written: {effects:?}");
     assert!(effects.contains(&send(2, appended(5, 1), 1)));
     let (to, id, wanted, anchor) = asked(&effects).unwrap_or_else(|| next_asked(&mut one));
     assert_eq!((to, wanted, anchor), (2, (2, 2), at(3, 3)), "the leader is queried first");
-    let effects = one.hear(2, mended(id, 5, Some(3), None));
+    let effects = one.receive(2, repair_response(id, 5, Some(3), None));
     assert_eq!(ops(&effects), [&Op::TruncateAfter(2)], "the local entry was never committed");
     assert!(!one.replica.status().faulty.is_empty());
     // No entry follows the lost one now, so the leader's replaces it.
-    let effects = one.hear(2, append(5, at(1, 1), 0, vec![entry(2, 2), entry(5, 3)]));
+    let effects = one.receive(2, append(5, at(1, 1), 0, vec![entry(2, 2), entry(5, 3)]));
     assert_eq!(ops(&effects), [&Op::Repair(entry(2, 2)), &Op::Append(vec![entry(5, 3)])]);
     assert_eq!(one.replica.status().faulty, []);
 }
@@ -184,12 +184,12 @@ fn trap_36_repair_never_mixes_two_logs() {
 #[test]
 fn trap_14_lost_end_is_replaced_not_truncated() {
     let mut one = damaged(2, of_term_one(4), vec![lost(3, 4, (1, 2))]);
-    let effects = one.hear(2, append(2, at(1, 2), 0, vec![entry(2, 3)]));
+    let effects = one.receive(2, append(2, at(1, 2), 0, vec![entry(2, 3)]));
     assert_eq!(ops(&effects), [&Op::Repair(entry(2, 3))]);
     assert_eq!(one.replica.status().last, at(2, 4));
-    assert!(!grants(&one.hear(3, vote(9, at(2, 3)))), "4 may have been of term 2 as well");
+    assert!(!grants(&one.receive(3, vote(9, at(2, 3)))), "4 may have been of term 2 as well");
     // This entry cannot be the lost one, so the lost one was never committed.
-    let effects = one.hear(2, append(9, at(2, 3), 0, vec![entry(9, 4)]));
+    let effects = one.receive(2, append(9, at(2, 3), 0, vec![entry(9, 4)]));
     assert_eq!(ops(&effects)[1..], [&Op::TruncateAfter(3), &Op::Append(vec![entry(9, 4)])]);
     assert_eq!(one.replica.status().faulty, []);
 }
@@ -198,11 +198,11 @@ fn trap_14_lost_end_is_replaced_not_truncated() {
 #[test]
 fn trap_10_a_lost_entry_is_neither_acknowledged_nor_applied() {
     let mut one = damaged(2, of_term_one(3), vec![lost(2, 2, (1, 1))]);
-    let effects = one.hear(2, append(2, at(1, 3), 3, vec![entry(2, 4)]));
+    let effects = one.receive(2, append(2, at(1, 3), 3, vec![entry(2, 4)]));
     assert!(effects.contains(&send(2, appended(2, 1), 1)), "{effects:?}");
     assert_eq!(commits(&effects), [1]);
     let (_, id, ..) = asked(&effects).unwrap_or_else(|| next_asked(&mut one));
-    let effects = one.hear(2, mended(id, 2, Some(4), Some(vec![entry(1, 2)])));
+    let effects = one.receive(2, repair_response(id, 2, Some(4), Some(vec![entry(1, 2)])));
     assert_eq!(commits(&effects), [3]);
     assert!(effects.contains(&send(2, appended(2, 4), 2)), "after the repair: {effects:?}");
 }
@@ -214,23 +214,26 @@ fn trap_12_only_the_leader_settles_a_doubtful_end() {
     let mut one = damaged(2, of_term_one(2), vec![end_unknown(3, 1)]);
     let (to, id, wanted, _) = next_asked(&mut one);
     assert_eq!(wanted, (1, 0), "nothing but the end");
-    assert_eq!(ops(&one.hear(to, mended(id, 2, Some(2), Some(Vec::new())))), Vec::<&Op>::new());
+    assert_eq!(
+        ops(&one.receive(to, repair_response(id, 2, Some(2), Some(Vec::new())))),
+        Vec::<&Op>::new()
+    );
     // Node 3 leads term 3. Its end is known, but its entry is not committed yet.
-    let effects = one.hear(3, append(3, at(1, 2), 0, vec![entry(3, 3)]));
+    let effects = one.receive(3, append(3, at(1, 2), 0, vec![entry(3, 3)]));
     let (to, id, ..) = asked(&effects).unwrap_or_else(|| next_asked(&mut one));
     let (to, id) = if to == 3 {
         (to, id)
     } else {
-        one.hear(to, mended(id, 2, None, Some(Vec::new())));
+        one.receive(to, repair_response(id, 2, None, Some(Vec::new())));
         let (to, id, ..) = next_asked(&mut one);
         (to, id)
     };
     assert_eq!(to, 3, "the leader is queried");
-    one.hear(3, heartbeat(3, 0, 1));
-    let effects = one.hear(3, mended(id, 3, Some(3), Some(Vec::new())));
+    one.receive(3, heartbeat(3, 0, 1));
+    let effects = one.receive(3, repair_response(id, 3, Some(3), Some(Vec::new())));
     assert_eq!(ops(&effects), Vec::<&Op>::new());
-    assert!(!grants(&one.hear(2, vote(4, at(2, 9)))));
-    let effects = one.hear(3, append(3, at(3, 3), 3, Vec::new()));
+    assert!(!grants(&one.receive(2, vote(4, at(2, 9)))));
+    let effects = one.receive(3, append(3, at(3, 3), 3, Vec::new()));
     assert_eq!(ops(&effects), [&Op::Settle]);
     assert_eq!(one.replica.status().faulty, []);
 }
@@ -240,24 +243,24 @@ fn trap_12_only_the_leader_settles_a_doubtful_end() {
 #[test]
 fn trap_37_voter_that_lost_a_suffix_neither_votes_nor_counts() {
     let mut one = damaged(2, vec![entry(2, 1)], Vec::new());
-    let effects = one.hear(2, counting_heartbeat(2, 0, 1, 3));
+    let effects = one.receive(2, counting_heartbeat(2, 0, 1, 3));
     let regressed = Message::Regressed { term: Term(2), matched: Index(3), end: Index(1) };
     assert_eq!(ops(&effects), [&Op::Doubt]);
     assert!(effects.contains(&send(2, regressed.clone(), 1)));
-    assert!(!grants(&one.hear(3, vote(3, at(2, 3)))), "entry 4 may also have existed");
+    assert!(!grants(&one.receive(3, vote(3, at(2, 3)))), "entry 4 may also have existed");
     // A duplicate heartbeat changes nothing.
-    assert_eq!(ops(&one.hear(2, counting_heartbeat(2, 0, 1, 3))), Vec::<&Op>::new());
+    assert_eq!(ops(&one.receive(2, counting_heartbeat(2, 0, 1, 3))), Vec::<&Op>::new());
 
-    let mut leader = One::lead(1, vec![entry(1, 1)]);
+    let mut leader = Harness::lead(1, vec![entry(1, 1)]);
     leader.sync();
-    assert_eq!(commits(&leader.hear(2, appended(2, 2))), [2]);
-    let effects = leader.hear(2, regressed_to(2, 2, 1));
+    assert_eq!(commits(&leader.receive(2, appended(2, 2))), [2]);
+    let effects = leader.receive(2, regressed_to(2, 2, 1));
     assert!(effects.iter().any(|effect| matches!(effect,
         Effect::Send { message: Message::Append { previous, .. }, .. } if *previous == at(1, 1))));
     leader.propose(7, b"more");
     leader.sync();
-    assert_eq!(commits(&leader.hear(2, appended(2, 1))), [], "less than it had");
-    assert_eq!(commits(&leader.hear(2, appended(2, 3))), [3], "all of it, and more");
+    assert_eq!(commits(&leader.receive(2, appended(2, 1))), [], "less than it had");
+    assert_eq!(commits(&leader.receive(2, appended(2, 3))), [3], "all of it, and more");
 }
 
 fn regressed_to(term: u64, matched: u64, end: u64) -> Message {
@@ -267,10 +270,10 @@ fn regressed_to(term: u64, matched: u64, end: u64) -> Message {
 /// Trap 32: a leader that finds its log damaged transfers leadership, and is not chosen as a successor.
 #[test]
 fn trap_32_leader_with_a_lost_entry_transfers_leadership() {
-    let mut one = One::lead(1, of_term_one(3));
+    let mut one = Harness::lead(1, of_term_one(3));
     one.sync();
     for peer in [2, 3] {
-        one.hear(peer, appended(2, 4));
+        one.receive(peer, appended(2, 4));
     }
     let ranges = vec![lost(2, 2, (1, 1))];
     let effects = one.input(Input::Damaged { ranges: ranges.clone() });
@@ -279,7 +282,7 @@ fn trap_32_leader_with_a_lost_entry_transfers_leadership() {
     assert!(told(2) || told(3), "{effects:?}");
     assert_eq!(one.replica.status().faulty, ranges);
     // As a follower, it reports itself as draining in every response.
-    let effects = one.hear(2, heartbeat(3, 0, 1));
+    let effects = one.receive(2, heartbeat(3, 0, 1));
     let fitness = Fitness { draining: true, ..Fitness::default() };
     assert!(effects.iter().any(|effect| matches!(effect,
         Effect::Send { message: Message::HeartbeatAnswer { fitness: found, .. }, .. }
@@ -289,9 +292,9 @@ fn trap_32_leader_with_a_lost_entry_transfers_leadership() {
 /// A node supplies its readable entries if it has the requester's anchor.
 #[test]
 fn repair_request_is_served_from_memory_or_disk() {
-    let mut one = One::new(1, of_term_one(2));
-    one.hear(2, append(2, at(1, 2), 0, vec![entry(2, 3), entry(2, 4)]));
-    let mend = |first, last, anchor| Message::Mend {
+    let mut one = Harness::new(1, of_term_one(2));
+    one.receive(2, append(2, at(1, 2), 0, vec![entry(2, 3), entry(2, 4)]));
+    let repair_request = |first, last, anchor| Message::Mend {
         epoch: None,
         id: 9,
         first: Index(first),
@@ -302,7 +305,7 @@ fn repair_request_is_served_from_memory_or_disk() {
         let (id, term, first) = (9, Term(2), Index(first));
         send(3, Message::Mended { id, term, end: None, holds: true, first, entries }, 1)
     };
-    assert_eq!(one.hear(3, mend(3, 3, at(2, 4))), [answer(3, vec![entry(2, 3)])]);
+    assert_eq!(one.receive(3, repair_request(3, 3, at(2, 4))), [answer(3, vec![entry(2, 3)])]);
     let other = Message::Mended {
         id: 9,
         term: Term(2),
@@ -311,8 +314,8 @@ fn repair_request_is_served_from_memory_or_disk() {
         first: Index(3),
         entries: Vec::new(),
     };
-    assert_eq!(one.hear(3, mend(3, 3, at(1, 4))), [send(3, other, 1)]);
-    let effects = one.hear(3, mend(1, 2, at(2, 4)));
+    assert_eq!(one.receive(3, repair_request(3, 3, at(1, 4))), [send(3, other, 1)]);
+    let effects = one.receive(3, repair_request(1, 2, at(2, 4)));
     let [Effect::Fetch { fetch, first, last, .. }] = effects[..] else { panic!("{effects:?}") };
     assert_eq!((first, last), (Index(1), Index(2)));
     let fetched = Input::Fetched { fetch, entries: of_term_one(2) };
@@ -324,14 +327,14 @@ fn repair_request_is_served_from_memory_or_disk() {
 #[test]
 fn a_leader_without_a_committed_entry_is_never_followed() {
     let mut one = damaged(2, of_term_one(3), vec![lost(3, 3, (1, 1))]);
-    one.hear(2, append(2, at(1, 2), 0, vec![entry(1, 3), entry(2, 4)]));
+    one.receive(2, append(2, at(1, 2), 0, vec![entry(1, 3), entry(2, 4)]));
     assert_eq!(one.replica.status().faulty, [], "the leader's append repairs it");
     let found = vec![lost(2, 2, (1, 1))];
-    one.hear(2, append(2, at(2, 4), 4, Vec::new()));
+    one.receive(2, append(2, at(2, 4), 4, Vec::new()));
     let effects = one.input(Input::Damaged { ranges: found });
     let (to, id, ..) = asked(&effects).unwrap_or_else(|| next_asked(&mut one));
     assert_eq!(to, 2);
-    let effects = one.hear(2, mended(id, 2, Some(4), None));
+    let effects = one.receive(2, repair_response(id, 2, Some(4), None));
     assert_eq!(effects, [Effect::Halt(Halt::Diverged { by: NodeId(2), at: Index(2) })]);
 }
 
@@ -343,11 +346,11 @@ fn repaired_configuration_becomes_active() {
     config.target_size = 5;
     let back = Entry::new(2, 1, EntryKind::Config, config.encode().into());
     boot.faulty = vec![lost(2, 2, (1, 1))];
-    let mut one = One::boot(boot);
+    let mut one = Harness::boot(boot);
     let event = LinkEvent::Up(voter(2));
     one.input(Input::Link { peer: voter(2).node, event });
     let (to, id, ..) = next_asked(&mut one);
-    let effects = one.hear(to, mended(id, 1, None, Some(vec![back.clone()])));
+    let effects = one.receive(to, repair_response(id, 1, None, Some(vec![back.clone()])));
     assert_eq!(effects[..2], [persist(1, Op::Repair(back)), Effect::Config(config.clone())]);
     let status = one.replica.status();
     assert_eq!((status.config, status.config_index), (config, Index(2)));

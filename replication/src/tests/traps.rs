@@ -7,10 +7,10 @@ use wal::{Entry, EntryKind, Op};
 use super::{
     cluster::{Cluster, EPOCH},
     disk::voter,
-    kit::millis,
-    one::{
-        One, append, appended, at, bound_boot, commits, counting_heartbeat, entry, heartbeat,
-        heartbeat_answer, send,
+    helpers::millis,
+    single_replica::{
+        Harness, append, appended, at, bound_boot, commits, counting_heartbeat, entry, heartbeat,
+        heartbeat_response, send,
     },
 };
 use crate::{
@@ -26,7 +26,7 @@ fn conflict(term: u64, refused: election::EntryId, hint: election::EntryId) -> M
 fn trap_3_a_vote_is_remembered_over_a_restart() {
     let mut boot = bound_boot(3, 4, vec![entry(1, 1)]);
     boot.hard_state.voted_for = Some(voter(3));
-    let mut one = One::boot(boot);
+    let mut one = Harness::boot(boot);
     let vote = Message::Election(election::Message::Vote {
         term: Term(4),
         last: at(3, 9),
@@ -34,16 +34,16 @@ fn trap_3_a_vote_is_remembered_over_a_restart() {
     });
     let answer =
         |granted| Message::Election(election::Message::VoteAnswer { term: Term(4), granted });
-    assert_eq!(one.hear(2, vote.clone()), [send(2, answer(false), 0)]);
-    assert_eq!(one.hear(3, vote), [send(3, answer(true), 0)]);
+    assert_eq!(one.receive(2, vote.clone()), [send(2, answer(false), 0)]);
+    assert_eq!(one.receive(3, vote), [send(3, answer(true), 0)]);
 }
 
 #[test]
 fn trap_9_an_old_write_of_a_rewritten_index_makes_nothing_durable() {
-    let mut one = One::new(1, vec![entry(1, 1)]);
-    one.hear(2, append(2, at(1, 1), 0, vec![entry(2, 2), entry(2, 3)]));
+    let mut one = Harness::new(1, vec![entry(1, 1)]);
+    one.receive(2, append(2, at(1, 1), 0, vec![entry(2, 2), entry(2, 3)]));
     let old = Ticket(2);
-    one.hear(3, append(3, at(1, 1), 0, vec![entry(3, 2), entry(3, 3)]));
+    one.receive(3, append(3, at(1, 1), 0, vec![entry(3, 2), entry(3, 3)]));
     one.input(Input::Durable(old));
     assert_eq!(one.replica.status().durable, Index(1), "2 and 3 were written again since");
     one.sync();
@@ -52,8 +52,8 @@ fn trap_9_an_old_write_of_a_rewritten_index_makes_nothing_durable() {
 
 #[test]
 fn trap_10_leader_counts_its_copy_only_after_fsync() {
-    let mut one = One::lead_with(bound_boot(2, 1, Vec::new()));
-    assert_eq!(commits(&one.hear(2, appended(2, 1))), [], "two of two, one of them not durable");
+    let mut one = Harness::lead_with(bound_boot(2, 1, Vec::new()));
+    assert_eq!(commits(&one.receive(2, appended(2, 1))), [], "two of two, one of them not durable");
     assert_eq!(commits(&one.sync()), [1]);
 }
 
@@ -62,7 +62,7 @@ fn trap_19_a_restart_takes_its_members_from_the_log() {
     let mut boot = bound_boot(3, 2, vec![entry(2, 1)]);
     let later = ClusterConfig { target_size: 5, ..boot.genesis.clone() };
     boot.configs = vec![(Index(1), later.clone())];
-    let status = One::boot(boot).replica.status();
+    let status = Harness::boot(boot).replica.status();
     assert_eq!((status.config, status.config_index), (later, Index(1)), "not from the genesis");
 }
 
@@ -71,15 +71,15 @@ fn trap_20_no_configuration_before_an_own_entry_is_committed() {
     let mut boot = bound_boot(3, 1, vec![entry(1, 1)]);
     boot.genesis.voters[2].store = None;
     boot.bindings.insert(NodeId(3), voter(3).store);
-    let mut one = One::lead_with(boot);
+    let mut one = Harness::lead_with(boot);
     let config = |effects: &[Effect]| {
         effects.iter().any(|effect| {
             matches!(effect, Effect::Persist { op: Op::Append(entries), .. }
                 if entries[0].kind == EntryKind::Config)
         })
     };
-    assert!(!config(&one.hear(3, appended(2, 1))), "the disk is known, nothing is committed");
-    assert!(!config(&one.hear(2, appended(2, 2))));
+    assert!(!config(&one.receive(3, appended(2, 1))), "the disk is known, nothing is committed");
+    assert!(!config(&one.receive(2, appended(2, 2))));
     assert!(config(&one.sync()), "committed");
     let status = one.replica.status();
     assert_eq!((status.config_index, status.config.predecessor), (Index(3), Index(0)));
@@ -131,15 +131,16 @@ fn trap_28_leader_without_responses_steps_down() {
 
 #[test]
 fn trap_29_stale_leader_learns_the_newer_term() {
-    let mut one = One::new(5, vec![entry(5, 1)]);
+    let mut one = Harness::new(5, vec![entry(5, 1)]);
     let refusal = conflict(5, at(0, 0), at(0, 0));
-    assert_eq!(one.hear(2, append(3, at(0, 0), 9, vec![entry(3, 1)])), [send(2, refusal, 0)]);
-    assert_eq!(one.hear(2, heartbeat(3, 9, 7)), [send(2, heartbeat_answer(5, 7, EPOCH), 0)]);
+    assert_eq!(one.receive(2, append(3, at(0, 0), 9, vec![entry(3, 1)])), [send(2, refusal, 0)]);
+    assert_eq!(one.receive(2, heartbeat(3, 9, 7)), [send(2, heartbeat_response(5, 7, EPOCH), 0)]);
     assert_eq!(one.replica.status().leader, None);
 
-    for answer in [heartbeat_answer(9, 1, EPOCH), appended(9, 1), conflict(9, at(1, 1), at(0, 0))] {
-        let mut leader = One::lead(1, vec![entry(1, 1)]);
-        leader.hear(3, answer);
+    for answer in [heartbeat_response(9, 1, EPOCH), appended(9, 1), conflict(9, at(1, 1), at(0, 0))]
+    {
+        let mut leader = Harness::lead(1, vec![entry(1, 1)]);
+        leader.receive(3, answer);
         let status = leader.replica.status();
         assert_eq!((status.role, status.term), (Role::Follower, Term(9)));
     }
@@ -147,9 +148,9 @@ fn trap_29_stale_leader_learns_the_newer_term() {
 
 #[test]
 fn trap_31_a_message_carries_the_term_it_was_made_in() {
-    let mut one = One::lead(1, Vec::new());
+    let mut one = Harness::lead(1, Vec::new());
     let effects = one.propose(1, b"x");
-    one.hear(2, heartbeat_answer(9, 1, EPOCH));
+    one.receive(2, heartbeat_response(9, 1, EPOCH));
     let terms = effects.iter().filter_map(|effect| match effect {
         Effect::Send { message: Message::Append { term, .. }, .. } => Some(*term),
         _ => None,
@@ -186,12 +187,12 @@ fn trap_32_leader_with_a_stalled_disk_steps_down() {
 #[test]
 fn trap_33_only_current_term_entries_commit_by_counting() {
     // Raft figure 8: two copies of an entry of term 1 prove nothing in term 2.
-    let mut one = One::lead(1, vec![entry(1, 1), entry(1, 2)]);
+    let mut one = Harness::lead(1, vec![entry(1, 1), entry(1, 2)]);
     one.sync();
-    assert_eq!(commits(&one.hear(2, appended(2, 2))), []);
-    assert_eq!(commits(&one.hear(3, appended(2, 2))), []);
+    assert_eq!(commits(&one.receive(2, appended(2, 2))), []);
+    assert_eq!(commits(&one.receive(3, appended(2, 2))), []);
     assert_eq!(
-        commits(&one.hear(3, appended(2, 3))),
+        commits(&one.receive(3, appended(2, 3))),
         [3],
         "the current term's entry commits the earlier ones"
     );
@@ -199,13 +200,13 @@ fn trap_33_only_current_term_entries_commit_by_counting() {
 
 #[test]
 fn trap_36_stale_and_repeated_appends_change_nothing() {
-    let mut one = One::new(2, Vec::new());
+    let mut one = Harness::new(2, Vec::new());
     let first = append(2, at(0, 0), 0, vec![entry(1, 1)]);
     let second = append(2, at(1, 1), 2, vec![entry(2, 2), entry(2, 3)]);
-    one.hear(2, first.clone());
-    one.hear(2, second.clone());
+    one.receive(2, first.clone());
+    one.receive(2, second.clone());
     for (again, matched) in [(first, 1), (second, 3)] {
-        let effects = one.hear(2, again);
+        let effects = one.receive(2, again);
         assert_eq!(effects, [send(2, appended(2, matched), 2)]);
     }
     assert_eq!(one.replica.status().last, at(2, 3), "nothing was truncated");
@@ -214,35 +215,35 @@ fn trap_36_stale_and_repeated_appends_change_nothing() {
 
 #[test]
 fn trap_36_committed_entries_are_never_truncated() {
-    let mut one = One::new(2, Vec::new());
-    one.hear(2, append(2, at(0, 0), 1, vec![entry(2, 1), entry(2, 2)]));
-    let effects = one.hear(3, append(3, at(0, 0), 0, vec![entry(3, 1)]));
+    let mut one = Harness::new(2, Vec::new());
+    one.receive(2, append(2, at(0, 0), 1, vec![entry(2, 1), entry(2, 2)]));
+    let effects = one.receive(3, append(3, at(0, 0), 0, vec![entry(3, 1)]));
     assert_eq!(effects.last(), Some(&Effect::Halt(Halt::Diverged { by: NodeId(3), at: Index(1) })));
-    assert_eq!(one.hear(3, heartbeat(3, 1, 1)), [], "a halted node sends nothing");
+    assert_eq!(one.receive(3, heartbeat(3, 1, 1)), [], "a halted node sends nothing");
     assert_eq!(one.replica.deadline(), Micros(u64::MAX));
 }
 
 #[test]
 fn trap_36_leader_that_contradicts_a_committed_entry_is_not_followed() {
-    let mut one = One::new(3, Vec::new());
-    one.hear(2, append(3, at(0, 0), 2, vec![entry(2, 1), entry(3, 2)]));
+    let mut one = Harness::new(3, Vec::new());
+    one.receive(2, append(3, at(0, 0), 2, vec![entry(2, 1), entry(3, 2)]));
     assert_eq!(one.replica.status().commit, Index(2));
-    let effects = one.hear(3, append(4, at(1, 2), 0, vec![entry(1, 3)]));
+    let effects = one.receive(3, append(4, at(1, 2), 0, vec![entry(1, 3)]));
     assert_eq!(effects.last(), Some(&Effect::Halt(Halt::Diverged { by: NodeId(3), at: Index(2) })));
 }
 
 #[test]
 fn trap_37_the_commit_index_stops_where_the_logs_are_known_to_match() {
-    let mut one = One::new(1, vec![entry(1, 1), entry(1, 2), entry(1, 3)]);
-    assert_eq!(commits(&one.hear(2, heartbeat(2, 3, 1))), [], "nothing was compared yet");
-    assert_eq!(commits(&one.hear(2, append(2, at(1, 2), 3, Vec::new()))), [2]);
-    assert_eq!(commits(&one.hear(2, heartbeat(2, 3, 2))), []);
-    assert_eq!(commits(&one.hear(2, append(2, at(1, 3), 9, Vec::new()))), [3]);
+    let mut one = Harness::new(1, vec![entry(1, 1), entry(1, 2), entry(1, 3)]);
+    assert_eq!(commits(&one.receive(2, heartbeat(2, 3, 1))), [], "nothing was compared yet");
+    assert_eq!(commits(&one.receive(2, append(2, at(1, 2), 3, Vec::new()))), [2]);
+    assert_eq!(commits(&one.receive(2, heartbeat(2, 3, 2))), []);
+    assert_eq!(commits(&one.receive(2, append(2, at(1, 3), 9, Vec::new()))), [3]);
 
     // The leader caps it as well.
-    let mut leader = One::lead(1, vec![entry(1, 1)]);
+    let mut leader = Harness::lead(1, vec![entry(1, 1)]);
     leader.sync();
-    let effects = leader.hear(2, appended(2, 2));
+    let effects = leader.receive(2, appended(2, 2));
     assert_eq!(commits(&effects), [2]);
     leader.now = leader.now.plus(millis(50));
     let effects = leader.input(Input::Wake);
@@ -253,12 +254,12 @@ fn trap_37_the_commit_index_stops_where_the_logs_are_known_to_match() {
 #[test]
 fn trap_37_matched_entries_stay_matched_within_a_term() {
     // A brief timeout starts a pre-vote. The leader resends nothing afterwards.
-    let mut one = One::new(1, Vec::new());
-    one.hear(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
+    let mut one = Harness::new(1, Vec::new());
+    one.receive(2, append(2, at(0, 0), 0, vec![entry(2, 1)]));
     one.now = one.replica.deadline();
     one.input(Input::Wake);
     assert_eq!(one.replica.status().role, Role::PreCandidate);
-    assert_eq!(commits(&one.hear(2, heartbeat(2, 1, 2))), [1]);
+    assert_eq!(commits(&one.receive(2, heartbeat(2, 1, 2))), [1]);
 }
 
 #[test]
@@ -333,63 +334,63 @@ fn trap_40_deposed_leader_serves_no_read() {
 
 #[test]
 fn trap_40_round_started_before_the_read_does_not_count() {
-    let mut one = One::lead(1, Vec::new());
+    let mut one = Harness::lead(1, Vec::new());
     one.sync();
-    one.hear(2, appended(2, 1));
+    one.receive(2, appended(2, 1));
     // Round 1 was sent at the election.
     one.input(Input::Read { id: ReadId(1) });
-    assert_eq!(one.hear(2, heartbeat_answer(2, 1, EPOCH)), []);
+    assert_eq!(one.receive(2, heartbeat_response(2, 1, EPOCH)), []);
     one.input(Input::Read { id: ReadId(2) });
     let ready = Effect::ReadReady { id: ReadId(1), index: Index(1) };
-    let effects = one.hear(2, heartbeat_answer(2, 2, EPOCH));
+    let effects = one.receive(2, heartbeat_response(2, 2, EPOCH));
     assert_eq!(effects[0], ready);
     assert!(!effects.contains(&Effect::ReadReady { id: ReadId(2), index: Index(1) }));
-    let effects = one.hear(2, heartbeat_answer(2, 3, EPOCH));
+    let effects = one.receive(2, heartbeat_response(2, 3, EPOCH));
     assert_eq!(effects, [Effect::ReadReady { id: ReadId(2), index: Index(1) }]);
 }
 
 #[test]
 fn trap_41_new_leader_serves_no_read_before_its_first_commit() {
-    let mut one = One::lead(1, vec![entry(1, 1)]);
+    let mut one = Harness::lead(1, vec![entry(1, 1)]);
     one.input(Input::Read { id: ReadId(1) });
-    one.hear(2, heartbeat_answer(2, 1, EPOCH));
+    one.receive(2, heartbeat_response(2, 1, EPOCH));
     one.sync();
-    let effects = one.hear(2, appended(2, 2));
+    let effects = one.receive(2, appended(2, 2));
     assert!(commits(&effects) == [2] && effects.contains(&send(3, heartbeat(2, 0, 2), 1)));
-    let effects = one.hear(3, heartbeat_answer(2, 2, EPOCH));
+    let effects = one.receive(3, heartbeat_response(2, 2, EPOCH));
     assert_eq!(effects, [Effect::ReadReady { id: ReadId(1), index: Index(2) }]);
 }
 
 #[test]
 fn trap_43_an_outcome_that_cannot_be_known_is_unknown() {
-    let mut one = One::new(1, Vec::new());
+    let mut one = Harness::new(1, Vec::new());
     assert_eq!(
         one.propose(1, b"x"),
         [Effect::Reply { id: ProposalId(1), outcome: Outcome::NotAccepted(Refusal::NoLeader) }]
     );
     let unknown = |id| Effect::Reply { id: ProposalId(id), outcome: Outcome::Unknown };
     // The link to the leader breaks before its response arrives.
-    one.hear(2, heartbeat(2, 0, 1));
+    one.receive(2, heartbeat(2, 0, 1));
     one.propose(2, b"x");
     let lost = Input::Link { peer: NodeId(2), event: LinkEvent::Lost };
     assert_eq!(one.input(lost)[0], unknown(2));
     // Another entry is committed at the proposal's index.
-    one.hear(2, heartbeat(2, 0, 2));
+    one.receive(2, heartbeat(2, 0, 2));
     let up = Input::Link { peer: NodeId(2), event: LinkEvent::Up(voter(2)) };
     one.input(up);
     let asked = one.propose(3, b"x");
     let Effect::Send { message: Message::Forward { id, .. }, .. } = asked[0] else {
         panic!("{asked:?}")
     };
-    one.hear(2, Message::Forwarded { id, outcome: Ok(at(2, 1)) });
-    let effects = one.hear(3, append(3, at(0, 0), 1, vec![entry(3, 1)]));
+    one.receive(2, Message::Forwarded { id, outcome: Ok(at(2, 1)) });
+    let effects = one.receive(3, append(3, at(0, 0), 1, vec![entry(3, 1)]));
     assert!(effects.contains(&unknown(3)));
     // The leader disappears after responding.
     let asked = one.propose(4, b"x");
     let Effect::Send { message: Message::Forward { id, .. }, .. } = asked[0] else {
         panic!("{asked:?}")
     };
-    one.hear(3, Message::Forwarded { id, outcome: Ok(at(3, 2)) });
+    one.receive(3, Message::Forwarded { id, outcome: Ok(at(3, 2)) });
     let until = one.now.plus(millis(600));
     let mut replies = Vec::new();
     while one.replica.deadline() <= until {
@@ -402,25 +403,25 @@ fn trap_43_an_outcome_that_cannot_be_known_is_unknown() {
 /// Trap 43: no older entry can commit after one of a newer term, so its proposal fails immediately.
 #[test]
 fn trap_43_proposal_fails_at_the_next_leaders_first_commit() {
-    let mut one = One::new(1, Vec::new());
-    one.hear(2, heartbeat(2, 0, 1));
-    let ask = |one: &mut One, id, place| {
+    let mut one = Harness::new(1, Vec::new());
+    one.receive(2, heartbeat(2, 0, 1));
+    let ask = |one: &mut Harness, id, place| {
         let asked = one.propose(id, b"x");
         let Effect::Send { message: Message::Forward { id, .. }, .. } = asked[0] else {
             panic!("{asked:?}")
         };
-        one.hear(2, Message::Forwarded { id, outcome: Ok(place) })
+        one.receive(2, Message::Forwarded { id, outcome: Ok(place) })
     };
     assert_eq!(ask(&mut one, 1, at(2, 7)), []);
     // The next leader never saw it.
     let no_op = Entry::new(1, 3, EntryKind::NoOp, Bytes::new());
-    let effects = one.hear(3, append(3, at(0, 0), 0, vec![no_op]));
+    let effects = one.receive(3, append(3, at(0, 0), 0, vec![no_op]));
     let reply = |effects: &crate::Effects| {
         effects.iter().any(|effect| matches!(effect, Effect::Reply { .. }))
     };
     assert!(!reply(&effects), "the outcome is open until the new leader commits");
     let unknown = Effect::Reply { id: ProposalId(1), outcome: Outcome::Unknown };
-    assert_eq!(one.hear(3, heartbeat(3, 1, 1))[1..], [Effect::Commit(Index(1)), unknown]);
+    assert_eq!(one.receive(3, heartbeat(3, 1, 1))[1..], [Effect::Commit(Index(1)), unknown]);
 }
 
 #[test]
@@ -443,19 +444,19 @@ fn fast_back_up_skips_a_term_at_a_time() {
     let terms = |terms: &[u64]| -> Vec<Entry> {
         terms.iter().zip(1..).map(|(term, index)| entry(*term, index)).collect()
     };
-    let mut follower = One::new(6, terms(&[1, 1, 1, 2, 2, 3, 3, 3]));
-    let mut leader = One::lead(5, terms(&[1, 1, 1, 4, 4, 5, 5]));
+    let mut follower = Harness::new(6, terms(&[1, 1, 1, 2, 2, 3, 3, 3]));
+    let mut leader = Harness::lead(5, terms(&[1, 1, 1, 4, 4, 5, 5]));
     let probe = append(6, at(5, 7), 0, Vec::new());
-    let refusal = follower.hear(2, probe);
+    let refusal = follower.receive(2, probe);
     assert_eq!(refusal[1], send(2, conflict(6, at(5, 7), at(3, 7)), 0), "{refusal:?}");
-    let next = leader.hear(2, conflict(6, at(5, 7), at(3, 7)));
+    let next = leader.receive(2, conflict(6, at(5, 7), at(3, 7)));
     let [Effect::Fetch { fetch, first, last, .. }] = next[..] else { panic!("{next:?}") };
     assert_eq!((first, last), (Index(4), Index(7)), "one probe finds the match point");
     let entries = terms(&[1, 1, 1, 4, 4, 5, 5]).split_off(3);
     let next = leader.input(Input::Fetched { fetch, entries: entries.clone() });
     assert_eq!(next, [send(2, append(6, at(1, 3), 0, entries), 1)]);
     assert_eq!(
-        leader.hear(2, conflict(6, at(5, 7), at(3, 7))),
+        leader.receive(2, conflict(6, at(5, 7), at(3, 7))),
         [],
         "a duplicate response is stale"
     );
@@ -477,8 +478,8 @@ fn a_malformed_append_is_ignored() {
         (at(2, 0), Vec::new()),
         (at(3, 1), Vec::new()),
     ] {
-        let mut one = One::new(2, Vec::new());
-        let effects = one.hear(2, append(2, previous, 9, entries));
+        let mut one = Harness::new(2, Vec::new());
+        let effects = one.receive(2, append(2, previous, 9, entries));
         assert_eq!(effects.len(), 1, "only the leader is noted: {effects:?}");
         assert_eq!(one.replica.status().last, at(0, 0));
     }
@@ -486,7 +487,7 @@ fn a_malformed_append_is_ignored() {
 
 #[test]
 fn log_time_is_the_median_of_the_voters_clocks() {
-    let mut one = One::elected(bound_boot(3, 1, Vec::new()));
+    let mut one = Harness::elected(bound_boot(3, 1, Vec::new()));
     let stamp = |effects: &[Effect]| match &effects[0] {
         Effect::Persist { op: Op::Append(entries), .. } => {
             split_stamp(&entries[0].payload).unwrap().0
@@ -500,17 +501,17 @@ fn log_time_is_the_median_of_the_voters_clocks() {
         [Effect::Reply { id: ProposalId(1), outcome: refused }],
         "one clock is not enough, because log time cannot be turned back"
     );
-    one.hear(2, heartbeat_answer(2, 1, EPOCH.plus(hour)));
+    one.receive(2, heartbeat_response(2, 1, EPOCH.plus(hour)));
     assert_eq!(stamp(&one.propose(2, b"x")), EPOCH.0, "the lower of two clocks");
-    one.hear(3, heartbeat_answer(2, 1, EPOCH.plus(Micros(5))));
+    one.receive(3, heartbeat_response(2, 1, EPOCH.plus(Micros(5))));
     assert_eq!(stamp(&one.propose(3, b"x")), EPOCH.0 + 5, "one wrong clock has no effect");
 }
 
 #[test]
 fn setting_the_leaders_clock_does_not_move_log_time() {
-    let mut one = One::elected(bound_boot(3, 1, Vec::new()));
+    let mut one = Harness::elected(bound_boot(3, 1, Vec::new()));
     for node in [2, 3] {
-        one.hear(node, heartbeat_answer(2, 1, EPOCH));
+        one.receive(node, heartbeat_response(2, 1, EPOCH));
     }
     // The leader's wall clock jumps after the others' offsets were measured.
     one.wall = EPOCH.plus(millis(3_600_000));
@@ -522,8 +523,8 @@ fn setting_the_leaders_clock_does_not_move_log_time() {
 
 #[test]
 fn two_wrong_clocks_of_five_do_not_move_log_time() {
-    let mut one = One::elected(bound_boot(5, 1, Vec::new()));
-    let stamp = |one: &mut One, id| match &one.propose(id, b"x")[..] {
+    let mut one = Harness::elected(bound_boot(5, 1, Vec::new()));
+    let stamp = |one: &mut Harness, id| match &one.propose(id, b"x")[..] {
         [Effect::Persist { op: Op::Append(entries), .. }, ..] => {
             Some(split_stamp(&entries[0].payload).unwrap().0 - EPOCH.0)
         }
@@ -532,7 +533,7 @@ fn two_wrong_clocks_of_five_do_not_move_log_time() {
     let mut stamps = Vec::new();
     // The two nodes with wrong clocks respond first.
     for (node, ahead) in [(2, 3_600_000), (3, 7_200_000), (4, 5), (5, 9)] {
-        one.hear(node, heartbeat_answer(2, 1, EPOCH.plus(millis(ahead))));
+        one.receive(node, heartbeat_response(2, 1, EPOCH.plus(millis(ahead))));
         stamps.push(stamp(&mut one, node));
     }
     assert_eq!(stamps, [None, Some(0), Some(5_000), Some(9_000)]);
@@ -581,7 +582,7 @@ fn maximum_values_do_not_panic() {
             append(term.0, largest, u64::MAX, Vec::new()),
             append(term.0, at(1, 1), u64::MAX, vec![entry(term.0, u64::MAX)]),
             heartbeat(term.0, u64::MAX, u64::MAX),
-            heartbeat_answer(term.0, u64::MAX, Micros(u64::MAX)),
+            heartbeat_response(term.0, u64::MAX, Micros(u64::MAX)),
             appended(term.0, u64::MAX),
             conflict(term.0, largest, largest),
             Message::Election(election::Message::PreVote { term, last: largest }),
@@ -593,8 +594,9 @@ fn maximum_values_do_not_panic() {
             Message::Forwarded { id: u64::MAX, outcome: Ok(largest) },
             Message::ReadAnswer { id: u64::MAX, index: Some(Index(u64::MAX)) },
         ] {
-            for mut one in [One::new(1, vec![entry(1, 1)]), One::lead(1, vec![entry(1, 1)])] {
-                one.hear(2, message.clone());
+            for mut one in [Harness::new(1, vec![entry(1, 1)]), Harness::lead(1, vec![entry(1, 1)])]
+            {
+                one.receive(2, message.clone());
                 for _ in 0..10 {
                     one.now = one.now.max(one.replica.deadline().min(one.now.plus(millis(100))));
                     one.input(Input::Wake);

@@ -131,7 +131,7 @@ impl Credentials {
 }
 
 /// Delegates handshake signature verification to the inner verifier.
-macro_rules! signatures_as_the_chain_says {
+macro_rules! delegate_signature_checks {
     () => {
         fn verify_tls12_signature(
             &self,
@@ -188,7 +188,7 @@ impl ServerCertVerifier for DialledVerifier {
         Ok(verified)
     }
 
-    signatures_as_the_chain_says!();
+    delegate_signature_checks!();
 }
 
 /// Verifies the certificate of a node that dialled this one.
@@ -218,19 +218,19 @@ impl ClientCertVerifier for IncomingVerifier {
         Ok(verified)
     }
 
-    signatures_as_the_chain_says!();
+    delegate_signature_checks!();
 }
 
 fn refuse(error: IdentityError) -> rustls::Error {
-    CertificateError::Other(OtherError(Arc::new(Said(error)))).into()
+    CertificateError::Other(OtherError(Arc::new(DisplayAsDebug(error)))).into()
 }
 
 /// An error whose `Debug` output is its message, because rustls embeds that output in its own errors.
 #[derive(thiserror::Error)]
 #[error(transparent)]
-struct Said(IdentityError);
+struct DisplayAsDebug(IdentityError);
 
-impl fmt::Debug for Said {
+impl fmt::Debug for DisplayAsDebug {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use election::{NodeId, Term};
 
-use super::kit::{Ca, NOWHERE, Node, Stranger, hello, pair, still_talking, voter};
+use super::helpers::{Ca, NOWHERE, Node, RawClient, hello, pair, still_talking, voter};
 use crate::{
     Lane, LinkEvent, Message,
     codec::Packet,
@@ -39,11 +39,11 @@ async fn guest_exchanges_messages_but_gets_no_service() {
     nine.up(1).await;
     let (me, them) = (voter(1), voter(9));
     // One lane, so in order.
-    let say = |packet| nine.transport.send(me, Lane::Control, packet);
-    say(Packet::Report(Bytes::from_static(b"dropped")));
-    say(Packet::Core(Message::Forward { id: 1, body: Bytes::from_static(b"dropped") }));
-    say(Packet::Core(Message::Read { id: 1 }));
-    say(Packet::GenesisQuestion);
+    let send = |packet| nine.transport.send(me, Lane::Control, packet);
+    send(Packet::Report(Bytes::from_static(b"dropped")));
+    send(Packet::Core(Message::Forward { id: 1, body: Bytes::from_static(b"dropped") }));
+    send(Packet::Core(Message::Read { id: 1 }));
+    send(Packet::GenesisQuestion);
     // The guest may be a leader that this node does not know yet.
     let heartbeat = Message::Heartbeat {
         term: Term(7),
@@ -51,7 +51,7 @@ async fn guest_exchanges_messages_but_gets_no_service() {
         round: 1,
         matched: election::Index(0),
     };
-    say(Packet::Core(heartbeat.clone()));
+    send(Packet::Core(heartbeat.clone()));
     assert_eq!(one.event().await, Event::GenesisQuestion { from: them });
     assert_eq!(one.event().await, Event::Message { from: them, message: heartbeat });
     let bytes = Bytes::from_static(b"genesis");
@@ -102,9 +102,9 @@ async fn guests_are_bounded() {
         assert_eq!(one.event().await, Event::Message { from: voter(number), message });
         guests.push(guest);
     }
-    let mut late = Stranger::connect(&one, &ca.node(9), 9).await;
+    let mut late = RawClient::connect(&one, &ca.node(9), 9).await;
     late.hello(hello(9)).await;
-    late.closed_with(CloseCode::NoGuestRoom).await;
+    late.closed_with(CloseCode::GuestLimit).await;
     still_talking(&mut one, &mut two).await;
     // A guest that becomes a peer frees its slot.
     one.transport.set_peers(vec![
@@ -122,11 +122,11 @@ async fn guests_are_bounded() {
 async fn a_peer_or_guest_with_an_older_protocol_is_announced() {
     let ca = Ca::new();
     let (mut one, _two) = pair(&ca).await;
-    let mut member = Stranger::connect(&one, &ca.node(3), 3).await;
+    let mut member = RawClient::connect(&one, &ca.node(3), 3).await;
     member.hello(hello(3)).await;
     one.up(3).await;
     assert_eq!(one.event().await, Event::OldProtocol { from: voter(3) });
-    let mut guest = Stranger::connect(&one, &ca.node(9), 9).await;
+    let mut guest = RawClient::connect(&one, &ca.node(9), 9).await;
     guest.hello(hello(9)).await;
     assert_eq!(one.event().await, Event::OldProtocol { from: voter(9) });
 }

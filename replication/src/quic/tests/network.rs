@@ -24,7 +24,7 @@ use quinn::{
 use tokio::{sync::mpsc, time::Instant};
 use turmoil::{Sim, net::UdpSocket};
 
-use super::kit::{CLUSTER, Ca, QUEUES, voter};
+use super::helpers::{CLUSTER, Ca, QUEUES, voter};
 use crate::{
     Lane, LinkEvent,
     codec::Packet,
@@ -38,7 +38,7 @@ const SPAN: Duration = Duration::from_millis(10);
 
 /// Loss, duplication and bandwidth of the network.
 #[derive(Debug)]
-pub(super) struct Weather {
+pub(super) struct NetworkFaults {
     pub(super) lost_percent: u64,
     pub(super) repeated_percent: u64,
     /// The bytes that one node may send per [`SPAN`]. The excess is dropped.
@@ -51,11 +51,11 @@ struct Process {
     node: u64,
     cluster: u128,
     tls: TlsOptions,
-    weather: Arc<Mutex<Weather>>,
+    faults: Arc<Mutex<NetworkFaults>>,
     runs: Cell<u64>,
     /// Whether the driver has stopped reading events.
     deaf: Cell<bool>,
-    heard: RefCell<Vec<(Duration, Event)>>,
+    received_events: RefCell<Vec<(Duration, Event)>>,
     orders: RefCell<Option<mpsc::Sender<Order>>>,
 }
 
@@ -64,7 +64,7 @@ type Order = Box<dyn FnOnce(&Transport)>;
 /// The nodes and the network between them.
 pub(super) struct Network {
     pub(super) sim: Sim<'static>,
-    pub(super) weather: Arc<Mutex<Weather>>,
+    pub(super) faults: Arc<Mutex<NetworkFaults>>,
     processes: BTreeMap<u64, Rc<Process>>,
 }
 
@@ -87,8 +87,8 @@ impl Network {
             .build();
         let random = Random::new(seed);
         let (lost_percent, repeated_percent, bytes_per_span) = (0, 0, usize::MAX);
-        let weather = Weather { lost_percent, repeated_percent, bytes_per_span, random };
-        let weather = Arc::new(Mutex::new(weather));
+        let faults = NetworkFaults { lost_percent, repeated_percent, bytes_per_span, random };
+        let faults = Arc::new(Mutex::new(faults));
         let all: Vec<u64> = nodes.iter().map(|(node, ..)| *node).collect();
         let mut processes = BTreeMap::new();
         for (node, cluster, tls) in nodes {
@@ -96,17 +96,17 @@ impl Network {
                 node,
                 cluster,
                 tls,
-                weather: Arc::clone(&weather),
+                faults: Arc::clone(&faults),
                 runs: Cell::new(0),
                 deaf: Cell::new(false),
-                heard: RefCell::default(),
+                received_events: RefCell::default(),
                 orders: RefCell::default(),
             });
             processes.insert(node, Rc::clone(&process));
             let peers: Vec<u64> = all.iter().copied().filter(|peer| *peer != node).collect();
             sim.host(name(node), move || live(Rc::clone(&process), peers.clone()));
         }
-        Self { sim, weather, processes }
+        Self { sim, faults, processes }
     }
 
     /// Two linked nodes with no recorded messages.
@@ -135,7 +135,7 @@ impl Network {
                 (at, Event::Link { peer: NodeId(*peer), event })
             });
             let last = last.collect();
-            *process.heard.borrow_mut() = last;
+            *process.received_events.borrow_mut() = last;
         }
     }
 
@@ -178,7 +178,7 @@ impl Network {
     }
 
     /// Stops or resumes reading a node's events.
-    pub(super) fn set_deaf(&self, node: u64, deaf: bool) {
+    pub(super) fn pause_events(&self, node: u64, deaf: bool) {
         self.processes[&node].deaf.set(deaf);
         // Wake the driver so that it sees the change.
         self.order(node, |_| {});
@@ -190,8 +190,8 @@ impl Network {
 
     /// The link events that a node received for a peer.
     pub(super) fn link_events(&self, node: u64, peer: u64) -> Vec<(Duration, LinkEvent)> {
-        let heard = self.processes[&node].heard.borrow();
-        let events = heard.iter().filter_map(|(at, event)| {
+        let received_events = self.processes[&node].received_events.borrow();
+        let events = received_events.iter().filter_map(|(at, event)| {
             let Event::Link { peer: found, event } = event else { return None };
             (*found == NodeId(peer)).then_some((*at, *event))
         });
@@ -200,9 +200,9 @@ impl Network {
 
     /// Takes the events recorded since the last call, with their times.
     pub(super) fn take(&self, node: u64) -> Vec<(Duration, Event)> {
-        let mut heard = self.processes[&node].heard.borrow_mut();
-        let taken = heard.clone();
-        heard.retain(|(_, event)| matches!(event, Event::Link { .. }));
+        let mut received_events = self.processes[&node].received_events.borrow_mut();
+        let taken = received_events.clone();
+        received_events.retain(|(_, event)| matches!(event, Event::Link { .. }));
         taken
     }
 
@@ -210,7 +210,7 @@ impl Network {
     pub(super) fn kill(&mut self, node: u64) {
         self.sim.crash(name(node));
         *self.processes[&node].orders.borrow_mut() = None;
-        self.processes[&node].heard.borrow_mut().clear();
+        self.processes[&node].received_events.borrow_mut().clear();
     }
 
     /// Restarts a killed process.
@@ -245,7 +245,7 @@ async fn live(me: Rc<Process>, peers: Vec<u64>) -> turmoil::Result {
         events,
         queues: QUEUES,
     };
-    let socket = Socket::bind(options.listen, Arc::clone(&me.weather)).await?;
+    let socket = Socket::bind(options.listen, Arc::clone(&me.faults)).await?;
     let transport = Transport::start_on(options, |_| Ok(Arc::new(socket)))?;
     let address = |peer| (NodeId(peer), format!("{}:{PORT}", turmoil::lookup(name(peer))));
     transport.set_peers(peers.into_iter().map(address).collect());
@@ -253,7 +253,7 @@ async fn live(me: Rc<Process>, peers: Vec<u64>) -> turmoil::Result {
         tokio::select! {
             Some(order) = ordered.recv() => order(&transport),
             Some(event) = received.recv(), if !me.deaf.get() => {
-                me.heard.borrow_mut().push((turmoil::sim_elapsed().unwrap(), event));
+                me.received_events.borrow_mut().push((turmoil::sim_elapsed().unwrap(), event));
             }
             else => return Ok(()),
         }
@@ -265,13 +265,13 @@ async fn live(me: Rc<Process>, peers: Vec<u64>) -> turmoil::Result {
 struct Socket {
     udp: Arc<UdpSocket>,
     received: Mutex<mpsc::Receiver<(Bytes, SocketAddr)>>,
-    weather: Arc<Mutex<Weather>>,
+    faults: Arc<Mutex<NetworkFaults>>,
     /// The start of the current interval, and the bytes sent in it.
     sent: Mutex<(Instant, usize)>,
 }
 
 impl Socket {
-    async fn bind(listen: SocketAddr, weather: Arc<Mutex<Weather>>) -> io::Result<Self> {
+    async fn bind(listen: SocketAddr, faults: Arc<Mutex<NetworkFaults>>) -> io::Result<Self> {
         let udp = Arc::new(UdpSocket::bind(listen).await?);
         let (hand_on, received) = mpsc::channel(1);
         let from = Arc::clone(&udp);
@@ -285,11 +285,11 @@ impl Socket {
             }
         });
         let sent = Mutex::new((Instant::now(), 0));
-        Ok(Self { udp, received: Mutex::new(received), weather, sent })
+        Ok(Self { udp, received: Mutex::new(received), faults, sent })
     }
 
     /// Counts `bytes` against the bandwidth limit, and returns whether they fit.
-    fn has_room(&self, bytes: usize, bytes_per_span: usize) -> bool {
+    fn has_capacity(&self, bytes: usize, bytes_per_span: usize) -> bool {
         let mut sent = self.sent.lock().unwrap();
         if sent.0.elapsed() >= SPAN {
             *sent = (Instant::now(), 0);
@@ -305,11 +305,11 @@ impl AsyncUdpSocket for Socket {
     }
 
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
-        let mut weather = self.weather.lock().unwrap();
-        let Weather { lost_percent, repeated_percent, bytes_per_span, .. } = *weather;
-        let lost = weather.random.up_to(99) < lost_percent;
-        let repeated = weather.random.up_to(99) < repeated_percent;
-        if lost || !self.has_room(transmit.contents.len(), bytes_per_span) {
+        let mut faults = self.faults.lock().unwrap();
+        let NetworkFaults { lost_percent, repeated_percent, bytes_per_span, .. } = *faults;
+        let lost = faults.random.up_to(99) < lost_percent;
+        let repeated = faults.random.up_to(99) < repeated_percent;
+        if lost || !self.has_capacity(transmit.contents.len(), bytes_per_span) {
             return Ok(());
         }
         for _ in 0..if repeated { 2 } else { 1 } {

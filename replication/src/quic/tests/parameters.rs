@@ -11,7 +11,7 @@ use rustls::{
 };
 use tokio::{net::UdpSocket, time::timeout};
 
-use super::kit::{CLUSTER, Ca, Node, pair, soon, still_talking};
+use super::helpers::{CLUSTER, Ca, Node, pair, soon, still_talking};
 use crate::quic::identity::{Credentials, server_name};
 
 /// `TRANSPORT_PARAMETER_ERROR`.
@@ -96,12 +96,12 @@ fn close_code(id: [u8; 8], mut datagram: Vec<u8>) -> Option<u64> {
     None
 }
 
-struct Stranger {
+struct RawClient {
     credentials: Credentials,
     to: std::net::SocketAddr,
 }
 
-impl Stranger {
+impl RawClient {
     fn before(node: &Node, ca: &Ca) -> Self {
         let credentials = Credentials::load(&ca.node(3), CLUSTER, NodeId(3)).unwrap();
         Self { credentials, to: node.transport.local_addr() }
@@ -124,8 +124,8 @@ impl Stranger {
 async fn invalid_transport_parameters_are_rejected_with_an_error_code() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
-    let stranger = Stranger::before(&one, &ca);
-    let sound = soon("a response", stranger.says(0, NAMES_ITSELF.to_vec())).await;
+    let client = RawClient::before(&one, &ca);
+    let sound = soon("a response", client.says(0, NAMES_ITSELF.to_vec())).await;
     assert_eq!(sound, Some(None), "the unmodified datagram is valid");
     let cases: [(&str, &[u8]); 9] = [
         ("another name", &[0x0f, 8, 8, 8, 8, 8, 8, 8, 8, 8]),
@@ -140,7 +140,7 @@ async fn invalid_transport_parameters_are_rejected_with_an_error_code() {
     ];
     for (nth, (case, parameters)) in (1..).zip(cases) {
         let named = if case.contains("name") { &[][..] } else { &NAMES_ITSELF };
-        let code = stranger.says(nth, [named, parameters].concat()).await;
+        let code = client.says(nth, [named, parameters].concat()).await;
         assert_eq!(code, Some(Some(PARAMETER_ERROR)), "{case}");
     }
     still_talking(&mut one, &mut two).await;
@@ -150,7 +150,7 @@ async fn invalid_transport_parameters_are_rejected_with_an_error_code() {
 async fn random_transport_parameters_do_not_disturb_the_node() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
-    let stranger = Stranger::before(&one, &ca);
+    let client = RawClient::before(&one, &ca);
     let mut random = Random::new(1);
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     for nth in 0_u64..300 {
@@ -164,8 +164,8 @@ async fn random_transport_parameters_do_not_disturb_the_node() {
         }
         // Always end with an invalid parameter, so that no connection stays half open and blocks the next.
         parameters.extend_from_slice(&[4, 0x40]);
-        let datagram = first_datagram(&stranger.credentials, nth.to_le_bytes(), parameters);
-        socket.send_to(&datagram, stranger.to).await.unwrap();
+        let datagram = first_datagram(&client.credentials, nth.to_le_bytes(), parameters);
+        socket.send_to(&datagram, client.to).await.unwrap();
         tokio::task::yield_now().await;
     }
     still_talking(&mut one, &mut two).await;

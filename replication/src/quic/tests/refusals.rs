@@ -8,8 +8,8 @@ use quinn::ConnectionError;
 use rcgen::ExtendedKeyUsagePurpose;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 
-use super::kit::{
-    CLUSTER, Ca, NOWHERE, Names, Node, Stranger, hello, pair, soon, still_talking, voter,
+use super::helpers::{
+    CLUSTER, Ca, NOWHERE, Names, Node, RawClient, hello, pair, soon, still_talking, voter,
 };
 use crate::{
     Lane, LinkEvent,
@@ -44,8 +44,8 @@ fn reckless(ca: &Ca, certificate: Option<&TlsOptions>, alpn: &[u8]) -> rustls::C
 
 /// Returns the error of a connection that is rejected in the handshake.
 async fn turned_away(node: &Node, config: rustls::ClientConfig) -> ConnectionError {
-    match Stranger::with(node, config).await {
-        Ok(stranger) => stranger.ended().await,
+    match RawClient::with(node, config).await {
+        Ok(client) => client.ended().await,
         Err(error) => error,
     }
 }
@@ -90,11 +90,11 @@ async fn invalid_certificates_and_protocols_fail_the_handshake() {
 async fn own_node_id_and_connections_before_set_peers_are_refused() {
     let ca = Ca::new();
     let early = Node::start(4, ca.node(4));
-    let stranger = Stranger::connect(&early, &ca.node(9), 9).await;
-    stranger.closed_with(CloseCode::NotMember).await;
+    let client = RawClient::connect(&early, &ca.node(9), 9).await;
+    client.closed_with(CloseCode::NotMember).await;
     let (mut one, mut two) = pair(&ca).await;
-    let stranger = Stranger::connect(&one, &ca.node(1), 1).await;
-    stranger.closed_with(CloseCode::NotMember).await;
+    let client = RawClient::connect(&one, &ca.node(1), 1).await;
+    client.closed_with(CloseCode::NotMember).await;
     still_talking(&mut one, &mut two).await;
 }
 
@@ -106,7 +106,7 @@ async fn another_node_at_the_dialled_address_is_refused() {
     let credentials = |tls| Credentials::load(&tls, CLUSTER, NodeId(3)).unwrap();
     let dial = async |node: &Node, wanted| {
         let config = credentials(ca.node(3)).client(NodeId(wanted)).unwrap();
-        let error = Stranger::with(node, config).await.map(|_| ()).unwrap_err();
+        let error = RawClient::with(node, config).await.map(|_| ()).unwrap_err();
         assert!(matches!(error, ConnectionError::TransportError(_)), "{error}");
         error.to_string()
     };
@@ -136,9 +136,9 @@ async fn invalid_hellos_are_refused() {
         (Hello { version_min: 1, version_max: 0, ..honest }, CloseCode::Version),
     ];
     for (hello, code) in cases {
-        let mut stranger = Stranger::connect(&one, &ca.node(3), 3).await;
-        stranger.hello(hello).await;
-        stranger.closed_with(code).await;
+        let mut client = RawClient::connect(&one, &ca.node(3), 3).await;
+        client.hello(hello).await;
+        client.closed_with(code).await;
         still_talking(&mut one, &mut two).await;
     }
 }
@@ -187,9 +187,9 @@ async fn malformed_frames_before_the_hello_are_refused() {
     let early = codec::encode(&Packet::Report(Bytes::new())).unwrap().to_vec();
     let cases = malformed().into_iter().chain([("no hello first", early, CloseCode::Malformed)]);
     for (case, bytes, code) in cases {
-        let mut stranger = Stranger::connect(&one, &ca.node(3), 3).await;
-        stranger.say(&bytes).await;
-        let error = stranger.ended().await;
+        let mut client = RawClient::connect(&one, &ca.node(3), 3).await;
+        client.send(&bytes).await;
+        let error = client.ended().await;
         let ConnectionError::ApplicationClosed(close) = &error else { panic!("{case}: {error}") };
         assert_eq!(close.error_code, code.into(), "{case}");
         still_talking(&mut one, &mut two).await;
@@ -203,7 +203,7 @@ async fn malformed_frames_on_a_link_end_it() {
     let second = codec::encode(&Packet::Hello(hello(3))).unwrap().to_vec();
     let cases = malformed().into_iter().chain([("a second hello", second, CloseCode::Malformed)]);
     for (case, bytes, code) in cases {
-        let mut three = Stranger::connect(&one, &ca.node(3), 3).await;
+        let mut three = RawClient::connect(&one, &ca.node(3), 3).await;
         three.hello(hello(3)).await;
         assert_eq!(one.link(3).await, LinkEvent::Up(voter(3)), "{case}");
         // Use the log lane, since all lanes are handled alike.
@@ -223,10 +223,10 @@ async fn a_lane_that_ends_ends_the_link() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
     for reset in [false, true] {
-        let mut three = Stranger::connect(&one, &ca.node(3), 3).await;
+        let mut three = RawClient::connect(&one, &ca.node(3), 3).await;
         three.hello(hello(3)).await;
         assert_eq!(one.link(3).await, LinkEvent::Up(voter(3)));
-        three.say(&[200, 0]).await;
+        three.send(&[200, 0]).await;
         if reset {
             three.control.reset(quinn::VarInt::from_u32(0)).unwrap();
         } else {
@@ -242,10 +242,10 @@ async fn a_lane_that_ends_ends_the_link() {
 async fn missing_hello_times_out() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
-    let mut stranger = Stranger::connect(&one, &ca.node(3), 3).await;
+    let mut client = RawClient::connect(&one, &ca.node(3), 3).await;
     // Send one byte of a hello, then nothing.
-    stranger.say(&[40]).await;
-    stranger.closed_with(CloseCode::Timeout).await;
+    client.send(&[40]).await;
+    client.closed_with(CloseCode::Timeout).await;
     still_talking(&mut one, &mut two).await;
 }
 
@@ -254,7 +254,7 @@ async fn missing_hello_times_out() {
 async fn peer_cannot_open_more_streams_than_lanes() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
-    let mut three = Stranger::connect(&one, &ca.node(3), 3).await;
+    let mut three = RawClient::connect(&one, &ca.node(3), 3).await;
     three.hello(hello(3)).await;
     assert_eq!(one.link(3).await, LinkEvent::Up(voter(3)));
     let _log = three.connection.open_uni().await.unwrap();
@@ -280,14 +280,14 @@ async fn half_open_connections_are_bounded() {
     let config = Credentials::load(&tls, CLUSTER, NodeId(3)).unwrap().client(NodeId(1)).unwrap();
     let mut silent = Vec::new();
     for _ in 0..80 {
-        if let Ok(stranger) = Stranger::with(&one, config.clone()).await {
-            silent.push(stranger);
+        if let Ok(client) = RawClient::with(&one, config.clone()).await {
+            silent.push(client);
         }
     }
     assert!(silent.len() >= 16, "{} were accepted", silent.len());
     still_talking(&mut one, &mut two).await;
-    for stranger in silent {
-        stranger.ended().await;
+    for client in silent {
+        client.ended().await;
     }
     let mut three = Node::start(3, tls);
     three.meet(&[(1, one.address())]);

@@ -159,7 +159,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         removed: "the proof that a lost end was never committed",
         caught: Seeds(300),
         changes: &[
-            ("replication", "said.filter(|(_, end)| *end <= self.verified)", "said"),
+            ("replication", "reported.filter(|(_, end)| *end <= self.verified)", "reported"),
             (
                 "replication",
                 "!own_committed || self.log.readable_from(Index(0)) < end",
@@ -359,7 +359,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         removed: "the response to a leader of an older term",
         caught: Seeds(1_000),
         changes: &[
-            ("replication", "self.core.answer_heartbeat(now, from, round, effects);", ""),
+            ("replication", "self.core.respond_to_heartbeat(now, from, round, effects);", ""),
             (
                 "replication",
                 "self.core.refuse_append(from, previous, EntryId::default(), effects);",
@@ -449,7 +449,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             ),
             (
                 "replication",
-                "self.tell_part(from, effects); } self.set_commit(«commit.min(self.verified)», effects);",
+                "self.report_fence_state(from, effects); } self.set_commit(«commit.min(self.verified)», effects);",
                 "commit.min(self.log.last().index)",
             ),
         ],
@@ -461,7 +461,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Seeds(300),
         changes: &[(
             "replication",
-            "peers.get(&node).is_some_and(|peer| peer.answered_round >= round)",
+            "peers.get(&node).is_some_and(|peer| peer.acked_round >= round)",
             "peers.contains_key(&node) && round > 0",
         )],
     },
@@ -526,7 +526,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "level-for-itself",
         removed: "the check that all members support a new feature level",
         caught: Seeds(300),
-        changes: &[("replication", "said.fold(self.understands, u16::min)", "self.understands")],
+        changes: &[(
+            "replication",
+            "reported.fold(self.supported_level, u16::min)",
+            "self.supported_level",
+        )],
     },
     Mutant {
         trap: Some(45),
@@ -535,7 +539,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Seeds(300),
         changes: &[(
             "replication",
-            "configs.find(|config| config.level > self.understands)",
+            "configs.find(|config| config.level > self.supported_level)",
             "None",
         )],
     },

@@ -14,7 +14,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Seeds(300),
         changes: &[(
             "replication",
-            "Mode::Fenced => { «self.right().is_some() && self.alone.asked.is_some_and(|asked| asked.is_off)» }",
+            "Mode::Fenced => { «self.right().is_some() && self.solo.asked.is_some_and(|asked| asked.is_down)» }",
             "is_gone",
         )],
     },
@@ -36,8 +36,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         caught: Seeds(1_000),
         changes: &[(
             "replication",
-            "let has_right = self.alone.right == at && !self.alone.word.is_given(at);",
-            "let has_right = !self.alone.word.is_given(at);",
+            "let has_right = self.solo.right == at && !self.solo.consent.is_given(at);",
+            "let has_right = !self.solo.consent.is_given(at);",
         )],
     },
     Mutant {
@@ -48,10 +48,10 @@ pub(super) const MUTANTS: &[Mutant] = &[
         changes: &[
             (
                 "replication",
-                "asked.node == node && (asked.is_off || asked.by == Some(Proof::Command))",
-                "asked.node == node && asked.is_off && node.0 > u64::MAX - 1",
+                "asked.node == node && (asked.is_down || asked.by == Some(Proof::Command))",
+                "asked.node == node && asked.is_down && node.0 > u64::MAX - 1",
             ),
-            ("replication", "«self.ask_about(None, effects);» true", ""),
+            ("replication", "«self.set_fence_request(None, effects);» true", ""),
         ],
     },
     Mutant {
@@ -73,8 +73,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         changes: &[
             (
                 "replication",
-                "Some(config.without(index, self.to_leave_out(now)?))",
-                "{ let mut next = config.without(index, self.to_leave_out(now)?); \
+                "Some(config.without(index, self.voter_to_remove(now)?))",
+                "{ let mut next = config.without(index, self.voter_to_remove(now)?); \
                  if next.mode == Mode::Pair { next.mode = Mode::Armed { survivor: self.me.node }; } \
                  Some(next) }",
             ),

@@ -37,7 +37,7 @@ impl Core {
                 Err(refusal) => reply(id, Outcome::NotAccepted(refusal), effects),
             }
         } else if let Some(leader) = self.reachable_leader() {
-            let name = self.name();
+            let name = self.next_request_id();
             self.proposals.ask(now.monotonic, name, id);
             let message = Message::Reconfigure { id: name, change };
             self.send(leader, message, self.tickets.hard_state, effects);
@@ -70,7 +70,7 @@ impl Core {
         effects: &mut Effects,
     ) -> Result<EntryId, Refusal> {
         let lead = self.lead.as_ref().ok_or(Refusal::NoLeader)?;
-        if self.leaving || lead.handover.is_some() {
+        if self.leaving || lead.leader_transfer.is_some() {
             return Err(Refusal::Draining);
         }
         if let Change::Transfer(to) = change {
@@ -157,8 +157,8 @@ impl Core {
     /// Whether a configuration may be appended now. It would delay a leadership transfer, and a leader that is not
     /// a voter leaves changes to its successor.
     pub(super) fn may_append_config(&self) -> bool {
-        let hands_over = self.lead.as_ref().is_some_and(|lead| lead.handover.is_some());
-        self.may_reconfigure() && !hands_over && self.am_voter()
+        let is_transferring = self.lead.as_ref().is_some_and(|lead| lead.leader_transfer.is_some());
+        self.may_reconfigure() && !is_transferring && self.am_voter()
     }
 
     /// Appends a configuration, which takes effect immediately.
@@ -189,7 +189,7 @@ impl Core {
     /// Appends the sole-voter configuration. The usual preconditions do not apply, because the other voter can no
     /// longer commit: every quorum of an armed pair contains the survivor, and in a fenced pair the other voter is
     /// down.
-    pub(super) fn append_alone(&mut self, now: Now, config: &ClusterConfig, effects: &mut Effects) {
+    pub(super) fn append_solo(&mut self, now: Now, config: &ClusterConfig, effects: &mut Effects) {
         let is_me = config.voters.iter().map(|member| member.node).eq([self.me.node]);
         assert!(is_me && config.mode == Mode::Solo, "a leader can only make itself the sole voter");
         self.append_in_new_epoch(now, config, effects);

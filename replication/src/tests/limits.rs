@@ -6,19 +6,21 @@ use wal::Op;
 
 use super::{
     cluster::Cluster,
-    one::{One, append, appended, at, bound_boot, entry, heartbeat, heartbeat_answer, send},
+    single_replica::{
+        Harness, append, appended, at, bound_boot, entry, heartbeat, heartbeat_response, send,
+    },
 };
 use crate::{
     Boot, Effect, Effects, Input, Lane, Limits, Message, Outcome, ProposalId, ReadId, Refusal,
     Room, STAMP_BYTES,
 };
 
-fn limited(limits: Limits) -> One {
+fn limited(limits: Limits) -> Harness {
     let boot = Boot { limits, ..bound_boot(3, 1, Vec::new()) };
-    let mut one = One::lead_with(boot);
+    let mut one = Harness::lead_with(boot);
     one.sync();
-    one.hear(2, appended(2, 1));
-    one.hear(3, appended(2, 1));
+    one.receive(2, appended(2, 1));
+    one.receive(3, appended(2, 1));
     one
 }
 
@@ -26,7 +28,7 @@ fn refused(id: u64, refusal: Refusal) -> Effects {
     vec![Effect::Reply { id: ProposalId(id), outcome: Outcome::NotAccepted(refusal) }]
 }
 
-fn propose(one: &mut One, id: u64, bytes: usize) -> Effects {
+fn propose(one: &mut Harness, id: u64, bytes: usize) -> Effects {
     one.input(Input::Propose { id: ProposalId(id), body: Bytes::from(vec![0; bytes]) })
 }
 
@@ -47,7 +49,7 @@ fn entry_size_is_limited() {
     assert_eq!(propose(&mut one, 1, 101 - STAMP_BYTES), refused(1, Refusal::TooLarge));
     assert_eq!(appends(&propose(&mut one, 2, 100 - STAMP_BYTES)), [(2, 1), (3, 1)]);
     let body = Bytes::from(vec![0; 101 - STAMP_BYTES]);
-    let effects = one.hear(2, Message::Forward { id: 1, body });
+    let effects = one.receive(2, Message::Forward { id: 1, body });
     let outcome = Err(Refusal::TooLarge);
     assert_eq!(effects, [send(2, Message::Forwarded { id: 1, outcome }, 1)]);
 }
@@ -61,7 +63,7 @@ fn uncommitted_bytes_are_limited_and_freed_by_commit() {
     }
     assert_eq!(propose(&mut one, 4, 0), refused(4, Refusal::Busy));
     one.sync();
-    one.hear(2, appended(2, 2));
+    one.receive(2, appended(2, 2));
     assert!(!appends(&propose(&mut one, 5, 60)).is_empty());
     assert_eq!(propose(&mut one, 6, 60), refused(6, Refusal::Busy));
 }
@@ -102,11 +104,11 @@ fn pending_reads_are_bounded() {
     let failed = Effect::ReadFailed { id: ReadId(3) };
     assert_eq!(one.input(Input::Read { id: ReadId(3) }), [failed]);
     let message = Message::ReadAnswer { id: 4, index: None };
-    assert_eq!(one.hear(2, Message::Read { id: 4 }), [send(2, message, 1)]);
+    assert_eq!(one.receive(2, Message::Read { id: 4 }), [send(2, message, 1)]);
 
     let limits = Limits { pending_reads_max: 2, ..Limits::default() };
-    let mut follower = One::boot(Boot { limits, ..bound_boot(3, 1, Vec::new()) });
-    follower.hear(2, heartbeat(1, 0, 1));
+    let mut follower = Harness::boot(Boot { limits, ..bound_boot(3, 1, Vec::new()) });
+    follower.receive(2, heartbeat(1, 0, 1));
     for id in 1..=2 {
         follower.input(Input::Read { id: ReadId(id) });
     }
@@ -122,8 +124,8 @@ fn full_append_window_batches_later_entries() {
     assert_eq!(appends(&propose(&mut one, 3, 1)), []);
     assert_eq!(appends(&propose(&mut one, 4, 1)), []);
     // Node 2 advances independently, and the waiting entries go out in one append.
-    assert_eq!(appends(&one.hear(2, appended(2, 2))), [(2, 2)]);
-    assert_eq!(appends(&one.hear(3, appended(2, 3))), [(3, 2)]);
+    assert_eq!(appends(&one.receive(2, appended(2, 2))), [(2, 2)]);
+    assert_eq!(appends(&one.receive(3, appended(2, 3))), [(3, 2)]);
 }
 
 #[test]
@@ -131,7 +133,7 @@ fn window_is_limited_in_bytes() {
     let mut one = limited(Limits { inflight_bytes_max: 100, ..Limits::default() });
     assert_eq!(appends(&propose(&mut one, 1, 60)), [(2, 1), (3, 1)]);
     assert_eq!(appends(&propose(&mut one, 2, 60)), []);
-    assert_eq!(appends(&one.hear(2, appended(2, 2))), [(2, 1)]);
+    assert_eq!(appends(&one.receive(2, appended(2, 2))), [(2, 1)]);
 }
 
 #[test]
@@ -139,18 +141,18 @@ fn append_is_limited_in_entries_and_bytes() {
     let limits = Limits { append_entries_max: 3, append_bytes_max: 200, ..Limits::default() };
     let entries: Vec<_> = (1..=10).map(|index| entry(1, index)).collect();
     let boot = Boot { limits, ..bound_boot(3, 1, Vec::new()) };
-    let mut one = One::boot(boot);
-    one.hear(2, append(1, at(0, 0), 0, entries));
+    let mut one = Harness::boot(boot);
+    one.receive(2, append(1, at(0, 0), 0, entries));
     // The node becomes leader. Node 2 has no entries, and node 3 has all.
     one.now = one.replica.deadline();
     one.input(Input::Wake);
     let term = election::Term(2);
-    one.hear(2, Message::Election(election::Message::PreVoteAnswer { term, granted: true }));
+    one.receive(2, Message::Election(election::Message::PreVoteAnswer { term, granted: true }));
     one.sync();
-    one.hear(2, Message::Election(election::Message::VoteAnswer { term, granted: true }));
+    one.receive(2, Message::Election(election::Message::VoteAnswer { term, granted: true }));
     let refused = Message::Conflict { term, refused: at(1, 10), hint: at(0, 0) };
-    assert_eq!(appends(&one.hear(2, refused)), [(2, 3)], "a probe");
-    assert_eq!(appends(&one.hear(2, appended(2, 3))), [(2, 3), (2, 3), (2, 2)], "the stream");
+    assert_eq!(appends(&one.receive(2, refused)), [(2, 3)], "a probe");
+    assert_eq!(appends(&one.receive(2, appended(2, 3))), [(2, 3), (2, 3), (2, 2)], "the stream");
 }
 
 #[test]
@@ -160,45 +162,45 @@ fn no_space_refuses_commands_and_nothing_else() {
     assert_eq!(propose(&mut one, 1, 1), refused(1, Refusal::NoSpace));
     let wall = super::cluster::EPOCH;
     one.input(Input::Read { id: ReadId(1) });
-    let effects = one.hear(2, heartbeat_answer(2, 2, wall));
+    let effects = one.receive(2, heartbeat_response(2, 2, wall));
     assert_eq!(effects, [Effect::ReadReady { id: ReadId(1), index: Index(1) }]);
     one.input(Input::Space(Room::Enough));
     assert!(!appends(&propose(&mut one, 2, 1)).is_empty());
 
-    let mut follower = One::new(1, Vec::new());
-    follower.hear(2, heartbeat(2, 0, 1));
+    let mut follower = Harness::new(1, Vec::new());
+    follower.receive(2, heartbeat(2, 0, 1));
     follower.input(Input::Space(Room::None));
     let message = append(2, at(0, 0), 0, vec![entry(2, 1)]);
     assert_eq!(
-        follower.hear(2, message.clone()),
+        follower.receive(2, message.clone()),
         [],
         "the append is neither accepted nor rejected"
     );
-    assert_eq!(follower.hear(2, heartbeat(2, 0, 2)).len(), 1, "heartbeats still get a response");
+    assert_eq!(follower.receive(2, heartbeat(2, 0, 2)).len(), 1, "heartbeats still get a response");
     let no_op = wal::Entry::new(1, 2, wal::EntryKind::NoOp, Bytes::new());
-    let effects = follower.hear(2, append(2, at(0, 0), 0, vec![no_op]));
+    let effects = follower.receive(2, append(2, at(0, 0), 0, vec![no_op]));
     assert!(
         matches!(effects[0], Effect::Persist { op: Op::Append(_), .. }),
         "a no-op is accepted, because reads wait for it"
     );
 
-    let mut follower = One::new(1, Vec::new());
-    follower.hear(2, heartbeat(2, 0, 1));
+    let mut follower = Harness::new(1, Vec::new());
+    follower.receive(2, heartbeat(2, 0, 1));
     follower.input(Input::Space(Room::None));
     let no_op = wal::Entry::new(1, 2, wal::EntryKind::NoOp, Bytes::new());
     let both = append(2, at(0, 0), 0, vec![no_op.clone(), entry(2, 2)]);
-    let effects = follower.hear(2, both);
+    let effects = follower.receive(2, both);
     let Effect::Persist { op: Op::Append(taken), .. } = &effects[0] else { panic!("{effects:?}") };
     assert_eq!(*taken, [no_op], "the command after the no-op is dropped");
     follower.sync();
-    assert_eq!(follower.hear(2, append(2, at(2, 1), 0, vec![entry(2, 2)])), []);
+    assert_eq!(follower.receive(2, append(2, at(2, 1), 0, vec![entry(2, 2)])), []);
 
-    let mut follower = One::new(1, Vec::new());
-    follower.hear(2, heartbeat(2, 0, 1));
+    let mut follower = Harness::new(1, Vec::new());
+    follower.receive(2, heartbeat(2, 0, 1));
     follower.input(Input::Space(Room::None));
-    assert_eq!(follower.hear(2, message.clone()), []);
+    assert_eq!(follower.receive(2, message.clone()), []);
     follower.input(Input::Space(Room::Enough));
-    let effects = follower.hear(2, message);
+    let effects = follower.receive(2, message);
     assert!(matches!(effects[0], Effect::Persist { op: Op::Append(_), .. }));
 }
 

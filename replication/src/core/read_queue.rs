@@ -80,20 +80,20 @@ impl Rounds {
 
 /// A follower's pending reads. One request at a time covers all reads that arrived before it was sent.
 #[derive(Debug, Default)]
-pub(crate) struct Questions {
+pub(crate) struct ReadRequests {
     waiting: Vec<ReadId>,
-    asked: Option<Question>,
+    asked: Option<ReadRequest>,
 }
 
 #[derive(Debug)]
-struct Question {
+struct ReadRequest {
     name: u64,
     leader: NodeId,
     since: Micros,
     reads: Vec<ReadId>,
 }
 
-impl Questions {
+impl ReadRequests {
     pub(crate) fn len(&self) -> usize {
         self.waiting.len() + self.asked.as_ref().map_or(0, |question| question.reads.len())
     }
@@ -102,13 +102,13 @@ impl Questions {
         self.waiting.push(id);
     }
 
-    pub(crate) fn wants_to_ask(&self) -> bool {
+    pub(crate) fn needs_request(&self) -> bool {
         !self.waiting.is_empty() && self.asked.is_none()
     }
 
     pub(crate) fn ask(&mut self, now: Micros, name: u64, leader: NodeId) {
         let reads = std::mem::take(&mut self.waiting);
-        self.asked = Some(Question { name, leader, since: now, reads });
+        self.asked = Some(ReadRequest { name, leader, since: now, reads });
     }
 
     /// Handles the leader's response, ignoring stale ones.

@@ -56,19 +56,19 @@ use super::{Core, electorate};
 use crate::{ClusterConfig, Effects, Message, Now, Unread};
 
 #[derive(Debug, Default)]
-pub(crate) struct Recall {
+pub(crate) struct RecoveryState {
     /// No request is sent before this time.
-    ask_at: Micros,
+    request_at: Micros,
     /// The first valid request id. Earlier ones predate the current damage or the last leader contact.
     first: u64,
     /// The latest response from each voter.
-    answers: BTreeMap<NodeId, Answer>,
+    responses: BTreeMap<NodeId, VoterReport>,
     given_up: Option<Index>,
 }
 
 /// A voter's response to `Recall`.
 #[derive(Clone, Debug)]
-struct Answer {
+struct VoterReport {
     from: VoterId,
     term: Term,
     readable: EntryId,
@@ -77,7 +77,7 @@ struct Answer {
     config: ClusterConfig,
 }
 
-impl Recall {
+impl RecoveryState {
     /// Creates the state. Only request ids above `names` are valid.
     pub(crate) fn new(names: u64) -> Self {
         Self { first: names + 1, ..Self::default() }
@@ -85,28 +85,33 @@ impl Recall {
 }
 
 impl Core {
-    pub(crate) fn recall_deadline(&self) -> Option<Micros> {
-        self.may_recall().then_some(self.recall.ask_at)
+    pub(crate) fn recovery_deadline(&self) -> Option<Micros> {
+        self.needs_recovery().then_some(self.recovery.request_at)
     }
 
     /// Queries the voters unless there is a leader. Returns a term to adopt if all have responded, but must respond
     /// again in a newer term.
-    pub(crate) fn recall(&mut self, now: Now, hears: bool, effects: &mut Effects) -> Option<Term> {
-        if hears || !self.may_recall() {
+    pub(crate) fn run_recovery(
+        &mut self,
+        now: Now,
+        has_leader: bool,
+        effects: &mut Effects,
+    ) -> Option<Term> {
+        if has_leader || !self.needs_recovery() {
             // The leader will repair this log, which supersedes the responses.
-            self.recall.answers.clear();
-            self.recall.first = self.names + 1;
-            self.recall.ask_at = now.monotonic.plus(self.timing.append_retry);
+            self.recovery.responses.clear();
+            self.recovery.first = self.names + 1;
+            self.recovery.request_at = now.monotonic.plus(self.timing.append_retry);
             return None;
         }
         let doubt = self.log.doubt_term();
         if self.term <= doubt && self.newest_readable(Term(0)).is_some() {
-            self.recall.ask_at = now.monotonic;
+            self.recovery.request_at = now.monotonic;
             return Some(doubt.next());
         }
-        if now.monotonic >= self.recall.ask_at {
-            self.recall.ask_at = now.monotonic.plus(self.timing.append_retry);
-            let message = Message::Recall { id: self.name(), term: self.term };
+        if now.monotonic >= self.recovery.request_at {
+            self.recovery.request_at = now.monotonic.plus(self.timing.append_retry);
+            let message = Message::Recall { id: self.next_request_id(), term: self.term };
             for voter in self.newest_voters() {
                 self.send_to(voter, message.clone(), self.tickets.hard_state, effects);
             }
@@ -115,53 +120,62 @@ impl Core {
     }
 
     /// Whether the log is damaged and there are other voters to query.
-    fn may_recall(&self) -> bool {
+    fn needs_recovery(&self) -> bool {
         self.is_damaged() && self.lead.is_none() && !self.is_only_voter()
     }
 
     /// Reports to a damaged node how far this log is readable. Its term was already adopted, unless there is a
     /// leader.
-    pub(crate) fn on_recall(&self, from: VoterId, id: u64, hears: bool, effects: &mut Effects) {
+    pub(crate) fn on_recovery_request(
+        &self,
+        from: VoterId,
+        id: u64,
+        has_leader: bool,
+        effects: &mut Effects,
+    ) {
         let (term, readable, held) = (self.term, self.log.readable_last(), self.log.held_last());
         let config_index = self.log.config_index();
         let config = self.log.config().encode().into();
-        let message = Message::Recalled { id, term, hears, readable, held, config_index, config };
+        let message =
+            Message::Recalled { id, term, has_leader, readable, held, config_index, config };
         self.send_to(from, message, self.tickets.issued, effects);
     }
 
     /// Handles a voter's response while this node has no leader.
-    pub(crate) fn on_recalled(
+    pub(crate) fn on_recovery_response(
         &mut self,
         now: Now,
         from: VoterId,
         message: Message,
         effects: &mut Effects,
     ) {
-        let Message::Recalled { id, term, hears, readable, held, config_index, config } = message
+        let Message::Recalled { id, term, has_leader, readable, held, config_index, config } =
+            message
         else {
             return;
         };
-        let is_asked = (self.recall.first..=self.names).contains(&id);
-        if !is_asked || !self.may_recall() {
+        let is_asked = (self.recovery.first..=self.names).contains(&id);
+        if !is_asked || !self.needs_recovery() {
             return;
         }
-        self.recall.answers.remove(&from.node);
+        self.recovery.responses.remove(&from.node);
         let Ok(config) = ClusterConfig::decode(&config) else { return };
-        if hears || electorate(&config).is_err() {
+        if has_leader || electorate(&config).is_err() {
             return;
         }
         if self.newest_voters().contains(&from) {
-            let answer = Answer { from, term, readable, held, config_index, config };
-            self.recall.answers.insert(from.node, answer);
+            let answer = VoterReport { from, term, readable, held, config_index, config };
+            self.recovery.responses.insert(from.node, answer);
             self.conclude(now, effects);
         }
     }
 
     /// The newest configuration in this log or any responder's.
     fn newest_config(&self) -> (Index, &ClusterConfig) {
-        let told = self.recall.answers.values().map(|answer| (answer.config_index, &answer.config));
+        let remote =
+            self.recovery.responses.values().map(|answer| (answer.config_index, &answer.config));
         let own = (self.log.config_index(), self.log.config());
-        told.fold(own, |newest, told| if told.0 > newest.0 { told } else { newest })
+        remote.fold(own, |newest, remote| if remote.0 > newest.0 { remote } else { newest })
     }
 
     /// The other voters of that configuration whose store ids are known.
@@ -180,10 +194,11 @@ impl Core {
         let (index, config) = self.newest_config();
         let mine = (self.me, self.term, self.log.readable_last());
         let readable = |node: NodeId| {
-            let answer = self.recall.answers.get(&node).filter(|_| node != self.me.node);
+            let answer = self.recovery.responses.get(&node).filter(|_| node != self.me.node);
             let answer = answer.map(|answer| (answer.from, answer.term, answer.readable));
             let (from, answered_in, readable) = answer.unwrap_or(mine);
-            let counts = from.node == node && answered_in > term && self.names(index, config, from);
+            let counts =
+                from.node == node && answered_in > term && self.config_names(index, config, from);
             counts.then_some(readable)
         };
         let mut newest = EntryId::default();
@@ -195,10 +210,10 @@ impl Core {
 
     fn conclude(&mut self, now: Now, effects: &mut Effects) {
         let Some(newest) = self.newest_readable(self.log.doubt_term()) else { return };
-        let hole = self.log.holes().find(|lost| self.is_held_by_nobody(lost));
+        let hole = self.log.holes().find(|lost| self.is_on_no_other_voter(lost));
         if let Some(lost) = hole {
             // The other lost ranges are handled after the next round of responses.
-            self.recall.given_up = Some(Index(lost.first));
+            self.recovery.given_up = Some(Index(lost.first));
             return self.truncate_after(now, Index(lost.first - 1), effects);
         }
         if newest.index < self.commit {
@@ -209,11 +224,11 @@ impl Core {
         if !self.is_survivable(newest, self.log.held_last() > newest) {
             return;
         }
-        self.log.bound_loss(newest);
+        self.log.limit_loss(newest);
         if newest > mine || !self.log.is_end_lost() {
             return;
         }
-        self.recall.given_up = Some(mine.index.next());
+        self.recovery.given_up = Some(mine.index.next());
         if mine.index < self.log.last().index {
             self.truncate_after(now, mine.index, effects);
         }
@@ -224,9 +239,9 @@ impl Core {
     }
 
     /// Whether the lost range is not known to be committed, and no other voter's log reaches it.
-    fn is_held_by_nobody(&self, lost: &FaultyRange) -> bool {
+    fn is_on_no_other_voter(&self, lost: &FaultyRange) -> bool {
         let (term, index) = (Term(lost.term_min), Index(lost.first));
-        let mut ends = self.recall.answers.values().map(|answer| answer.readable);
+        let mut ends = self.recovery.responses.values().map(|answer| answer.readable);
         index > self.commit
             && ends.all(|end| end.index < index || end.term < term)
             && self.is_survivable(self.log.before(lost), lost.kind == FaultyKind::Corrupt)
@@ -236,14 +251,15 @@ impl Core {
     /// is set if this node is one of them. A voter of a pair that lost more entries than the other ever had may
     /// have committed them as sole voter.
     fn is_survivable(&self, newest: EntryId, is_lost_here: bool) -> bool {
-        let answers = &self.recall.answers;
-        let is_lost = |node: NodeId| match answers.get(&node) {
+        let responses = &self.recovery.responses;
+        let is_lost = |node: NodeId| match responses.get(&node) {
             Some(answer) => answer.held > newest.max(answer.readable),
             None => is_lost_here,
         };
         let (_, config) = self.newest_config();
         let went_on = config.voters.iter().any(|member| {
-            let held = answers.get(&member.node).map_or_else(|| self.log.held_last(), |it| it.held);
+            let held =
+                responses.get(&member.node).map_or_else(|| self.log.held_last(), |it| it.held);
             config.may_go_alone(member.node) && is_lost(member.node) && held.index > newest.index
         });
         !went_on && electorate(config).is_ok_and(|voters| !voters.commits(is_lost))
@@ -251,7 +267,7 @@ impl Core {
 
     /// The index from which unrecoverable entries were discarded.
     pub(crate) const fn given_up(&self) -> Option<Index> {
-        self.recall.given_up
+        self.recovery.given_up
     }
 
     /// The lost ranges that no reachable node could supply.
@@ -263,9 +279,9 @@ impl Core {
         let unread = ranges.map(|range| {
             let mut asked: BTreeSet<NodeId> = self.refused(&range).collect();
             if range.first > self.log.readable_last().index.0 {
-                let cannot = |answer: &&Answer| answer.readable.index.0 < range.first;
-                let answers = self.recall.answers.values();
-                asked.extend(answers.filter(cannot).map(|answer| answer.from.node));
+                let cannot = |answer: &&VoterReport| answer.readable.index.0 < range.first;
+                let responses = self.recovery.responses.values();
+                asked.extend(responses.filter(cannot).map(|answer| answer.from.node));
                 if self.is_only_voter() {
                     // One response about the end is enough: no other log can show where this one ended.
                     asked.extend(self.refused_end());

@@ -74,7 +74,7 @@ impl Log {
     }
 
     /// Records that no lost entry newer than `newest` can have been committed.
-    pub(crate) fn bound_loss(&mut self, newest: EntryId) {
+    pub(crate) fn limit_loss(&mut self, newest: EntryId) {
         self.loss_max = Some(newest);
     }
 
@@ -107,10 +107,10 @@ impl Log {
     }
 
     /// Whether the log has, or is known to have lost, a different entry at this index.
-    pub(crate) fn contradicts(&self, told: EntryId) -> bool {
-        match self.faulty.get(told.index.0) {
-            Some(lost) => !(lost.term_min..=lost.term_max).contains(&told.term.0),
-            None => self.term_of(told.index).is_some_and(|term| term != told.term),
+    pub(crate) fn contradicts(&self, remote: EntryId) -> bool {
+        match self.faulty.get(remote.index.0) {
+            Some(lost) => !(lost.term_min..=lost.term_max).contains(&remote.term.0),
+            None => self.term_of(remote.index).is_some_and(|term| term != remote.term),
         }
     }
 

@@ -17,16 +17,16 @@ impl Core {
     }
 
     /// The first level among these configurations that this build does not support.
-    pub(crate) fn beyond_me<'a>(
+    pub(crate) fn unsupported_level<'a>(
         &self,
         mut configs: impl Iterator<Item = &'a ClusterConfig>,
     ) -> Option<u16> {
-        configs.find(|config| config.level > self.understands).map(|config| config.level)
+        configs.find(|config| config.level > self.supported_level).map(|config| config.level)
     }
 
     /// Halts at startup if the log contains an unsupported feature level.
     pub(crate) fn halt_if_too_old(&mut self, effects: &mut Effects) -> bool {
-        let beyond = self.beyond_me(self.log.configs().map(|(_, config)| config));
+        let beyond = self.unsupported_level(self.log.configs().map(|(_, config)| config));
         if let Some(level) = beyond {
             self.halt(Halt::TooOld { level }, effects);
         }
@@ -37,7 +37,7 @@ impl Core {
     pub(crate) fn raise_level(&mut self, now: Now, effects: &mut Effects) {
         let Some(lead) = &self.lead else { return };
         let config = self.log.config();
-        if self.understands <= config.level
+        if self.supported_level <= config.level
             || !config.names_all_voters()
             || !self.may_append_config()
         {
@@ -45,8 +45,9 @@ impl Core {
         }
         let members = config.voters.iter().chain(&config.learners);
         let others = members.filter(|member| member.node != self.me.node);
-        let said = others.map(|member| lead.peers.get(&member.node).map_or(0, |peer| peer.level));
-        let level = said.fold(self.understands, u16::min);
+        let reported =
+            others.map(|member| lead.peers.get(&member.node).map_or(0, |peer| peer.level));
+        let level = reported.fold(self.supported_level, u16::min);
         if level > config.level {
             let predecessor = self.log.config_index();
             let raised = ClusterConfig { level, predecessor, ..config.clone() };

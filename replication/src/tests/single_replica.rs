@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{Boot, Effect, Effects, Fitness, Input, Message, Now, ProposalId, Replica, Role};
 
-pub(super) struct One {
+pub(super) struct Harness {
     pub(super) replica: Replica,
     pub(super) now: Micros,
     pub(super) wall: Micros,
@@ -62,7 +62,7 @@ pub(super) fn counting_heartbeat(term: u64, commit: u64, round: u64, matched: u6
     Message::Heartbeat { term: Term(term), commit: Index(commit), round, matched }
 }
 
-pub(super) fn heartbeat_answer(term: u64, round: u64, wall: Micros) -> Message {
+pub(super) fn heartbeat_response(term: u64, round: u64, wall: Micros) -> Message {
     let fitness = Fitness::default();
     Message::HeartbeatAnswer { term: Term(term), round, wall, fitness, level: 1 }
 }
@@ -83,7 +83,7 @@ pub(super) fn bound_boot(nodes: u64, term: u64, entries: Vec<Entry>) -> Boot {
     boot(voter(1), &genesis, &disk, 1)
 }
 
-impl One {
+impl Harness {
     pub(super) fn boot(boot: Boot) -> Self {
         let now = Micros::from_millis(1_000);
         let issued = boot.ticket;
@@ -106,7 +106,7 @@ impl One {
     pub(super) fn lead_with(boot: Boot) -> Self {
         let mut one = Self::elected(boot);
         let term = one.replica.status().term.0;
-        let effects = one.hear(2, heartbeat_answer(term, 1, EPOCH));
+        let effects = one.receive(2, heartbeat_response(term, 1, EPOCH));
         assert_eq!(effects, []);
         one
     }
@@ -119,14 +119,14 @@ impl One {
         one.now = one.replica.deadline();
         one.input(Input::Wake);
         for node in electors.clone() {
-            one.hear(
+            one.receive(
                 node,
                 Message::Election(election::Message::PreVoteAnswer { term, granted: true }),
             );
         }
         one.sync();
         for node in electors {
-            one.hear(
+            one.receive(
                 node,
                 Message::Election(election::Message::VoteAnswer { term, granted: true }),
             );
@@ -152,11 +152,11 @@ impl One {
         effects
     }
 
-    pub(super) fn hear(&mut self, from: u64, message: Message) -> Effects {
+    pub(super) fn receive(&mut self, from: u64, message: Message) -> Effects {
         self.input(Input::Message { from: voter(from), message })
     }
 
-    pub(super) fn hear_from(&mut self, from: VoterId, message: Message) -> Effects {
+    pub(super) fn receive_from(&mut self, from: VoterId, message: Message) -> Effects {
         self.input(Input::Message { from, message })
     }
 

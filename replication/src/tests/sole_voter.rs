@@ -7,8 +7,8 @@ use wal::{FaultyKind, FaultyRange, Op};
 use super::{
     cluster::Cluster,
     disk::voter,
-    kit::millis,
-    one::{One, at, bound_boot, entry},
+    helpers::millis,
+    single_replica::{Harness, at, bound_boot, entry},
 };
 use crate::{Boot, Effect, Input, LinkEvent, Message, Role, Unread};
 
@@ -38,7 +38,7 @@ fn down_to_one(seed: u64) -> (Cluster, NodeId, u64) {
 fn start_others(cluster: &mut Cluster, last: NodeId) {
     for node in cluster.peers_of(last) {
         cluster.start(node);
-        cluster.tell_locks(node);
+        cluster.announce_locks(node);
     }
 }
 
@@ -50,7 +50,7 @@ fn damaged_sole_voter_is_repaired_by_removed_nodes_and_leads() {
         cluster.nodes.get_mut(&last).unwrap().disk.lose(first, shared);
         let committed = cluster.committed.len();
         cluster.start(last);
-        cluster.tell_locks(last);
+        cluster.announce_locks(last);
         cluster.run_for(millis(3_000));
         assert_eq!(cluster.leader(), None, "a node with a damaged log does not lead");
         start_others(&mut cluster, last);
@@ -120,7 +120,7 @@ fn entries_possibly_committed_as_sole_voter_are_not_discarded() {
     ] {
         let mut boot = bound_boot(2, 1, (1..=4).map(|index| entry(1, index)).collect());
         boot.genesis.mode = mode;
-        let mut one = One::boot(Boot { faulty: vec![range], ..boot });
+        let mut one = Harness::boot(Boot { faulty: vec![range], ..boot });
         one.input(Input::Link { peer: NodeId(2), event: LinkEvent::Up(voter(2)) });
         let mut was_cut = false;
         for _ in 0..30 {
@@ -129,12 +129,19 @@ fn entries_possibly_committed_as_sole_voter_are_not_discarded() {
                 let Effect::Send { message: Message::Recall { id, term }, .. } = effect else {
                     continue;
                 };
-                let (hears, end) = (false, at(1, 2));
+                let (has_leader, end) = (false, at(1, 2));
                 let config = one.replica.status().config.encode().into();
                 let (readable, held, config_index) = (end, end, Index(0));
-                let told =
-                    Message::Recalled { id, term, hears, readable, held, config_index, config };
-                was_cut |= one.hear(2, told).iter().any(|effect| {
+                let told = Message::Recalled {
+                    id,
+                    term,
+                    has_leader,
+                    readable,
+                    held,
+                    config_index,
+                    config,
+                };
+                was_cut |= one.receive(2, told).iter().any(|effect| {
                     matches!(effect, Effect::Persist { op: Op::TruncateAfter(2), .. })
                 });
                 one.sync();
@@ -161,8 +168,8 @@ fn stopping_sole_voter_transfers_to_a_learner() {
     for seed in 0..6 {
         let (mut cluster, last, heir) = one_is_back(seed);
         if seed < 3 {
-            cluster.tell_locks(heir);
-            cluster.tell_locks(last);
+            cluster.announce_locks(heir);
+            cluster.announce_locks(last);
         }
         cluster.run_until("a learner keeps up", |cluster| {
             cluster.status(last.0).peers.iter().any(|peer| peer.keeps_up_since.is_some())

@@ -21,25 +21,25 @@ use crate::{Effects, Fitness, Message, Mode, Now, Refusal, Room};
 pub(crate) const COOL_DOWN: Micros = Micros::from_millis(10_000);
 
 /// The delay after a failed transfer before the next automatic one, so that clients are served in between.
-pub(crate) const PAUSE: Micros = Micros::from_millis(1_000);
+pub(crate) const TRANSFER_RETRY_DELAY: Micros = Micros::from_millis(1_000);
 
 /// The maximum time that a sole voter waits at shutdown for its heir's promotion.
-const HEIR: Micros = Micros::from_millis(1_000);
+const HEIR_TIMEOUT: Micros = Micros::from_millis(1_000);
 
 #[derive(Debug)]
-pub(crate) struct Handover {
-    pub(crate) why: Why,
+pub(crate) struct LeaderTransfer {
+    pub(crate) why: TransferReason,
     /// The requested successor; `None` selects the best one.
     to: Option<NodeId>,
     /// The deadline of the transfer.
     pub(crate) until: Micros,
-    told: bool,
+    timeout_now_sent: bool,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Why {
+pub(crate) enum TransferReason {
     /// An operator requested another leader.
-    Asked,
+    Requested,
     /// An operator drained this node.
     Drain,
     /// The process is shutting down.
@@ -51,15 +51,15 @@ pub(crate) enum Why {
     /// The log has unreadable entries.
     Damage,
     /// This node is a learner, and leads only because no voter had its log.
-    Learns,
+    NotVoter,
 }
 
-impl Why {
+impl TransferReason {
     /// Whether the leader must step down even without a successor.
     const fn is_final(self) -> bool {
         match self {
             Self::Leave | Self::Stall | Self::Damage => true,
-            Self::Asked | Self::Drain | Self::Full | Self::Learns => false,
+            Self::Requested | Self::Drain | Self::Full | Self::NotVoter => false,
         }
     }
 }
@@ -70,13 +70,13 @@ impl Core {
         self.leaving = true;
         self.waits_since.get_or_insert(now.monotonic);
         if !self.waits_for_heir(now) {
-            self.hand_over(now, Why::Leave, None);
+            self.start_transfer(now, TransferReason::Leave, None);
         }
     }
 
     /// Whether this node is or just was the sole voter, and another node will soon be an up-to-date voter.
     pub(super) fn waits_for_heir(&self, now: Now) -> bool {
-        let is_late = |since: Micros| now.monotonic.since(since) >= HEIR;
+        let is_late = |since: Micros| now.monotonic.since(since) >= HEIR_TIMEOUT;
         if !self.leaving || self.waits_since.is_none_or(is_late) {
             return false;
         }
@@ -103,7 +103,7 @@ impl Core {
             let Some(peer) = peers.get(node) else { return false };
             let keeps_up = peer.matched >= self.commit || peer.catching_up.steady_since.is_some();
             let may_lead = |fit: Fitness| fit.has_space && !fit.stalled && !fit.draining;
-            keeps_up && peer.fitness.is_some_and(may_lead) && self.answers(now, *node)
+            keeps_up && peer.fitness.is_some_and(may_lead) && self.is_responsive(now, *node)
         };
         let is_wanted = config.voters.len() < usize::from(config.target_size);
         let named = config.learners.iter().filter(|member| is_wanted && member.store.is_some());
@@ -119,13 +119,14 @@ impl Core {
         effects: &mut Effects,
     ) -> Result<EntryId, Refusal> {
         let lead = self.lead.as_ref().ok_or(Refusal::NoLeader)?;
-        if lead.handover.is_some() {
+        if lead.leader_transfer.is_some() {
             return Err(Refusal::Draining);
         }
         // The requested leader may be this node.
         if to != Some(self.me.node) {
-            self.best(now, Why::Asked, to, Index(0)).ok_or(Refusal::NoSuccessor)?;
-            self.hand_over(now, Why::Asked, to);
+            self.best_successor(now, TransferReason::Requested, to, Index(0))
+                .ok_or(Refusal::NoSuccessor)?;
+            self.start_transfer(now, TransferReason::Requested, to);
         }
         Ok(self.append_own(now, EntryKind::NoOp, Bytes::new(), effects))
     }
@@ -138,15 +139,16 @@ impl Core {
         self.draining = !undo;
         if let Some(lead) = self.lead.as_mut().filter(|_| undo) {
             // Once `TimeoutNow` is sent, the transfer cannot be cancelled.
-            lead.handover.take_if(|over| over.why == Why::Drain && !over.told);
+            lead.leader_transfer
+                .take_if(|over| over.why == TransferReason::Drain && !over.timeout_now_sent);
         }
-        self.hand_over_if_wanted(now);
+        self.transfer_if_needed(now);
     }
 
     /// This node's fitness to lead, sent with every heartbeat response.
     pub(crate) fn fitness(&self, now: Now) -> Fitness {
         Fitness {
-            has_space: self.room == Room::Enough,
+            has_space: self.disk_space == Room::Enough,
             stalled: self.is_stalled(now),
             draining: self.leaving || self.draining || self.is_damaged(),
         }
@@ -158,45 +160,49 @@ impl Core {
     }
 
     /// Starts an automatic transfer if one is needed, and ends one that timed out.
-    pub(crate) fn hand_over_if_wanted(&mut self, now: Now) {
+    pub(crate) fn transfer_if_needed(&mut self, now: Now) {
         let Some(lead) = &mut self.lead else { return };
-        if let Some(over) = lead.handover.take_if(|over| over.until <= now.monotonic) {
+        if let Some(over) = lead.leader_transfer.take_if(|over| over.until <= now.monotonic) {
             if over.why.is_final() {
                 // Keep the transfer, so that `must_step_down` makes the leader step down.
-                lead.handover = Some(over);
+                lead.leader_transfer = Some(over);
                 return;
             }
-            lead.rests_until = now.monotonic.plus(PAUSE);
+            lead.transfer_paused_until = now.monotonic.plus(TRANSFER_RETRY_DELAY);
         }
-        if lead.handover.is_some() {
+        if lead.leader_transfer.is_some() {
             return;
         }
-        let rested = now.monotonic >= lead.rests_until;
+        let rested = now.monotonic >= lead.transfer_paused_until;
         let cooled_down = now.monotonic.since(lead.since) >= COOL_DOWN;
         if self.is_stalled(now) {
-            self.hand_over(now, Why::Stall, None);
+            self.start_transfer(now, TransferReason::Stall, None);
         } else if self.is_damaged() {
-            self.hand_over(now, Why::Damage, None);
+            self.start_transfer(now, TransferReason::Damage, None);
         } else if self.leaving && !self.waits_for_heir(now) {
-            self.hand_over(now, Why::Leave, None);
+            self.start_transfer(now, TransferReason::Leave, None);
         } else if self.draining && rested {
-            self.hand_over_to_somebody(now, Why::Drain);
+            self.transfer_if_successor(now, TransferReason::Drain);
         } else if !self.am_voter() && rested {
-            self.hand_over_to_somebody(now, Why::Learns);
-        } else if self.room != Room::Enough && rested && cooled_down {
-            self.hand_over_to_somebody(now, Why::Full);
+            self.transfer_if_successor(now, TransferReason::NotVoter);
+        } else if self.disk_space != Room::Enough && rested && cooled_down {
+            self.transfer_if_successor(now, TransferReason::Full);
         }
     }
 
     /// Sends `TimeoutNow` as soon as a successor is ready.
-    pub(crate) fn hand_over_if_ready(&mut self, now: Now, effects: &mut Effects) {
-        let Some(over) = self.lead.as_ref().and_then(|lead| lead.handover.as_ref()) else { return };
-        if over.told {
+    pub(crate) fn send_timeout_now_if_ready(&mut self, now: Now, effects: &mut Effects) {
+        let Some(over) = self.lead.as_ref().and_then(|lead| lead.leader_transfer.as_ref()) else {
+            return;
+        };
+        if over.timeout_now_sent {
             return;
         }
-        let Some(node) = self.best(now, over.why, over.to, self.log.last().index) else { return };
-        if let Some(over) = self.lead.as_mut().and_then(|lead| lead.handover.as_mut()) {
-            over.told = true;
+        let Some(node) = self.best_successor(now, over.why, over.to, self.log.last().index) else {
+            return;
+        };
+        if let Some(over) = self.lead.as_mut().and_then(|lead| lead.leader_transfer.as_mut()) {
+            over.timeout_now_sent = true;
         }
         // The message depends on no log write, so a leader with a stalled disk can send it.
         let message = Message::TimeoutNow { term: self.term };
@@ -205,30 +211,38 @@ impl Core {
 
     /// Whether the leader must step down without a successor.
     pub(crate) fn must_step_down(&self, now: Now) -> bool {
-        let Some(over) = self.lead.as_ref().and_then(|lead| lead.handover.as_ref()) else {
+        let Some(over) = self.lead.as_ref().and_then(|lead| lead.leader_transfer.as_ref()) else {
             return false;
         };
-        let done =
-            self.is_only_voter() && over.why == Why::Leave && self.commit == self.log.last().index;
+        let done = self.is_only_voter()
+            && over.why == TransferReason::Leave
+            && self.commit == self.log.last().index;
         done || (over.why.is_final() && now.monotonic >= over.until)
     }
 
-    fn hand_over_to_somebody(&mut self, now: Now, why: Why) {
-        if self.best(now, why, None, Index(0)).is_some() {
-            self.hand_over(now, why, None);
+    fn transfer_if_successor(&mut self, now: Now, why: TransferReason) {
+        if self.best_successor(now, why, None, Index(0)).is_some() {
+            self.start_transfer(now, why, None);
         }
     }
 
-    fn hand_over(&mut self, now: Now, why: Why, to: Option<NodeId>) {
+    fn start_transfer(&mut self, now: Now, why: TransferReason, to: Option<NodeId>) {
         let until = now.monotonic.plus(self.timing.election_timeout);
         let Some(lead) = &mut self.lead else { return };
-        let told = lead.handover.as_ref().is_some_and(|over| over.told);
-        lead.handover = Some(Handover { why, to, until, told });
+        let timeout_now_sent =
+            lead.leader_transfer.as_ref().is_some_and(|over| over.timeout_now_sent);
+        lead.leader_transfer = Some(LeaderTransfer { why, to, until, timeout_now_sent });
     }
 
     /// The best eligible successor that has the log up to `index`. Prefers free disk space, then the highest match
     /// index, then the latest response.
-    fn best(&self, now: Now, why: Why, to: Option<NodeId>, index: Index) -> Option<NodeId> {
+    fn best_successor(
+        &self,
+        now: Now,
+        why: TransferReason,
+        to: Option<NodeId>,
+        index: Index,
+    ) -> Option<NodeId> {
         let silence = self.timing.quorum_silence;
         let peers = self.lead.as_ref()?.peers.iter().filter_map(|(node, peer)| {
             let (fitness, heard) = (peer.fitness?, peer.heard?);
@@ -239,7 +253,7 @@ impl Core {
                 && now.monotonic.since(heard) < silence
                 && !fitness.stalled
                 && !fitness.draining
-                && (fitness.has_space || why != Why::Full);
+                && (fitness.has_space || why != TransferReason::Full);
             may_lead.then_some(((fitness.has_space, peer.matched, heard), *node))
         });
         peers.max_by_key(|(merit, _)| *merit).map(|(_, node)| node)

@@ -6,7 +6,7 @@ use wal::{Entry, EntryKind, FaultyKind, FaultyRange};
 
 use super::{
     disk::voter,
-    one::{One, at, bound_boot, entry},
+    single_replica::{Harness, at, bound_boot, entry},
 };
 use crate::{
     Boot, Change, Effect, EpochId, EpochSpan, FetchId, Fitness, Input, LINEAGE_LEVEL, Limits,
@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Generates messages from a buggy or hostile peer, with numbers that are usually close to the true ones.
-struct Liar {
+struct MessageFuzzer {
     random: Random,
     /// The replica's last entry and term.
     last: EntryId,
@@ -28,7 +28,7 @@ struct Liar {
 /// Seeds without a lineage. Half as many with one follow.
 const SEEDS: u64 = 800;
 
-impl Liar {
+impl MessageFuzzer {
     fn new(seed: u64) -> Self {
         Self {
             random: Random::new(seed),
@@ -96,7 +96,7 @@ impl Liar {
         let (term, at) = (self.term(), self.index());
         match self.random.up_to(4) {
             0 => Survival::Fenced { term, at },
-            1 => Survival::Part { proves: vec![NodeId(1)], alone: at, leaving: self.flag() },
+            1 => Survival::Part { proves: vec![NodeId(1)], solo: at, leaving: self.flag() },
             2 => Survival::Spared { term },
             3 => Survival::GiveUp { at },
             _ => Survival::GaveUp { at },
@@ -142,10 +142,10 @@ impl Liar {
             15 => Message::Named { store: voter(self.random.up_to(3)).store, at: self.id() },
             16 if self.random.up_to(99) == 0 => Message::Removed { committed: self.id() },
             17 if self.flag() => Message::Regressed { term, matched: index, end: self.index() },
-            17 => self.mend(id, index),
+            17 => self.repair_request(id, index),
             18 if self.flag() => Message::Recall { id, term },
             19 if self.flag() => {
-                let (id, hears) = (self.asked.unwrap_or(id), self.random.up_to(9) == 0);
+                let (id, has_leader) = (self.asked.unwrap_or(id), self.random.up_to(9) == 0);
                 let (readable, held, config_index) = (self.id(), self.id(), self.index());
                 let config = if self.random.up_to(9) == 0 {
                     Bytes::from_static(b"none")
@@ -153,7 +153,7 @@ impl Liar {
                     let count = [2, 3, 5][self.random.up_to(2) as usize];
                     bound_boot(count, 3, Vec::new()).genesis.encode().into()
                 };
-                Message::Recalled { id, term, hears, readable, held, config_index, config }
+                Message::Recalled { id, term, has_leader, readable, held, config_index, config }
             }
             21 => Message::Behind { term, base: self.id() },
             22 => Message::Survival(self.survival()),
@@ -177,7 +177,7 @@ impl Liar {
         Message::Append { term, previous, commit, entries, epoch: self.epoch() }
     }
 
-    fn mend(&mut self, id: u64, first: Index) -> Message {
+    fn repair_request(&mut self, id: u64, first: Index) -> Message {
         Message::Mend { id, first, last: self.index(), anchor: self.id(), epoch: self.epoch() }
     }
 
@@ -256,39 +256,42 @@ fn damage(seed: u64) -> Vec<FaultyRange> {
 fn no_peer_input_panics() {
     let (mut led, mut committed, mut halted, mut gave_up) = (0, 0, 0, 0);
     for seed in 0..SEEDS + SEEDS / 2 {
-        let mut liar = Liar::new(seed);
+        let mut fuzzer = MessageFuzzer::new(seed);
         let entries = vec![entry(1, 1), entry(1, 2), entry(3, 3)];
         let limits = Limits { tail_bytes_max: 50, append_entries_max: 2, ..Limits::default() };
         let faulty = if seed % 4 == 2 { damage(seed) } else { Vec::new() };
         let boot =
             Boot { limits, faulty, ..bound_boot([2, 3, 5, 3][seed as usize % 4], 3, entries) };
-        let boot = if liar.has_lineage { Boot { level: LINEAGE_LEVEL, ..boot } } else { boot };
-        let mut one =
-            if seed % 4 == 2 || liar.has_lineage { One::boot(boot) } else { One::lead_with(boot) };
+        let boot = if fuzzer.has_lineage { Boot { level: LINEAGE_LEVEL, ..boot } } else { boot };
+        let mut one = if seed % 4 == 2 || fuzzer.has_lineage {
+            Harness::boot(boot)
+        } else {
+            Harness::lead_with(boot)
+        };
         led += u32::from(one.replica.status().role == Role::Leader);
         let mut effects = Vec::new();
         for _ in 0..300 {
-            if liar.random.up_to(3) == 0 {
+            if fuzzer.random.up_to(3) == 0 {
                 let due = one.replica.deadline().min(one.now.plus(Micros::from_millis(60)));
                 one.now = one.now.max(due);
                 effects.extend(one.input(Input::Wake));
             }
             let status = one.replica.status();
-            (liar.last, liar.term) = (status.last, status.term);
-            liar.asked = effects.iter().rev().find_map(|effect| match effect {
+            (fuzzer.last, fuzzer.term) = (status.last, status.term);
+            fuzzer.asked = effects.iter().rev().find_map(|effect| match effect {
                 Effect::Send {
                     message: Message::Mend { id, .. } | Message::Recall { id, .. },
                     ..
                 } => Some(*id),
                 _ => None,
             });
-            let input = liar.input(&effects);
+            let input = fuzzer.input(&effects);
             effects.extend(one.input(input));
-            if liar.flag() {
+            if fuzzer.flag() {
                 effects.extend(one.sync());
             }
         }
-        if liar.has_lineage {
+        if fuzzer.has_lineage {
             continue;
         }
         gave_up += u32::from(one.replica.status().given_up.is_some());

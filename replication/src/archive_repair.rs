@@ -31,7 +31,7 @@ pub fn mend(
         },
         RottenPart::Entries { first, last } => {
             let (mut after, last) = (Index(first.saturating_sub(1)), Index(last));
-            let mut put_back = 0_usize;
+            let mut repaired = 0_usize;
             while after < last
                 && let Some(Given::History { upto, entries, .. }) =
                     ask(Want::History { after, upto: last })
@@ -39,13 +39,13 @@ pub fn mend(
             {
                 for entry in entries {
                     if !archive.put_back(entry) {
-                        return Ok(put_back);
+                        return Ok(repaired);
                     }
-                    put_back = put_back.saturating_add(1);
+                    repaired = repaired.saturating_add(1);
                 }
                 after = upto;
             }
-            Ok(put_back)
+            Ok(repaired)
         }
     }
 }

@@ -212,13 +212,13 @@ pub(super) async fn still_talking(one: &mut Node, two: &mut Node) {
 }
 
 /// A raw QUIC client that sends whatever the test wants.
-pub(super) struct Stranger {
+pub(super) struct RawClient {
     pub(super) connection: Connection,
     pub(super) control: SendStream,
     _endpoint: Endpoint,
 }
 
-impl Stranger {
+impl RawClient {
     /// Connect to `node` with the certificates of a node. The handshake may fail later.
     pub(super) async fn connect(to: &Node, tls: &TlsOptions, me: u64) -> Self {
         let credentials = Credentials::load(tls, CLUSTER, NodeId(me)).unwrap();
@@ -239,12 +239,12 @@ impl Stranger {
         Ok(Self { connection, control, _endpoint: endpoint })
     }
 
-    pub(super) async fn say(&mut self, bytes: &[u8]) {
-        soon("room", self.control.write_all(bytes)).await.unwrap();
+    pub(super) async fn send(&mut self, bytes: &[u8]) {
+        soon("send capacity", self.control.write_all(bytes)).await.unwrap();
     }
 
     pub(super) async fn hello(&mut self, hello: Hello) {
-        self.say(&codec::encode(&Packet::Hello(hello)).unwrap()).await;
+        self.send(&codec::encode(&Packet::Hello(hello)).unwrap()).await;
     }
 
     /// Waits for the connection to close, and returns the reason.

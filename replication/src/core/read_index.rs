@@ -1,8 +1,8 @@
-//! Handlers for linearizable reads. The queues are in [`super::read`].
+//! Handlers for linearizable reads. The queues are in [`super::read_queue`].
 
 use election::{Index, NodeId};
 
-use super::{Core, read::Reader};
+use super::{Core, read_queue::Reader};
 use crate::{Effect, Effects, Message, Now, ReadId};
 
 impl Core {
@@ -11,9 +11,9 @@ impl Core {
         if self.lead.is_some() {
             self.wait_for_round(Reader::Own(id), effects);
         } else if self.reachable_leader().is_some()
-            && self.questions.len() < self.limits.pending_reads_max
+            && self.read_requests.len() < self.limits.pending_reads_max
         {
-            self.questions.wait(id);
+            self.read_requests.wait(id);
         } else {
             effects.push(Effect::ReadFailed { id });
         }
@@ -24,24 +24,24 @@ impl Core {
         self.wait_for_round(Reader::Peer { node: from, name }, effects);
     }
 
-    pub(crate) fn on_read_answer(
+    pub(crate) fn on_read_response(
         &mut self,
         from: NodeId,
         name: u64,
         index: Option<Index>,
         effects: &mut Effects,
     ) {
-        self.questions.answered(from, name, index, effects);
+        self.read_requests.answered(from, name, index, effects);
     }
 
     /// Requests a read index from the leader for all waiting reads.
-    pub(crate) fn ask_read(&mut self, now: Now, effects: &mut Effects) {
-        if !self.questions.wants_to_ask() {
+    pub(crate) fn request_read_index(&mut self, now: Now, effects: &mut Effects) {
+        if !self.read_requests.needs_request() {
             return;
         }
         let Some(leader) = self.reachable_leader() else { return };
-        let name = self.name();
-        self.questions.ask(now.monotonic, name, leader);
+        let name = self.next_request_id();
+        self.read_requests.ask(now.monotonic, name, leader);
         let message = Message::Read { id: name };
         self.send(leader, message, self.tickets.hard_state, effects);
     }
@@ -59,15 +59,20 @@ impl Core {
         let (me, peers, electorate) = (self.me.node, &lead.peers, &self.electorate);
         let answered = lead.rounds.confirmed(|round| {
             electorate.commits(|node| {
-                node == me || peers.get(&node).is_some_and(|peer| peer.answered_round >= round)
+                node == me || peers.get(&node).is_some_and(|peer| peer.acked_round >= round)
             })
         });
         for (reader, index) in answered {
-            self.answer_read(reader, Some(index), effects);
+            self.complete_read(reader, Some(index), effects);
         }
     }
 
-    pub(crate) fn answer_read(&self, reader: Reader, index: Option<Index>, effects: &mut Effects) {
+    pub(crate) fn complete_read(
+        &self,
+        reader: Reader,
+        index: Option<Index>,
+        effects: &mut Effects,
+    ) {
         match (reader, index) {
             (Reader::Own(id), Some(index)) => effects.push(Effect::ReadReady { id, index }),
             (Reader::Own(id), None) => effects.push(Effect::ReadFailed { id }),
@@ -83,7 +88,7 @@ impl Core {
             Some(lead) if lead.rounds.len() < self.limits.pending_reads_max => {
                 lead.rounds.wait(reader);
             }
-            Some(_) | None => self.answer_read(reader, None, effects),
+            Some(_) | None => self.complete_read(reader, None, effects),
         }
     }
 }

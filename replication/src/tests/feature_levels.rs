@@ -5,8 +5,8 @@ use wal::{Entry, EntryKind, Op};
 
 use super::{
     cluster::{Cluster, EPOCH},
-    kit::{member, millis},
-    one::{One, append, appended, at, bound_boot, entry},
+    helpers::{member, millis},
+    single_replica::{Harness, append, appended, at, bound_boot, entry},
 };
 use crate::{
     Boot, Change, ClusterConfig, Effect, Effects, Fitness, Halt, Input, Message, Mode, Now,
@@ -28,10 +28,10 @@ fn raised(effects: &Effects) -> Vec<u16> {
 }
 
 /// A leader of three whose build understands level 2, its first entry committed.
-fn leader() -> One {
-    let mut one = One::elected(Boot { level: 2, ..bound_boot(3, 1, vec![entry(1, 1)]) });
+fn leader() -> Harness {
+    let mut one = Harness::elected(Boot { level: 2, ..bound_boot(3, 1, vec![entry(1, 1)]) });
     one.sync();
-    assert_eq!(raised(&one.hear(2, appended(2, 2))), []);
+    assert_eq!(raised(&one.receive(2, appended(2, 2))), []);
     assert_eq!(one.replica.status().commit, Index(2));
     one
 }
@@ -39,17 +39,17 @@ fn leader() -> One {
 #[test]
 fn level_rises_when_all_members_support_it() {
     let mut one = leader();
-    assert_eq!(raised(&one.hear(2, answer(2, 2))), []);
-    assert_eq!(raised(&one.hear(3, answer(2, 1))), []);
+    assert_eq!(raised(&one.receive(2, answer(2, 2))), []);
+    assert_eq!(raised(&one.receive(3, answer(2, 1))), []);
     // Reports from older terms do not count, nor do superseded ones.
-    assert_eq!(raised(&one.hear(3, answer(1, 2))), []);
-    assert_eq!(raised(&one.hear(2, answer(2, 1))), []);
-    assert_eq!(raised(&one.hear(3, answer(2, 3))), []);
-    assert_eq!(raised(&one.hear(2, answer(2, 3))), [2], "capped at the leader's own level");
-    assert_eq!(raised(&one.hear(3, answer(2, 3))), [], "once");
+    assert_eq!(raised(&one.receive(3, answer(1, 2))), []);
+    assert_eq!(raised(&one.receive(2, answer(2, 1))), []);
+    assert_eq!(raised(&one.receive(3, answer(2, 3))), []);
+    assert_eq!(raised(&one.receive(2, answer(2, 3))), [2], "capped at the leader's own level");
+    assert_eq!(raised(&one.receive(3, answer(2, 3))), [], "once");
     assert_eq!(one.replica.level(), 1, "not before it is committed");
     one.sync();
-    one.hear(2, appended(2, 3));
+    one.receive(2, appended(2, 3));
     let status = one.replica.status();
     assert_eq!((one.replica.level(), status.level, status.config.level), (2, 2, 2));
     assert_eq!(status.config.predecessor, Index(0));
@@ -61,12 +61,12 @@ fn learner_with_an_older_build_holds_the_level_back() {
     let learner = boot.genesis.voters.pop().unwrap();
     boot.genesis.learners = vec![learner];
     boot.genesis.mode = Mode::Pair;
-    let mut one = One::elected(boot);
+    let mut one = Harness::elected(boot);
     one.sync();
-    one.hear(2, appended(2, 2));
-    assert_eq!(raised(&one.hear(2, answer(2, 2))), []);
-    assert_eq!(raised(&one.hear(3, answer(2, 1))), []);
-    assert_eq!(raised(&one.hear(3, answer(2, 2))), [2]);
+    one.receive(2, appended(2, 2));
+    assert_eq!(raised(&one.receive(2, answer(2, 2))), []);
+    assert_eq!(raised(&one.receive(3, answer(2, 1))), []);
+    assert_eq!(raised(&one.receive(3, answer(2, 2))), [2]);
 }
 
 #[test]
@@ -74,8 +74,8 @@ fn unsupported_level_halts_without_writing() {
     let config = ClusterConfig { level: 2, ..bound_boot(3, 1, Vec::new()).genesis };
     let raised = Entry::new(2, 1, EntryKind::Config, config.encode().into());
 
-    let mut one = One::new(1, vec![entry(1, 1)]);
-    let effects = one.hear(2, append(1, at(1, 1), 2, vec![raised.clone()]));
+    let mut one = Harness::new(1, vec![entry(1, 1)]);
+    let effects = one.receive(2, append(1, at(1, 1), 2, vec![raised.clone()]));
     let halt = Effect::Halt(Halt::TooOld { level: 2 });
     assert_eq!(effects.last(), Some(&halt));
     let touches = |effect: &Effect| {
@@ -91,7 +91,7 @@ fn unsupported_level_halts_without_writing() {
     replica.handle(Now::default(), Input::Wake, &mut effects);
     assert_eq!(effects, [halt]);
     boot.level = 2;
-    assert_eq!(One::boot(boot).replica.status().config.level, 2);
+    assert_eq!(Harness::boot(boot).replica.status().config.level, 2);
 }
 
 #[test]
@@ -103,8 +103,8 @@ fn the_level_never_falls() {
     };
     let boot = Boot { level: 2, ..bound_boot(3, 1, vec![config(1, 2, 0)]) };
     for (level, last) in [(1, 1), (2, 2)] {
-        let mut one = One::boot(boot.clone());
-        one.hear(2, append(1, at(1, 1), 1, vec![config(2, level, 1)]));
+        let mut one = Harness::boot(boot.clone());
+        one.receive(2, append(1, at(1, 1), 1, vec![config(2, level, 1)]));
         assert_eq!(one.replica.status().last.index, Index(last), "level {level}");
     }
 }

@@ -5,7 +5,7 @@ use wal::{FaultyKind, FaultyRange, Op};
 
 use super::{
     disk::voter,
-    one::{One, append, at, bound_boot, entry, heartbeat, persist, send},
+    single_replica::{Harness, append, at, bound_boot, entry, heartbeat, persist, send},
 };
 use crate::{
     Boot, ClusterConfig, Effect, Effects, Input, LinkEvent, Member, Message, Role, Unread,
@@ -31,13 +31,13 @@ fn end_unknown(first: u64) -> FaultyRange {
 }
 
 /// Node 1 of `nodes`, linked to all others, with four entries of term 1 and these faulty ranges.
-fn doubtful(nodes: u64, faulty: Vec<FaultyRange>) -> One {
+fn doubtful(nodes: u64, faulty: Vec<FaultyRange>) -> Harness {
     let entries = (1..=4).map(|index| entry(1, index)).collect();
     linked(Boot { faulty, ..bound_boot(nodes, TERM, entries) }, nodes)
 }
 
-fn linked(boot: Boot, nodes: u64) -> One {
-    let mut one = One::boot(boot);
+fn linked(boot: Boot, nodes: u64) -> Harness {
+    let mut one = Harness::boot(boot);
     for peer in 2..=nodes {
         let event = LinkEvent::Up(voter(peer));
         one.input(Input::Link { peer: voter(peer).node, event });
@@ -60,7 +60,7 @@ fn asked(effects: &Effects) -> Option<(u64, u64, Vec<u64>)> {
 }
 
 /// Advances time to the next request.
-fn next_asked(one: &mut One) -> (u64, u64, Vec<u64>) {
+fn next_asked(one: &mut Harness) -> (u64, u64, Vec<u64>) {
     for _ in 0..9 {
         one.now = one.now.max(one.replica.deadline());
         if let Some(asked) = asked(&one.input(Input::Wake)) {
@@ -70,19 +70,19 @@ fn next_asked(one: &mut One) -> (u64, u64, Vec<u64>) {
     panic!("no request was sent: {:?}", one.replica.status());
 }
 
-fn is_quiet(one: &mut One) -> bool {
+fn is_quiet(one: &mut Harness) -> bool {
     (0..9).all(|_| {
         one.now = one.now.max(one.replica.deadline().min(one.now.plus(Micros(100_000))));
         asked(&one.input(Input::Wake)).is_none()
     })
 }
 
-fn answer(one: &One, id: u64, term: u64, readable: EntryId) -> Message {
+fn answer(one: &Harness, id: u64, term: u64, readable: EntryId) -> Message {
     answer_damaged(one, id, term, (readable, readable))
 }
 
 /// A response from a voter that certainly held more than it can read.
-fn answer_damaged(one: &One, id: u64, term: u64, ends: (EntryId, EntryId)) -> Message {
+fn answer_damaged(one: &Harness, id: u64, term: u64, ends: (EntryId, EntryId)) -> Message {
     let status = one.replica.status();
     answer_in(id, term, ends, (status.config_index, &status.config))
 }
@@ -94,13 +94,29 @@ fn answer_in(
     (config_index, config): (Index, &ClusterConfig),
 ) -> Message {
     let config = config.encode().into();
-    Message::Recalled { id, term: Term(term), hears: false, readable, held, config_index, config }
+    Message::Recalled {
+        id,
+        term: Term(term),
+        has_leader: false,
+        readable,
+        held,
+        config_index,
+        config,
+    }
 }
 
-fn hears_a_leader(one: &One, id: u64, term: u64) -> Message {
+fn hears_a_leader(one: &Harness, id: u64, term: u64) -> Message {
     let (config_index, config) = (Index(0), one.replica.status().config.encode().into());
     let (readable, held) = (at(1, 4), at(1, 4));
-    Message::Recalled { id, term: Term(term), hears: true, readable, held, config_index, config }
+    Message::Recalled {
+        id,
+        term: Term(term),
+        has_leader: true,
+        readable,
+        held,
+        config_index,
+        config,
+    }
 }
 
 fn ops(effects: &Effects) -> Vec<&Op> {
@@ -115,9 +131,9 @@ fn new_term(term: u64) -> Op {
     Op::HardState(wal::HardState { term, voted_for: None })
 }
 
-fn grants(one: &mut One, term: u64, last: EntryId) -> bool {
+fn grants(one: &mut Harness, term: u64, last: EntryId) -> bool {
     let vote = Message::Election(election::Message::PreVote { term: Term(term), last });
-    one.hear(2, vote).iter().any(|effect| {
+    one.receive(2, vote).iter().any(|effect| {
         matches!(
             effect,
             Effect::Send {
@@ -130,12 +146,12 @@ fn grants(one: &mut One, term: u64, last: EntryId) -> bool {
 
 /// Has all peers respond that they have no leader, so that the node adopts a new term. Returns the request in that
 /// term.
-fn in_new_term(one: &mut One) -> (u64, u64, Vec<u64>) {
+fn in_new_term(one: &mut Harness) -> (u64, u64, Vec<u64>) {
     let (id, term, others) = next_asked(one);
     let mut effects = Effects::new();
     for node in &others {
         assert_eq!(ops(&effects), Vec::<&Op>::new(), "no new term before all have responded");
-        effects = one.hear(*node, answer(one, id, term, at(1, 2)));
+        effects = one.receive(*node, answer(one, id, term, at(1, 2)));
     }
     assert_eq!(ops(&effects), [&new_term(TERM + 1)], "{effects:?}");
     let asked = asked(&effects).expect("the request is repeated immediately");
@@ -159,10 +175,10 @@ fn trap_13_entries_no_voter_can_read_are_discarded_in_a_new_term() {
         let mut one = doubtful(3, faulty.clone());
         let (id, term, _) = in_new_term(&mut one);
         // A response from a term in which the voter could still acknowledge the lost entries does not count.
-        assert_eq!(ops(&one.hear(2, answer(&one, id, TERM, readable))), Vec::<&Op>::new());
-        assert_eq!(ops(&one.hear(3, answer(&one, id, term, readable))), Vec::<&Op>::new());
+        assert_eq!(ops(&one.receive(2, answer(&one, id, TERM, readable))), Vec::<&Op>::new());
+        assert_eq!(ops(&one.receive(3, answer(&one, id, term, readable))), Vec::<&Op>::new());
         assert_eq!(one.replica.status().faulty, faulty);
-        let effects = one.hear(2, answer(&one, id, term, readable));
+        let effects = one.receive(2, answer(&one, id, term, readable));
         let settles = faulty.contains(&end_unknown(5));
         let mut expected: Vec<Op> = cut.map(Op::TruncateAfter).into_iter().collect();
         expected.extend(settles.then_some(Op::Settle));
@@ -185,9 +201,9 @@ fn trap_13_only_the_longest_readable_log_gets_the_vote() {
     let mut one = doubtful(3, vec![end_unknown(5)]);
     assert!(!grants(&mut one, 9, at(TERM, 99)), "the log may have been longer");
     let (id, term, _) = in_new_term(&mut one);
-    one.hear(2, answer(&one, id, term, at(2, 6)));
+    one.receive(2, answer(&one, id, term, at(2, 6)));
     assert!(!grants(&mut one, 9, at(2, 7)), "node 3 has not responded yet");
-    assert_eq!(ops(&one.hear(3, answer(&one, id, term, at(1, 9)))), Vec::<&Op>::new());
+    assert_eq!(ops(&one.receive(3, answer(&one, id, term, at(1, 9)))), Vec::<&Op>::new());
     assert!(!grants(&mut one, 9, at(2, 5)));
     assert!(!grants(&mut one, 9, at(1, 9)));
     assert!(grants(&mut one, 9, at(2, 6)));
@@ -215,8 +231,8 @@ fn trap_13_entries_lost_by_a_commit_quorum_are_not_discarded() {
     ] {
         let mut one = doubtful(3, vec![faulty]);
         let (id, term, _) = in_new_term(&mut one);
-        one.hear(2, answer_damaged(&one, id, term, other));
-        let effects = one.hear(3, answer(&one, id, term, at(1, 2)));
+        one.receive(2, answer_damaged(&one, id, term, other));
+        let effects = one.receive(3, answer(&one, id, term, at(1, 2)));
         let expected: Vec<Op> = goes.then_some(Op::TruncateAfter(2)).into_iter().collect();
         assert_eq!(ops(&effects), expected.iter().collect::<Vec<_>>(), "{faulty:?} {other:?}");
         assert_eq!(one.replica.status().given_up, goes.then_some(Index(3)));
@@ -232,7 +248,7 @@ fn trap_13_committed_entry_is_never_discarded() {
     let mut one = linked(Boot { commit, faulty, ..bound_boot(3, TERM, entries) }, 3);
     let (id, term, _) = in_new_term(&mut one);
     for node in [2, 3] {
-        assert_eq!(ops(&one.hear(node, answer(&one, id, term, at(1, 3)))), Vec::<&Op>::new());
+        assert_eq!(ops(&one.receive(node, answer(&one, id, term, at(1, 3)))), Vec::<&Op>::new());
     }
     assert!(!grants(&mut one, 9, at(1, 3)));
     assert!(grants(&mut one, 9, at(1, 4)));
@@ -245,8 +261,8 @@ fn trap_13_hole_that_no_other_log_reaches_is_discarded() {
     for (end, goes) in [(at(1, 1), true), (at(2, 1), true), (at(1, 2), false), (at(2, 9), false)] {
         let mut one = doubtful(3, vec![suspect(2, 3)]);
         let (id, term, _) = in_new_term(&mut one);
-        assert_eq!(ops(&one.hear(2, answer(&one, id, term, at(1, 1)))), Vec::<&Op>::new());
-        let effects = one.hear(3, answer(&one, id, term, end));
+        assert_eq!(ops(&one.receive(2, answer(&one, id, term, at(1, 1)))), Vec::<&Op>::new());
+        let effects = one.receive(3, answer(&one, id, term, end));
         let expected: Vec<Op> = goes.then_some(Op::TruncateAfter(1)).into_iter().collect();
         assert_eq!(ops(&effects), expected.iter().collect::<Vec<_>>(), "{end:?}");
         let status = one.replica.status();
@@ -261,8 +277,8 @@ fn repairable_hole_is_kept_when_the_end_is_settled() {
     let hole = corrupt(2, 2);
     let mut one = doubtful(3, vec![hole, end_unknown(5)]);
     let (id, term, _) = in_new_term(&mut one);
-    one.hear(2, answer(&one, id, term, at(1, 4)));
-    assert_eq!(ops(&one.hear(3, answer(&one, id, term, at(1, 3)))), [&Op::Settle]);
+    one.receive(2, answer(&one, id, term, at(1, 4)));
+    assert_eq!(ops(&one.receive(3, answer(&one, id, term, at(1, 3)))), [&Op::Settle]);
     assert_eq!(one.replica.status().faulty, [hole]);
     one.now = one.now.plus(Micros::from_millis(1_000));
     one.input(Input::Wake);
@@ -275,46 +291,46 @@ fn repairable_hole_is_kept_when_the_end_is_settled() {
 fn trap_28_damaged_node_does_not_depose_a_leader() {
     let mut one = doubtful(3, vec![end_unknown(5)]);
     let (id, term, _) = next_asked(&mut one);
-    one.hear(2, answer(&one, id, term, at(1, 2)));
-    let effects = one.hear(3, hears_a_leader(&one, id, term));
+    one.receive(2, answer(&one, id, term, at(1, 2)));
+    let effects = one.receive(3, hears_a_leader(&one, id, term));
     assert_eq!(ops(&effects), Vec::<&Op>::new());
     // Node 3 sends one heartbeat as leader, and then stops.
-    one.hear(3, heartbeat(TERM + 1, 0, 1));
+    one.receive(3, heartbeat(TERM + 1, 0, 1));
     assert!(asked(&one.input(Input::Wake)).is_none());
     assert!(one.replica.deadline() > one.now, "the replica does not busy-loop");
-    assert_eq!(ops(&one.hear(3, answer(&one, id, TERM + 1, at(1, 2)))), Vec::<&Op>::new());
+    assert_eq!(ops(&one.receive(3, answer(&one, id, TERM + 1, at(1, 2)))), Vec::<&Op>::new());
     one.now = one.now.plus(Micros::from_millis(1_000));
     let (id, term, _) = next_asked(&mut one);
     assert_eq!(term, TERM + 1);
-    let before = one.hear(2, answer(&one, id, term, at(1, 2)));
+    let before = one.receive(2, answer(&one, id, term, at(1, 2)));
     assert_eq!(ops(&before), Vec::<&Op>::new(), "node 3 must respond again");
-    assert_eq!(ops(&one.hear(3, answer(&one, id, term, at(1, 2)))), [&Op::Settle]);
+    assert_eq!(ops(&one.receive(3, answer(&one, id, term, at(1, 2)))), [&Op::Settle]);
 }
 
 /// The receiver adopts the term before it responds, unless it has a leader.
 #[test]
 fn response_waits_for_the_term_and_the_log() {
-    let mut one = One::new(1, vec![entry(1, 1)]);
+    let mut one = Harness::new(1, vec![entry(1, 1)]);
     let (readable, config) = (at(1, 1), one.replica.status().config.encode());
     let recall = |term| Message::Recall { id: 7, term: Term(term) };
-    let recalled = |term, hears, readable| Message::Recalled {
+    let recalled = |term, has_leader, readable| Message::Recalled {
         id: 7,
         term: Term(term),
-        hears,
+        has_leader,
         readable,
         held: readable,
         config_index: Index(0),
         config: config.clone().into(),
     };
-    let effects = one.hear(3, recall(4));
+    let effects = one.receive(3, recall(4));
     assert!(effects.contains(&persist(1, new_term(4))), "{effects:?}");
     assert_eq!(effects.last(), Some(&send(3, recalled(4, false, readable), 1)));
     // A leader's entries are durable before a response reports them.
-    one.hear(2, append(4, at(1, 1), 0, vec![entry(4, 2)]));
-    assert_eq!(one.hear(3, recall(9)), [send(3, recalled(4, true, at(4, 2)), 2)]);
-    let mut leader = One::lead(1, Vec::new());
+    one.receive(2, append(4, at(1, 1), 0, vec![entry(4, 2)]));
+    assert_eq!(one.receive(3, recall(9)), [send(3, recalled(4, true, at(4, 2)), 2)]);
+    let mut leader = Harness::lead(1, Vec::new());
     let term = leader.replica.status().term.0;
-    assert_eq!(leader.hear(3, recall(9)), [send(3, recalled(term, true, at(term, 1)), 2)]);
+    assert_eq!(leader.receive(3, recall(9)), [send(3, recalled(term, true, at(term, 1)), 2)]);
 }
 
 /// Traps 13 and 14: a voter with a damaged end reports its last readable entry, and the last one that it certainly
@@ -327,14 +343,14 @@ fn damaged_voter_reports_what_it_can_read() {
         (vec![corrupt(2, 2)], 4, 4),
     ] {
         let mut one = doubtful(3, faulty.clone());
-        let effects = one.hear(2, Message::Recall { id: 7, term: Term(9) });
-        let said = effects.iter().find_map(|effect| match effect {
+        let effects = one.receive(2, Message::Recall { id: 7, term: Term(9) });
+        let reported = effects.iter().find_map(|effect| match effect {
             Effect::Send { message: Message::Recalled { readable, held, term, .. }, .. } => {
                 Some((*readable, *held, *term))
             }
             _ => None,
         });
-        assert_eq!(said, Some((at(1, readable), at(1, held), Term(9))));
+        assert_eq!(reported, Some((at(1, readable), at(1, held), Term(9))));
         assert_eq!(one.replica.status().faulty, faulty);
     }
 }
@@ -352,18 +368,18 @@ fn trap_20_voters_of_the_newest_configuration_are_queried() {
     let told = |id, term, index| answer_in(id, term, ends, (Index(index), &newest));
     let (id, term, others) = next_asked(&mut one);
     assert_eq!(others, [2, 3]);
-    one.hear(2, told(id, term, 4));
-    assert_eq!(ops(&one.hear(3, answer(&one, id, term, at(1, 2)))), Vec::<&Op>::new());
+    one.receive(2, told(id, term, 4));
+    assert_eq!(ops(&one.receive(3, answer(&one, id, term, at(1, 2)))), Vec::<&Op>::new());
     let (id, term, others) = next_asked(&mut one);
     assert_eq!((term, &others[..]), (TERM, &[2, 3, 4][..]));
     let stranger = election::VoterId { store: voter(9).store, ..fourth };
-    assert_eq!(ops(&one.hear_from(stranger, told(id, term, 4))), Vec::<&Op>::new());
-    assert_eq!(ops(&one.hear(4, told(id, term, 4))), [&new_term(TERM + 1)]);
+    assert_eq!(ops(&one.receive_from(stranger, told(id, term, 4))), Vec::<&Op>::new());
+    assert_eq!(ops(&one.receive(4, told(id, term, 4))), [&new_term(TERM + 1)]);
     let (id, term, _) = next_asked(&mut one);
     for node in [2, 3] {
-        assert_eq!(ops(&one.hear(node, told(id, term, 4))), Vec::<&Op>::new());
+        assert_eq!(ops(&one.receive(node, told(id, term, 4))), Vec::<&Op>::new());
     }
-    assert_eq!(ops(&one.hear(4, told(id, term, 4))), [&Op::Settle]);
+    assert_eq!(ops(&one.receive(4, told(id, term, 4))), [&Op::Settle]);
 }
 
 /// Any absent voter may have the entry. Nothing is concluded without every voter, from a response to another
@@ -374,10 +390,10 @@ fn nothing_is_concluded_without_every_voter() {
     let (id, term, others) = next_asked(&mut one);
     assert_eq!(others, [2, 3, 4, 5]);
     for node in [2, 3, 4] {
-        one.hear(node, answer(&one, id, term, at(1, 3)));
+        one.receive(node, answer(&one, id, term, at(1, 3)));
     }
-    assert_eq!(ops(&one.hear(5, answer(&one, id + 100, term, at(1, 3)))), Vec::<&Op>::new());
-    assert_eq!(ops(&one.hear(5, answer(&one, 0, term, at(1, 3)))), Vec::<&Op>::new());
+    assert_eq!(ops(&one.receive(5, answer(&one, id + 100, term, at(1, 3)))), Vec::<&Op>::new());
+    assert_eq!(ops(&one.receive(5, answer(&one, 0, term, at(1, 3)))), Vec::<&Op>::new());
     assert_eq!(one.replica.status().term, Term(TERM));
     assert!(!grants(&mut one, 9, at(1, 3)));
     one.input(Input::Link { peer: voter(5).node, event: LinkEvent::Lost });

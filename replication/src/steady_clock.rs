@@ -7,12 +7,12 @@
 
 use election::Micros;
 
-use crate::core::stamp::offset;
+use crate::core::timestamp::offset;
 
 /// Smaller steps are followed immediately: time services make them, and they are harmless.
-const LEAP_US_MIN: u64 = 10_000_000;
+const JUMP_US_MIN: u64 = 10_000_000;
 /// A jump that lasts this long is accepted as a correction.
-const LASTS: Micros = Micros::from_millis(30_000);
+const JUMP_ACCEPTED_AFTER: Micros = Micros::from_millis(30_000);
 /// Two clocks drift apart by less than one part in this many.
 const DRIFT: u64 = 8;
 
@@ -21,7 +21,7 @@ const DRIFT: u64 = 8;
 pub struct SteadyClock {
     counts: Option<Reading>,
     /// The time of a pending jump, and the latest reading since.
-    leapt: Option<(Micros, Reading)>,
+    jump: Option<(Micros, Reading)>,
 }
 
 /// The wall clock's offset from the monotonic clock, and the time of the reading.
@@ -36,16 +36,16 @@ impl SteadyClock {
     pub fn read(&mut self, steady: Micros, wall: Micros) -> Micros {
         let seen = Reading { ahead_us: offset(wall, steady), at: steady };
         let counts = match self.counts {
-            Some(before) if !seen.goes_on_from(before) => {
-                let leapt = self.leapt.filter(|(_, leapt)| seen.goes_on_from(*leapt));
-                let since = leapt.map_or(steady, |(since, _)| since);
-                self.leapt = Some((since, seen));
-                if steady.since(since) < LASTS { before } else { seen }
+            Some(before) if !seen.continues(before) => {
+                let jump = self.jump.filter(|(_, jump)| seen.continues(*jump));
+                let since = jump.map_or(steady, |(since, _)| since);
+                self.jump = Some((since, seen));
+                if steady.since(since) < JUMP_ACCEPTED_AFTER { before } else { seen }
             }
             Some(_) | None => seen,
         };
         if counts.at == steady {
-            self.leapt = None;
+            self.jump = None;
         }
         self.counts = Some(counts);
         Micros(steady.0.saturating_add_signed(counts.ahead_us))
@@ -54,15 +54,15 @@ impl SteadyClock {
     /// The size of a jump that is currently being ignored, in microseconds.
     #[must_use]
     pub fn leapt_us(&self) -> Option<i64> {
-        let (counts, (_, leapt)) = (self.counts?, self.leapt?);
-        Some(leapt.ahead_us.saturating_sub(counts.ahead_us))
+        let (counts, (_, jump)) = (self.counts?, self.jump?);
+        Some(jump.ahead_us.saturating_sub(counts.ahead_us))
     }
 }
 
 impl Reading {
-    fn goes_on_from(self, before: Self) -> bool {
+    fn continues(self, before: Self) -> bool {
         let drift_us = self.at.since(before.at).0 / DRIFT;
-        self.ahead_us.abs_diff(before.ahead_us) <= LEAP_US_MIN + drift_us
+        self.ahead_us.abs_diff(before.ahead_us) <= JUMP_US_MIN + drift_us
     }
 }
 

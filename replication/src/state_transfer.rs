@@ -122,11 +122,11 @@ pub enum Next {
 pub struct Transfer {
     store: Store,
     committed: Committed,
-    taken: Option<Taken>,
+    taken: Option<StagedTransfer>,
 }
 
 #[derive(Debug)]
-struct Taken {
+struct StagedTransfer {
     id: CheckpointId,
     staging: Staging,
     /// The live entries and the check of the local ones, once the checkpoint has been read.
@@ -203,7 +203,7 @@ impl Transfer {
     /// If the disk cannot be read or written.
     pub fn go_on(&mut self) -> Result<Next, wal::Error> {
         self.forget_unwanted();
-        let Some(Taken { id, staging, sifted, .. }) = &mut self.taken else {
+        let Some(StagedTransfer { id, staging, sifted, .. }) = &mut self.taken else {
             return Ok(Next::Ask(Want::Checkpoint));
         };
         let (id, offset) = (*id, staging.checkpoint_bytes());
@@ -235,7 +235,8 @@ impl Transfer {
                 let Some(id) = id.filter(|id| self.is_wanted(id)) else { return Ok(false) };
                 if self.taken.is_none() {
                     let staging = self.store.archive.stage(id)?;
-                    self.taken = Some(Taken { id, staging, sifted: None, unsettled_bytes: 0 });
+                    self.taken =
+                        Some(StagedTransfer { id, staging, sifted: None, unsettled_bytes: 0 });
                 }
                 Ok(true)
             }

@@ -4,7 +4,7 @@ use election::{Micros, NodeId};
 
 use super::{
     cluster::{Cluster, Event},
-    kit::{millis, numbers},
+    helpers::{millis, numbers},
 };
 use crate::{
     Change, Input, LinkEvent, Message, Mode, Outcome, Proof, ProposalId, Room, Setting, Settings,
@@ -24,14 +24,14 @@ impl Cluster {
         for node in 1..=count {
             cluster.start(NodeId(node));
             if locks {
-                cluster.tell_locks(NodeId(node));
+                cluster.announce_locks(NodeId(node));
             }
         }
         cluster.run_for(millis(1_000));
         cluster
     }
 
-    pub(super) fn tell_locks(&mut self, node: NodeId) {
+    pub(super) fn announce_locks(&mut self, node: NodeId) {
         let peers = self.peers_of(node).into_iter().map(|peer| (peer, Proof::Lock)).collect();
         self.input(node, Input::Proves(peers));
     }
@@ -47,7 +47,7 @@ impl Cluster {
         }
     }
 
-    pub(super) fn look_whether_off(&mut self, (node, life): (NodeId, u64), about: NodeId) {
+    pub(super) fn check_fenced(&mut self, (node, life): (NodeId, u64), about: NodeId) {
         if self.nodes[&node].life != life || self.proving.get(&node) != Some(&about) {
             return;
         }
@@ -105,7 +105,7 @@ fn demonstration(locks: bool, victims: [usize; 2], seed: u64) {
     for node in off {
         cluster.start(node);
         if locks {
-            cluster.tell_locks(node);
+            cluster.announce_locks(node);
         }
     }
     cluster.run_until_voters(&[1, 2, 3]);
@@ -157,8 +157,8 @@ fn removed_voter_rejoins_over_its_existing_link() {
     let mut cluster = Cluster::surviving(3, 11, false);
     let silent = cluster.follower();
     cluster.isolate(silent);
-    let left_out = |cluster: &Cluster| !cluster.config().known.is_empty();
-    cluster.run_until("the voter is removed", left_out);
+    let removed = |cluster: &Cluster| !cluster.config().known.is_empty();
+    cluster.run_until("the voter is removed", removed);
     // The link never went down, so there is no new link event.
     for peer in cluster.peers_of(silent) {
         cluster.set_link(silent, peer, true, false);
@@ -211,7 +211,7 @@ fn node_that_does_not_know_the_leader_rejoins() {
     cluster.kill(follows, false);
     cluster.run_until("one is left", is(Mode::Solo));
     cluster.start(third);
-    cluster.tell_locks(third);
+    cluster.announce_locks(third);
     cluster.run_until("there are two again", is(Mode::Fenced));
     let change = Change::Transfer(Some(third));
     cluster.input(stays, Input::Reconfigure { id: ProposalId(1_000), change });
@@ -327,7 +327,7 @@ fn five_go_down_to_one_and_back() {
         for node in 1..=5 {
             if !cluster.is_alive(NodeId(node)) {
                 cluster.start(NodeId(node));
-                cluster.tell_locks(NodeId(node));
+                cluster.announce_locks(NodeId(node));
             }
         }
         cluster.run_until_voters(&[1, 2, 3, 4, 5]);

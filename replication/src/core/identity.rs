@@ -17,26 +17,27 @@ use crate::{ClusterConfig, Effect, Effects, Member, Message, Now};
 
 /// The membership status of an identity, according to the local log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Standing {
+pub(crate) enum MemberStatus {
     /// It is in the active configuration.
     Member,
     /// No configuration in this log names it.
-    Stranger,
+    Unknown,
     /// A committed configuration removed it.
-    StruckOut,
+    Removed,
 }
 
 impl Core {
-    pub(crate) fn standing(&self, id: VoterId) -> Standing {
+    pub(crate) fn member_status(&self, id: VoterId) -> MemberStatus {
         let (index, in_force) = (self.log.config_index(), self.log.config());
-        if self.names(index, in_force, id) {
-            return Standing::Member;
+        if self.config_names(index, in_force, id) {
+            return MemberStatus::Member;
         }
         let Some(&(committed, ref config)) = self.committed_config() else {
-            return Standing::Stranger;
+            return MemberStatus::Unknown;
         };
-        let gone = !self.names(committed, config, id) && self.was_named_before(committed, id);
-        if gone { Standing::StruckOut } else { Standing::Stranger }
+        let gone =
+            !self.config_names(committed, config, id) && self.was_named_before(committed, id);
+        if gone { MemberStatus::Removed } else { MemberStatus::Unknown }
     }
 
     /// Whether a configuration before `index` names this identity. The genesis names it through a binding, unless
@@ -48,11 +49,11 @@ impl Core {
             return true;
         }
         let next = self.log.configs().nth(1);
-        let was_told = next.is_none_or(|(_, config)| store_in(config).is_none());
-        was_told && index > Index(0) && self.binding.store_of(id.node) == Some(id.store)
+        let was_reported = next.is_none_or(|(_, config)| store_in(config).is_none());
+        was_reported && index > Index(0) && self.binding.store_of(id.node) == Some(id.store)
     }
 
-    pub(super) fn names(&self, index: Index, config: &ClusterConfig, id: VoterId) -> bool {
+    pub(super) fn config_names(&self, index: Index, config: &ClusterConfig, id: VoterId) -> bool {
         config.member(id.node).is_some_and(|member| self.is(index, member, id))
     }
 
@@ -109,19 +110,19 @@ impl Core {
         effects: &mut Effects,
     ) -> bool {
         let is_sound = from.node != self.me.node && message.is_plausible();
-        if !is_sound || !self.hears(from, effects) {
+        if !is_sound || !self.note_contact(from, effects) {
             return false;
         }
         if let Message::Removed { .. } = message {
             return true;
         }
-        match self.standing(from) {
-            Standing::StruckOut => {
-                self.tell_removed(from, effects);
+        match self.member_status(from) {
+            MemberStatus::Removed => {
+                self.send_removed(from, effects);
                 return false;
             }
-            Standing::Stranger if !message.is_for_strangers() => return false,
-            Standing::Stranger | Standing::Member => {}
+            MemberStatus::Unknown if !message.is_accepted_from_unknown() => return false,
+            MemberStatus::Unknown | MemberStatus::Member => {}
         }
         if message.is_about_binding() {
             return true;
@@ -138,7 +139,7 @@ impl Core {
     /// even as a learner: a voter that has not received its promotion may be needed for a majority (Raft thesis
     /// §4.2.2), and its log names it before it can be promoted.
     fn takes(&self, message: &Message) -> bool {
-        if matches!(message, Message::Election(said) if !said.is_answer()) {
+        if matches!(message, Message::Election(reported) if !reported.is_answer()) {
             return self.am_named();
         }
         let elsewhere = self.log.config().member(self.me.node).is_none();
@@ -151,11 +152,11 @@ impl Core {
             return false;
         }
         self.links.insert(id.node, Link::new(now, id));
-        match self.standing(id) {
-            Standing::Member => true,
-            Standing::Stranger => false,
-            Standing::StruckOut => {
-                self.tell_removed(id, effects);
+        match self.member_status(id) {
+            MemberStatus::Member => true,
+            MemberStatus::Unknown => false,
+            MemberStatus::Removed => {
+                self.send_removed(id, effects);
                 false
             }
         }
@@ -163,15 +164,15 @@ impl Core {
 
     /// Notifies removed nodes that are still connected. This repeats until they disconnect, because messages can be
     /// lost and a leaderless learner sends no requests.
-    pub(crate) fn tell_struck_out(&self, effects: &mut Effects) {
+    pub(crate) fn notify_removed_peers(&self, effects: &mut Effects) {
         for link in self.links.values().filter(|link| link.up) {
-            if self.standing(link.id) == Standing::StruckOut {
-                self.tell_removed(link.id, effects);
+            if self.member_status(link.id) == MemberStatus::Removed {
+                self.send_removed(link.id, effects);
             }
         }
     }
 
-    fn tell_removed(&self, to: VoterId, effects: &mut Effects) {
+    fn send_removed(&self, to: VoterId, effects: &mut Effects) {
         let committed = self.log.id_at_least(self.commit);
         self.send_to(to, Message::Removed { committed }, self.tickets.issued, effects);
     }
@@ -187,14 +188,14 @@ impl Core {
 
     /// The time of the last contact with the node, or else of this node's start. Only a leader sends continuously,
     /// so for other nodes it is no earlier than the start of this node's leadership.
-    pub(crate) fn heard(&self, node: NodeId) -> Micros {
-        let heard = self.spoke(node).unwrap_or(self.began);
+    pub(crate) fn last_contact(&self, node: NodeId) -> Micros {
+        let heard = self.last_message(node).unwrap_or(self.began);
         let leads_since = self.lead.as_ref().filter(|_| self.led_by != Some(node));
         leads_since.map_or(heard, |lead| heard.max(lead.since))
     }
 
     /// The time of the node's last message, or of its link coming up.
-    pub(crate) fn spoke(&self, node: NodeId) -> Option<Micros> {
+    pub(crate) fn last_message(&self, node: NodeId) -> Option<Micros> {
         self.links.get(&node).map(|link| link.heard)
     }
 
@@ -203,7 +204,7 @@ impl Core {
     }
 
     /// Whether the node announced its shutdown.
-    pub(crate) fn said_goodbye(&self, node: NodeId) -> bool {
+    pub(crate) fn announced_shutdown(&self, node: NodeId) -> bool {
         self.links.get(&node).is_some_and(|link| link.left)
     }
 
@@ -232,7 +233,7 @@ impl Core {
         after: election::Ticket,
         effects: &mut Effects,
     ) {
-        if self.is_silent_to(to.node) || !self.trusts(to) {
+        if self.is_muted(to.node) || !self.trusts(to) {
             return;
         }
         effects.push(Effect::Send { to, lane: message.lane(), message, after });

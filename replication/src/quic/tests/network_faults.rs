@@ -6,7 +6,7 @@ use bytes::Bytes;
 use election::{Index, NodeId, Term};
 
 use super::{
-    kit::{CLUSTER, Ca, Names, QUEUES, voter},
+    helpers::{CLUSTER, Ca, Names, QUEUES, voter},
     network::{Network, name},
 };
 use crate::{
@@ -54,9 +54,9 @@ fn a_bad_network_changes_neither_order_nor_content() {
     for seed in 1..=5 {
         let mut network = Network::pair(seed);
         {
-            let mut weather = network.weather.lock().unwrap();
-            weather.lost_percent = 4 * seed;
-            weather.repeated_percent = 20;
+            let mut faults = network.faults.lock().unwrap();
+            faults.lost_percent = 4 * seed;
+            faults.repeated_percent = 20;
         }
         for round in 0..200 {
             for (nth, lane) in (0..).zip(LANES) {
@@ -159,7 +159,7 @@ fn a_quick_restart_is_noticed_at_once() {
 fn full_lanes_do_not_delay_control() {
     let mut network = Network::pair(5);
     network.keep_order(1, 2);
-    network.weather.lock().unwrap().bytes_per_span = 25_000;
+    network.faults.lock().unwrap().bytes_per_span = 25_000;
     let mut sent = Vec::new();
     for round in 0..60 {
         // Refill the lanes whenever they are nearly empty.
@@ -195,7 +195,7 @@ fn slow_peer_is_disconnected_without_blocking_others() {
     let mut network = Network::new(3, 6);
     network.linked();
     network.keep_order(1, 3);
-    network.set_deaf(2, true);
+    network.pause_events(2, true);
     let before = network.link_events(1, 2).len();
     let mut sent = 0;
     while network.link_events(1, 2).len() == before {
@@ -215,7 +215,7 @@ fn slow_peer_is_disconnected_without_blocking_others() {
     let reports = heard.iter().filter(|(_, event)| matches!(event, Event::Report { .. }));
     assert_eq!(reports.count(), sent);
     assert!(never_lost(&network, 1, 3) && never_lost(&network, 3, 1));
-    network.set_deaf(2, false);
+    network.pause_events(2, false);
     network.linked();
 }
 
@@ -225,7 +225,7 @@ fn only_an_authenticated_close_reports_stepping_down() {
     let last = |network: &Network| network.link_events(1, 2).last().map(|(_, event)| *event);
     for seed in 0..10 {
         let mut network = Network::pair(seed);
-        network.weather.lock().unwrap().lost_percent = 30;
+        network.faults.lock().unwrap().lost_percent = 30;
         network.order(2, |transport| transport.close(true));
         network.until("the end is seen", NOTICED, |network| !network.is_linked(1, 2));
         // The close may be lost. It is then resent in response to any packet.

@@ -12,19 +12,19 @@
 
 use election::{Index, Micros, NodeId, Ticket, VoterId};
 
-use super::{Core, alone::Asked};
+use super::{Core, solo::FenceRequest};
 use crate::{Effects, Message, Now, Room, Survival};
 
 #[derive(Debug, Default)]
-pub(crate) struct Word {
+pub(crate) struct SoloConsent {
     /// The index of the configuration under which this process gave up its right; 0 if none.
     given: Index,
     /// The index of the configuration under which consent is being requested; 0 if none.
     asked: Index,
-    ask_again_at: Micros,
+    retry_request_at: Micros,
 }
 
-impl Word {
+impl SoloConsent {
     pub(super) fn is_given(&self, at: Index) -> bool {
         self.given == at
     }
@@ -32,12 +32,12 @@ impl Word {
 
 impl Core {
     /// Requests the other voter's consent for as long as it blocks commits.
-    pub(crate) fn ask_for_word(&mut self, now: Now, effects: &mut Effects) {
+    pub(crate) fn request_consent(&mut self, now: Now, effects: &mut Effects) {
         let missed = self.missed(now);
-        self.alone.word.asked = missed.map_or(Index(0), |(_, at)| at);
+        self.solo.consent.asked = missed.map_or(Index(0), |(_, at)| at);
         let Some((other, at)) = missed else { return };
-        if now.monotonic >= self.alone.word.ask_again_at {
-            self.alone.word.ask_again_at = now.monotonic.plus(self.timing.election_timeout);
+        if now.monotonic >= self.solo.consent.retry_request_at {
+            self.solo.consent.retry_request_at = now.monotonic.plus(self.timing.election_timeout);
             self.send(other, Message::Survival(Survival::GiveUp { at }), Ticket(0), effects);
         }
     }
@@ -48,34 +48,34 @@ impl Core {
         let at = self.right()?;
         let other = self.other_voter()?;
         let is_missing = if self.lead.is_some() {
-            self.absence(now, other) >= self.log.config().settings.solo_after
+            self.unresponsive_for(now, other) >= self.log.config().settings.solo_after
         } else {
-            now.monotonic.since(self.heard(other)) >= self.timing.election_timeout
+            now.monotonic.since(self.last_contact(other)) >= self.timing.election_timeout
         };
         (is_missing && self.may_relieve(now)).then_some((other, at))
     }
 
     /// Whether this node could take over from a voter whose disk is stalled or full.
     pub(super) fn may_relieve(&self, now: Now) -> bool {
-        self.is_fit_alone(now) && !self.draining && self.room != Room::None
+        self.is_fit_for_solo(now) && !self.draining && self.disk_space != Room::None
     }
 
     /// Handles a request to give up the sole-voter right. The response depends on no write.
     pub(crate) fn on_give_up(&mut self, now: Now, from: VoterId, at: Index, effects: &mut Effects) {
-        let makes_nothing_durable = self.is_stalled(now) || self.room == Room::None;
+        let makes_nothing_durable = self.is_stalled(now) || self.disk_space == Room::None;
         let is_in_force = self.is_fenced() && self.log.config_index() == at;
         if makes_nothing_durable && is_in_force && self.other_voter() == Some(from.node) {
-            self.alone.word.given = at;
-            let said = Survival::GaveUp { at };
-            self.send_to(from, Message::Survival(said), Ticket(0), effects);
+            self.solo.consent.given = at;
+            let reported = Survival::GaveUp { at };
+            self.send_to(from, Message::Survival(reported), Ticket(0), effects);
         }
     }
 
     /// Handles the other voter's consent, which lets this node become sole voter.
     pub(crate) fn on_gave_up(&mut self, now: Now, from: NodeId, at: Index) {
-        let is_awaited = at == self.alone.word.asked && self.right() == Some(at);
+        let is_awaited = at == self.solo.consent.asked && self.right() == Some(at);
         if is_awaited && self.other_voter() == Some(from) && self.may_relieve(now) {
-            self.alone.asked = Some(Asked { node: from, by: None, is_off: true });
+            self.solo.asked = Some(FenceRequest { node: from, by: None, is_down: true });
             self.electorate_changed = true;
         }
     }

@@ -9,8 +9,8 @@ use wal::{Entry, EntryKind};
 use super::{
     cluster::Cluster,
     disk::voter,
-    kit::{member, millis, numbers},
-    one::{One, append, at, bound_boot, entry},
+    helpers::{member, millis, numbers},
+    single_replica::{Harness, append, at, bound_boot, entry},
 };
 use crate::{Boot, Change, ClusterConfig, Effect, Halt, Member, Message, Mode, Outcome, Role};
 
@@ -313,19 +313,19 @@ fn trap_26_new_node_votes_once_its_log_names_it() {
     let boot = Boot { me: voter(4), bindings: BTreeMap::new(), ..bound_boot(3, 1, Vec::new()) };
     let mut named = boot.genesis.changed(Index(0), Change::Add(member(4))).unwrap();
     named.learners[0].store = Some(voter(4).store);
-    let mut one = One::boot(boot);
+    let mut one = Harness::boot(boot);
     let vote = Message::Election(election::Message::Vote {
         term: Term(2),
         last: at(1, 9),
         transfer: false,
     });
-    assert_eq!(one.hear(1, vote.clone()), [], "no configuration names it");
-    one.hear(1, Message::Named { store: voter(4).store, at: at(1, 1) });
-    assert_eq!(one.hear(1, vote.clone()), [], "its own log does not name it");
+    assert_eq!(one.receive(1, vote.clone()), [], "no configuration names it");
+    one.receive(1, Message::Named { store: voter(4).store, at: at(1, 1) });
+    assert_eq!(one.receive(1, vote.clone()), [], "its own log does not name it");
     let entry = Entry::new(1, 1, EntryKind::Config, Bytes::from(named.encode()));
-    one.hear(1, append(1, at(0, 0), 0, vec![entry]));
+    one.receive(1, append(1, at(0, 0), 0, vec![entry]));
     one.now = one.now.plus(millis(1_000));
-    let effects = one.hear(1, vote);
+    let effects = one.receive(1, vote);
     let granted = Message::Election(election::Message::VoteAnswer { term: Term(2), granted: true });
     let grants =
         |effect: &Effect| matches!(effect, Effect::Send { message, .. } if *message == granted);

@@ -4,13 +4,13 @@ use election::{Index, Micros, NodeId, Term};
 
 use super::{
     cluster::{Cluster, EPOCH},
-    kit::millis,
-    one::{One, append, appended, at, entry, heartbeat, send},
+    helpers::millis,
+    single_replica::{Harness, append, appended, at, entry, heartbeat, send},
 };
 use crate::{
     Change, Effect, Effects, Fitness, Input, LinkEvent, Message, Outcome, ProposalId, Refusal,
     Role, Room,
-    core::{COOL_DOWN, PAUSE},
+    core::{COOL_DOWN, TRANSFER_RETRY_DELAY},
 };
 
 const FIT: Fitness = Fitness { has_space: true, stalled: false, draining: false };
@@ -33,31 +33,31 @@ fn told(effects: &Effects) -> Vec<u64> {
 }
 
 /// The leader of three in term 2, with its first entry committed and both followers healthy.
-fn leader() -> One {
-    let mut one = One::lead(1, Vec::new());
+fn leader() -> Harness {
+    let mut one = Harness::lead(1, Vec::new());
     one.sync();
     for node in [2, 3] {
-        one.hear(node, answer(1, FIT));
-        one.hear(node, appended(2, 1));
+        one.receive(node, answer(1, FIT));
+        one.receive(node, appended(2, 1));
     }
     one
 }
 
 /// Advances time while both followers respond to heartbeats.
-fn pass(one: &mut One, span: Micros, fitness: [Fitness; 2]) -> Effects {
+fn pass(one: &mut Harness, span: Micros, fitness: [Fitness; 2]) -> Effects {
     let (until, mut effects) = (one.now.plus(span), Effects::new());
     while one.replica.deadline() <= until {
         one.now = one.replica.deadline();
         effects.extend(one.input(Input::Wake));
         for (node, fitness) in [2, 3].into_iter().zip(fitness) {
-            effects.extend(one.hear(node, answer(1, fitness)));
+            effects.extend(one.receive(node, answer(1, fitness)));
         }
     }
     one.now = until;
     effects
 }
 
-fn drain(one: &mut One) -> Effects {
+fn drain(one: &mut Harness) -> Effects {
     one.input(Input::Drain { node: NodeId(1), undo: false })
 }
 
@@ -73,18 +73,18 @@ fn refusal(effects: &Effects) -> Option<Refusal> {
 fn trap_34_proposals_stop_before_timeout_now_is_sent() {
     let mut one = leader();
     one.propose(1, b"the last");
-    let log = |one: &One| one.replica.status().last;
+    let log = |one: &Harness| one.replica.status().last;
     assert_eq!(log(&one), at(2, 2));
     assert_eq!(drain(&mut one), [], "no follower has the whole log yet");
     assert_eq!(refusal(&one.propose(2, b"too late")), Some(Refusal::Draining));
     let forward = Message::Forward { id: 7, body: bytes::Bytes::from_static(b"x") };
     let refused = Message::Forwarded { id: 7, outcome: Err(Refusal::Draining) };
-    assert_eq!(one.hear(3, forward), [send(3, refused, 1)]);
+    assert_eq!(one.receive(3, forward), [send(3, refused, 1)]);
     assert_eq!(log(&one), at(2, 2), "nothing was appended");
     // The entry is not durable on the leader yet, but the successor still gets `TimeoutNow`.
-    let effects = one.hear(3, appended(2, 2));
+    let effects = one.receive(3, appended(2, 2));
     assert_eq!(effects.last(), Some(&send(3, timeout_now(2), 1)));
-    assert_eq!(told(&one.hear(2, appended(2, 2))), [], "TimeoutNow is sent only once");
+    assert_eq!(told(&one.receive(2, appended(2, 2))), [], "TimeoutNow is sent only once");
 }
 
 /// Trap 34: a failed transfer ends after an election timeout.
@@ -98,9 +98,9 @@ fn trap_34_failed_transfer_times_out() {
     assert_eq!(one.replica.status().role, Role::Leader);
     assert_eq!(refusal(&one.propose(2, b"taken")), None);
     for node in [2, 3] {
-        one.hear(node, appended(2, 2));
+        one.receive(node, appended(2, 2));
     }
-    let effects = pass(&mut one, Micros(PAUSE.0 - 60_000), [FIT, FIT]);
+    let effects = pass(&mut one, Micros(TRANSFER_RETRY_DELAY.0 - 60_000), [FIT, FIT]);
     assert_eq!(told(&effects), [], "clients are served during the pause");
     let effects = pass(&mut one, millis(120), [FIT, FIT]);
     assert_eq!(told(&effects).len(), 1, "the transfer is retried");
@@ -109,18 +109,18 @@ fn trap_34_failed_transfer_times_out() {
 /// Trap 34: `TimeoutNow` is valid only from the leader of the current term.
 #[test]
 fn trap_34_only_the_current_leader_can_transfer() {
-    let mut one = One::new(2, vec![entry(2, 1)]);
-    one.hear(2, heartbeat(2, 0, 1));
-    assert_eq!(one.hear(3, timeout_now(2)), [], "the sender is not the leader");
-    assert_eq!(one.hear(2, timeout_now(1)), [], "an old term");
-    assert_eq!(one.hear(2, timeout_now(3)), [], "no leader of that term is known");
+    let mut one = Harness::new(2, vec![entry(2, 1)]);
+    one.receive(2, heartbeat(2, 0, 1));
+    assert_eq!(one.receive(3, timeout_now(2)), [], "the sender is not the leader");
+    assert_eq!(one.receive(2, timeout_now(1)), [], "an old term");
+    assert_eq!(one.receive(2, timeout_now(3)), [], "no leader of that term is known");
     assert_eq!(one.replica.status().role, Role::Follower);
-    one.hear(2, timeout_now(2));
+    one.receive(2, timeout_now(2));
     let status = one.replica.status();
     assert_eq!((status.role, status.term), (Role::Candidate, Term(3)), "without a pre-vote");
 }
 
-fn transfer(one: &mut One, to: Option<u64>) -> Effects {
+fn transfer(one: &mut Harness, to: Option<u64>) -> Effects {
     let change = Change::Transfer(to.map(NodeId));
     one.input(Input::Reconfigure { id: ProposalId(9), change })
 }
@@ -130,11 +130,11 @@ fn transfer_goes_to_the_requested_node() {
     let mut one = leader();
     assert_eq!(told(&transfer(&mut one, Some(3))), [], "the request has its own log entry");
     assert_eq!(refusal(&transfer(&mut one, None)), Some(Refusal::Draining), "one at a time");
-    assert_eq!(told(&one.hear(2, appended(2, 2))), [], "node 2 is not the target");
+    assert_eq!(told(&one.receive(2, appended(2, 2))), [], "node 2 is not the target");
     let committed = Effect::Reply { id: ProposalId(9), outcome: Outcome::Committed(Index(2)) };
     let effects = one.sync();
     assert!(effects.contains(&committed), "{effects:?}");
-    assert_eq!(told(&one.hear(3, appended(2, 2))), [3]);
+    assert_eq!(told(&one.receive(3, appended(2, 2))), [3]);
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn transfer_without_a_successor_is_refused_immediately() {
     );
     assert_eq!(refusal(&one.propose(1, b"x")), None);
 
-    let mut follower = One::new(2, Vec::new());
+    let mut follower = Harness::new(2, Vec::new());
     assert_eq!(refusal(&transfer(&mut follower, None)), Some(Refusal::NoLeader));
 }
 
@@ -179,20 +179,20 @@ fn transfer_requested_at_a_follower_completes_there() {
 
 #[test]
 fn drained_node_follows_and_votes_but_does_not_lead() {
-    let mut one = One::new(2, vec![entry(2, 1)]);
-    one.hear(2, heartbeat(2, 0, 1));
+    let mut one = Harness::new(2, vec![entry(2, 1)]);
+    one.receive(2, heartbeat(2, 0, 1));
     for undo in [false, true] {
         let asked = one.input(Input::Drain { node: NodeId(3), undo });
         assert_eq!(asked, [send(3, Message::Drain { undo }, 0)], "the request is forwarded");
     }
     assert!(!one.replica.status().draining);
-    one.hear(3, Message::Drain { undo: false });
+    one.receive(3, Message::Drain { undo: false });
     assert!(one.replica.status().draining);
     assert_eq!(one.replica.deadline(), Micros(u64::MAX), "a drained node does not campaign");
-    assert_eq!(one.hear(2, timeout_now(2)), [], "a drained node ignores TimeoutNow");
+    assert_eq!(one.receive(2, timeout_now(2)), [], "a drained node ignores TimeoutNow");
     let fitness = Fitness { draining: true, ..FIT };
-    assert_eq!(one.hear(2, heartbeat(2, 0, 2)), [send(2, answer(2, fitness), 0)]);
-    assert_eq!(one.hear(2, append(2, at(2, 1), 0, vec![entry(2, 2)])).len(), 2);
+    assert_eq!(one.receive(2, heartbeat(2, 0, 2)), [send(2, answer(2, fitness), 0)]);
+    assert_eq!(one.receive(2, append(2, at(2, 1), 0, vec![entry(2, 2)])).len(), 2);
     one.now = one.now.plus(millis(200));
     let vote = Message::Election(election::Message::Vote {
         term: Term(3),
@@ -200,7 +200,7 @@ fn drained_node_follows_and_votes_but_does_not_lead() {
         transfer: false,
     });
     let granted = Message::Election(election::Message::VoteAnswer { term: Term(3), granted: true });
-    assert!(one.hear(3, vote).contains(&send(3, granted, 2)));
+    assert!(one.receive(3, vote).contains(&send(3, granted, 2)));
 }
 
 #[test]
@@ -215,15 +215,15 @@ fn a_drain_can_be_undone() {
     assert!(!one.replica.status().draining);
     assert_eq!(refusal(&one.propose(2, b"it leads on")), None);
     for node in [2, 3] {
-        assert_eq!(told(&one.hear(node, appended(2, 2))), [], "the transfer was cancelled");
+        assert_eq!(told(&one.receive(node, appended(2, 2))), [], "the transfer was cancelled");
     }
 
-    let mut two = One::new(2, vec![entry(2, 1)]);
-    two.hear(2, heartbeat(2, 0, 1));
-    two.hear(3, Message::Drain { undo: false });
-    two.hear(3, Message::Drain { undo: true });
-    assert_eq!(two.hear(2, heartbeat(2, 0, 2)), [send(2, answer(2, FIT), 0)]);
-    assert!(!two.hear(2, timeout_now(2)).is_empty(), "TimeoutNow is accepted again");
+    let mut two = Harness::new(2, vec![entry(2, 1)]);
+    two.receive(2, heartbeat(2, 0, 1));
+    two.receive(3, Message::Drain { undo: false });
+    two.receive(3, Message::Drain { undo: true });
+    assert_eq!(two.receive(2, heartbeat(2, 0, 2)), [send(2, answer(2, FIT), 0)]);
+    assert!(!two.receive(2, timeout_now(2)).is_empty(), "TimeoutNow is accepted again");
 }
 
 #[test]
@@ -234,7 +234,7 @@ fn drained_leader_waits_for_an_eligible_successor() {
     assert_eq!(told(&drain(&mut one)), []);
     assert_eq!(refusal(&one.propose(1, b"it leads on meanwhile")), None);
     for node in [2, 3] {
-        one.hear(node, appended(2, 2));
+        one.receive(node, appended(2, 2));
     }
     let effects = pass(&mut one, millis(100), [unfit[0], FIT]);
     assert_eq!(told(&effects), [3]);
@@ -256,9 +256,9 @@ fn full_leader_transfers_to_a_node_with_space_after_the_cool_down() {
 
 #[test]
 fn successor_with_free_space_is_preferred() {
-    for (has_room, node) in [([true, false], 2), ([false, true], 3)] {
+    for (has_capacity, node) in [([true, false], 2), ([false, true], 3)] {
         let mut one = leader();
-        pass(&mut one, millis(100), has_room.map(|has_space| Fitness { has_space, ..FIT }));
+        pass(&mut one, millis(100), has_capacity.map(|has_space| Fitness { has_space, ..FIT }));
         assert_eq!(told(&drain(&mut one)), [node]);
     }
 }
@@ -269,7 +269,7 @@ fn trap_32_stalled_leader_transfers_or_steps_down() {
     let mut one = leader();
     one.propose(1, b"the disk is asked to write this");
     for node in [2, 3] {
-        one.hear(node, appended(2, 2));
+        one.receive(node, appended(2, 2));
     }
     let fitness = [FIT, Fitness { stalled: true, ..FIT }];
     let effects = pass(&mut one, millis(999), fitness);

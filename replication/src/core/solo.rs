@@ -14,25 +14,25 @@ use std::collections::BTreeMap;
 
 use election::{Electorate, Index, NodeId, VoterId};
 
-use super::{Core, fence::FenceSchedule, standing::Standing, word::Word};
+use super::{Core, fence::FenceSchedule, identity::MemberStatus, solo_consent::SoloConsent};
 use crate::{Effect, Effects, Mode, Now, Proof};
 
 #[derive(Debug, Default)]
-pub(crate) struct Alone {
+pub(crate) struct SoloState {
     proves: BTreeMap<NodeId, Proof>,
     /// The index of the fenced configuration under which this process may become sole voter; 0 if none.
     right: Index,
-    pub(super) asked: Option<Asked>,
+    pub(super) asked: Option<FenceRequest>,
     pub(super) schedule: FenceSchedule,
-    pub(super) word: Word,
+    pub(super) consent: SoloConsent,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Asked {
+pub(super) struct FenceRequest {
     pub(super) node: NodeId,
     /// The fencing method; `None` if the proof is the other voter's own consent because its disk has stalled.
     pub(super) by: Option<Proof>,
-    pub(super) is_off: bool,
+    pub(super) is_down: bool,
 }
 
 impl Core {
@@ -55,33 +55,33 @@ impl Core {
     }
 
     /// Records which nodes this one can fence, and by which method.
-    pub(crate) fn set_proves(&mut self, proves: Vec<(NodeId, Proof)>) {
-        self.alone.proves = proves.into_iter().take(crate::MEMBERS_MAX).collect();
+    pub(crate) fn set_fence_methods(&mut self, proves: Vec<(NodeId, Proof)>) {
+        self.solo.proves = proves.into_iter().take(crate::MEMBERS_MAX).collect();
     }
 
     pub(crate) fn proves(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.alone.proves.keys().copied()
+        self.solo.proves.keys().copied()
     }
 
     /// The index of the active fenced configuration, if this process may become sole voter under it.
     pub(crate) fn right(&self) -> Option<Index> {
         let at = self.log.config_index();
-        let has_right = self.alone.right == at && !self.alone.word.is_given(at);
+        let has_right = self.solo.right == at && !self.solo.consent.is_given(at);
         (self.is_fenced() && at > Index(0) && has_right).then_some(at)
     }
 
     /// Revokes the right when the configuration changes. Consent received under the old configuration expires too,
     /// unless this is the change it was given for.
     pub(crate) fn end_right(&mut self) {
-        self.alone.right = self.right().unwrap_or_default();
+        self.solo.right = self.right().unwrap_or_default();
         let is_alone = self.is_only_voter();
-        self.alone.asked.take_if(|asked| asked.by.is_none() && !is_alone);
+        self.solo.asked.take_if(|asked| asked.by.is_none() && !is_alone);
     }
 
     /// Handles the leader's confirmation that the configuration at `at` is active and committed.
     pub(crate) fn on_fenced(&mut self, at: Index) {
         if self.verified >= at && self.log.config_index() == at && self.is_fenced() {
-            self.alone.right = at;
+            self.solo.right = at;
         }
     }
 
@@ -89,13 +89,13 @@ impl Core {
     /// because it would have needed proof that this node is down.
     pub(crate) fn keep_right(&mut self) {
         if self.is_fenced() && self.may_reconfigure() {
-            self.alone.right = self.log.config_index();
+            self.solo.right = self.log.config_index();
         }
     }
 
     /// The electorate for elections. A voter with both right and proof can elect itself.
     pub(crate) fn electing(&self) -> Electorate {
-        let is_alone = self.right().is_some() && self.alone.asked.is_some_and(|asked| asked.is_off);
+        let is_alone = self.right().is_some() && self.solo.asked.is_some_and(|asked| asked.is_down);
         if is_alone {
             return Electorate::new(Mode::Solo, vec![self.me.node])
                 .expect("one voter is a valid solo electorate");
@@ -104,96 +104,100 @@ impl Core {
     }
 
     /// Whether messages to this node must be suppressed because it is fenced or being fenced.
-    pub(crate) fn is_silent_to(&self, node: NodeId) -> bool {
-        let is_kept =
-            |asked: Asked| asked.node == node && (asked.is_off || asked.by == Some(Proof::Command));
-        self.alone.asked.is_some_and(is_kept)
+    pub(crate) fn is_muted(&self, node: NodeId) -> bool {
+        let is_kept = |asked: FenceRequest| {
+            asked.node == node && (asked.is_down || asked.by == Some(Proof::Command))
+        };
+        self.solo.asked.is_some_and(is_kept)
     }
 
     /// Notes a message from a peer, and returns whether to process it. It is dropped between the switch to sole
     /// voter and its fsync, or if the sender is running but has consented because its disk has stalled.
-    pub(crate) fn hears(&mut self, from: VoterId, effects: &mut Effects) -> bool {
-        let Some(asked) = self.alone.asked.filter(|asked| asked.node == from.node) else {
+    pub(crate) fn note_contact(&mut self, from: VoterId, effects: &mut Effects) -> bool {
+        let Some(asked) = self.solo.asked.filter(|asked| asked.node == from.node) else {
             return true;
         };
         // A node that runs with another disk is not the voter, so its messages must not cancel the proof.
-        if !self.is_fenced() || asked.by.is_none() || self.standing(from) != Standing::Member {
+        if !self.is_fenced()
+            || asked.by.is_none()
+            || self.member_status(from) != MemberStatus::Member
+        {
             return false;
         }
-        self.ask_about(None, effects);
+        self.set_fence_request(None, effects);
         true
     }
 
     /// Handles proof that the node is down, which lets this node elect itself.
-    pub(crate) fn on_off(&mut self, node: NodeId) {
-        let asked = self.alone.asked.as_mut().filter(|asked| asked.node == node && !asked.is_off);
+    pub(crate) fn on_peer_fenced(&mut self, node: NodeId) {
+        let asked = self.solo.asked.as_mut().filter(|asked| asked.node == node && !asked.is_down);
         if let Some(asked) = asked {
-            asked.is_off = true;
+            asked.is_down = true;
             self.electorate_changed = true;
         }
     }
 
     /// Handles a failed fence command.
-    pub(crate) fn on_unproven(&mut self, now: Now, node: NodeId, effects: &mut Effects) {
-        if self.alone.asked.is_some_and(|asked| asked.node == node && !asked.is_off) {
+    pub(crate) fn on_fence_failed(&mut self, now: Now, node: NodeId, effects: &mut Effects) {
+        if self.solo.asked.is_some_and(|asked| asked.node == node && !asked.is_down) {
             self.note_fence_failure(now, node);
-            self.ask_about(None, effects);
+            self.set_fence_request(None, effects);
         }
     }
 
     /// Requests fencing of an unresponsive voter, and cancels the request when it is no longer needed.
-    pub(crate) fn ask_for_proof(&mut self, now: Now, effects: &mut Effects) {
+    pub(crate) fn request_fencing(&mut self, now: Now, effects: &mut Effects) {
         self.update_fence_schedule(now);
-        let wanted = self.to_prove(now);
-        if wanted.map(|(node, _)| node) != self.alone.asked.map(|asked| asked.node) {
-            self.ask_about(wanted, effects);
+        let wanted = self.fence_target(now);
+        if wanted.map(|(node, _)| node) != self.solo.asked.map(|asked| asked.node) {
+            self.set_fence_request(wanted, effects);
         }
     }
 
-    fn ask_about(&mut self, whom: Option<(NodeId, Option<Proof>)>, effects: &mut Effects) {
-        self.electorate_changed |= self.alone.asked.is_some_and(|asked| asked.is_off);
-        self.alone.asked = whom.map(|(node, by)| Asked { node, by, is_off: false });
+    fn set_fence_request(&mut self, whom: Option<(NodeId, Option<Proof>)>, effects: &mut Effects) {
+        self.electorate_changed |= self.solo.asked.is_some_and(|asked| asked.is_down);
+        self.solo.asked = whom.map(|(node, by)| FenceRequest { node, by, is_down: false });
         effects.push(Effect::Prove(whom.map(|(node, _)| node)));
     }
 
-    fn to_prove(&self, now: Now) -> Option<(NodeId, Option<Proof>)> {
-        if let Some(asked) = self.alone.asked.filter(|asked| asked.is_off && !self.is_fenced()) {
+    fn fence_target(&self, now: Now) -> Option<(NodeId, Option<Proof>)> {
+        if let Some(asked) = self.solo.asked.filter(|asked| asked.is_down && !self.is_fenced()) {
             // The proof is held until the step is durable.
             let is_done = self.log.config_index() <= self.commit;
             return (!is_done).then_some((asked.node, asked.by));
         }
         self.right()?;
         let other = self.other_voter()?;
-        if self.alone.asked.is_some_and(|asked| asked.by.is_none()) {
+        if self.solo.asked.is_some_and(|asked| asked.by.is_none()) {
             return self.may_relieve(now).then_some((other, None));
         }
-        let by = *self.alone.proves.get(&other)?;
-        let silence = now.monotonic.since(self.heard(other));
+        let by = *self.solo.proves.get(&other)?;
+        let silence = now.monotonic.since(self.last_contact(other));
         let is_wanted = match by {
             Proof::Lock => silence >= self.timing.election_timeout,
             Proof::Command => {
                 silence >= self.log.config().settings.solo_after
-                    && !self.said_goodbye(other)
-                    && (self.alone.asked.is_some() || self.may_start_fence(now, other))
+                    && !self.announced_shutdown(other)
+                    && (self.solo.asked.is_some() || self.may_start_fence(now, other))
             }
         };
-        (is_wanted && self.is_fit_alone(now)).then_some((other, Some(by)))
+        (is_wanted && self.is_fit_for_solo(now)).then_some((other, Some(by)))
     }
 
     /// Whether this node is healthy enough to serve as sole voter.
-    pub(crate) fn is_fit_alone(&self, now: Now) -> bool {
+    pub(crate) fn is_fit_for_solo(&self, now: Now) -> bool {
         !self.is_damaged() && !self.is_stalled(now) && !self.leaving
     }
 
     /// Makes the leader the sole voter, if that is needed and allowed.
-    pub(crate) fn go_alone_if_may(&mut self, now: Now, effects: &mut Effects) {
+    pub(crate) fn go_solo_if_allowed(&mut self, now: Now, effects: &mut Effects) {
         let Some(other) = self.other_voter().filter(|_| self.lead.is_some()) else { return };
         let config = self.log.config();
-        let is_gone = self.absence(now, other) >= config.settings.solo_after;
+        let is_gone = self.unresponsive_for(now, other) >= config.settings.solo_after;
         let may = match config.mode {
             Mode::Armed { survivor } => survivor == self.me.node && is_gone,
             Mode::Fenced => {
-                self.right().is_some() && self.alone.asked.is_some_and(|asked| asked.is_off)
+                self.right().is_some() && self.solo.asked.is_some_and(|asked| asked.is_down)
             }
             // Only the leader of a committed pair may do so, since the other voter needs both votes to be elected.
             // A new cluster must first record its voters' store ids.
@@ -203,9 +207,9 @@ impl Core {
             }
             Mode::Majority | Mode::Solo => false,
         };
-        if may && self.is_fit_alone(now) {
+        if may && self.is_fit_for_solo(now) {
             let next = config.without(self.log.config_index(), other);
-            self.append_alone(now, &next, effects);
+            self.append_solo(now, &next, effects);
             self.note_known(now);
         }
     }

@@ -10,7 +10,7 @@ use quinn::Endpoint;
 use rustls::client::Resumption;
 use tokio::time::{Instant, interval};
 
-use super::kit::{CLUSTER, Ca, Stranger, hello, pair, soon, still_talking, voter};
+use super::helpers::{CLUSTER, Ca, RawClient, hello, pair, soon, still_talking, voter};
 use crate::{
     LinkEvent,
     codec::{self, Packet},
@@ -98,18 +98,18 @@ async fn early_data_is_not_offered() {
 async fn slow_hello_times_out() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
-    let mut stranger = Stranger::connect(&one, &ca.node(3), 3).await;
+    let mut client = RawClient::connect(&one, &ca.node(3), 3).await;
     let bytes = codec::encode(&Packet::Hello(hello(3))).unwrap();
     let begun = Instant::now();
     let mut pause = interval(Duration::from_millis(100));
     for byte in &bytes {
         pause.tick().await;
         // The node has closed the connection.
-        if stranger.control.write_all(&[*byte]).await.is_err() {
+        if client.control.write_all(&[*byte]).await.is_err() {
             break;
         }
     }
-    stranger.closed_with(CloseCode::Timeout).await;
+    client.closed_with(CloseCode::Timeout).await;
     assert!(begun.elapsed() < Duration::from_secs(4), "{:?}", begun.elapsed());
     still_talking(&mut one, &mut two).await;
 }
@@ -119,7 +119,7 @@ async fn slow_hello_times_out() {
 async fn slow_frame_blocks_no_other_lane() {
     let ca = Ca::new();
     let (mut one, mut two) = pair(&ca).await;
-    let mut three = Stranger::connect(&one, &ca.node(3), 3).await;
+    let mut three = RawClient::connect(&one, &ca.node(3), 3).await;
     three.hello(hello(3)).await;
     assert_eq!(one.link(3).await, LinkEvent::Up(voter(3)));
     let mut log = three.connection.open_uni().await.unwrap();
@@ -131,7 +131,7 @@ async fn slow_frame_blocks_no_other_lane() {
         log.write_all(&[0x48]).await.unwrap();
     }
     three
-        .say(&codec::encode(&Packet::Report(bytes::Bytes::from_static(b"meanwhile"))).unwrap())
+        .send(&codec::encode(&Packet::Report(bytes::Bytes::from_static(b"meanwhile"))).unwrap())
         .await;
     assert_eq!(one.reported().await, (voter(3), "meanwhile".to_owned()));
     still_talking(&mut one, &mut two).await;

@@ -6,9 +6,9 @@ use wal::Op;
 use super::{
     cluster::Cluster,
     disk::voter,
-    one::{One, append, at, bound_boot, entry, persist, send},
+    single_replica::{Harness, append, at, bound_boot, entry, persist, send},
 };
-use crate::{Boot, Effect, Halt, Input, Message, Role, Seen, core::LISTENS};
+use crate::{Boot, Effect, Halt, Input, Message, Role, Seen, core::STARTUP_WAIT};
 
 const fn start(opened: u64, drawn: u64) -> u64 {
     opened << 32 | drawn
@@ -28,7 +28,7 @@ fn vote(term: u64, last: EntryId) -> Message {
     Message::Election(election::Message::Vote { term: Term(term), last, transfer: false })
 }
 
-fn grants(one: &mut One, from: u64, message: Message) -> bool {
+fn grants(one: &mut Harness, from: u64, message: Message) -> bool {
     let granted = |effect: &Effect| {
         matches!(
             effect,
@@ -38,7 +38,7 @@ fn grants(one: &mut One, from: u64, message: Message) -> bool {
             }
         )
     };
-    one.hear(from, message).iter().any(granted)
+    one.receive(from, message).iter().any(granted)
 }
 
 /// An unknown term, entry or start is each enough to detect a rollback.
@@ -51,8 +51,8 @@ fn rolled_back_store_is_treated_as_having_lost_its_end() {
         ("a later start", seen(start(4, 1), 4, at(1, 3))),
         ("a start of another copy", seen(start(3, 8), 4, at(1, 3))),
     ] {
-        let mut one = One::boot(third_start(3, 3));
-        let effects = one.hear(2, Message::Seen(was));
+        let mut one = Harness::boot(third_start(3, 3));
+        let effects = one.receive(2, Message::Seen(was));
         let doubts = |effect: &&Effect| matches!(effect, Effect::Persist { op: Op::Doubt, .. });
         assert_eq!(effects.iter().filter(doubts).count(), 1, "{what}: {effects:?}");
         let lacks = |effect: &Effect| matches!(effect, Effect::Send { to, message: Message::Lacks { held }, .. } if *to == voter(2) && *held == was.held);
@@ -64,13 +64,16 @@ fn rolled_back_store_is_treated_as_having_lost_its_end() {
         one.now = one.now.plus(Micros::from_millis(10_000));
         one.input(Input::Wake);
         assert_eq!(one.replica.status().role, Role::Follower, "{what}: the node does not campaign");
-        assert!(one.hear(2, Message::Seen(was)).is_empty(), "{what}: a repeated report is ignored");
+        assert!(
+            one.receive(2, Message::Seen(was)).is_empty(),
+            "{what}: a repeated report is ignored"
+        );
     }
 }
 
 #[test]
 fn intact_store_ignores_its_watermarks() {
-    let mut one = One::boot(third_start(3, 3));
+    let mut one = Harness::boot(third_start(3, 3));
     let own = one.replica.seen();
     assert_eq!(own.run, start(3, 7));
     for was in [
@@ -81,7 +84,7 @@ fn intact_store_ignores_its_watermarks() {
         own,
         Seen::default(),
     ] {
-        assert_eq!(one.hear(2, Message::Seen(was)), [], "{was:?}");
+        assert_eq!(one.receive(2, Message::Seen(was)), [], "{was:?}");
     }
     assert!(one.replica.status().faulty.is_empty());
 }
@@ -90,9 +93,9 @@ fn intact_store_ignores_its_watermarks() {
 #[test]
 fn committed_entries_are_never_truncated_after_a_restart() {
     let boot = Boot { committed: at(1, 2), ..third_start(3, 3) };
-    let mut one = One::boot(boot.clone());
+    let mut one = Harness::boot(boot.clone());
     assert_eq!(one.replica.status().commit, Index(2));
-    let effects = one.hear(2, append(5, at(0, 0), 0, vec![entry(5, 1)]));
+    let effects = one.receive(2, append(5, at(0, 0), 0, vec![entry(5, 1)]));
     let halt = Halt::Diverged { by: NodeId(2), at: Index(1) };
     assert_eq!(
         effects.last(),
@@ -100,23 +103,23 @@ fn committed_entries_are_never_truncated_after_a_restart() {
         "the halt names the leader and the index"
     );
     // Entries after the hint may be truncated.
-    let mut one = One::boot(boot);
-    let effects = one.hear(2, append(5, at(1, 2), 0, vec![entry(5, 3)]));
+    let mut one = Harness::boot(boot);
+    let effects = one.receive(2, append(5, at(1, 2), 0, vec![entry(5, 3)]));
     assert!(effects.contains(&persist(2, Op::TruncateAfter(2))), "{effects:?}");
 }
 
 /// The commit hint is also checked against the log: an end that looks like a torn write was once intact.
 #[test]
 fn log_shorter_than_the_commit_hint_is_in_doubt() {
-    let one = One::boot(Boot { committed: at(1, 9), ..third_start(3, 3) });
+    let one = Harness::boot(Boot { committed: at(1, 9), ..third_start(3, 3) });
     assert!(!one.replica.status().faulty.is_empty());
     assert_eq!(one.replica.status().commit, Index(0));
 }
 
 #[test]
 fn sole_voter_waits_for_rollback_reports_before_leading() {
-    let mut one = One::boot(third_start(1, 3));
-    one.now = one.now.plus(Micros(LISTENS.0 - 1));
+    let mut one = Harness::boot(third_start(1, 3));
+    one.now = one.now.plus(Micros(STARTUP_WAIT.0 - 1));
     one.input(Input::Wake);
     assert_eq!(one.replica.status().role, Role::Follower);
     assert_eq!(one.replica.deadline(), one.now.plus(Micros(1)));
@@ -126,7 +129,7 @@ fn sole_voter_waits_for_rollback_reports_before_leading() {
     one.sync();
     assert_eq!(one.replica.status().role, Role::Leader);
 
-    let mut fresh = One::boot(third_start(1, 0));
+    let mut fresh = Harness::boot(third_start(1, 0));
     fresh.input(Input::Wake);
     fresh.sync();
     assert_eq!(fresh.replica.status().role, Role::Leader, "an empty store does not wait");
@@ -135,9 +138,9 @@ fn sole_voter_waits_for_rollback_reports_before_leading() {
 /// The node is sole voter in its old log while the others serve a later history, which any peer can report.
 #[test]
 fn sole_voter_halts_when_a_peer_reports_a_rollback() {
-    let mut one = One::boot(third_start(1, 3));
+    let mut one = Harness::boot(third_start(1, 3));
     let was = seen(start(2, 1), 9, at(7, 50));
-    let effects = one.hear(3, Message::Seen(was));
+    let effects = one.receive(3, Message::Seen(was));
     let halt = Effect::Halt(Halt::Older { by: NodeId(3), held: was.held });
     assert_eq!(effects.last(), Some(&halt));
     assert!(effects.contains(&send(3, Message::Lacks { held: was.held }, 0)), "{effects:?}");

@@ -106,9 +106,9 @@ impl Memory {
     /// Records that a disk holds another history, or with `None` that it does not. Returns whether that is new.
     pub fn set_fork(&mut self, disk: VoterId, differs_at: Option<Index>) -> bool {
         let Some(index) = differs_at else { return self.forks.remove(&disk.node).is_some() };
-        let has_room = self.forks.len() < MEMBERS_MAX || self.forks.contains_key(&disk.node);
+        let has_capacity = self.forks.len() < MEMBERS_MAX || self.forks.contains_key(&disk.node);
         let fork = (disk.store, index);
-        has_room && self.forks.insert(disk.node, fork) != Some(fork)
+        has_capacity && self.forks.insert(disk.node, fork) != Some(fork)
     }
 
     /// The disks that hold another history, each with an index at which it differs.

@@ -1,0 +1,58 @@
+//! The table of timers. Every deadline is computed from the state on demand, so none can be missed or go stale.
+
+use election::Micros;
+
+use super::{Core, leader::Leader};
+use crate::{Effects, Now};
+
+/// A deadline and its handler.
+struct Timer {
+    at: fn(&Core) -> Option<Micros>,
+    then: fn(&mut Core, Now, &mut Effects),
+}
+
+const TABLE: [Timer; 10] = [
+    Timer { at: |core| core.proposals.deadline(core.timing.answer), then: Core::give_up_proposals },
+    Timer { at: |core| core.read_requests.deadline(core.timing.answer), then: Core::give_up_reads },
+    Timer { at: Core::binding_deadline, then: Core::request_binding_if_due },
+    Timer { at: |core| core.lead.as_ref().map(Leader::deadline), then: Core::heartbeat_if_due },
+    // `Core::request_repair` acts, called by `Core::flush`.
+    Timer { at: Core::repair_deadline, then: wake_only },
+    // `Core::run_recovery` acts, called by `Replica::run_recovery`.
+    Timer { at: Core::recovery_deadline, then: wake_only },
+    // `Core::is_in_startup_wait` ends the wait, called by `Replica::sync_election`.
+    Timer { at: Core::startup_wait_deadline, then: wake_only },
+    // `Core::finish_shutdown_wait` acts, called by `Core::flush`.
+    Timer { at: Core::leaving_deadline, then: wake_only },
+    // `Core::request_fencing` acts, called by `Core::flush`.
+    Timer { at: Core::fence_deadline, then: wake_only },
+    // `Core::report_lineage` acts, called by `Core::flush`.
+    Timer { at: Core::lineage_deadline, then: wake_only },
+];
+
+/// Does nothing: the timer only wakes the replica. The function named above its row runs after every batch.
+const fn wake_only(_: &mut Core, _: Now, _: &mut Effects) {}
+
+impl Core {
+    /// The earliest deadline, excluding the election's.
+    pub(crate) fn deadline(&self) -> Micros {
+        let due = TABLE.iter().filter_map(|due| (due.at)(self));
+        due.min().unwrap_or(Micros(u64::MAX))
+    }
+
+    /// Runs the timers that are due.
+    pub(crate) fn wake(&mut self, now: Now, effects: &mut Effects) {
+        for due in &TABLE {
+            (due.then)(self, now, effects);
+        }
+    }
+
+    fn give_up_proposals(&mut self, now: Now, effects: &mut Effects) {
+        let lead = self.leader.map(|_| self.term);
+        self.proposals.expire(now.monotonic, self.timing.answer, lead, effects);
+    }
+
+    fn give_up_reads(&mut self, now: Now, effects: &mut Effects) {
+        self.read_requests.expire(now.monotonic, self.timing.answer, effects);
+    }
+}
