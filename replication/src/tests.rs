@@ -28,5 +28,6 @@ mod shrink;
 mod single_replica;
 mod sole_voter;
 mod state_transfer;
+mod timestamp;
 mod transcript;
 mod traps;

@@ -140,7 +140,7 @@ fn heal(cluster: &mut Cluster, seed: u64) {
                 story(cluster, seed)
             ),
             Some(Halt::Removed) => {
-                assert!(!is_named, "seed {seed}: {node} was wrongly removed")
+                assert!(!is_named, "seed {seed}: {node} wrongly halted");
             }
             // This store started before its node id was free. It would be accepted after a restart.
             Some(Halt::BoundElsewhere { bound, .. }) => assert_ne!(*bound, this.id.store),
