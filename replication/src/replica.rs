@@ -330,7 +330,10 @@ impl Replica {
             Message::Mend { .. }
             | Message::Mended { .. }
             | Message::Recall { .. }
-            | Message::Recalled { .. } => self.on_repair_message(now, from, message, effects),
+            | Message::Recalled { .. } => {
+                // Repair and recovery also work without a leader.
+                self.on_repair_message(now, from, message, effects);
+            }
             Message::Bind { .. }
             | Message::Bound { .. }
             | Message::Named { .. }
