@@ -1,8 +1,8 @@
-//! Accounts: a name, a role, a password's hash, sessions, and the requests that are remembered.
+//! Accounts: username, role, password hash, sessions and remembered requests.
 //!
-//! An account is never removed, so its place in the order of registration names it in 32 bits. Of a
-//! deleted one there is left its name, which nobody else can take, its role, and for a day the
-//! requests that are remembered.
+//! Accounts are never removed, so an account's ordinal (its position in registration order) identifies it in 32
+//! bits. A deleted account keeps its username, which stays taken, its role, and for one day its remembered
+//! requests.
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 use core::{cmp::Ordering, ops::Bound};
@@ -19,15 +19,14 @@ use crate::{
     session::Session,
 };
 
-/// What an account may do. Roles are ordered by how much that is, and encoded in the order in which they
-/// came.
+/// An account's role. Roles compare by privilege, but are encoded in the order in which they were introduced.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Role {
-    /// Chats.
+    /// A regular user.
     Member,
-    /// Chats and administers.
+    /// An administrator.
     Admin,
-    /// Administers everything; registered with the owner's token.
+    /// Has every permission. Registering with the owner's token gives this role.
     Owner,
 }
 
@@ -43,19 +42,19 @@ pub enum Registration {
     Closed,
 }
 
-/// What a password verifier needs to know.
+/// The data needed to verify a password.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct PasswordHash<'a> {
     /// The account that the password belongs to.
     pub account: AccountId,
     /// The argon2 PHC string.
     pub phc: &'a str,
-    /// Which of the account's passwords this is, from 0; goes into [`Login`](crate::Login).
+    /// The number of password changes so far; copied into [`Login`](crate::Login).
     pub generation: u32,
 }
 
 impl Role {
-    /// As clients see it.
+    /// The role's name in the API.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -65,7 +64,7 @@ impl Role {
         }
     }
 
-    /// Room is left between them for roles to come.
+    /// The gaps are reserved for future roles.
     const fn rank(self) -> u8 {
         match self {
             Self::Member => 20,
@@ -97,20 +96,19 @@ pub(crate) struct Account {
     pub(crate) sessions: Map<SessionId, Session>,
     pub(crate) conversations: Map<ConversationId, ()>,
     pub(crate) requests: Requests,
-    /// Its place in the order of registration.
+    /// Position in registration order.
     pub(crate) ordinal: u32,
-    /// The messages of others that it deleted for itself, at most
+    /// Other people's messages that this account has hidden ("deleted for me"), at most
     /// [`HIDDEN_MAX`](crate::limits::HIDDEN_MAX).
     pub(crate) hidden: Map<(ConversationId, u64), ()>,
-    /// What it sent to conversations that it has left.
+    /// The account's messages in conversations that it has left.
     pub(crate) wrote: Map<ConversationId, Wrote>,
     pub(crate) deleted: bool,
-    /// Nobody logs in.
+    /// A suspended account cannot log in.
     pub(crate) suspended: bool,
 }
 
 impl Account {
-    /// Can it do what only an owner may?
     fn is_acting_owner(&self) -> bool {
         self.role == Role::Owner && !self.deleted && !self.suspended
     }
@@ -127,7 +125,7 @@ pub(crate) struct Accounts {
 }
 
 impl Accounts {
-    /// All of them, in the order of registration.
+    /// Iterates in registration order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (AccountId, &Account)> {
         self.by_id.iter().map(|(&id, account)| (id, &**account))
     }
@@ -145,7 +143,7 @@ impl Accounts {
         self.by_id.get_mut(&id).map(Arc::make_mut)
     }
 
-    /// The account after `id` in the order of registration, and after the last one the first.
+    /// The account after `id` in registration order, wrapping around at the end.
     pub(crate) fn next_after(&self, id: AccountId) -> Option<AccountId> {
         let next = self.by_id.after(Bound::Excluded(&id)).next();
         next.or_else(|| self.by_id.first()).map(|(&id, _)| id)
@@ -155,7 +153,7 @@ impl Accounts {
         self.by_name.get(name.as_bytes()).copied()
     }
 
-    /// The account that wrote a message.
+    /// The account with this ordinal.
     pub(crate) fn author(&self, ordinal: u32) -> Option<AccountId> {
         self.by_ordinal.get(&ordinal).copied()
     }
@@ -164,17 +162,17 @@ impl Accounts {
         &self.by_name
     }
 
-    /// The ordinal of the next account; none when no more fit.
+    /// The ordinal for the next account, or `None` at the account limit.
     pub(crate) fn next_ordinal(&self) -> Option<u32> {
         ordinal_after(self.by_ordinal.len())
     }
 
-    /// Is this the only owner?
+    /// Whether this is the only active owner.
     pub(crate) fn is_last_owner(&self, id: AccountId) -> bool {
         self.owners == 1 && self.get(id).is_some_and(Account::is_acting_owner)
     }
 
-    /// Change what an account may do.
+    /// Changes an account's role or suspension, keeping the owner count correct.
     pub(crate) fn set_standing(&mut self, id: AccountId, change: impl FnOnce(&mut Account)) {
         if let Some(account) = self.get_mut(id) {
             let before = account.is_acting_owner();
@@ -184,7 +182,7 @@ impl Accounts {
         }
     }
 
-    /// Leave nothing of an account but its name, its role and its requests. Gives what it was.
+    /// Clears everything but the username, role and requests. Returns the account as it was.
     pub(crate) fn delete(&mut self, id: AccountId) -> Option<Account> {
         let account = Arc::make_mut(self.by_id.get_mut(&id)?);
         assert!(!account.deleted, "an account is deleted once");
@@ -206,7 +204,7 @@ impl Accounts {
         Some(core::mem::replace(account, left))
     }
 
-    /// Log everybody out.
+    /// Ends every session of every account.
     pub(crate) fn end_sessions(&mut self) {
         let has_any =
             |(id, account): (AccountId, &Account)| (account.sessions.len() > 0).then_some(id);
@@ -223,13 +221,13 @@ impl Accounts {
         self.by_ordinal.insert(account.ordinal, id);
         self.owners += u64::from(account.is_acting_owner());
         let same_name = self.by_name.insert(Name::new(&account.name), id);
-        assert!(same_name.is_none(), "a name is given once");
+        assert!(same_name.is_none(), "usernames are unique");
         let same_id = self.by_id.insert(id, Arc::new(account));
-        assert!(same_id.is_none(), "an entry makes one account");
+        assert!(same_id.is_none(), "an entry creates at most one account");
     }
 }
 
-/// The ordinal of one more account than `count`, if it fits.
+/// The ordinal that follows `count` accounts, or `None` at the account limit.
 pub(crate) fn ordinal_after(count: usize) -> Option<u32> {
     if count < ACCOUNTS_MAX { u32::try_from(count).ok() } else { None }
 }

@@ -1,8 +1,8 @@
-//! One entry of the log into the state.
+//! Applies one log entry to the state.
 //!
-//! Every command passes the same gates, in this order: its request id (a repeated one is answered
-//! and does nothing), its session, then its own rules. A command changes the state only after all of
-//! its rules have been passed, so a refusal leaves nothing behind but its memory.
+//! Every command passes the same checks, in this order: its request id (a retry gets the remembered outcome and has
+//! no effect), its session, then its own rules. A command changes the state only after passing all of them, so a
+//! rejection changes nothing but the remembered requests.
 
 mod access;
 mod account;
@@ -31,28 +31,28 @@ use crate::{
     state::State,
 };
 
-/// The number by which [`Action::Send`] is encoded, for ever.
+/// The frozen variant index of [`Action::Send`].
 const SEND_VARIANT: u32 = 5;
 
-/// What an entry is applied under.
+/// The index and timestamps of the entry being applied.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Entry {
     pub(crate) index: u64,
     /// Log time.
     pub(crate) time_us: u64,
-    /// What request ids are judged by: the leader's stamp as it is, and never above log time; up to
-    /// feature level 1 log time itself.
+    /// The time that request ids are checked against: the leader's timestamp, which is never above log time. At
+    /// feature level 1 it is log time.
     pub(crate) clock_us: u64,
 }
 
-/// What carrying out a command gives.
+/// The result of executing a command.
 pub(crate) type Done = Result<(Answer, Option<Event>), Rejection>;
 
 impl State {
-    /// Apply the command at `index`, stamped by the leader with `stamp_us`.
+    /// Applies the command at `index`, which the leader timestamped with `stamp_us`.
     ///
     /// # Panics
-    /// When `index` is not the next one.
+    /// If `index` is not the next index.
     pub fn apply(&mut self, index: u64, stamp_us: u64, command: &Command) -> Applied {
         let entry = self.begin(index, stamp_us);
         let request = command.request();
@@ -68,7 +68,7 @@ impl State {
             Body::FileTick(tick) => self.file_tick(entry, *tick),
         };
         if command.has_content() && !applied.is_kept() {
-            // Refused, or a copy of what was sent before: nobody will ever read it here.
+            // Rejected or a duplicate: this entry's content will never be read, so it must be erased.
             self.erasure.died(entry.time_us);
         }
         self.sweep_next(entry);
@@ -78,7 +78,7 @@ impl State {
 }
 
 impl State {
-    /// The gates of everything that is done in a session.
+    /// Checks the request id and the session, then executes the action at most once.
     fn act_once(
         &mut self,
         entry: Entry,
@@ -86,7 +86,7 @@ impl State {
         (account, session): (AccountId, SessionId),
         action: &Action,
     ) -> Applied {
-        // The session is no part of it: who had to log in again retries under the same id.
+        // The hash excludes the session: a client that had to log in again retries with the same id.
         let body_hash = action.hash();
         let Some(actor) = self.accounts.get(account) else {
             return Applied::refused(Rejection::SessionEnded);
@@ -121,7 +121,7 @@ impl State {
             Admission::Fresh => {}
         }
         if actor.sessions.get(&session).is_none_or(|session| session.has_ended(entry.time_us)) {
-            // Not remembered: it says nothing about the request.
+            // Not remembered, so that the request can be retried in a new session.
             return Applied::refused(Rejection::SessionEnded);
         }
         let done = self.act(entry, (account, session), action);
@@ -182,8 +182,7 @@ impl State {
 }
 
 impl Action {
-    /// What a retry must have in common with the first attempt: all of it, but for what is fresh
-    /// each time.
+    /// Hashes the action for comparison with a retry, excluding fields that change on every attempt.
     fn hash(&self) -> u64 {
         let of = |action: &Self| hash::continued(hash::START, &(hash::Tag::Act, action));
         match self {
@@ -196,7 +195,8 @@ impl Action {
             }
             Self::OpenToken { .. } => of(&Self::OpenToken { token_hash: [0; 32] }),
             Self::Team(act) => of(&Self::Team(act.without_token())),
-            // Another build may find other names in the same text, and one of a lower level sent it as `Send`.
+            // Another build may parse different mentions from the same body, and one at a lower level proposed it
+            // as `Send`.
             Self::Talk(TalkAct::Post(Posting { to, text, reply_to, after_request, .. })) => {
                 let as_send = (hash::Tag::Act, SEND_VARIANT, to, text, reply_to, after_request);
                 hash::continued(hash::START, &as_send)
@@ -220,7 +220,8 @@ impl Action {
 }
 
 impl Applied {
-    /// Can somebody read from now on what the command brought? What began a file holds nothing to read.
+    /// Whether the command's content is now readable and must stay in the log. The entry that begins a file has no
+    /// content to read, so it counts as retained.
     pub(crate) const fn is_kept(&self) -> bool {
         let is_piece = matches!(
             self.outcome,

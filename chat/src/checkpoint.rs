@@ -1,24 +1,24 @@
-//! The state as bytes, and back: what a node begins its fold with instead of the whole log.
+//! Checkpoints (Raft's snapshots): the serialized state, from which a node starts instead of replaying the whole
+//! log.
 //!
-//! One part after another, each in postcard, without anything between them:
+//! A checkpoint is a sequence of postcard-encoded parts, without separators:
 //!
 //! ```text
 //!   Version  Head
-//!   Account  its requests, sessions (each with its tokens), hidden messages      for each account
-//!   Talk     its members, its messages in packed chunks                          for each conversation
-//!   Section  its items                                                           V2: for each kind in use
+//!   Account       its requests, sessions (with their tokens), hidden messages    for each account
+//!   Conversation  its members, its messages in packed chunks                     for each conversation
+//!   Section       its items                                                      V2: for each kind in use
 //! ```
 //!
-//! What always holds:
-//! - Equal states give the same bytes, on every node. Bytes that are read are the bytes that the state
-//!   read from them gives.
-//! - Nothing stands there twice: indexes, counts and whatever else follows from the rest are made anew, so a state
-//!   that was read has its parts in order, whatever the bytes were.
-//! - Beside the state, reading and writing take the memory of a few parts. A number that was read never sets the
-//!   size of an allocation.
+//! Invariants:
+//! - The encoding is canonical: equal states give the same bytes on every node, and any accepted checkpoint
+//!   re-encodes to itself.
+//! - Nothing is stored twice. Indexes, counts and other derived data are rebuilt on reading, so a loaded state is
+//!   consistent whatever the input was.
+//! - Apart from the state, reading and writing need memory for only a few parts. A number from the input never sets
+//!   the size of an allocation.
 //!
-//! The shapes here are released and frozen (golden bytes in the tests). What comes later is a new
-//! [section].
+//! These formats are released and frozen (see the golden files). New data goes into a new [section].
 
 mod access;
 mod authors;
@@ -45,28 +45,28 @@ use crate::{
     request::RequestId,
 };
 
-/// Bytes of the longest part.
+/// Maximum size of a part, in bytes.
 const PART_BYTES_MAX: usize = 8 << 10;
 
 const _: () = assert!(
     CHUNK_MESSAGES * PACKED_BYTES_MAX as u64 <= PART_BYTES_MAX as u64,
-    "a chunk of messages is a part"
+    "a chunk of messages fits in a part"
 );
 const _: () = assert!(
     NAME_BYTES_MAX + PASSWORD_HASH_BYTES_MAX + TOPIC_BYTES_MAX + 256 <= PART_BYTES_MAX,
-    "and so is whatever has names in it"
+    "an account or channel fits in a part"
 );
 
-/// Why a checkpoint cannot be read.
+/// An error reading a checkpoint.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum CheckpointError<E> {
-    /// The bytes cannot be had.
+    /// The byte source failed.
     Source(E),
-    /// The checkpoint has a version, or something else, that this build does not know: this node must be upgraded.
+    /// The checkpoint has a version, section or variant that this build does not know. The node must be upgraded.
     UpgradeNeeded,
-    /// No state is written like this.
+    /// The bytes are not the encoding of any state.
     Malformed {
-        /// Where the first impossible part ends, or where it begins when it is not whole.
+        /// The end of the first invalid part, or its start if it cannot be decoded.
         offset: u64,
     },
 }
@@ -102,7 +102,7 @@ struct AccountPart<'a> {
     password_hash: &'a str,
     password_generation: u32,
     deleted: bool,
-    /// The greatest id of a request that was dropped for the cap.
+    /// The greatest request id that was evicted.
     dropped: Option<RequestId>,
     requests: u64,
     sessions: u64,
@@ -117,7 +117,7 @@ struct SessionPart {
     access: u64,
 }
 
-/// A conversation, in the order in which they began.
+/// A conversation. Conversations are stored in creation order.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 struct TalkPart<'a> {
     id: ConversationId,
@@ -145,10 +145,10 @@ impl<E: fmt::Display> fmt::Display for CheckpointError<E> {
         match self {
             Self::Source(_) => f.write_str("the checkpoint cannot be read"),
             Self::UpgradeNeeded => f.write_str(
-                "a checkpoint with something that this build does not know: upgrade this node",
+                "the checkpoint was written by a newer version: upgrade this node",
             ),
             Self::Malformed { offset } => {
-                write!(f, "bytes that are no checkpoint of the chat, at {offset}")
+                write!(f, "the chat checkpoint is malformed at offset {offset}")
             }
         }
     }

@@ -1,12 +1,13 @@
-//! What is written to the log: who asks for what, under which request id.
+//! Commands, the payload of log entries: a request id, the caller and the operation.
 //!
-//! Encoding: postcard. What always holds:
-//! - Enum variants are only ever appended; a struct or a variant's fields are frozen once released
-//!   (golden bytes in the tests). A change of shape is a new version beside `V1`.
-//! - Only the one canonical encoding is accepted, with no byte after it, and never more than
-//!   [`COMMAND_BYTES_MAX`], or [`PIECE_COMMAND_BYTES_MAX`] for a piece of a file; so bytes that decode are the bytes that `encode` gives.
-//! - No type here is recursive and none has a list of zero-sized things: decoding is bounded by the
-//!   length of its input.
+//! Commands are encoded with postcard.
+//!
+//! Invariants:
+//! - Enum variants are only appended, and fields are frozen once released (see the golden files). Any other change
+//!   needs a new version in addition to `V1`.
+//! - Only the canonical encoding is accepted, without trailing bytes, and up to [`COMMAND_BYTES_MAX`]
+//!   ([`PIECE_COMMAND_BYTES_MAX`] for a file chunk). Bytes that decode therefore re-encode to themselves.
+//! - No type is recursive or holds a list of zero-sized values, so decoding work is limited by the input length.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -35,10 +36,10 @@ use crate::{
     request::RequestId,
 };
 
-/// Room for most commands, so that few have to be moved while they are written.
+/// Initial buffer capacity, enough to encode most commands without reallocating.
 const USUAL_BYTES: usize = 512;
 
-/// One command. Its bytes, behind the leader's time stamp, are the payload of a log entry.
+/// A command. A log entry's payload is the leader's timestamp followed by the encoded command.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Command {
     /// The first version.
@@ -50,39 +51,39 @@ pub enum Command {
 pub struct CommandV1 {
     /// Chosen by the client; the same for every retry.
     pub request: RequestId,
-    /// What is asked.
+    /// The operation.
     pub body: Body,
 }
 
-/// What is asked, and on whose authority.
+/// An operation and the credentials that authorize it.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Body {
     /// Make an account and open its first session.
     Register(Register),
     /// Open a session of an account whose password the proposing node has verified.
     Login(Login),
-    /// Do something in a session which the proposing node knows by its token. The fold judges the
-    /// session once more, at this entry's log time.
+    /// Perform an action in a session whose token the proposing node has authenticated. The fold checks the session
+    /// again, at this entry's log time.
     Act {
         /// The session's account.
         account: AccountId,
-        /// Which session.
+        /// The session.
         session: SessionId,
-        /// What to do.
+        /// The action.
         action: Action,
     },
     /// Set a new password by a one-time link, and open a session.
     Reset(Reset),
-    /// Delete what was kept for long enough.
+    /// Delete messages whose retention period has passed.
     Tick(Tick),
-    /// Add a piece to a file.
+    /// Add a chunk to a file.
     Piece(Piece),
-    /// Remove old files.
+    /// Remove expired files.
     FileTick(FileTick),
 }
 
 impl Body {
-    /// What an account does in a session.
+    /// The account and its action, if this is a session action.
     #[must_use]
     pub const fn act(&self) -> Option<(AccountId, &Action)> {
         match self {
@@ -100,56 +101,56 @@ impl Body {
 /// The body of a registration.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Register {
-    /// The wanted name, case-folded (see [`limits::name`]).
+    /// The requested username, in lowercase (see [`limits::name`]).
     pub name: String,
     /// The password as an argon2 PHC string. Its salt is [`RequestId::salt`], so that a retry with
     /// the same password is the same body, and one with another password is a conflict.
     pub password_hash: String,
     /// SHA-256 of the invite or owner's token, if one was given.
     pub invite: Option<TokenHash>,
-    /// SHA-256 of the token that the new session answers to. A retry brings a fresh one.
+    /// SHA-256 of the new session's token. A retry carries a new one.
     pub token_hash: TokenHash,
 }
 
-/// The body of a log-in.
+/// The body of a login.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Login {
     /// The account whose password was verified.
     pub account: AccountId,
-    /// Which of the account's passwords it was: a password changed meanwhile refuses the log-in.
+    /// The generation of the verified password. The login is rejected if the password has changed since.
     pub password_generation: u32,
-    /// SHA-256 of the token that the session answers to. A retry brings a fresh one.
+    /// SHA-256 of the token that opens the session. A retry carries a new one.
     pub token_hash: TokenHash,
 }
 
-/// What a session may ask for. Later kinds are appended.
+/// An action performed in a session. New variants are appended.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Action {
     /// End a session of the account, this one or another.
     Logout {
-        /// Which one.
+        /// The session to end.
         session: SessionId,
     },
     /// Create a channel and join it.
     CreateChannel {
-        /// Its name, without `#`, case-folded.
+        /// Its name, without `#`, in lowercase.
         name: String,
         /// Only members know that a private channel exists.
         private: bool,
-        /// What it is about; empty for nothing.
+        /// The topic; may be empty.
         topic: String,
     },
-    /// Join a public channel; no error for who is a member.
+    /// Join a public channel. Idempotent.
     Join {
         /// Its name.
         channel: String,
     },
-    /// Leave a channel; no error for who is not a member.
+    /// Leave a channel. Idempotent.
     Leave {
         /// Its name.
         channel: String,
     },
-    /// Make someone else a member of a channel that one is a member of.
+    /// Add another user to a channel that the caller is a member of.
     Invite {
         /// The channel's name.
         channel: String,
@@ -158,72 +159,71 @@ pub enum Action {
     },
     /// Send a message.
     Send {
-        /// To whom.
+        /// The recipient.
         to: Target,
-        /// The text.
+        /// The message body.
         text: String,
-        /// The message of the same conversation that this one answers.
+        /// The message of the same conversation that this one replies to.
         reply_to: Option<MessageId>,
-        /// Refuse as `out_of_order` unless this earlier request of the account is settled.
+        /// Reject as `out_of_order` unless this earlier request of the account is settled.
         after_request: Option<RequestId>,
     },
     /// Mark a conversation as read.
     Mark {
-        /// Which conversation.
+        /// The conversation.
         to: Target,
-        /// Up to this `seq`; a mark never goes back, nor beyond the last message.
+        /// The last `seq` that was read. The marker never moves back or past the last message.
         upto: u64,
     },
-    /// Say who may register. For the owner and admins.
+    /// Set who may register. Requires the admin or owner role.
     SetRegistration {
         /// The new rule.
         registration: Registration,
     },
-    /// Change the text of one's own message, any number of times.
+    /// Edit the caller's own message.
     Edit {
-        /// Which one.
+        /// The message.
         message: MessageId,
-        /// The new text.
+        /// The new body.
         text: String,
     },
-    /// Delete a message: one's own for everyone and for good, another's for oneself alone. No error
-    /// when it is deleted.
+    /// Permanently delete the caller's own message, or hide someone else's for the caller. Idempotent.
     Delete {
-        /// Which one.
+        /// The message.
         message: MessageId,
     },
     /// Change the password, and end every other session. The proposing node has verified the old
     /// password.
     SetPassword {
-        /// Which of the account's passwords was verified. A retry may bring another.
+        /// The generation of the verified password. May differ in a retry.
         password_generation: u32,
         /// The new one as an argon2 PHC string, salted as in [`Register`].
         password_hash: String,
     },
-    /// Delete the account for good. The proposing node has verified the password.
+    /// Permanently delete the account. The proposing node has verified the password.
     DeleteAccount {
-        /// Which of the account's passwords was verified. A retry may bring another.
+        /// The generation of the verified password. May differ in a retry.
         password_generation: u32,
-        /// Delete what it sent as well.
+        /// Whether to delete the account's messages too.
         erase_messages: bool,
     },
-    /// Let one more token open the session for a short while. It may do what the session may.
+    /// Add a short-lived access token, which has the same permissions as the session.
     OpenToken {
-        /// SHA-256 of the token. A retry brings a fresh one.
+        /// SHA-256 of the token. A retry carries a new one.
         token_hash: TokenHash,
     },
-    /// Say how soon the text of a deleted message must be gone from all files. For owners.
+    /// Set the deadline for erasing deleted messages from disk. Requires the owner role.
     SetEraseWithin {
         /// In microseconds.
         within_us: u64,
     },
-    /// Look after the team.
+    /// Administer the team, a channel or the caller's profile.
     Team(TeamAct),
-    /// Do something with messages.
+    /// React to, pin, save or post a message, or mark it unread.
     Talk(TalkAct),
-    /// Do something with files.
+    /// Upload or send attachments.
     File(FileAct),
-    /// Change a picture of oneself, or an emoji of the team.
+    /// Change the caller's avatar or a custom emoji.
     Face(FaceAct),
 }
 
@@ -252,32 +252,31 @@ impl Action {
     }
 }
 
-/// A conversation as a member names it.
+/// A conversation as a user addresses it.
 #[derive(Clone, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 pub enum Target {
     /// `@name`: the direct conversation with that account.
     User(String),
     /// `#name`: a channel.
     Channel(String),
-    /// Something else, which is refused. So a send that names no target is refused by the fold, and
-    /// remembered like every other.
+    /// An invalid target. It is proposed anyway, so that the fold rejects the request and remembers the outcome
+    /// like any other.
     Neither,
 }
 
-/// Why bytes are no command.
+/// An error decoding a command.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DecodeError {
     /// Longer than any command.
     TooLong {
-        /// How long.
+        /// The input length.
         bytes: usize,
     },
-    /// Of a version or kind that this build does not know: this node must be upgraded, and applies
-    /// nothing until it is.
+    /// The version or variant is unknown to this build. The node applies nothing until it is upgraded.
     UpgradeNeeded,
-    /// No command at all, or cut short, or followed by something.
+    /// The input is invalid, truncated, or has trailing bytes.
     Malformed,
-    /// A second way to write a command; only the canonical one is accepted.
+    /// The input is not the canonical encoding.
     NotCanonical,
 }
 
@@ -295,7 +294,7 @@ impl Command {
         command.request
     }
 
-    /// What it asks.
+    /// The operation.
     #[must_use]
     pub const fn body(&self) -> &Body {
         let Self::V1(command) = self;
@@ -313,7 +312,7 @@ impl Command {
         }
     }
 
-    /// Does it hold the text of a message, or something of a file?
+    /// Whether the command contains a message body or file data.
     pub(crate) const fn has_content(&self) -> bool {
         let is_of_file = matches!(
             self.body(),
@@ -326,7 +325,7 @@ impl Command {
         is_of_file || self.text().is_some()
     }
 
-    /// The text of a message that it holds.
+    /// The message body, if the command has one.
     #[must_use]
     pub const fn text(&self) -> Option<&str> {
         if let Some((
@@ -355,10 +354,10 @@ impl Command {
         }
     }
 
-    /// Read a command back.
+    /// Reads a command back.
     ///
     /// # Errors
-    /// When the bytes are not exactly the canonical encoding of one command.
+    /// If the bytes are not exactly the canonical encoding of one command.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let too_long = DecodeError::TooLong { bytes: bytes.len() };
         if bytes.len() > PIECE_COMMAND_BYTES_MAX {
@@ -377,8 +376,8 @@ impl Command {
         Ok(command)
     }
 
-    /// Deriving cannot check this, and a checked newtype's error could not be told from an unknown
-    /// variant's.
+    /// A derive cannot check this, and a validating newtype's error would be indistinguishable from an unknown
+    /// variant.
     fn has_valid_request_ids(&self) -> bool {
         let after_request = if let Some((
             _,
@@ -395,20 +394,20 @@ impl Command {
     }
 }
 
-/// Are these the bytes that `value` is written as? Every entry is asked: nothing is made for it.
+/// Whether `bytes` is the encoding of `value`. Runs for every entry, so it does not allocate.
 pub(crate) fn is_encoded_as(value: &impl Serialize, bytes: &[u8]) -> bool {
     postcard::serialize_with_flavor(value, Expected(bytes)) == Ok(true)
 }
 
-/// What an encoding still has to be.
+/// A postcard flavor that compares the output with the remaining expected bytes.
 struct Expected<'a>(&'a [u8]);
 
 impl Flavor for Expected<'_> {
-    /// Was it that?
+    /// Whether everything matched.
     type Output = bool;
 
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        // Most bytes come one by one, or as short numbers: comparing slices would be a call for each.
+        // Most output is single bytes or short numbers, where a slice comparison would cost a call each.
         let rest = self.0.split_first().filter(|(first, _)| **first == byte);
         self.0 = rest.ok_or(postcard::Error::SerializeBufferFull)?.1;
         Ok(())
@@ -427,7 +426,7 @@ impl Flavor for Expected<'_> {
     }
 }
 
-/// Serde's only complaint of its own about these types is a variant number that it does not know.
+/// Maps a postcard error. The only custom error that serde raises for these types is an unknown variant index.
 pub(crate) fn reason(error: postcard::Error) -> DecodeError {
     if error == postcard::Error::SerdeDeCustom {
         DecodeError::UpgradeNeeded
@@ -437,7 +436,7 @@ pub(crate) fn reason(error: postcard::Error) -> DecodeError {
 }
 
 impl Target {
-    /// Read `@user` or `#channel`, and fold the case.
+    /// Parses `@user` or `#channel`, and lowercases the name.
     ///
     /// # Errors
     /// [`Rejection::TargetMalformed`] without `@` or `#`, [`Rejection::NameInvalid`] for the name.
@@ -451,8 +450,8 @@ impl Target {
         Err(Rejection::TargetMalformed)
     }
 
-    /// Read `@user` or `#channel`; of what is neither, as much as shows the fold what is wrong, so
-    /// that it refuses it for the same reason.
+    /// Parses `@user` or `#channel`. Keeps enough of an invalid target for the fold to reject it for the same
+    /// reason as [`Target::parse`].
     #[must_use]
     pub fn parse_or_refused(text: &str) -> Self {
         let cut = |name: &str| {
@@ -493,13 +492,13 @@ impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match self {
             Self::TooLong { bytes } => {
-                &*format!("a command of {bytes} bytes, at most {COMMAND_BYTES_MAX} are allowed")
+                &*format!("the command is {bytes} bytes; the limit is {COMMAND_BYTES_MAX}")
             }
             Self::UpgradeNeeded => {
-                "a command of a version or kind that this build does not know: upgrade this node"
+                "the command was written by a newer version: upgrade this node"
             }
-            Self::Malformed => "bytes that are no command",
-            Self::NotCanonical => "a command in an encoding that is not the canonical one",
+            Self::Malformed => "the command is malformed",
+            Self::NotCanonical => "the command is not canonically encoded",
         };
         f.write_str(text)
     }

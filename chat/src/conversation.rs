@@ -1,8 +1,8 @@
-//! Conversations: who is in them, how far each has read, and the messages.
+//! Conversations: members, read markers and messages.
 //!
-//! What always holds of a member: `read_upto` falls only when the member asks for it and never passes the last message, and
-//! unread = messages after `read_upto` - deleted ones among them - own ones that are not deleted -
-//! those of others that are not deleted but hidden by the member.
+//! Invariants, for each member:
+//! - `read_upto` never passes the last message, and decreases only when the member marks a message unread.
+//! - The unread count is the number of messages after `read_upto`, excluding deleted, own and hidden ones.
 
 use alloc::string::String;
 
@@ -24,7 +24,7 @@ pub(crate) struct Conversation {
     pub(crate) extras: Extras,
 }
 
-/// What a conversation is.
+/// The kind of a conversation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Kind {
     /// Two people, the lower id first, or one alone. Neither ever leaves.
@@ -33,7 +33,7 @@ pub(crate) enum Kind {
     Channel(Channel),
 }
 
-/// What a channel has that a direct conversation has not.
+/// The channel-specific part of a conversation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Channel {
     pub(crate) name: String,
@@ -42,9 +42,9 @@ pub(crate) struct Channel {
     pub(crate) created_us: u64,
     /// Nobody writes there any more.
     pub(crate) archived: bool,
-    /// The members who were named to run it; none, and the longest member does.
+    /// The named moderators. If there are none, the longest-standing member is the moderator.
     pub(crate) runners: Map<AccountId, ()>,
-    /// It was made as a talk of several people, and is shown by their names.
+    /// Whether this is a group DM, which is displayed by its members' names.
     pub(crate) is_group: bool,
 }
 
@@ -65,9 +65,9 @@ impl Channel {
 /// A member of a conversation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Member {
-    /// The entry that made it one.
+    /// The index of the entry that added the member.
     pub(crate) joined: u64,
-    /// The highest `seq` marked as read; of what was there before, all.
+    /// The read marker: the highest `seq` read. Messages from before joining count as read.
     pub(crate) read_upto: u64,
     /// Own messages after `read_upto` that are not deleted.
     pub(crate) own_after: u64,
@@ -79,12 +79,11 @@ impl Conversation {
         Self { kind, members: Map::new(), posts: Posts::default(), extras: Extras::default() }
     }
 
-    /// Is anybody there to read it, or can anybody come?
+    /// Whether the conversation has members, or is a public channel that anyone can join.
     pub(crate) fn is_readable(&self) -> bool {
         self.members.len() > 0 || matches!(&self.kind, Kind::Channel(channel) if !channel.private)
     }
 
-    /// Does nobody write there any more?
     pub(crate) const fn is_archived(&self) -> bool {
         matches!(&self.kind, Kind::Channel(channel) if channel.archived)
     }
@@ -94,17 +93,17 @@ impl Conversation {
         matches!(&self.kind, Kind::Channel(channel) if channel.private)
     }
 
-    /// Is it shown by its members' names?
+    /// Whether this is a group DM.
     pub(crate) const fn is_group(&self) -> bool {
         matches!(&self.kind, Kind::Channel(channel) if channel.is_group)
     }
 
-    /// Can one more person come?
+    /// Whether another member can join.
     pub(crate) fn has_room(&self) -> bool {
         !self.is_archived() && self.members.len() < MEMBERS_MAX
     }
 
-    /// Take out a member. Gives what it was, if it was one.
+    /// Removes a member, and returns its state.
     pub(crate) fn part(&mut self, account: AccountId) -> Option<Member> {
         if let Kind::Channel(channel) = &mut self.kind {
             channel.runners.remove(&account);
@@ -112,8 +111,7 @@ impl Conversation {
         self.members.remove(&account)
     }
 
-    /// Make `account` a member, if it is none; it `wrote` this when it was one before. Says whether
-    /// that changed anything.
+    /// Adds a member, restoring `wrote` from an earlier membership. Returns false if it already was a member.
     pub(crate) fn join(&mut self, account: AccountId, index: u64, wrote: Wrote) -> bool {
         if self.members.contains_key(&account) {
             return false;
@@ -123,7 +121,7 @@ impl Conversation {
         true
     }
 
-    /// Add a message of a member. Gives its `seq`.
+    /// Adds a message of a member. Returns its `seq`.
     pub(crate) fn post(
         &mut self,
         entry: Entry,
@@ -142,7 +140,7 @@ impl Conversation {
         seq
     }
 
-    /// Delete a message that the member `account` wrote. Says whether that changed anything.
+    /// Deletes a message that `account` wrote. Returns false if it was already deleted.
     pub(crate) fn delete_own(&mut self, account: AccountId, post: Post) -> bool {
         let changed = self.posts.delete(post);
         self.extras.forget(post.seq);
@@ -155,15 +153,15 @@ impl Conversation {
         changed
     }
 
-    /// Delete all that somebody wrote who is in it no longer.
+    /// Deletes all messages of a former member.
     pub(crate) fn delete_by(&mut self, author: u32, wrote: Wrote) {
         for seq in self.posts.delete_by(author, wrote) {
             self.extras.forget(seq);
         }
     }
 
-    /// Move a member's read mark up to `upto`, or to the last message if that is lower. Gives the
-    /// mark after it, and whether it moved; nothing when `account` is no member.
+    /// Advances a member's read marker to `upto`, at most to the last message. Returns the new marker and whether
+    /// it moved, or `None` if `account` is not a member.
     pub(crate) fn mark(
         &mut self,
         account: AccountId,
@@ -186,7 +184,7 @@ impl Conversation {
         Some((after, after > before))
     }
 
-    /// Move a member's read mark back to `upto`, if it is higher. Gives what [`mark`](Self::mark) does.
+    /// Moves a member's read marker back to `upto`, if it is higher. Returns the same as [`mark`](Self::mark).
     pub(crate) fn mark_back(
         &mut self,
         account: AccountId,
@@ -203,8 +201,8 @@ impl Conversation {
         Some((upto, true))
     }
 
-    /// How many messages by others has the member not read, of those that it can read? `hidden` are
-    /// the ones after its mark that it has hidden.
+    /// Counts the member's unread messages. `hidden` lists the messages after the read marker that the member has
+    /// hidden.
     pub(crate) fn unread(&self, member: &Member, hidden: impl Iterator<Item = u64>) -> u64 {
         let hidden = hidden
             .filter(|&seq| self.posts.get(seq).is_some_and(|post| post.text.is_some()))
@@ -216,8 +214,7 @@ impl Conversation {
             - u64::try_from(hidden).unwrap_or(u64::MAX)
     }
 
-    /// The entry by which conversations are ordered, latest first: the last message, or else the
-    /// moment the member came in.
+    /// The sort key for the inbox: the index of the last message, or of the member's join if that is later.
     pub(crate) fn activity(&self, member: &Member) -> u64 {
         self.posts.last_index().max(member.joined)
     }

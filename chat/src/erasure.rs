@@ -1,24 +1,24 @@
-//! When the next checkpoints are due, so that a text which nobody can read leaves every file in time.
+//! Schedules checkpoints so that deleted content is erased from disk before the deadline.
 //!
 //! ```text
-//!   a text dies        a checkpoint        another one
+//!    deletion        first checkpoint   second checkpoint
 //!   ────┼───────────────────┼───────────────────┼───────────────────┼──► log time
 //!       0             by a quarter          by a half          the deadline
 //! ```
 //!
-//! The log keeps all entries after the older of two checkpoints, and what lies before it is rewritten
-//! without those that are dead at the newer one. So two checkpoints after a text died it is gone, and
-//! half of the time is left for the nodes to see to that.
+//! The log keeps all entries after the older of two checkpoints. Earlier entries are rewritten, omitting those that
+//! are dead (unreadable) at the newer one. Content is therefore erased two checkpoints after its deletion, which
+//! leaves the nodes half of the time for the rewrite.
 
 use crate::limits::ERASE_WITHIN_US_DEFAULT;
 
-/// The deadline, and what waits for it.
+/// The erasure deadline and the pending deletions.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Erasure {
     pub(crate) within_us: u64,
-    /// When the first text died that no checkpoint has followed.
+    /// The time of the oldest deletion that no checkpoint has followed.
     pub(crate) followed_by_none_us: Option<u64>,
-    /// When the first text died that one checkpoint has followed.
+    /// The time of the oldest deletion that exactly one checkpoint has followed.
     pub(crate) followed_by_one_us: Option<u64>,
 }
 
@@ -31,12 +31,12 @@ impl Erasure {
         }
     }
 
-    /// A text that is in the log can be read by nobody from now on.
+    /// Records that content in the log has become unreadable.
     pub(crate) fn died(&mut self, time_us: u64) {
         self.followed_by_none_us.get_or_insert(time_us);
     }
 
-    /// The clocks show `clock_us`: a text that died at a later log time died now.
+    /// Caps the deletion times at `clock_us`, so that erasure is not delayed while log time is ahead of the clocks.
     pub(crate) fn died_by(&mut self, clock_us: u64) {
         for died_us in [&mut self.followed_by_none_us, &mut self.followed_by_one_us] {
             *died_us = died_us.map(|died_us| died_us.min(clock_us));

@@ -1,6 +1,8 @@
-//! What some messages have beside an author and a text. It is held apart, so that all others cost nothing.
+//! Optional per-message data: reactions, mentions, threads, pins and attachments. It is stored separately, so that
+//! plain messages cost nothing extra.
 //!
-//! What always holds: of a deleted message nothing is left here but the thread that it was in.
+//! Invariants:
+//! - A deleted message leaves nothing here except its thread membership.
 
 use alloc::{boxed::Box, string::String, vec::Vec};
 use core::ops::{Bound, Deref, DerefMut};
@@ -12,7 +14,7 @@ use crate::{
     rejection::Rejection,
 };
 
-/// The extras of all messages of a conversation. Most conversations have none, and no room for them.
+/// The optional data of a conversation's messages. Allocated on first write, because most conversations have none.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Extras(Option<Box<Kinds>>);
 
@@ -23,9 +25,8 @@ pub(crate) struct Kinds {
     pub(crate) threads: Threads,
     /// The pinned messages by `seq`, at most [`PINS_MAX`](crate::limits::PINS_MAX).
     pub(crate) pins: Map<u64, ()>,
-    /// The files of messages, by `seq` and their place there, at most
-    /// [`FILES_PER_MESSAGE_MAX`](crate::limits::FILES_PER_MESSAGE_MAX) each. Some may be gone while their message
-    /// stays.
+    /// Attachments by `seq` and position, at most [`FILES_PER_MESSAGE_MAX`](crate::limits::FILES_PER_MESSAGE_MAX)
+    /// per message. May refer to expired files.
     pub(crate) files: Map<(u64, u8), FileId>,
 }
 
@@ -38,7 +39,7 @@ static NONE: Kinds = Kinds {
 };
 
 impl Kinds {
-    /// The files of a message, in their order, those included that are gone.
+    /// A message's attachments in order, including expired ones.
     pub(crate) fn files_of(&self, seq: u64) -> impl Iterator<Item = FileId> {
         let from = self.files.after(Bound::Included(&(seq, 0)));
         from.take_while(move |((of, _), _)| *of == seq).map(|(_, file)| *file)
@@ -46,7 +47,7 @@ impl Kinds {
 }
 
 impl Extras {
-    /// The message `seq` is deleted.
+    /// Removes the data of a deleted message.
     pub(crate) fn forget(&mut self, seq: u64) {
         if let Some(kinds) = &mut self.0 {
             kinds.reactions.forget(seq);
@@ -82,25 +83,25 @@ impl PartialEq for Extras {
 
 impl Eq for Extras {}
 
-/// Stands for everybody in a conversation, beside the ordinals of accounts.
+/// The pseudo-ordinal for a mention of everyone in the conversation.
 pub(crate) const EVERYONE: u32 = u32::MAX;
 
-/// The mentions of a conversation: pairs of a message and a person that it is for.
+/// The mentions of a conversation, as pairs of `seq` and account ordinal.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Mentions(Map<(u64, u32), ()>);
 
 impl Mentions {
-    /// The messages from `seq` on that mention somebody, each with the ordinals.
+    /// Iterates over the mentions from `seq` on.
     pub(crate) fn from(&self, seq: u64) -> impl Iterator<Item = (u64, u32)> {
         self.0.after(Bound::Included(&(seq, 0))).map(|(mention, ())| *mention)
     }
 
-    /// The people that this message is for.
+    /// The ordinals that a message mentions.
     pub(crate) fn of(&self, seq: u64) -> impl Iterator<Item = u32> {
         self.from(seq).take_while(move |(of, _)| *of == seq).map(|(_, who)| who)
     }
 
-    /// Says whether that is new.
+    /// Returns whether the mention is new.
     pub(crate) fn add(&mut self, seq: u64, who: u32) -> bool {
         self.0.insert((seq, who), ()).is_none()
     }
@@ -112,37 +113,36 @@ impl Mentions {
     }
 }
 
-/// Which messages answer which, however many answers lie between.
+/// The threads of a conversation. A thread holds a root message and its direct and indirect replies.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Threads {
-    /// The first message of the thread that an answer is in. Deleted ones are here too, so that what answers them
-    /// stays in it.
+    /// The thread root of each reply. Deleted replies stay, so that replies to them remain in the thread.
     firsts: Map<u64, u64>,
-    /// The answers that are not deleted, by first message, each with the ordinal of who wrote it.
+    /// The author ordinal of each undeleted reply, by root and `seq`.
     answers: Map<(u64, u64), u32>,
 }
 
 impl Threads {
-    /// The first message of the thread that an answer is in.
+    /// The root of a reply's thread.
     pub(crate) fn first_of(&self, seq: u64) -> Option<u64> {
         self.firsts.get(&seq).copied()
     }
 
-    /// The answers in a thread, each with the ordinal of who wrote it.
+    /// A thread's replies, with their author ordinals.
     pub(crate) fn answers(&self, first: u64) -> impl Iterator<Item = (u64, u32)> {
         let answers = self.answers.after(Bound::Included(&(first, 0)));
         let here = answers.take_while(move |((of, _), _)| *of == first);
         here.map(|((_, seq), who)| (*seq, *who))
     }
 
-    /// Add an answer. Gives the first message of its thread.
+    /// Adds a reply, and returns the root of its thread.
     pub(crate) fn add(&mut self, seq: u64, answered: u64, author: u32) -> u64 {
         let first = self.first_of(answered).unwrap_or(answered);
         self.put(seq, first, Some(author));
         first
     }
 
-    /// Put an answer into a thread; without an author it is deleted. Says whether that is new.
+    /// Adds a reply to the thread of `first`; `author` is `None` for a deleted reply. Returns whether it is new.
     pub(crate) fn put(&mut self, seq: u64, first: u64, author: Option<u32>) -> bool {
         if let Some(author) = author {
             self.answers.insert((first, seq), author);
@@ -150,7 +150,7 @@ impl Threads {
         self.firsts.insert(seq, first).is_none()
     }
 
-    /// All answers, deleted ones included, each with the first message of its thread.
+    /// All replies, including deleted ones, with their thread roots.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, u64)> {
         self.firsts.iter().map(|(seq, first)| (*seq, *first))
     }
@@ -162,11 +162,11 @@ impl Threads {
     }
 }
 
-/// The reactions of a conversation, by message, emoji and person. An emoji is held once for all messages.
+/// The reactions of a conversation, by message, emoji and account. Emoji are interned.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Reactions {
     given: Map<Reaction, ()>,
-    /// Those in use, by number.
+    /// The emoji in use, by number.
     emoji: Map<u32, Emoji>,
     numbers: Map<String, u32>,
 }
@@ -177,7 +177,7 @@ pub(crate) type Reaction = (u64, u32, u32);
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct Emoji {
     text: String,
-    /// How many reactions have it.
+    /// Reference count.
     uses: u64,
 }
 
@@ -186,7 +186,7 @@ impl Reactions {
         Self { given: Map::new(), emoji: Map::new(), numbers: Map::new() }
     }
 
-    /// The emoji and the accounts' ordinals of the reactions to a message, emoji by emoji.
+    /// The reactions to a message as emoji and account ordinal, grouped by emoji.
     pub(crate) fn to(&self, seq: u64) -> impl Iterator<Item = (&str, u32)> {
         self.all_to(seq).filter_map(|(_, number, ordinal)| {
             Some((self.emoji.get(&number)?.text.as_str(), ordinal))
@@ -199,7 +199,7 @@ impl Reactions {
         from.take_while(move |(to, ..)| *to == seq)
     }
 
-    /// React to a message. Says whether that is new.
+    /// Adds a reaction. Returns whether it is new.
     pub(crate) fn give(&mut self, seq: u64, text: &str, who: u32) -> Result<bool, Rejection> {
         let known = self.numbers.get(text).copied();
         let (mut all, mut kinds, mut last, mut is_kind_new) = (0, 0, None, true);
@@ -223,7 +223,7 @@ impl Reactions {
         Ok(true)
     }
 
-    /// Take a reaction back. Says whether there was one.
+    /// Removes a reaction. Returns whether it existed.
     pub(crate) fn take_back(&mut self, seq: u64, text: &str, who: u32) -> bool {
         let number = self.numbers.get(text).copied();
         number.is_some_and(|number| self.remove((seq, number, who)))
@@ -258,7 +258,7 @@ impl Reactions {
         self.emoji.iter().map(|(number, emoji)| (*number, emoji.text.as_str()))
     }
 
-    /// Give an emoji its number. Says whether both are new.
+    /// Interns an emoji under `number`. Returns false if either is already in use.
     pub(crate) fn name(&mut self, number: u32, text: String) -> bool {
         let is_new = !self.emoji.contains_key(&number) && !self.numbers.contains_key(text.as_str());
         if is_new {
@@ -268,7 +268,7 @@ impl Reactions {
         is_new
     }
 
-    /// Add a reaction with an emoji that has a number. Says whether both are so.
+    /// Adds a reaction with an interned emoji. Returns false if the emoji is unknown or the reaction exists.
     pub(crate) fn put(&mut self, reaction: Reaction) -> bool {
         let Some(emoji) = self.emoji.get_mut(&reaction.1) else { return false };
         let is_new = self.given.insert(reaction, ()).is_none();

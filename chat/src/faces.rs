@@ -1,9 +1,9 @@
-//! The pictures of people, and the team's own emoji. Each was a file that somebody brought, and is one no more: it is
-//! small, does not age, and goes only with what it shows.
+//! Avatars and custom emoji. Each starts as an upload, but then no longer counts as a file: it is small, never
+//! expires, and is removed only with its account or emoji.
 //!
-//! What always holds:
-//! - a picture is that of one living account, or that of one emoji, and of nothing else;
-//! - `shown` leads to each of them, and to nothing else.
+//! Invariants:
+//! - An image belongs to exactly one undeleted account or one custom emoji.
+//! - `shown` indexes exactly these images.
 
 use alloc::{format, string::String, vec};
 
@@ -27,7 +27,7 @@ pub(crate) struct Faces {
     shown: Map<FileId, Shown>,
 }
 
-/// A picture that is one piece of a file.
+/// An image that fits in one file chunk.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Image {
     pub(crate) file: FileId,
@@ -37,14 +37,14 @@ pub(crate) struct Image {
     pub(crate) picture: Picture,
 }
 
-/// An emoji of the team.
+/// A custom emoji.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Emoji {
     pub(crate) image: Image,
     pub(crate) by: AccountId,
 }
 
-/// What a picture shows.
+/// The owner of an image.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Shown {
     Person(AccountId),
@@ -52,14 +52,14 @@ enum Shown {
 }
 
 impl Image {
-    /// The picture in a file that is whole, if it is one and small enough.
+    /// Converts a complete file, if it has a supported format and fits in one chunk.
     pub(crate) fn of(id: FileId, file: &File) -> Option<Self> {
         let [index] = *file.pieces else { return None };
         let bytes = u32::try_from(file.bytes).ok()?;
         Some(Self { file: id, index, bytes, picture: Picture::of(&file.kind)? })
     }
 
-    /// Can it stand in a state that has applied so much?
+    /// Whether the image is valid in a state at index `applied`.
     pub(crate) fn is_fair(&self, applied: u64) -> bool {
         let bytes = usize::try_from(self.bytes).unwrap_or(usize::MAX);
         (1..=PIECE_BYTES_MAX).contains(&bytes) && self.file.0 < self.index && self.index <= applied
@@ -79,7 +79,7 @@ impl Faces {
         self.emoji.len()
     }
 
-    /// All people who have a picture.
+    /// All avatars.
     pub(crate) fn people(&self) -> impl Iterator<Item = (AccountId, Image)> {
         self.people.iter().map(|(account, image)| (*account, *image))
     }
@@ -89,7 +89,7 @@ impl Faces {
         self.emoji.iter().map(|(name, emoji)| (name.as_str(), *emoji))
     }
 
-    /// Show somebody by another picture, or by none. Says whether there was one before.
+    /// Sets or removes an avatar. Returns whether there was one before.
     pub(crate) fn show_person(&mut self, account: AccountId, image: Option<Image>) -> bool {
         let before = match image {
             Some(image) => {
@@ -101,7 +101,7 @@ impl Faces {
         self.hide(before)
     }
 
-    /// Give an emoji another picture, or take it away. Says whether it was there before.
+    /// Sets or removes a custom emoji. Returns whether it existed before.
     pub(crate) fn show_emoji(&mut self, name: &str, emoji: Option<Emoji>) -> bool {
         let before = match emoji {
             Some(emoji) => {
@@ -122,7 +122,7 @@ impl Faces {
         self.shown.contains_key(&file)
     }
 
-    /// A picture as a file, named by what it shows.
+    /// Presents an image as a file, named after its account or emoji.
     pub(crate) fn source(
         &self,
         file: FileId,
@@ -143,7 +143,7 @@ impl Faces {
         Some(FileSource { view, received: bytes, pieces: vec![image.index], preview: None })
     }
 
-    /// The entries that hold a picture, each with who brought it.
+    /// The log entries that hold images, with their uploaders.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (u64, AccountId)> {
         let people = self.people().map(|(account, image)| (image.index, account));
         people.chain(self.emoji.values().map(|emoji| (emoji.image.index, emoji.by)))

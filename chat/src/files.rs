@@ -1,8 +1,8 @@
-//! The files that people send: what is known of them, and which entries of the log hold them.
+//! Attachments: file metadata, and the log entries that hold the content.
 //!
-//! What always holds:
-//! - a file that stands here can be read by somebody, or is on its way; what nobody can read is removed at once;
-//! - a file that a message brings is whole, and that message alone brings it;
+//! Invariants:
+//! - Every file is either readable by someone or still an upload. Unreadable files are removed immediately.
+//! - An attached file is complete and belongs to exactly one message.
 //! - `bytes` and `used` are the sums over all files.
 
 use alloc::{string::String, sync::Arc, vec::Vec};
@@ -20,31 +20,31 @@ use crate::{
 /// All files.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Files {
-    /// By the index of the entry that began them, and so by age.
+    /// Keyed by the index of the entry that started the upload, and so ordered by age.
     all: Map<FileId, Arc<File>>,
-    /// Those that are in no message, by who sends them.
+    /// Files that are not attached to a message, by uploader.
     uploads: Map<(AccountId, FileId), ()>,
-    /// The files of each account that has one.
+    /// Storage use of each account that has files.
     used: Map<AccountId, Used>,
     bytes: u64,
     pub(crate) limits: FileLimits,
 }
 
-/// What the files of one account come to.
+/// One account's storage use.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Used {
     pub(crate) files: usize,
     pub(crate) bytes: u64,
 }
 
-/// How large files may be, and for how long they are kept.
+/// File size limits and file retention.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct FileLimits {
-    /// Bytes of a file.
+    /// The maximum size of one file, in bytes.
     pub file_bytes: u64,
-    /// Bytes of all files.
+    /// The maximum total size of all files, in bytes.
     pub all_bytes: u64,
-    /// For how long.
+    /// File retention.
     pub keep: KeepFiles,
 }
 
@@ -65,21 +65,21 @@ pub(crate) struct File {
     pub(crate) name: String,
     pub(crate) kind: String,
     pub(crate) bytes: u64,
-    /// Width and height of a picture.
+    /// Width and height of an image.
     pub(crate) size: Option<(u32, u32)>,
     pub(crate) begun_us: u64,
     pub(crate) preview: Option<Preview>,
-    /// How many of its bytes have come.
+    /// The number of bytes received.
     pub(crate) received: u64,
-    /// The entries with its pieces, in order: all but the last have as many bytes as fit.
+    /// The entries that hold the chunks, in order. All chunks but the last are full.
     pub(crate) pieces: Vec<u64>,
-    /// The message that brings it: its conversation, and its place there.
+    /// The conversation and `seq` of the message that the file is attached to.
     pub(crate) place: Option<(ConversationId, u64)>,
     /// The uploader's opaque metadata; empty once the file is sent.
     pub(crate) metadata: String,
 }
 
-/// A small picture of a file.
+/// A thumbnail.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Preview {
     /// The entry that holds it.
@@ -93,31 +93,31 @@ impl File {
         self.received == self.bytes
     }
 
-    /// What it takes of the room for files.
+    /// The storage that the file uses, including its thumbnail.
     pub(crate) fn weight(&self) -> u64 {
         self.bytes + self.preview.map_or(0, |preview| u64::from(preview.bytes))
     }
 
-    /// The entries that hold something of it.
+    /// The entries that hold the file's chunks and thumbnail.
     pub(crate) fn entries(&self) -> impl Iterator<Item = u64> {
         self.pieces.iter().copied().chain(self.preview.map(|preview| preview.index))
     }
 
-    /// Has it been there for long enough?
+    /// Whether the file has expired or its upload was abandoned.
     pub(crate) fn is_old(&self, limits: &FileLimits, time_us: u64) -> bool {
         let is_over = |within_us| self.begun_us.saturating_add(within_us) <= time_us;
         let is_given_up = self.place.is_none() && is_over(UPLOAD_LIFETIME_US);
         is_given_up || matches!(limits.keep, KeepFiles::For { within_us } if is_over(within_us))
     }
 
-    /// How many pieces so many bytes have.
+    /// The number of chunks in a file of this size.
     pub(crate) fn pieces_of(bytes: u64) -> usize {
         usize::try_from(bytes.div_ceil(PIECE_BYTES_MAX as u64)).unwrap_or(usize::MAX)
     }
 }
 
 impl Files {
-    /// No files.
+    /// Creates an empty set with these limits.
     pub(crate) fn with(limits: FileLimits) -> Self {
         Self { limits, ..Self::default() }
     }
@@ -130,12 +130,11 @@ impl Files {
         self.all.len()
     }
 
-    /// Bytes of all files.
+    /// The total size of all files.
     pub(crate) const fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// What the files that an account sent come to.
     pub(crate) fn used_by(&self, account: AccountId) -> Used {
         self.used.get(&account).copied().unwrap_or_default()
     }
@@ -145,13 +144,13 @@ impl Files {
         self.all.iter().map(|(id, file)| (*id, &**file))
     }
 
-    /// The files of an account that are in no message.
+    /// An account's files that are not attached to a message.
     pub(crate) fn uploads_of(&self, account: AccountId) -> impl Iterator<Item = FileId> {
         let own = self.uploads.after(Bound::Included(&(account, FileId::default())));
         own.take_while(move |((by, _), ())| *by == account).map(|((_, id), ())| *id)
     }
 
-    /// Those that have been there for long enough, up to this one.
+    /// The expired files with ids up to `upto`.
     pub(crate) fn old(&self, time_us: u64, upto: FileId) -> impl Iterator<Item = FileId> {
         let is_old = move |(_, file): &(FileId, &File)| file.is_old(&self.limits, time_us);
         let uploads = self.uploads.keys().filter_map(|(_, id)| Some((*id, self.get(*id)?)));
@@ -160,7 +159,7 @@ impl Files {
         uploads.chain(sent).map(|(id, _)| id).filter(move |id| *id <= upto)
     }
 
-    /// Add a file whose id is new. Says whether it was.
+    /// Adds a file. Returns false if the id was in use.
     pub(crate) fn add(&mut self, id: FileId, file: File) -> bool {
         let (by, weight, is_upload) = (file.by, file.weight(), file.place.is_none());
         if self.all.insert(id, Arc::new(file)).is_some() {
@@ -173,7 +172,7 @@ impl Files {
         true
     }
 
-    /// Change a file.
+    /// Modifies a file and updates the totals.
     pub(crate) fn change(&mut self, id: FileId, change: impl FnOnce(&mut File)) {
         let Some(file) = self.all.get_mut(&id) else { return };
         let (by, before) = (file.by, file.weight());
@@ -185,7 +184,7 @@ impl Files {
         self.count(by, Some(before), Some(weight));
     }
 
-    /// Remove a file. Says whether there was one.
+    /// Removes a file. Returns whether there was one.
     pub(crate) fn remove(&mut self, id: FileId) -> bool {
         let Some(file) = self.all.remove(&id) else { return false };
         self.uploads.remove(&(file.by, id));
@@ -193,7 +192,7 @@ impl Files {
         true
     }
 
-    /// Count a file whose weight changes; it has none before it is added, and after it is removed.
+    /// Updates the totals for a size change. `before` is `None` for a new file, and `after` for a removed one.
     fn count(&mut self, by: AccountId, before: Option<u64>, after: Option<u64>) {
         let changed = |bytes: u64| bytes - before.unwrap_or(0) + after.unwrap_or(0);
         self.bytes = changed(self.bytes);
@@ -207,7 +206,7 @@ impl Files {
         }
     }
 
-    /// The entries that hold something of a file, each with who sent it.
+    /// The log entries that hold file data, with their uploaders.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (u64, AccountId)> {
         self.iter().flat_map(|(_, file)| file.entries().zip(iter::repeat(file.by)))
     }

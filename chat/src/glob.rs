@@ -1,6 +1,6 @@
-//! Patterns for names: `*`, `?` and `[a-z]`, `[!a-z]`, as in file names.
+//! Glob patterns for names: `*`, `?`, `[a-z]` and `[!a-z]`.
 //!
-//! Matching goes back to the last `*` only, so it costs at most pattern × name steps.
+//! Matching backtracks only to the last `*`, so it takes at most pattern × name steps.
 
 use alloc::{borrow::ToOwned, string::String, vec::Vec};
 
@@ -22,7 +22,7 @@ enum Part {
 }
 
 impl Glob {
-    /// Read a pattern; case is folded, as in names.
+    /// Parses a case-insensitive pattern.
     pub(crate) fn parse(text: &str) -> Result<Self, Rejection> {
         if text.is_empty() || text.len() > GLOB_BYTES_MAX {
             return Err(Rejection::GlobInvalid);
@@ -47,7 +47,7 @@ impl Glob {
         Ok(Self { parts, prefix })
     }
 
-    /// What every match begins with.
+    /// The literal prefix of every match.
     pub(crate) fn literal_prefix(&self) -> &str {
         &self.prefix
     }
@@ -97,8 +97,8 @@ impl Part {
     }
 }
 
-/// What stands between `[` and `]`; gives what follows the `]`. A `]` right after the `[` is a
-/// member of the set.
+/// Parses a character class after its `[`, and returns the input after the `]`. A leading `]` is a member of the
+/// class.
 fn parse_set(text: &[u8]) -> Option<(Part, &[u8])> {
     let (negated, mut rest) = match text {
         [b'!' | b'^', rest @ ..] => (true, rest),

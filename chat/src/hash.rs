@@ -1,21 +1,21 @@
-//! FNV-1a over an encoding, byte by byte as it is made, without a buffer.
+//! Streaming FNV-1a over a postcard encoding, without a buffer.
 //!
-//! The hash finds honest mistakes (a fold that went another way, a request id used twice). It is no defence
-//! against someone who looks for a collision: they would fool only themselves.
+//! The hash detects accidents, such as state divergence or a reused request id. It is not collision-resistant: a
+//! client that crafts a collision affects only its own requests.
 
 use postcard::ser_flavors::Flavor;
 use serde::Serialize;
 
-/// The hash before anything is hashed.
+/// The FNV offset basis.
 pub(crate) const START: u64 = 0xcbf2_9ce4_8422_2325;
 
 const PRIME: u64 = 0x0000_0100_0000_01b3;
 
-/// Carry `hash` on over the encoding of `value`.
+/// Extends `hash` with the encoding of `value`.
 pub(crate) fn continued<T: Serialize + ?Sized>(hash: u64, value: &T) -> u64 {
     match postcard::serialize_with_flavor(value, Fnv(hash)) {
         Ok(hash) => hash,
-        Err(error) => unreachable!("what is hashed can be encoded: {error}"),
+        Err(error) => unreachable!("hashed values can be encoded: {error}"),
     }
 }
 
@@ -34,7 +34,7 @@ impl Flavor for Fnv {
     }
 }
 
-/// What kind of body is hashed, so that no two kinds look alike. The numbers are final.
+/// Domain separator for command hashes. The variant order is frozen.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(crate) enum Tag {
     Register,

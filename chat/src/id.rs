@@ -1,5 +1,4 @@
-//! Names of things as types. An account, a session, a conversation and a message are each named by
-//! the index of the log entry that made them, so no counter is kept and no two are ever the same.
+//! Typed ids. Each id is the index of the log entry that created the object, so ids are unique without a counter.
 
 use core::fmt;
 
@@ -11,7 +10,7 @@ use serde::{Deserialize, Serialize};
 )]
 pub struct AccountId(pub u64);
 
-/// A session: the index of the log-in that opened it.
+/// A session: the index of the login that opened it.
 #[derive(
     Clone, Copy, Debug, Default, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize,
 )]
@@ -23,13 +22,13 @@ pub struct SessionId(pub u64);
 )]
 pub struct ConversationId(pub u64);
 
-/// A message: the index of the send. The entry at that index holds its text.
+/// A message: the index of the send. The entry at that index holds its body.
 #[derive(
     Clone, Copy, Debug, Default, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize,
 )]
 pub struct MessageId(pub u64);
 
-/// An invitation: the index of the entry that made it.
+/// An invite: the index of the entry that made it.
 #[derive(
     Clone, Copy, Debug, Default, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize,
 )]

@@ -1,8 +1,8 @@
-//! What the feature level changes about the fold: from [`CLOCKS_LEVEL`] on the clocks judge request ids, and from
-//! [`TALK_LEVEL`] on answers make threads.
+//! Feature level transitions. For example, [`CLOCKS_LEVEL`] checks request ids against the clocks, and
+//! [`TALK_LEVEL`] groups replies into threads.
 //!
-//! The level stands in the log, so every node changes over at the same entry, and earlier entries fold as they did
-//! then, for ever.
+//! The level is recorded in the log, so every node switches at the same entry, and earlier entries always replay as
+//! they first did.
 
 use alloc::vec::Vec;
 
@@ -16,17 +16,17 @@ use crate::{
 };
 
 impl State {
-    /// The state read from a checkpoint of a log that had this feature level there.
+    /// Sets the feature level of a state that was loaded from a checkpoint.
     #[must_use]
     pub const fn at_level(mut self, level: u16) -> Self {
         self.level = level;
         self
     }
 
-    /// Pass an entry that is no command, after which the log has this feature level.
+    /// Applies an entry that raises the feature level.
     ///
     /// # Panics
-    /// When `index` is not the next one.
+    /// If `index` is not the next index.
     pub fn pass_level(&mut self, index: u64, level: u16) {
         self.skip(index);
         let is_new = self.level < CLOCKS_LEVEL && level >= CLOCKS_LEVEL;
@@ -47,14 +47,14 @@ impl State {
         }
     }
 
-    /// For the maker of a new request: an id of a later time than this is not too old, however far log time is
-    /// ahead of the clocks. None while log time judges ids.
+    /// The time above which a new request id is not rejected as too old, however far log time is ahead of the
+    /// clocks. `None` below [`CLOCKS_LEVEL`].
     #[must_use]
     pub fn floor_us(&self) -> Option<u64> {
         (self.level >= CLOCKS_LEVEL).then(|| self.floor.map_or(0, RequestId::time_us))
     }
 
-    /// Put the answers that were sent before into their threads. This looks at every message, once.
+    /// Builds threads from the existing replies. Scans every message once.
     fn find_threads(&mut self) {
         let ids: Vec<ConversationId> = self.conversations.keys().copied().collect();
         for id in ids {
@@ -79,7 +79,7 @@ impl State {
         }
     }
 
-    /// Remember the outcome of an account's request.
+    /// Remembers the outcome of an account's request.
     pub(crate) fn remember(
         &mut self,
         account: AccountId,
@@ -92,7 +92,7 @@ impl State {
         self.floor = self.floor.max(dropped);
     }
 
-    /// Forget the oldest outcomes of an account.
+    /// Forgets the oldest outcomes of an account.
     pub(crate) fn forget(&mut self, account: AccountId, count: usize) {
         let by_log_time = self.level < CLOCKS_LEVEL;
         let requests = &mut self.account_known_mut(account).requests;

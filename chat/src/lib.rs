@@ -1,22 +1,22 @@
-//! The chat as a fold over the log: `State` × `Command` → `Outcome`, and nothing else.
+//! The chat state machine: `State` × `Command` → `Outcome`. Applying the log to the state is called the fold.
 //!
-//! The crate contains no clock, no randomness, no I/O and no hash order: two nodes that apply the same entries
-//! hold equal states, byte for byte, and their running hashes say so.
+//! The crate is deterministic: it uses no clock, randomness, I/O or hash iteration order. Nodes that apply the same
+//! entries hold identical states and have the same running hash.
 //!
 //! ```text
 //!   log entry ──decode──► Command ──State::apply(index, stamp)──► Applied { outcome, event }
 //!                                        │                             │         └─► live subscribers
-//!                                        ▼                             └─► the answer to the sender
+//!                                        ▼                             └─► the response to the sender
 //!          a checkpoint ◄──────────► State ◄── queries (history, inbox, accounts, unread ..)
 //! ```
 //!
-//! What always holds:
-//! - `apply` is total: any command in any state gives an outcome and never panics; a refusal is an
-//!   outcome too. Only a gap in the indexes, which is a fault of the caller, is asserted.
+//! Invariants:
+//! - `apply` is total: any command in any state gives an outcome, possibly a rejection, and never panics. Only a
+//!   gap in the indexes, which is a bug in the caller, is asserted.
 //! - A request id takes effect at most once per account (see [`request`]).
-//! - Log time rises strictly with every command; `seq` of a conversation has no gaps.
-//! - The state holds no bodies: a text stands in the log alone, at the index which is the message's
-//!   id. No password and no token in clear is ever part of a command.
+//! - Log time increases strictly with every command, and a conversation's `seq` has no gaps.
+//! - The state holds no message bodies. A body is stored only in the log, at the index that is the message's id.
+//!   Commands never contain plaintext passwords or tokens.
 
 #![no_std]
 

@@ -1,7 +1,7 @@
-//! Every bound of the chat, with its unit, and the one place where names and texts are judged.
+//! All limits of the chat, and input validation.
 //!
-//! The fold judges by the same functions as the node does before it proposes, so a bound cannot be
-//! passed by a faulty node. Changing a bound changes outcomes: it needs a new feature level.
+//! The fold validates with the same functions that a node uses before proposing, so a faulty node cannot bypass a
+//! limit. Changing a limit changes outcomes, and needs a new feature level.
 
 use alloc::string::String;
 
@@ -15,37 +15,37 @@ pub const SECOND_US: u64 = 1_000_000;
 /// Microseconds in a day.
 pub const DAY_US: u64 = 86_400 * SECOND_US;
 
-/// Bytes of an account's or a channel's name; each is one character.
+/// Maximum length of a username or channel name. Names are ASCII.
 pub const NAME_BYTES_MAX: usize = 32;
-/// Characters of the shortest password.
+/// Minimum password length, in characters.
 pub const PASSWORD_CHARS_MIN: usize = 8;
-/// Characters of the longest password.
+/// Maximum password length, in characters.
 pub const PASSWORD_CHARS_MAX: usize = 128;
-/// Bytes of an argon2 PHC string.
+/// Maximum size of an argon2 PHC string.
 pub const PASSWORD_HASH_BYTES_MAX: usize = 256;
-/// Bytes of a message's text, in UTF-8.
+/// Maximum size of a message body, in UTF-8.
 pub const TEXT_BYTES_MAX: usize = 16 << 10;
-/// Bytes of a channel's topic, in UTF-8.
+/// Maximum size of a channel topic, in UTF-8.
 pub const TOPIC_BYTES_MAX: usize = 1 << 10;
-/// Bytes of a pattern for names.
+/// Maximum size of a glob pattern.
 pub const GLOB_BYTES_MAX: usize = 64;
-/// What people call an account, in bytes of UTF-8.
+/// Maximum size of a display name, in UTF-8.
 pub const DISPLAY_NAME_BYTES_MAX: usize = 64;
-/// What somebody says to be up to, in bytes of UTF-8.
+/// Maximum size of a status text, in UTF-8.
 pub const STATUS_BYTES_MAX: usize = 128;
-/// Bytes of an emoji, in UTF-8: the longest have a family with its colours.
+/// Maximum size of an emoji, in UTF-8. The longest are families with skin tones.
 pub const EMOJI_BYTES_MAX: usize = 64;
-/// An encoded command, in bytes.
+/// Maximum size of an encoded command.
 pub const COMMAND_BYTES_MAX: usize = 20 << 10;
-/// Bytes of a file that one command brings: all but the last bring as many.
+/// Size of a file chunk. Only the last chunk may be shorter.
 pub const PIECE_BYTES_MAX: usize = 60 << 10;
-/// An encoded command that brings a piece of a file, in bytes.
+/// Maximum size of an encoded command that carries a file chunk.
 pub const PIECE_COMMAND_BYTES_MAX: usize = PIECE_BYTES_MAX + 128;
-/// Bytes of a file's name, in UTF-8: as many as file systems take.
+/// Maximum size of a file name, in UTF-8. Matches common file systems.
 pub const FILE_NAME_BYTES_MAX: usize = 255;
 /// Bytes of the metadata that a client stores with an upload.
 pub const UPLOAD_METADATA_BYTES_MAX: usize = 4 << 10;
-/// Bytes of a file's type.
+/// Maximum size of a media type.
 pub const FILE_KIND_BYTES_MAX: usize = 127;
 
 /// Accounts, deleted ones included.
@@ -67,37 +67,37 @@ pub const DIRECTS_RESERVED: usize = 4_096;
 /// Former members remembered across all deleted channels, so that they receive the deletion event. The oldest are
 /// dropped first.
 pub const TOMBSTONE_MEMBERS_MAX: usize = 65_536;
-/// Sessions of an account that have not ended.
+/// Active sessions per account.
 pub const SESSIONS_MAX: usize = 256;
-/// Tokens that open one session: the newest ones of a log-in repeated under one request id.
+/// Tokens per session. Each retry of a login adds one, and the newest are kept.
 pub const TOKENS_PER_SESSION_MAX: usize = 8;
 /// Access tokens of one session: the newest ones.
 pub const ACCESS_TOKENS_MAX: usize = 8;
-/// Invitations that can still be used.
+/// Active invites per team.
 pub const INVITES_MAX: usize = 1_024;
-/// Active invitations of one admin: their share of [`INVITES_MAX`]. Owners are exempt.
+/// Active invites of one admin: their share of [`INVITES_MAX`]. Owners are exempt.
 pub const INVITES_PER_ADMIN_MAX: usize = 512;
-/// How many people may register by one invitation.
+/// Uses per invite.
 pub const INVITE_USES_MAX: u32 = 10_000;
-/// Channels that one invitation leads into.
+/// Channels per invite.
 pub const INVITE_CHANNELS_MAX: usize = 16;
-/// Links to a new password that can still be used.
+/// Active password-reset links per team.
 pub const RESETS_MAX: usize = 1_024;
-/// Channels that whoever registers is in from the start.
+/// Default channels, which new accounts join automatically.
 pub const NEWCOMER_CHANNELS_MAX: usize = 16;
-/// Things done by owners and admins that are remembered: the newest.
+/// Audit log entries. The newest are kept.
 pub const AUDIT_MAX: usize = 10_000;
 /// Channel moderation entries of one account with the member role: its share of [`AUDIT_MAX`].
 pub const AUDIT_PER_MEMBER_MAX: usize = 1_000;
-/// Things that an account keeps for its own devices.
+/// Preferences per account.
 pub const PREFERENCES_MAX: usize = 256;
-/// What such a thing is called, in bytes.
+/// Maximum size of a preference key.
 pub const PREFERENCE_KEY_BYTES_MAX: usize = 64;
-/// What it is, in bytes of UTF-8.
+/// Maximum size of a preference value, in UTF-8.
 pub const PREFERENCE_BYTES_MAX: usize = 256;
-/// People in a group when it is made; with fewer than three it is a direct conversation.
+/// Participants of a new group DM. The minimum is three.
 pub const GROUP_MAX: usize = 16;
-/// Messages of others that an account may delete for itself.
+/// Hidden messages per account.
 pub const HIDDEN_MAX: usize = 16_384;
 /// Different emoji with which people react to one message.
 pub const REACTION_KINDS_MAX: usize = 20;
@@ -106,94 +106,92 @@ pub const REACTION_KINDS_MAX: usize = 20;
 pub const REACTION_KINDS_PER_ACCOUNT_MAX: usize = 15;
 /// Reactions to one message.
 pub const REACTIONS_MAX: usize = 1_000;
-/// People whom one message mentions, beside everybody at once.
+/// Individual mentions per message.
 pub const MENTIONS_MAX: usize = 50;
 /// Messages that are pinned to one conversation.
 pub const PINS_MAX: usize = 100;
-/// Messages on the list that an account has of them.
+/// Saved messages per account.
 pub const SAVED_MAX: usize = 1_000;
-/// Files, those that are on their way included.
+/// Files per team, including uploads.
 pub const FILES_MAX: usize = 262_144;
 /// Files of one account: its share of [`FILES_MAX`].
 #[expect(clippy::cast_possible_truncation, reason = "the number of shares is small")]
 pub const FILES_OF_ONE_MAX: usize = FILES_MAX / FILE_SHARES as usize;
-/// Files that one message brings.
+/// Attachments per message.
 pub const FILES_PER_MESSAGE_MAX: usize = 10;
-/// Files of an account that are in no message yet.
+/// Unsent uploads per account.
 pub const UPLOADS_MAX: usize = 100;
-/// Of all that fits, one account may have one part of so many.
+/// The team's storage limit divided by this number is one account's quota.
 pub const FILE_SHARES: u64 = 4;
-/// Bytes of a file, until an admin says otherwise.
+/// The default file size limit.
 pub const FILE_BYTES_DEFAULT: u64 = 25 << 20;
-/// The most that an admin can say.
+/// The highest file size limit that an admin can set.
 pub const FILE_BYTES_MAX: u64 = 100 << 20;
-/// Bytes of all files, until an admin says otherwise.
+/// The default storage limit of a team.
 pub const ALL_FILES_BYTES_DEFAULT: u64 = 10 << 30;
-/// The most that an admin can say.
+/// The highest storage limit that an admin can set.
 pub const ALL_FILES_BYTES_MAX: u64 = 50 << 30;
 /// Remembered requests of an account.
 pub const REQUESTS_MAX: usize = 65_536;
-/// Requests of one account that one entry may drop from memory because they are too old.
+/// Expired requests that one entry may sweep.
 pub const SWEPT_REQUESTS_MAX: usize = 16;
-/// Only one in this many entries drops old requests, since accounts last seen long ago have to be read from memory
-/// for it.
+/// Sweeping runs on one in this many entries, because touching an idle account causes cache misses.
 pub const SWEEP_EVERY: u64 = 8;
-/// The team's own emoji.
+/// Custom emoji per team.
 pub const TEAM_EMOJI_MAX: usize = 1_000;
 /// Custom emoji that one account added: its share of [`TEAM_EMOJI_MAX`]. Owners are exempt.
 pub const EMOJI_PER_ACCOUNT_MAX: usize = 500;
-/// Items of the longest page.
+/// Maximum page size.
 pub const PAGE_MAX: usize = 200;
-/// Items of a page when the reader asks for no number.
+/// Default page size.
 pub const PAGE_DEFAULT: usize = 50;
-/// Names looked at for one page of a listing by pattern.
+/// Names scanned for one page of a glob listing.
 pub const NAMES_SCANNED_MAX: usize = 10_000;
 
 /// A session ends this long after its last use.
 pub const SESSION_LIFETIME_US: u64 = 30 * DAY_US;
-/// An access token ends this long after it was asked for, or with its session if that is earlier.
+/// Lifetime of an access token, unless its session ends first.
 pub const ACCESS_TOKEN_LIFETIME_US: u64 = 600 * SECOND_US;
-/// The shortest life of an invitation.
+/// Minimum lifetime of an invite.
 pub const INVITE_LIFETIME_US_MIN: u64 = 60 * SECOND_US;
-/// The longest life of an invitation.
+/// Maximum lifetime of an invite.
 pub const INVITE_LIFETIME_US_MAX: u64 = 365 * DAY_US;
-/// A link to a new password ends this long after it was made.
+/// Lifetime of a password-reset link.
 pub const RESET_LIFETIME_US: u64 = DAY_US;
 /// An outcome is remembered until its request id is this old.
 pub const REQUEST_REMEMBERED_US: u64 = DAY_US;
 /// A request id may be this far ahead of log time, and further while the clocks are behind that.
 pub const REQUEST_AHEAD_US_MAX: u64 = 10 * SECOND_US;
-/// The feature level from which on the clocks judge a request id, and not log time.
+/// The feature level that checks request ids against the clocks instead of log time.
 pub const CLOCKS_LEVEL: u16 = 2;
-/// The feature level from which on a team is looked after: invitations, roles, names to show, running channels.
+/// The feature level that adds invites, roles, display names and channel moderation.
 pub const TEAM_LEVEL: u16 = 4;
-/// The feature level from which on people do more with messages than write them: reactions, mentions,
-/// threads, pins.
+/// The feature level that adds reactions, mentions, threads and pins.
 pub const TALK_LEVEL: u16 = 5;
-/// The feature level from which on messages bring files, people have pictures and the team its own emoji.
+/// The feature level that adds attachments, avatars and custom emoji.
 pub const FILES_LEVEL: u16 = 6;
 /// The feature level of release 0.3.0. It adds channel deletion and per-account quotas, and revokes links together
 /// with the permission behind them.
 pub const ACCESS_LEVEL: u16 = 7;
 /// The newest feature level, and so the one that a node of this build understands.
 pub const NEWEST_LEVEL: u16 = ACCESS_LEVEL;
-/// A file that no message brings is gone after this time.
+/// Lifetime of an upload that is not attached to a message.
 pub const UPLOAD_LIFETIME_US: u64 = DAY_US;
-/// Files that one entry removes for their age.
+/// Expired files that one entry removes.
 pub const TICK_FILES_MAX: usize = 256;
-/// The shortest time for which messages are kept.
+/// Minimum retention period.
 pub const RETENTION_US_MIN: u64 = 5 * SECOND_US;
-/// The longest time that can be said: beyond it, for ever.
+/// Maximum retention period, other than forever.
 pub const RETENTION_US_MAX: u64 = 36_500 * DAY_US;
-/// Messages that one entry deletes for their age.
+/// Expired messages that one entry deletes.
 pub const TICK_MESSAGES_MAX: usize = 1_024;
-/// How soon a text that nobody can read must be gone from all files; an owner may change that.
+/// The default deadline for erasing deleted content from disk. An owner can change it.
 pub const ERASE_WITHIN_US_DEFAULT: u64 = DAY_US;
-/// The shortest such time.
+/// Minimum erasure deadline.
 pub const ERASE_WITHIN_US_MIN: u64 = 5 * SECOND_US;
-/// The longest such time.
+/// Maximum erasure deadline.
 pub const ERASE_WITHIN_US_MAX: u64 = 365 * DAY_US;
-/// The last moment of the year 9999: no stamp counts for more, so that every time can be written.
+/// The end of the year 9999. Timestamps are capped here, so that every time can be formatted.
 pub const STAMP_US_MAX: u64 = 253_402_300_799_999_999;
 
 const _: () = assert!(
@@ -204,9 +202,9 @@ const _: () = assert!(
     NAME_BYTES_MAX + PASSWORD_HASH_BYTES_MAX + 1024 <= COMMAND_BYTES_MAX,
     "the longest registration fits a command"
 );
-const _: () = assert!(ACCOUNTS_MAX <= u32::MAX as usize, "a message names its author in 32 bits");
+const _: () = assert!(ACCOUNTS_MAX <= u32::MAX as usize, "an author's ordinal fits in 32 bits");
 const _: () =
-    assert!(SWEPT_REQUESTS_MAX as u64 >= 2 * SWEEP_EVERY, "more is forgotten than entries bring");
+    assert!(SWEPT_REQUESTS_MAX as u64 >= 2 * SWEEP_EVERY, "sweeping keeps up with new requests");
 const _: () = assert!(MEMBERS_MAX <= TOMBSTONE_MEMBERS_MAX, "the newest tombstone is complete");
 const _: () = assert!(PAGE_DEFAULT <= PAGE_MAX, "the default page is allowed");
 const _: () =
@@ -215,9 +213,9 @@ const _: () = assert!(
     STAMP_US_MAX + SESSION_LIFETIME_US + ERASE_WITHIN_US_MAX < u64::MAX / 2,
     "no sum of times overflows, for longer than any log lives"
 );
-const _: () = assert!(NAME_BYTES_MAX <= GLOB_BYTES_MAX, "a name is a pattern");
+const _: () = assert!(NAME_BYTES_MAX <= GLOB_BYTES_MAX, "every name is a valid pattern");
 
-/// Fold the case of a name as a person writes it, and judge it.
+/// Validates a name and returns it in lowercase.
 ///
 /// # Errors
 /// [`Rejection::NameInvalid`].
@@ -229,7 +227,7 @@ pub fn name(text: &str) -> Result<String, Rejection> {
     if is_name(&folded) { Ok(folded) } else { Err(Rejection::NameInvalid) }
 }
 
-/// Is this a name, with its case folded?
+/// Whether `text` is a valid lowercase name.
 #[must_use]
 pub fn is_name(text: &str) -> bool {
     let alphanumeric = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
@@ -239,18 +237,18 @@ pub fn is_name(text: &str) -> bool {
         && text.bytes().all(allowed)
 }
 
-/// Does this name, with its case folded, call everybody in a conversation?
+/// Whether this lowercase name is reserved for mentioning everyone in a conversation.
 #[must_use]
 pub fn is_everyone(name: &str) -> bool {
     matches!(name, "all" | "here" | "channel" | "everyone")
 }
 
-/// Judge a password; it is hashed outside.
+/// Validates a password's length. Hashing happens outside this crate.
 ///
 /// # Errors
 /// [`Rejection::PasswordInvalid`].
 pub fn password(text: &str) -> Result<(), Rejection> {
-    // Count only as far as it matters.
+    // Stop counting just past the limit.
     let chars = text.chars().take(PASSWORD_CHARS_MAX + 1).count();
     if (PASSWORD_CHARS_MIN..=PASSWORD_CHARS_MAX).contains(&chars) {
         Ok(())
@@ -259,7 +257,7 @@ pub fn password(text: &str) -> Result<(), Rejection> {
     }
 }
 
-/// Judge a message's text.
+/// Validates a message body.
 ///
 /// # Errors
 /// [`Rejection::TextEmpty`], [`Rejection::TextTooLong`] or [`Rejection::TextControl`].
@@ -280,12 +278,12 @@ pub fn text(text: &str) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Is one of the text's bytes wanted? The search never ends early, so the processor looks at many bytes at once.
+/// Whether any byte matches. There is no early exit, so that the loop can be vectorized.
 pub(crate) fn has_byte(text: &str, is_wanted: impl Fn(u8) -> bool) -> bool {
     text.bytes().fold(0, |found, byte| found | u8::from(is_wanted(byte))) != 0
 }
 
-/// Judge the text of a message that brings files: it may be empty.
+/// Validates the body of a message with attachments, which may be empty.
 ///
 /// # Errors
 /// As [`text`].
@@ -293,7 +291,7 @@ pub fn caption(caption: &str) -> Result<(), Rejection> {
     if caption.is_empty() { Ok(()) } else { text(caption) }
 }
 
-/// Judge how a file is described: its name is one line that leads to no folder, its type as in MIME.
+/// Validates a file's description: a single-line name without path separators, and a media type.
 ///
 /// # Errors
 /// [`Rejection::FileInvalid`].
@@ -316,7 +314,7 @@ pub fn upload_metadata(text: &str) -> Result<(), Rejection> {
     if is_valid { Ok(()) } else { Err(Rejection::FileInvalid) }
 }
 
-/// Is this a type as in MIME, without parameters?
+/// Whether `kind` is a media (MIME) type without parameters.
 #[must_use]
 pub fn is_file_kind(kind: &str) -> bool {
     let is_token = |part: &str| {
@@ -327,7 +325,7 @@ pub fn is_file_kind(kind: &str) -> bool {
         && kind.split_once('/').is_some_and(|(of, what)| is_token(of) && is_token(what))
 }
 
-/// Judge how large files may be, and for how long they are kept.
+/// Validates file limits and file retention.
 ///
 /// # Errors
 /// [`Rejection::FileLimitsInvalid`].
@@ -341,7 +339,7 @@ pub fn file_limits(limits: &SetFileLimits) -> Result<(), Rejection> {
     if is_fair { Ok(()) } else { Err(Rejection::FileLimitsInvalid) }
 }
 
-/// Judge a channel's topic: one line, or empty.
+/// Validates a channel's topic: one line, or empty.
 ///
 /// # Errors
 /// [`Rejection::TopicInvalid`].
@@ -353,7 +351,7 @@ pub fn topic(text: &str) -> Result<(), Rejection> {
     }
 }
 
-/// Judge what people call an account: one line, or empty.
+/// Validates a display name: one line, or empty.
 ///
 /// # Errors
 /// [`Rejection::ProfileInvalid`].
@@ -361,7 +359,7 @@ pub fn display_name(text: &str) -> Result<(), Rejection> {
     line(text, DISPLAY_NAME_BYTES_MAX)
 }
 
-/// Judge what somebody is up to: one line, or empty.
+/// Validates a status: one line, or empty.
 ///
 /// # Errors
 /// [`Rejection::ProfileInvalid`].
@@ -370,13 +368,13 @@ pub fn status(status: &Status) -> Result<(), Rejection> {
     if has_fair_end { line(&status.text, STATUS_BYTES_MAX) } else { Err(Rejection::ProfileInvalid) }
 }
 
-/// Spaces around it would let two look alike.
+/// Rejects surrounding whitespace, which would make different names look alike.
 fn line(text: &str, bytes_max: usize) -> Result<(), Rejection> {
     let is_line = text.len() <= bytes_max && !text.chars().any(char::is_control);
     if is_line && text.trim() == text { Ok(()) } else { Err(Rejection::ProfileInvalid) }
 }
 
-/// Judge what somebody keeps for their own devices.
+/// Validates a preference.
 ///
 /// # Errors
 /// [`Rejection::PreferenceInvalid`].
@@ -387,8 +385,8 @@ pub fn preference(key: &str, value: &str) -> Result<(), Rejection> {
     if is_key && is_value { Ok(()) } else { Err(Rejection::PreferenceInvalid) }
 }
 
-/// Judge what somebody reacts with. Which characters make an emoji is for nodes to say, by
-/// [`plain::emoji`](crate::plain::emoji): there will be more.
+/// Validates the shape of a Unicode reaction. Nodes decide which characters are emoji, with
+/// [`plain::emoji`](crate::plain::emoji), because that set grows.
 ///
 /// # Errors
 /// [`Rejection::EmojiInvalid`].
@@ -398,13 +396,13 @@ pub fn emoji(text: &str) -> Result<(), Rejection> {
     if is_fair { Ok(()) } else { Err(Rejection::EmojiInvalid) }
 }
 
-/// The name in `:name:`, by which texts and reactions have an emoji of the team.
+/// Extracts the name from `:name:`, the syntax for a custom emoji.
 #[must_use]
 pub fn team_emoji(text: &str) -> Option<&str> {
     text.strip_prefix(':')?.strip_suffix(':').filter(|name| is_name(name))
 }
 
-/// Judge what may stand as a reaction: an [`emoji`], or one of the team, which may be gone by now.
+/// Validates a stored reaction: an [`emoji`], or a custom emoji that may since have been removed.
 ///
 /// # Errors
 /// [`Rejection::EmojiInvalid`].
@@ -412,7 +410,7 @@ pub fn reaction(text: &str) -> Result<(), Rejection> {
     if team_emoji(text).is_some() { Ok(()) } else { emoji(text) }
 }
 
-/// Judge for how many and for how long an invitation is.
+/// Validates an invite's uses and lifetime.
 ///
 /// # Errors
 /// [`Rejection::InviteInvalid`].
@@ -422,7 +420,7 @@ pub fn invite(uses: u32, lifetime_us: u64) -> Result<(), Rejection> {
     if is_fair { Ok(()) } else { Err(Rejection::InviteInvalid) }
 }
 
-/// Judge for how long messages are kept.
+/// Validates a retention period.
 ///
 /// # Errors
 /// [`Rejection::RetentionInvalid`].
@@ -431,7 +429,7 @@ pub fn retention(within_us: u64) -> Result<(), Rejection> {
     if is_fair { Ok(()) } else { Err(Rejection::RetentionInvalid) }
 }
 
-/// Judge how soon dead texts must be gone.
+/// Validates an erasure deadline.
 ///
 /// # Errors
 /// [`Rejection::EraseWithinInvalid`].
@@ -443,7 +441,7 @@ pub fn erase_within(within_us: u64) -> Result<u64, Rejection> {
     }
 }
 
-/// Judge the limit of a page.
+/// Validates a page size.
 ///
 /// # Errors
 /// [`Rejection::LimitInvalid`].
@@ -451,7 +449,7 @@ pub fn page(limit: usize) -> Result<usize, Rejection> {
     if (1..=PAGE_MAX).contains(&limit) { Ok(limit) } else { Err(Rejection::LimitInvalid) }
 }
 
-/// Is this something that a password verifier could have made?
+/// Whether `text` looks like a PHC string.
 pub(crate) fn is_password_hash(text: &str) -> bool {
     text.len() <= PASSWORD_HASH_BYTES_MAX
         && text.starts_with('$')

@@ -1,24 +1,24 @@
-//! Which entries of the log must be kept: those whose texts and files somebody can still read.
+//! Live log entries: those that hold readable message bodies or files, and must be retained.
 
 use crate::{id::AccountId, state::State};
 
 impl State {
-    /// The indexes of the entries that hold what there is to read, each once, in no order. All other entries are
-    /// of use to no query, now or at any later index.
+    /// The indexes of the entries with readable content, without duplicates and in no order. No query needs any
+    /// other entry, now or later.
     ///
-    /// This looks at every message, every file and every picture.
+    /// Scans every message, file and image.
     pub fn live(&self) -> impl Iterator<Item = u64> {
         let files = self.files.entries().chain(self.faces.entries());
         self.texts().chain(files.map(|(index, _)| index))
     }
 
-    /// Those of them that hold the text of a message.
+    /// The live entries that hold message bodies.
     pub fn texts(&self) -> impl Iterator<Item = u64> {
         let readable = self.conversations.values().filter(|talk| talk.is_readable());
         readable.flat_map(|talk| talk.posts.after(0)).filter_map(|post| post.text)
     }
 
-    /// The indexes that [`live`](Self::live) gives, each with the account that it is from.
+    /// The indexes from [`live`](Self::live), each with its author.
     pub fn written(&self) -> impl Iterator<Item = (u64, AccountId)> {
         let readable = self.conversations.values().filter(|talk| talk.is_readable());
         let posts = readable.flat_map(|talk| talk.posts.after(0));

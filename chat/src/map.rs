@@ -1,4 +1,4 @@
-//! An ordered map whose copies share whatever neither of them has changed since.
+//! A persistent (copy-on-write) ordered map.
 //!
 //! ```text
 //!   Map:      (──┐, 40)      (──┐, 77)      last
@@ -6,25 +6,25 @@
 //!          [1 3 .. 38]    [40 .. 71]    [77 .. 90]
 //! ```
 //!
-//! The last leaf lies in the map itself, since rising keys are put there; a copy of the map has its own. The other
-//! leaves are shared: before one is changed, that one alone is copied. So to copy a map costs a step per leaf, and
-//! the first change to a shared leaf costs its few dozen entries, never more.
+//! The last leaf is stored inline, because increasing keys are appended there, and each clone has its own. The
+//! other leaves are shared, and copied individually on write. A clone therefore costs one step per leaf, and the
+//! first write to a shared leaf copies only a few dozen entries.
 //!
-//! What always holds:
-//! - a leaf has 1 to [`LEAF_MAX`] entries, by rising keys; only the last may be empty, when it is alone;
-//! - the key beside a leaf is above all keys in it, and not above any that follows.
+//! Invariants:
+//! - A leaf has 1 to [`LEAF_MAX`] entries, sorted by key. Only the last may be empty, if it is the only leaf.
+//! - A leaf's separator key is greater than all its keys, and not greater than any later key.
 //!
-//! How the entries are divided into leaves depends on the past, and shows in no comparison and in no iteration.
+//! The division into leaves depends on history, but does not affect comparison or iteration.
 
 use alloc::{sync::Arc, vec::Vec};
 use core::{borrow::Borrow, fmt, mem, ops::Bound, slice};
 
 /// Entries of a full leaf.
 const LEAF_MAX: usize = 32;
-/// Entries between those that a search in a leaf looks at first: about the root of [`LEAF_MAX`].
+/// The step of the first search pass in a leaf: about the square root of [`LEAF_MAX`].
 const STRIDE: usize = 6;
 
-/// An ordered map; a set is one to `()`.
+/// An ordered map. Sets use `()` as the value.
 #[derive(Clone)]
 pub(crate) struct Map<K, V> {
     others: Vec<Leaf<K, V>>,
@@ -34,11 +34,11 @@ pub(crate) struct Map<K, V> {
 
 struct Leaf<K, V> {
     entries: Arc<Vec<(K, V)>>,
-    /// The key beside the leaf.
+    /// The separator: an exclusive upper limit on the leaf's keys.
     end: K,
 }
 
-/// Entries of a map, in order. Written out, since a chain of adapters would be compiled anew for every kind of map.
+/// An in-order iterator. Hand-written, because a chain of adapters would be monomorphized for every map type.
 pub(crate) struct Iter<'a, K, V> {
     front: slice::Iter<'a, (K, V)>,
     between: slice::Iter<'a, Leaf<K, V>>,
@@ -74,7 +74,7 @@ impl<K, V> Map<K, V> {
         self.last.last().map(|(key, value)| (key, value))
     }
 
-    /// The last entry of those for which `holds`, which must be the first ones of the map.
+    /// The last entry that satisfies `holds`, which must be true for a prefix of the map.
     pub(crate) fn last_where(&self, holds: impl Fn(&K, &V) -> bool) -> Option<(&K, &V)> {
         let holds = |(key, value): &(K, V)| holds(key, value);
         let begins = |leaf: &[(K, V)]| leaf.first().is_some_and(holds);
@@ -137,7 +137,7 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
         Iter { front: self.leaf(at)[place..].iter(), between: between.iter(), back: back.iter() }
     }
 
-    /// Put a value in; returns the one that the key had before.
+    /// Inserts a value, and returns the previous one.
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
         let Err((key, value)) = self.push(key, value) else { return None };
         let at = self.leaf_of(&key);
@@ -155,13 +155,13 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
         None
     }
 
-    /// Add an entry, or give it back when its key is not above all others.
+    /// Appends an entry, or returns it if its key is not the greatest.
     pub(crate) fn push(&mut self, key: K, value: V) -> Result<(), (K, V)> {
         if self.last().is_some_and(|(last, _)| *last >= key) {
             return Err((key, value));
         }
         if self.last.len() == LEAF_MAX {
-            // Where keys only rise, the next leaf will be full as well.
+            // With increasing keys, the next leaf will fill up too.
             let full = mem::replace(&mut self.last, Vec::with_capacity(LEAF_MAX));
             self.others.push(Leaf { entries: Arc::new(full), end: key.clone() });
         }
@@ -170,7 +170,7 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
         Ok(())
     }
 
-    /// Take a key out; returns its value.
+    /// Removes a key, and returns its value.
     pub(crate) fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
@@ -198,7 +198,7 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
         Some((first, value))
     }
 
-    /// Make two leaves of a full one.
+    /// Splits a full leaf in two.
     fn split(&mut self, at: usize) {
         let leaf = self.leaf_mut(at);
         let upper = leaf.split_off(LEAF_MAX / 2);
@@ -207,7 +207,7 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
         self.others.insert(at, Leaf { entries: Arc::new(lower), end });
     }
 
-    /// Make one leaf of this one and the next, if that is half full at most, or one of them is empty.
+    /// Merges this leaf with the next, if either is empty or the result is at most half full.
     fn join(&mut self, at: usize) {
         if at == self.others.len() {
             return;
@@ -221,7 +221,7 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
         }
     }
 
-    /// The leaf where `key` is, or would be put.
+    /// The leaf that holds or would hold `key`.
     fn leaf_of<Q: Ord + ?Sized>(&self, key: &Q) -> usize
     where
         K: Borrow<Q>,
@@ -265,9 +265,9 @@ impl<K, V> DoubleEndedIterator for Iter<'_, K, V> {
     }
 }
 
-/// Where in a leaf `key` is, or would be put.
+/// The position of `key` in a leaf, or its insertion point.
 fn place_in<K: Borrow<Q>, V, Q: Ord + ?Sized>(leaf: &[(K, V)], key: &Q) -> Result<usize, usize> {
-    // Two steps whose reads do not depend on each other: a binary search waits for memory five times in a row.
+    // Two passes of independent loads. A binary search would wait for five dependent loads.
     let mut place = 0;
     for some in leaf.chunks_exact(STRIDE) {
         place += STRIDE * usize::from(some[STRIDE - 1].0.borrow() < key);

@@ -1,9 +1,9 @@
-//! The messages of a conversation, without their texts: packed to ten bytes or so each.
+//! The messages of a conversation, without their bodies, packed into about ten bytes each.
 //!
-//! `seq` is a message's place, from 1, so it has no gaps. Ids and times rise strictly with it. A
-//! deleted message keeps its place for good, and when and by whom it was sent; nothing else.
+//! `seq` numbers messages from 1, without gaps. Ids and times increase strictly with it. A deleted message keeps
+//! only its `seq`, id, time and author.
 //!
-//! The messages lie in chunks, each packed by itself: a look at one message reads one chunk.
+//! Messages are stored in independently packed chunks, so reading one message decodes one chunk.
 
 mod packed;
 
@@ -29,27 +29,27 @@ pub(crate) struct Posts {
     open: Chunk,
     /// How many messages there are.
     count: u64,
-    /// The last message, which is asked for most.
+    /// The last message, cached because it is read most often.
     last: Option<Post>,
 }
 
-/// What one author sent to a conversation.
+/// A summary of one author's messages in a conversation.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Wrote {
     /// `seq` of the first message.
     pub(crate) first: u64,
-    /// How many there are, deleted ones included.
+    /// The number of messages, including deleted ones.
     pub(crate) count: u64,
 }
 
-/// Messages that follow one another.
+/// A run of consecutive messages.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Chunk {
     /// The index of the chunk's first message.
     first: u64,
-    /// The newest index at which the text of one of its messages stands.
+    /// The highest log index that holds a body of these messages.
     newest: u64,
-    /// Which of its messages are deleted, each at its [`bit`].
+    /// Bitmap of the deleted messages; see [`bit`].
     gone: u32,
     bytes: Vec<u8>,
 }
@@ -77,7 +77,7 @@ impl Posts {
         self.after(seq.checked_sub(1)?).next()
     }
 
-    /// Is there a message that is not deleted at each of these places? No chunk is unpacked for it.
+    /// Whether each of `seqs` is an undeleted message. Decodes no chunk.
     pub(crate) fn have_texts(&self, mut seqs: impl Iterator<Item = u64>) -> bool {
         let mut known = None;
         seqs.all(|seq| {
@@ -87,13 +87,13 @@ impl Posts {
         })
     }
 
-    /// The author of the message at each of these places, unless it is deleted; none where there is none. As long
-    /// as the places rise, no chunk is read twice.
+    /// The author of each of `seqs`: `None` for a missing message, `Some(None)` for a deleted one. If `seqs`
+    /// ascends, no chunk is read twice.
     pub(crate) fn authors(
         &self,
         seqs: impl Iterator<Item = u64>,
     ) -> impl Iterator<Item = Option<Option<u32>>> {
-        // The place behind the last one asked for, and the rest of that one's chunk.
+        // The `seq` after the previous lookup, and the rest of that lookup's chunk.
         let (mut next, mut rest) = (0, Authors::of(&[]));
         seqs.map(move |seq| {
             (1..=self.count).contains(&seq).then_some(())?;
@@ -120,11 +120,11 @@ impl Posts {
         chunks.take_while(move |(first, _)| *first <= last)
     }
 
-    /// Add what `author` sent. Gives its `seq`.
+    /// Appends a message, and returns its `seq`.
     pub(crate) fn push(&mut self, entry: Entry, author: u32, answers: Option<u64>) -> u64 {
         let Entry { index, time_us, .. } = entry;
-        assert!(self.end().0 < index, "ids rise");
-        assert!(self.end().1 < time_us, "times rise");
+        assert!(self.end().0 < index, "message ids increase");
+        assert!(self.end().1 < time_us, "message times increase");
         let is_first = self.count.is_multiple_of(CHUNK_MESSAGES);
         let before = if is_first { (0, 0) } else { self.end() };
         self.count += 1;
@@ -144,8 +144,8 @@ impl Posts {
         self.count
     }
 
-    /// Take up the next chunk, written by [`packed`](Self::packed). None when the bytes are no such chunk, or when
-    /// `look`, which sees each message, gives none.
+    /// Loads the next chunk from [`packed`](Self::packed). Returns `None` if the bytes are invalid or `look`
+    /// rejects a message.
     pub(crate) fn append(
         &mut self,
         messages: u64,
@@ -186,13 +186,13 @@ impl Posts {
         chunks.filter(|bytes| !bytes.is_empty())
     }
 
-    /// Let the entry at `index` hold the text of a message.
+    /// Points a message's body at the entry `index`.
     pub(crate) fn edit(&mut self, post: Post, index: u64) {
-        assert!(post.text.is_some(), "what is deleted stays so");
+        assert!(post.text.is_some(), "a deleted message cannot be edited");
         self.replace(Post { text: Some(index), ..post });
     }
 
-    /// Delete a message. Says whether that changed anything.
+    /// Deletes a message. Returns whether that changed anything.
     pub(crate) fn delete(&mut self, post: Post) -> bool {
         if post.text.is_none() {
             return false;
@@ -202,7 +202,7 @@ impl Posts {
         true
     }
 
-    /// Write a message anew. Gives its chunk.
+    /// Re-encodes a message in place, and returns its chunk.
     fn replace(&mut self, post: Post) -> &mut Chunk {
         if post.seq == self.count {
             self.last = Some(post);
@@ -215,7 +215,7 @@ impl Posts {
             before = unpacked.read().map_or(before, |post| (post.index, post.time_us));
         }
         let start = chunk.bytes.len() - unpacked.rest().len();
-        assert!(unpacked.read().is_some_and(|old| old.index == post.index), "it is there");
+        assert!(unpacked.read().is_some_and(|old| old.index == post.index), "the message exists");
         let end = chunk.bytes.len() - unpacked.rest().len();
         let mut bytes = Vec::with_capacity(PACKED_BYTES_MAX);
         pack(&mut bytes, before, &post);
@@ -224,7 +224,7 @@ impl Posts {
         chunk
     }
 
-    /// How many messages after `seq` are deleted?
+    /// Counts the deleted messages after `seq`.
     pub(crate) fn gone_after(&self, seq: u64) -> u64 {
         if seq >= self.count {
             return 0;
@@ -237,18 +237,18 @@ impl Posts {
             .sum()
     }
 
-    /// Delete all that `author` wrote. Gives the `seq` of each.
+    /// Deletes all messages by `author`, and returns their `seq`s.
     pub(crate) fn delete_by(&mut self, author: u32, Wrote { first, count }: Wrote) -> Vec<u64> {
         let own = self.after(first.saturating_sub(1)).filter(|post| post.author == author);
         let own: Vec<_> = own.take(usize::try_from(count).unwrap_or(usize::MAX)).collect();
-        assert!(u64::try_from(own.len()) == Ok(count), "an account knows what it sent");
+        assert!(u64::try_from(own.len()) == Ok(count), "the author's message count is correct");
         for post in &own {
             self.delete(*post);
         }
         own.iter().map(|post| post.seq).collect()
     }
 
-    /// The last message of those for which `holds`, which must be the first ones.
+    /// The last message that satisfies `holds`, which must be true for a prefix of the messages.
     pub(crate) fn last_where(&self, holds: impl Fn(&Post) -> bool) -> Option<Post> {
         let begins = |first: &u64, chunk: &Chunk| {
             chunk.posts(*first).next().is_some_and(|post| holds(&post))
@@ -281,7 +281,7 @@ impl Posts {
         self.first_after(id.0.checked_sub(1)?).filter(|post| post.index == id.0)
     }
 
-    /// How many messages from `first` to `last` did `author` write and not delete?
+    /// Counts `author`'s undeleted messages from `first` to `last`.
     pub(crate) fn count_by(&self, author: u32, first: u64, last: u64) -> u64 {
         if first > last {
             return 0;
@@ -297,7 +297,7 @@ impl Chunk {
         Unpacked::new(seq, &self.bytes)
     }
 
-    /// Every text of its messages stands at one of these indexes.
+    /// A range of log indexes that contains all bodies of the chunk's messages.
     pub(crate) const fn texts(&self) -> RangeInclusive<u64> {
         self.first..=self.newest
     }
@@ -326,7 +326,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_way_to_a_message_finds_the_same(
+        fn all_lookups_agree_with_a_scan(
             count in 0..100_u64,
             shift in 0..56_u32,
             gone in prop::collection::vec(0..101_u64, 0..9),

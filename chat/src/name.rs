@@ -1,20 +1,20 @@
-//! A name as a key of a map: its bytes lie in the map itself, so that nothing else is read to compare names.
+//! A name stored inline, so that comparing map keys follows no pointers.
 
 use core::{borrow::Borrow, fmt};
 
 use crate::limits::{self, NAME_BYTES_MAX};
 
-/// The name of an account or a channel. It has the order of its text.
+/// A username, channel name or emoji name. Sorts like its string.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct Name {
-    /// Zeros after its end, which no name has.
+    /// Zero-padded. Names never contain a zero byte.
     bytes: [u8; NAME_BYTES_MAX],
     len: usize,
 }
 
 impl Name {
     pub(crate) fn new(text: &str) -> Self {
-        assert!(limits::is_name(text), "it was judged before");
+        assert!(limits::is_name(text), "the name has been validated");
         let mut bytes = [0; NAME_BYTES_MAX];
         bytes[..text.len()].copy_from_slice(text.as_bytes());
         Self { bytes, len: text.len() }

@@ -1,6 +1,6 @@
-//! What a command came to: the answer to the sender, and the event for everyone else.
+//! The result of a command: a response for the sender, and an event for subscribers.
 //!
-//! Both are data of the fold: they are equal on every node, and the running hash covers the outcome.
+//! Both are deterministic and equal on every node. The running hash covers the outcome.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,7 @@ use crate::{
     rejection::Rejection,
 };
 
-/// Accepted or refused.
+/// An accepted or rejected command.
 pub type Outcome = Result<Accepted, Rejection>;
 
 /// The whole result of one entry.
@@ -18,27 +18,26 @@ pub type Outcome = Result<Accepted, Rejection>;
 pub struct Applied {
     /// For the sender.
     pub outcome: Outcome,
-    /// For the subscribers who may see it ([`State::sees`](crate::State::sees)). A refusal, a
+    /// For the subscribers who may see it ([`State::sees`](crate::State::sees)). A rejection, a
     /// repeated request and a command that changed nothing have none.
     pub event: Option<Event>,
 }
 
-/// The accounts that an entry may concern. All others have nothing new to look for: neither an event nor an
-/// ended session of their own.
+/// The accounts that an entry may affect. No other account has a new event or an ended session.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Concern {
     /// No account.
     Nobody,
-    /// These two; the same twice when it is one.
+    /// These two accounts, or the same one twice.
     Only([AccountId; 2]),
     /// Perhaps everyone.
     Everyone,
 }
 
-/// The accounts that may hear of an event.
+/// The accounts that may receive an event.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Audience {
-    /// This account, for its own devices.
+    /// This account's own devices.
     Account(AccountId),
     /// This account, while it is in the conversation.
     Member(ConversationId, AccountId),
@@ -48,7 +47,7 @@ pub(crate) enum Audience {
     Readers(ConversationId, u64),
     /// The members of the channel, and this account though it may have left.
     MembersAnd(ConversationId, AccountId),
-    /// All who may know that the channel exists.
+    /// Everyone who can see the channel.
     Onlookers(ConversationId),
     /// The accounts that were members of the channel deleted at this index.
     FormerMembers(u64),
@@ -59,13 +58,13 @@ pub(crate) enum Audience {
 /// An accepted command.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Accepted {
-    /// What was done.
+    /// The response to the command.
     pub answer: Answer,
-    /// It was done by an earlier entry under this request id; this entry did nothing.
+    /// Whether this is a retry: an earlier entry with this request id took effect, and this one did not.
     pub repeated: bool,
 }
 
-/// What was done. Later kinds are appended.
+/// The response to an accepted command. New variants are appended.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Answer {
     /// An account was made. The command's token opens the session, for a retry too.
@@ -76,7 +75,7 @@ pub enum Answer {
         role: Role,
         /// Its first session.
         session: SessionId,
-        /// When the session ends, in microseconds of log time.
+        /// The session's expiry, in microseconds of log time.
         expires_us: u64,
     },
     /// A session was opened. The command's token opens it, for a retry too.
@@ -85,12 +84,12 @@ pub enum Answer {
         account: AccountId,
         /// The session.
         session: SessionId,
-        /// When it ends, in microseconds of log time.
+        /// The expiry, in microseconds of log time.
         expires_us: u64,
     },
-    /// The session is no more.
+    /// The session has ended.
     LoggedOut {
-        /// Which one.
+        /// The session.
         session: SessionId,
     },
     /// The channel exists and its creator is a member.
@@ -98,17 +97,17 @@ pub enum Answer {
         /// The channel.
         conversation: ConversationId,
     },
-    /// One is a member.
+    /// The caller is a member.
     Joined {
         /// The channel.
         conversation: ConversationId,
     },
-    /// One is no member.
+    /// The account is not a member.
     Left {
         /// The channel.
         conversation: ConversationId,
     },
-    /// The other one is a member.
+    /// The added user is a member.
     Invited {
         /// The channel.
         conversation: ConversationId,
@@ -117,96 +116,96 @@ pub enum Answer {
     },
     /// The message is in the log.
     Sent {
-        /// Where.
+        /// The conversation.
         conversation: ConversationId,
-        /// Its place there, from 1.
+        /// The sequence number in the conversation, from 1.
         seq: u64,
-        /// Its name.
+        /// The message's id.
         id: MessageId,
         /// Its log time in microseconds since 1970.
         time_us: u64,
     },
-    /// The read mark stands at `upto`.
+    /// The read marker is at `upto`.
     Marked {
-        /// Where.
+        /// The conversation.
         conversation: ConversationId,
-        /// The mark after the command: never above the last message, and lower than before only when that was asked.
+        /// The new marker. It never passes the last message, and decreases only when marking unread.
         upto: u64,
     },
-    /// The setting has the wanted value.
+    /// The setting has the requested value.
     SettingChanged,
-    /// The message has the wanted text.
+    /// The message was edited.
     Edited {
-        /// Where.
+        /// The conversation.
         conversation: ConversationId,
-        /// Its place there.
+        /// The sequence number in the conversation.
         seq: u64,
-        /// Its name.
+        /// The message's id.
         id: MessageId,
     },
-    /// The asker can read the message no longer.
+    /// The message is deleted, or hidden for the caller.
     Deleted {
-        /// Where.
+        /// The conversation.
         conversation: ConversationId,
-        /// Its place there.
+        /// The sequence number in the conversation.
         seq: u64,
-        /// Its name.
+        /// The message's id.
         id: MessageId,
-        /// Others still can.
+        /// Whether the message is only hidden for the caller.
         only_for_me: bool,
     },
     /// The password is changed, and the session of the command is the only one.
     PasswordSet,
     /// The account is deleted.
     AccountDeleted {
-        /// Which one.
+        /// The account.
         account: AccountId,
     },
-    /// The command's token opens the session for a while, for a retry too.
+    /// An access token was added. A retry's token works too.
     TokenOpened {
         /// The session.
         session: SessionId,
-        /// When the token ends, in microseconds of log time.
+        /// The token's expiry, in microseconds of log time.
         expires_us: u64,
     },
-    /// The session ends later than before.
+    /// The session was renewed.
     SessionKept {
-        /// When, in microseconds of log time.
+        /// The new expiry, in microseconds of log time.
         expires_us: u64,
     },
-    /// An invitation was made. The command's token is good for it, for a retry too.
+    /// An invite was created. A retry's token replaces the earlier one.
     InviteMade {
-        /// The invitation.
+        /// The invite.
         invite: InviteId,
-        /// When it ends, in microseconds of log time.
+        /// The expiry, in microseconds of log time.
         expires_us: u64,
     },
-    /// A link to a new password was made. The command's token is good for it, for a retry too.
+    /// A password-reset link was created. A retry's token replaces the earlier one.
     ResetOpened {
         /// The account whose password the link sets.
         account: AccountId,
-        /// When it ends, in microseconds of log time.
+        /// The expiry, in microseconds of log time.
         expires_us: u64,
     },
-    /// The message has beside its text what was asked for, or has it no longer.
+    /// A reaction or pin was added or removed.
     Changed {
-        /// Where.
+        /// The conversation.
         conversation: ConversationId,
-        /// Its place there.
+        /// The sequence number in the conversation.
         seq: u64,
-        /// Its name.
+        /// The message's id.
         id: MessageId,
     },
-    /// A file was begun.
+    /// An upload was started.
     FileBegun {
         /// The file.
         file: FileId,
     },
-    /// The file has what the command brought.
+    /// The chunk is stored.
     PieceAdded {
         /// The file.
         file: FileId,
-        /// So many of its bytes have come, from the first on.
+        /// The number of bytes received so far.
         upto: u64,
     },
     /// The channel was deleted.
@@ -216,133 +215,132 @@ pub enum Answer {
     },
 }
 
-/// What subscribers hear of an entry. Its `index` is their cursor.
+/// A change that is delivered to subscribers. Its `index` is their cursor.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Event {
     /// A message was sent.
     Message {
         /// The entry, and the message's id.
         index: u64,
-        /// Where.
+        /// The conversation.
         conversation: ConversationId,
-        /// Its place there.
+        /// The sequence number in the conversation.
         seq: u64,
     },
-    /// An account read on, or counts something as not read again; for its own devices only.
+    /// A read marker moved. Delivered only to the account's own devices.
     Read {
-        /// The entry.
+        /// The log index.
         index: u64,
-        /// The reader.
+        /// The account whose marker moved.
         account: AccountId,
-        /// Where.
+        /// The conversation.
         conversation: ConversationId,
-        /// Up to here.
+        /// The new marker.
         upto: u64,
     },
-    /// Someone came into a channel or left it.
+    /// An account joined or left a channel.
     Member {
-        /// The entry.
+        /// The log index.
         index: u64,
         /// The channel.
         conversation: ConversationId,
-        /// The account that came or left.
+        /// The account that joined or left.
         account: AccountId,
-        /// Came or left.
+        /// The kind of change.
         change: Change,
     },
     /// A channel was made, or changed.
     Channel {
-        /// The entry.
+        /// The log index.
         index: u64,
         /// The channel.
         conversation: ConversationId,
     },
-    /// A message has another text.
+    /// A message was edited.
     Edited {
-        /// The entry, which holds the text.
+        /// The index of the entry, which holds the new body.
         index: u64,
-        /// Where.
+        /// The conversation.
         conversation: ConversationId,
-        /// The message's place there.
+        /// The message's sequence number.
         seq: u64,
     },
     /// A message is deleted.
     Deleted {
-        /// The entry.
+        /// The log index.
         index: u64,
-        /// Where.
+        /// The conversation.
         conversation: ConversationId,
-        /// The message's place there.
+        /// The message's sequence number.
         seq: u64,
-        /// For this account alone, and so for its own devices only; otherwise for everyone.
+        /// The account that hid the message, which alone receives the event. `None` if it is deleted for everyone.
         only_for: Option<AccountId>,
     },
-    /// An account is deleted: it has left every channel, and what it sent is by a deleted user.
+    /// An account was deleted. It has left every channel, and its messages are attributed to a deleted user.
     AccountDeleted {
-        /// The entry.
+        /// The log index.
         index: u64,
-        /// Which one.
+        /// The account.
         account: AccountId,
-        /// What it sent is deleted as well.
+        /// Whether its messages were deleted too.
         erased: bool,
     },
-    /// An account came, or has another role, another name to show or another status, or was locked out or let
-    /// in again.
+    /// An account was registered, suspended or unsuspended, or its role, profile or avatar changed.
     Person {
-        /// The entry.
+        /// The log index.
         index: u64,
-        /// Which one.
+        /// The account.
         account: AccountId,
     },
-    /// An account keeps something else for its own devices; for them only.
+    /// A preference changed. Delivered only to the account's own devices.
     Preference {
-        /// The entry.
+        /// The log index.
         index: u64,
-        /// Which one.
+        /// The account.
         account: AccountId,
     },
-    /// Messages were kept for long enough, and are deleted.
+    /// Retention deleted messages.
     Expired {
-        /// The entry.
+        /// The log index.
         index: u64,
-        /// Where.
+        /// The conversation.
         conversation: ConversationId,
         /// All up to this `seq`.
         upto: u64,
     },
-    /// An account reacted to a message, or took that back.
+    /// An account added or removed a reaction.
     Reaction {
-        /// The entry.
+        /// The log index.
         index: u64,
-        /// Where.
+        /// The conversation.
         conversation: ConversationId,
-        /// The message's place there.
+        /// The message's sequence number.
         seq: u64,
         /// The account that reacted.
         account: AccountId,
     },
-    /// A message was pinned to a conversation, or taken off.
+    /// A message was pinned or unpinned.
     Pins {
-        /// The entry.
+        /// The log index.
         index: u64,
-        /// Where.
+        /// The conversation.
         conversation: ConversationId,
     },
-    /// An account saved a message, or no longer does; for its own devices only.
+    /// An account's saved messages changed. Delivered only to its own devices.
     Saved {
-        /// The entry.
+        /// The log index.
         index: u64,
         /// The account that saved it.
         account: AccountId,
     },
-    /// The team has another emoji, or one less.
+    /// A custom emoji was added, replaced or removed.
     Emoji {
-        /// The entry.
+        /// The log index.
         index: u64,
     },
     /// A channel was deleted, by an owner or because its last member left. The command has its name.
     ChannelDeleted {
-        /// The entry.
+        /// The log index.
         index: u64,
         /// The deleted channel.
         conversation: ConversationId,
@@ -351,12 +349,12 @@ pub enum Event {
     },
 }
 
-/// How membership changed.
+/// A membership change.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Change {
-    /// Is a member now.
+    /// The account joined.
     Joined,
-    /// Is no member now.
+    /// The account left.
     Left,
 }
 
@@ -410,7 +408,7 @@ impl Event {
         }
     }
 
-    /// The message whose text or end it tells: its conversation, and its place there.
+    /// The conversation and `seq` of the message that was sent, edited or deleted.
     #[must_use]
     pub const fn message(&self) -> Option<(ConversationId, u64)> {
         match *self {

@@ -1,6 +1,7 @@
-//! Text and names as people's programs hand them over, made plain before a command is made of them.
+//! Normalization of user input (message bodies, names, files) before it becomes a command.
 //!
-//! Nodes and clients use this. The fold never does: its commands hold plain text already, so these rules may grow.
+//! Nodes and clients use this module. The fold never does, because commands already hold normalized text, so these
+//! rules can change without a feature level.
 
 use alloc::{
     borrow::{Cow, ToOwned},
@@ -11,17 +12,16 @@ use alloc::{
 
 use crate::limits::has_byte;
 
-/// Some programs put this before a text to say how the text is encoded.
+/// The byte order mark (BOM), which some programs put at the start of a text file.
 pub const BYTE_ORDER_MARK: char = '\u{feff}';
 
 const ESCAPE: char = '\u{1b}';
 
-/// The text with every end of a line or page as a newline: that of Windows, of old terminals, and the U+000B and
-/// U+000C of slides and PDFs; and without the colours of a terminal. A text with none of these stays as it is,
-/// byte by byte.
+/// Converts all line and page breaks to `\n` (CRLF, CR, NEL, and the U+000B and U+000C of slides and PDFs), and
+/// strips ANSI colour codes. Other input is returned unchanged.
 #[must_use]
 pub fn text(given: &str) -> Cow<'_, str> {
-    // Each of them begins with one of these bytes.
+    // Fast path: each of those characters starts with one of these bytes.
     let may_be_odd = |byte| matches!(byte, 0x0b..=0x0d | 0x1b | 0xc2);
     if !has_byte(given, may_be_odd) || !given.contains(|c| ends_line(c) || c == ESCAPE) {
         return Cow::Borrowed(given);
@@ -30,7 +30,7 @@ pub fn text(given: &str) -> Cow<'_, str> {
     Cow::Owned(one_end.replace(ends_line, "\n"))
 }
 
-/// Takes out `ESC [ … m`. Whatever else a terminal would obey stays, and is refused later.
+/// Strips `ESC [ … m`. Other escape sequences stay, and fail validation later.
 fn without_colours(given: &str) -> String {
     let mut parts = given.split(ESCAPE);
     let mut text = parts.next().unwrap_or_default().to_owned();
@@ -48,8 +48,8 @@ fn without_colours(given: &str) -> String {
     text
 }
 
-/// The text as readers get it, without a byte order mark. The log keeps the text as it came, so that a retry stays
-/// the same request.
+/// Strips the byte order mark from a stored message body. The log keeps the body as received, so that a retry is
+/// still the same request.
 #[must_use]
 pub fn without_mark(kept: String) -> String {
     match kept.strip_prefix(BYTE_ORDER_MARK) {
@@ -58,27 +58,27 @@ pub fn without_mark(kept: String) -> String {
     }
 }
 
-/// The line without the byte order mark and the ends of lines around it.
+/// Strips the byte order mark and any leading and trailing line breaks.
 #[must_use]
 pub fn line(given: &str) -> Cow<'_, str> {
     let bare = given.strip_prefix(BYTE_ORDER_MARK).unwrap_or(given);
     text(bare.trim_matches(|c| c == '\n' || ends_line(c)))
 }
 
-/// The name without spaces around it and the sign before it, `@` or `#`. It is still to be judged.
+/// Strips surrounding whitespace and a leading `sign` (`@` or `#`). Does not validate the name.
 #[must_use]
 pub fn name(given: &str, sign: char) -> &str {
     let bare = word(given);
     bare.strip_prefix(sign).unwrap_or(bare)
 }
 
-/// The word without what a file or a copy left around it.
+/// Strips surrounding whitespace and byte order marks, as left by files and copy-paste.
 #[must_use]
 pub fn word(given: &str) -> &str {
     given.trim_matches(|c: char| c.is_whitespace() || c == BYTE_ORDER_MARK)
 }
 
-/// Is this one emoji, as people pick them: with its colours, joined from several, a flag or a key?
+/// Whether `text` is exactly one emoji, including skin tones, ZWJ sequences, flags and keycaps.
 #[must_use]
 pub fn emoji(text: &str) -> bool {
     let mut is_joined = true;
@@ -86,10 +86,10 @@ pub fn emoji(text: &str) -> bool {
     for (at, c) in text.chars().enumerate() {
         match c {
             '\u{200d}' => is_joined = true,
-            // Colours of skin, the choice of colour over ink, the frame of a key, and the regions of a flag.
+            // Skin tones, the emoji variation selector, the keycap, and the tags of subdivision flags.
             '\u{1f3fb}'..='\u{1f3ff}' | '\u{fe0f}' | '\u{20e3}' | '\u{e0020}'..='\u{e007f}'
                 if at > 0 => {}
-            // Two letters are a flag.
+            // Two regional indicators make a flag.
             '\u{1f1e6}'..='\u{1f1ff}' if letters < 2 && (is_joined || letters == 1) => {
                 letters = letters.saturating_add(1);
                 is_joined = false;
@@ -102,7 +102,7 @@ pub fn emoji(text: &str) -> bool {
     !is_joined && letters != 1
 }
 
-/// Is this a character that emoji are made of? Reactions and the search go by this one list.
+/// Whether `c` is a pictographic character. Reactions and search share this list.
 #[must_use]
 pub const fn is_picture(c: char) -> bool {
     matches!(c,
@@ -112,7 +112,7 @@ pub const fn is_picture(c: char) -> bool {
         | '\u{3297}' | '\u{3299}' | '\u{1f000}'..='\u{1faff}')
 }
 
-/// The first character that no name may have, and where it stands.
+/// Describes the first character that is not allowed in a name, if any.
 #[must_use]
 pub fn not_of_name(name: &str) -> Option<String> {
     let is_wrong = |c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '_' | '-');
@@ -121,7 +121,7 @@ pub fn not_of_name(name: &str) -> Option<String> {
     Some(format!("character {place} is {found:?} (U+{code:04X})"))
 }
 
-/// The first character that no message may have, and where it stands.
+/// Describes the first control character that is not allowed in a message, with its position.
 #[must_use]
 pub fn control(text: &str) -> Option<String> {
     let is_wrong = |c: char| c.is_control() && c != '\n' && c != '\t';
@@ -133,10 +133,10 @@ pub fn control(text: &str) -> Option<String> {
     Some(format!("character {place}{line} is the control character U+{:04X}", u32::from(found)))
 }
 
-/// The text of a file or a pipe.
+/// Decodes the contents of a file or pipe as UTF-8.
 ///
 /// # Errors
-/// It is in another encoding; says which, or which line shows it.
+/// Returns a message that names the actual encoding, or the first invalid line.
 pub fn utf8(bytes: Vec<u8>) -> Result<String, String> {
     String::from_utf8(bytes).map_err(|error| {
         let bytes = error.as_bytes();
@@ -146,12 +146,12 @@ pub fn utf8(bytes: Vec<u8>) -> Result<String, String> {
         let before = bytes.get(..error.utf8_error().valid_up_to()).unwrap_or_default();
         let line = before.iter().filter(|byte| **byte == b'\n').count().saturating_add(1);
         let byte = bytes.get(before.len()).copied().unwrap_or_default();
-        format!("line {line} is not UTF-8, by its byte 0x{byte:02X}: save it as UTF-8")
+        format!("line {line} is not UTF-8 (byte 0x{byte:02X}): save it as UTF-8")
     })
 }
 
-/// What a word processor or a web page has put into a line of a configuration in place of a plain
-/// quote, space or hyphen, and where. Within plain quotes everything may stand.
+/// Describes the first typographic quote, space or hyphen in a configuration line, as inserted by word processing
+/// software or web pages. Quoted strings and comments are not checked.
 #[must_use]
 pub fn odd_sign(line: &str) -> Option<String> {
     let mut quote = None;
@@ -189,29 +189,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_has_one_form_from_every_program() {
+    fn line_breaks_and_colours_are_normalized() {
         for given in ["one\r\ntwo", "one\rtwo", "one\u{b}two", "one\u{c}two", "one\u{85}two"] {
             assert_eq!(text(given), "one\ntwo", "{given:?}");
         }
-        // Texts that were always accepted stay as they are, so that a retry of them stays the same request.
+        // Input that was always accepted stays unchanged, so that a retry is still the same request.
         for kept in ["", "  one\n\ttwo \n", "\u{feff}one"] {
             assert!(matches!(text(kept), Cow::Borrowed(same) if same == kept), "{kept:?}");
         }
         assert_eq!(text("\u{1b}[1;31mred\u{1b}[0m \u{1b}[mplain"), "red plain");
         for obeyed in ["\u{1b}[2J", "a\u{1b}", "\u{1b}]0;title\u{7}"] {
-            assert_eq!(text(obeyed), obeyed, "it is refused");
+            assert_eq!(text(obeyed), obeyed, "left for validation to reject");
         }
     }
 
     #[test]
-    fn a_mark_is_not_told() {
+    fn the_byte_order_mark_is_stripped() {
         for (kept, told) in [("\u{feff}one", "one"), ("one", "one"), ("\u{feff}", "\u{feff}")] {
             assert_eq!(without_mark(kept.to_owned()), told);
         }
     }
 
     #[test]
-    fn a_line_has_no_ends() {
+    fn a_line_is_trimmed_of_line_breaks() {
         for given in ["one", "one\r\n", "\u{feff}one\n", "\u{c}one", "one\r"] {
             assert_eq!(line(given), "one", "{given:?}");
         }
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn an_emoji_is_one() {
+    fn exactly_one_emoji_is_accepted() {
         for one in [
             "\u{1f44d}",
             "\u{1f44d}\u{1f3fd}",
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_stands_alone() {
+    fn names_are_trimmed_and_invalid_characters_reported() {
         for given in ["general", "#general", " #general\r\n", "\u{feff}general", "\u{a0}general"] {
             assert_eq!(name(given, '#'), "general", "{given:?}");
         }
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_plain_text_is_told_with_its_place() {
+    fn encoding_errors_and_typographic_characters_are_located() {
         assert_eq!(utf8(b"one\xc3\xa4".to_vec()).unwrap(), "one\u{e4}");
         assert!(utf8(b"one\ntw\xe4\n".to_vec()).unwrap_err().starts_with("line 2 "));
         assert!(utf8(b"\xff\xfeo\0".to_vec()).unwrap_err().contains("UTF-16"));
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn a_control_character_is_told_with_its_place() {
+    fn a_control_character_is_reported_with_its_position() {
         assert_eq!(control("one\n\ttwo"), None);
         let told = |text| control(text).unwrap();
         assert_eq!(told("a\u{1b}[2J"), "character 2 is the control character U+001B");

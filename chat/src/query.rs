@@ -1,5 +1,4 @@
-//! Questions to the state. They change nothing, and show a reader only what it may see: what it may
-//! not see is answered exactly like what is not there.
+//! Read-only queries. They enforce visibility: anything that the reader may not see is reported as missing.
 
 pub(crate) mod access;
 pub(crate) mod body;

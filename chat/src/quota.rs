@@ -107,7 +107,7 @@ impl State {
         self.has_quotas() && directs.count() < DIRECTS_RESERVED
     }
 
-    /// Expired and used-up invitations must have been removed first.
+    /// Expired and used-up invites must have been removed first.
     pub(crate) fn check_invite_quota(&self, by: AccountId) -> Result<(), Rejection> {
         let own = self.team.invites.values().filter(|invite| invite.by == by);
         let is_full = self.has_team_quotas(by) && own.count() >= INVITES_PER_ADMIN_MAX;
@@ -120,7 +120,7 @@ impl State {
         if is_full { Err(Rejection::EmojiQuota) } else { Ok(()) }
     }
 
-    /// Invitations and emoji have small limits that an owner's bulk import may legitimately fill.
+    /// Invites and emoji have small limits that an owner's bulk import may legitimately fill.
     fn has_team_quotas(&self, account: AccountId) -> bool {
         self.has_quotas() && self.account_known(account).role != Role::Owner
     }

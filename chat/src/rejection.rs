@@ -1,7 +1,7 @@
-//! Why a command or a query is refused: the codes that clients see.
+//! Reasons for rejecting a command or a query, with the error codes and messages that clients see.
 //!
-//! Codes are final once released. A rejection holds no text from a client, so that it can be
-//! remembered for a retry at the price of a few bytes.
+//! Codes never change once released. A rejection holds no client-supplied text, so remembering one for a retry
+//! costs only a few bytes.
 
 use alloc::{format, string::String};
 use core::fmt;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::limits;
 
-/// A refusal. Later kinds are appended.
+/// The reason that a command or query was rejected. New variants are appended.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Rejection {
     /// The command came from a faulty node: no client can cause it.
@@ -19,41 +19,41 @@ pub enum Rejection {
     RequestIdMalformed,
     /// The request id lies too far in the future.
     RequestIdAhead,
-    /// The request id is too old to be told from a retry.
+    /// The request id is too old to be distinguished from a retry.
     RequestIdExpired,
     /// The request id was used for something else.
     RequestIdConflict,
-    /// The request named by `after_request` is not settled.
+    /// The request named by `after_request` has no outcome yet.
     OutOfOrder,
-    /// Name or password is wrong.
+    /// The username or password is wrong.
     BadCredentials,
     /// No such session, or it ended.
     SessionEnded,
-    /// For others only.
+    /// The account's role lacks the permission.
     NotAllowed,
-    /// Not a name.
+    /// The username, channel name or emoji name is invalid.
     NameInvalid,
     /// The password is too short or too long.
     PasswordInvalid,
-    /// The account's name is in use.
+    /// The username is taken.
     NameTaken,
-    /// No one may register.
+    /// Registration is closed.
     RegistrationClosed,
-    /// One may register with an invite only.
+    /// Registration requires an invite.
     InviteRequired,
     /// The invite is unknown or used up.
     InviteUnknown,
-    /// No more accounts fit.
+    /// The account limit is reached.
     TooManyAccounts,
-    /// No more sessions fit.
+    /// The session limit is reached.
     TooManySessions,
     /// Neither `@user` nor `#channel`.
     TargetMalformed,
     /// No account of that name.
     NoSuchUser,
-    /// No channel of that name, or not to be seen.
+    /// The channel does not exist or is not visible to the caller.
     NoSuchChannel,
-    /// No such message, or not to be seen.
+    /// The message does not exist or is not visible to the caller.
     NoSuchMessage,
     /// No such session of this account.
     NoSuchSession,
@@ -61,113 +61,113 @@ pub enum Rejection {
     ChannelExists,
     /// The topic is too long or has control characters.
     TopicInvalid,
-    /// No more channels fit.
+    /// The channel limit is reached.
     TooManyChannels,
-    /// No more members fit.
+    /// The channel's member limit is reached.
     ChannelFull,
-    /// No more conversations fit for one of the two accounts.
+    /// One of the accounts has reached its conversation limit.
     TooManyConversations,
     /// Only members may do that.
     NotAMember,
-    /// The text is empty.
+    /// The message body is empty.
     TextEmpty,
-    /// The text is too long.
+    /// The message body is too long.
     TextTooLong,
-    /// The text has control characters.
+    /// The message body contains control characters.
     TextControl,
     /// A message to oneself.
     ToSelf,
-    /// The message answered is not in this conversation.
+    /// The message being replied to is not in this conversation.
     ReplyUnknown,
-    /// The limit of a page.
+    /// The page size is out of range.
     LimitInvalid,
-    /// Not a pattern.
+    /// The glob pattern is invalid.
     GlobInvalid,
-    /// Only who wrote a message may change it.
+    /// Only the author may edit a message.
     NotAuthor,
     /// The message is deleted.
     MessageDeleted,
     /// The account is deleted.
     AccountDeleted,
-    /// There would be no owner.
+    /// The team would have no active owner.
     LastOwner,
-    /// No more messages of others can be deleted for oneself.
+    /// The account has reached its limit of hidden messages.
     TooManyHidden,
-    /// Not a time within which deleted texts can be erased.
+    /// The erasure deadline is out of range.
     EraseWithinInvalid,
-    /// The account is locked out.
+    /// The account is suspended.
     AccountSuspended,
-    /// The link to a new password is unknown, used or too old.
+    /// The password-reset link is unknown, used, expired or revoked.
     ResetUnknown,
-    /// For too many people, too long, or into too many channels.
+    /// The invite's uses, lifetime or number of channels is out of range.
     InviteInvalid,
-    /// No more invitations fit.
+    /// The invite limit is reached.
     TooManyInvites,
-    /// No such invitation.
+    /// No such invite.
     NoSuchInvite,
-    /// Only who runs the channel may do that.
+    /// Only a channel moderator may do that.
     NotRunner,
-    /// Nobody would run the channel.
+    /// The channel would have no moderator.
     LastRunner,
-    /// Nobody writes to an archived channel.
+    /// The channel is archived, and so read-only.
     ChannelArchived,
-    /// No more channels take whoever registers.
+    /// The limit of default channels is reached.
     TooManyForNewcomers,
     /// The display name or the status is too long, or not one line.
     ProfileInvalid,
-    /// One cannot do that to oneself.
+    /// The action cannot target the caller's own account.
     OnOneself,
-    /// Not something that an account can keep for its devices.
+    /// The preference's key or value is invalid.
     PreferenceInvalid,
-    /// No more can be kept.
+    /// The account's preference limit is reached.
     TooManyPreferences,
-    /// Too few or too many people for a group.
+    /// Too few or too many people for a group DM.
     GroupInvalid,
-    /// Not a time for which messages can be kept.
+    /// The retention period is out of range.
     RetentionInvalid,
     /// Not an emoji.
     EmojiInvalid,
-    /// No more reactions fit the message.
+    /// The message's reaction limit is reached.
     TooManyReactions,
     /// No more messages can be pinned to the conversation.
     TooManyPins,
     /// No more messages can be saved.
     TooManySaved,
-    /// No such file, or not to be seen.
+    /// The file does not exist or is not visible to the caller.
     NoSuchFile,
-    /// The name, the type or the preview of a file cannot be.
+    /// The file's name, media type, metadata or thumbnail is invalid.
     FileInvalid,
-    /// Files may not be so large.
+    /// The file exceeds the size limit.
     FileTooLarge,
-    /// No more files fit.
+    /// The team's file storage is full.
     FilesFull,
-    /// No more files of one account fit.
+    /// The account's file quota is used up.
     FilesOfOneFull,
-    /// Too many files of an account are in no message.
+    /// The account has too many unsent uploads.
     TooManyUploads,
-    /// A piece of a file that does not follow what is there.
+    /// The chunk's offset or length does not match the bytes received.
     FileGap,
-    /// The file has not come to its end.
+    /// The upload is incomplete.
     FileNotWhole,
-    /// A message brings the file already.
+    /// The file is already attached to a message, or is an avatar or custom emoji.
     FileSent,
     /// A message without a file, or with too many.
     TooManyFiles,
-    /// Not something that can be said about all files.
+    /// The new file limits are out of range.
     FileLimitsInvalid,
-    /// Not a small picture of a type that every browser shows.
+    /// The file is too large for an avatar or custom emoji, or is not a supported image.
     NotAPicture,
     /// No emoji of that name.
     NoSuchEmoji,
-    /// Somebody else added an emoji of that name.
+    /// Another account added a custom emoji with that name.
     EmojiExists,
-    /// No more emoji fit the team.
+    /// The custom emoji limit is reached.
     TooManyEmoji,
     /// The account has created its share of channels.
     ChannelQuota,
     /// The account has added this user to its share of channels.
     MembershipQuota,
-    /// The admin has their share of active invitations.
+    /// The admin has their share of active invites.
     InviteQuota,
     /// The account has added its share of custom emoji.
     EmojiQuota,
@@ -177,7 +177,7 @@ pub enum Rejection {
     NoSuchReset,
 }
 
-/// The class of a refusal; the HTTP status follows from it.
+/// The class of a rejection, which determines the HTTP status.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Kind {
     /// 400.
@@ -186,7 +186,7 @@ pub enum Kind {
     Unauthenticated,
     /// 403.
     Forbidden,
-    /// 404: not there, or not to be seen.
+    /// 404: missing, or not visible to the caller.
     NotFound,
     /// 409.
     Conflict,
@@ -207,150 +207,150 @@ impl Rejection {
         self.row().1
     }
 
-    /// What to do about it, as a sentence without its full stop.
+    /// A suggested fix, as a sentence without a final period.
     #[must_use]
     pub const fn hint(self) -> &'static str {
         self.row().2
     }
 
     /// Class, code and hint.
-    #[expect(clippy::too_many_lines, reason = "a line for each refusal reads best in one table")]
+    #[expect(clippy::too_many_lines, reason = "one table with a row per rejection is easiest to read")]
     const fn row(self) -> (Kind, &'static str, &'static str) {
         use Kind::{Conflict, Forbidden, Malformed, NotFound, OutOfBounds, Unauthenticated};
         match self {
-            Self::Malformed => (Malformed, "malformed", "report it, with the node's log"),
-            Self::RequestIdMalformed => (Malformed, "request_id_malformed", "make a fresh UUIDv7"),
+            Self::Malformed => (Malformed, "malformed", "report this as a bug, and include the node's log"),
+            Self::RequestIdMalformed => (Malformed, "request_id_malformed", "generate a new UUIDv7"),
             Self::RequestIdAhead => (
                 Conflict,
                 "request_id_ahead",
-                "set the clock, or take the time from 'Holdfast-Time'",
+                "correct your clock, or use the time in the 'Holdfast-Time' header",
             ),
             Self::RequestIdExpired => (
                 Conflict,
                 "request_id_expired",
-                "look whether it has been done; if not, use a fresh id",
+                "check whether the request took effect; if not, send it with a new id",
             ),
             Self::RequestIdConflict => {
-                (Conflict, "request_id_conflict", "use a fresh id for every new request")
+                (Conflict, "request_id_conflict", "use a new id for every new request")
             }
             Self::OutOfOrder => {
-                (Conflict, "out_of_order", "send the missing request again, then this one")
+                (Conflict, "out_of_order", "resend the missing request, then this one")
             }
             Self::BadCredentials => (Unauthenticated, "bad_credentials", "try again"),
             Self::SessionEnded => (Unauthenticated, "session_ended", "log in again"),
-            Self::NotAllowed => (Forbidden, "not_allowed", "ask the owner"),
+            Self::NotAllowed => (Forbidden, "not_allowed", "ask an owner"),
             Self::NameInvalid => (OutOfBounds, "name_invalid", "choose another name"),
             Self::PasswordInvalid => (OutOfBounds, "password_invalid", "choose another password"),
             Self::NameTaken => (Conflict, "name_taken", "choose another name"),
             Self::RegistrationClosed => {
-                (Forbidden, "registration_closed", "ask the owner to open registration")
+                (Forbidden, "registration_closed", "ask an admin to open registration")
             }
-            Self::InviteRequired => (Forbidden, "invite_required", "ask the owner for an invite"),
-            Self::InviteUnknown => (Forbidden, "invite_unknown", "ask the owner for an invite"),
-            Self::TooManyAccounts => (Conflict, "too_many_accounts", "ask the owner"),
+            Self::InviteRequired => (Forbidden, "invite_required", "ask an admin for an invite"),
+            Self::InviteUnknown => (Forbidden, "invite_unknown", "ask an admin for a new invite"),
+            Self::TooManyAccounts => (Conflict, "too_many_accounts", "ask an owner"),
             Self::TooManySessions => (
                 Conflict,
                 "too_many_sessions",
-                "log out of one that is not in use, or wait until one expires",
+                "log out of an unused session, or wait for one to expire",
             ),
             Self::TargetMalformed => {
                 (Malformed, "target_malformed", "put '@' or '#' in front of the name")
             }
-            Self::NoSuchUser => (NotFound, "no_such_user", "look at the list of users"),
+            Self::NoSuchUser => (NotFound, "no_such_user", "check the list of users"),
             Self::NoSuchChannel => (
                 NotFound,
                 "no_such_channel",
-                "look at the list of channels, or ask a member for an invite",
+                "check the list of channels, or ask a member to add you",
             ),
-            Self::NoSuchMessage => (NotFound, "no_such_message", "look at the history"),
-            Self::NoSuchSession => (NotFound, "no_such_session", "look at the list of sessions"),
+            Self::NoSuchMessage => (NotFound, "no_such_message", "check the conversation's history"),
+            Self::NoSuchSession => (NotFound, "no_such_session", "check the list of sessions"),
             Self::ChannelExists => (Conflict, "channel_exists", "choose another name"),
             Self::TopicInvalid => (OutOfBounds, "topic_invalid", "make it shorter"),
-            Self::TooManyChannels => (Conflict, "too_many_channels", "use a channel that exists"),
-            Self::ChannelFull => (Conflict, "channel_full", "make another channel"),
+            Self::TooManyChannels => (Conflict, "too_many_channels", "use an existing channel"),
+            Self::ChannelFull => (Conflict, "channel_full", "create another channel"),
             Self::TooManyConversations => (Conflict, "too_many_conversations", "leave a channel"),
             Self::NotAMember => (Forbidden, "not_a_member", "join the channel first"),
             Self::TextEmpty => (OutOfBounds, "text_empty", "write something"),
             Self::TextTooLong => (OutOfBounds, "text_too_long", "make it shorter"),
-            Self::TextControl => (OutOfBounds, "text_control", "take the control characters out"),
-            Self::ToSelf => (OutOfBounds, "to_self", "choose somebody else"),
+            Self::TextControl => (OutOfBounds, "text_control", "remove the control characters"),
+            Self::ToSelf => (OutOfBounds, "to_self", "choose another recipient"),
             Self::ReplyUnknown => {
-                (OutOfBounds, "reply_unknown", "answer a message of the same conversation")
+                (OutOfBounds, "reply_unknown", "reply to a message in the same conversation")
             }
             Self::LimitInvalid => {
-                (OutOfBounds, "limit_invalid", "ask for fewer, and for the next page after that")
+                (OutOfBounds, "limit_invalid", "use a smaller limit, and request more pages")
             }
             Self::GlobInvalid => (OutOfBounds, "glob_invalid", "use '*', '?' and '[a-z]'"),
-            Self::NotAuthor => (Forbidden, "not_author", "send a message of your own"),
+            Self::NotAuthor => (Forbidden, "not_author", "send a new message instead"),
             Self::MessageDeleted => (Conflict, "message_deleted", "send a new message"),
-            Self::AccountDeleted => (NotFound, "account_deleted", "look at the list of users"),
+            Self::AccountDeleted => (NotFound, "account_deleted", "check the list of users"),
             Self::LastOwner => (Conflict, "last_owner", "make another account an owner first"),
             Self::TooManyHidden => {
                 (Conflict, "too_many_hidden", "ask the author to delete the message")
             }
             Self::EraseWithinInvalid => {
-                (OutOfBounds, "erase_within_invalid", "choose a time between the two")
+                (OutOfBounds, "erase_within_invalid", "choose a value in that range")
             }
             Self::AccountSuspended => (Forbidden, "account_suspended", "ask an admin"),
-            Self::ResetUnknown => (Forbidden, "reset_unknown", "ask an admin for another one"),
-            Self::InviteInvalid => (OutOfBounds, "invite_invalid", "choose less"),
-            Self::TooManyInvites => (Conflict, "too_many_invites", "revoke one"),
-            Self::NoSuchInvite => (NotFound, "no_such_invite", "look at the list of invitations"),
-            Self::NotRunner => (Forbidden, "not_runner", "ask who runs it"),
-            Self::LastRunner => (Conflict, "last_runner", "have somebody else run it first"),
+            Self::ResetUnknown => (Forbidden, "reset_unknown", "ask an admin for a new link"),
+            Self::InviteInvalid => (OutOfBounds, "invite_invalid", "choose values within those limits"),
+            Self::TooManyInvites => (Conflict, "too_many_invites", "revoke an invite"),
+            Self::NoSuchInvite => (NotFound, "no_such_invite", "check the list of invites"),
+            Self::NotRunner => (Forbidden, "not_runner", "ask a channel moderator"),
+            Self::LastRunner => (Conflict, "last_runner", "make someone else a moderator first"),
             Self::ChannelArchived => {
-                (Conflict, "channel_archived", "ask who runs it to open it again")
+                (Conflict, "channel_archived", "ask a channel moderator to unarchive it")
             }
             Self::TooManyForNewcomers => {
-                (Conflict, "too_many_for_newcomers", "have another channel take them no longer")
+                (Conflict, "too_many_for_newcomers", "remove another channel from the default channels first")
             }
             Self::ProfileInvalid => (OutOfBounds, "profile_invalid", "make it shorter"),
-            Self::OnOneself => (Conflict, "on_oneself", "ask somebody else"),
+            Self::OnOneself => (Conflict, "on_oneself", "ask another admin or owner"),
             Self::PreferenceInvalid => (OutOfBounds, "preference_invalid", "make it shorter"),
-            Self::TooManyPreferences => (Conflict, "too_many_preferences", "remove one"),
+            Self::TooManyPreferences => (Conflict, "too_many_preferences", "remove a preference"),
             Self::GroupInvalid => {
-                (OutOfBounds, "group_invalid", "write to one directly, or make a channel for many")
+                (OutOfBounds, "group_invalid", "send a direct message to one person, or create a channel for a larger group")
             }
             Self::RetentionInvalid => {
-                (OutOfBounds, "retention_invalid", "choose a time between the two, or for ever")
+                (OutOfBounds, "retention_invalid", "choose a value in that range, or forever")
             }
-            Self::EmojiInvalid => (OutOfBounds, "emoji_invalid", "choose one, such as \u{1f44d}"),
+            Self::EmojiInvalid => (OutOfBounds, "emoji_invalid", "choose one emoji, such as \u{1f44d}"),
             Self::TooManyReactions => {
-                (Conflict, "too_many_reactions", "choose one that others gave, or write an answer")
+                (Conflict, "too_many_reactions", "use an existing reaction, or reply instead")
             }
-            Self::TooManyPins => (Conflict, "too_many_pins", "take one off"),
-            Self::TooManySaved => (Conflict, "too_many_saved", "take one off"),
+            Self::TooManyPins => (Conflict, "too_many_pins", "unpin a message first"),
+            Self::TooManySaved => (Conflict, "too_many_saved", "remove a saved message first"),
             Self::NoSuchFile => (
                 NotFound,
                 "no_such_file",
-                "look at the message: files may be kept for a shorter time",
+                "check the message: its files may have expired",
             ),
-            Self::FileInvalid => (OutOfBounds, "file_invalid", "choose what fits"),
+            Self::FileInvalid => (OutOfBounds, "file_invalid", "check the file's name and type"),
             Self::FileTooLarge => {
-                (OutOfBounds, "file_too_large", "make it smaller, or ask an admin to allow more")
+                (OutOfBounds, "file_too_large", "use a smaller file, or ask an admin to raise the limit")
             }
             Self::FilesFull => (
                 Conflict,
                 "files_full",
-                "delete messages with large files, or ask an admin for more room",
+                "delete messages with large files, or ask an admin to raise the storage limit",
             ),
             Self::FilesOfOneFull => {
-                (Conflict, "your_files_full", "delete messages with large files of yours")
+                (Conflict, "your_files_full", "delete some of your messages with large files")
             }
-            Self::TooManyUploads => (Conflict, "too_many_uploads", "send them, or give them up"),
+            Self::TooManyUploads => (Conflict, "too_many_uploads", "send or cancel some of them"),
             Self::FileGap => {
-                (Conflict, "file_gap", "ask with HEAD how much has come, and go on from there")
+                (Conflict, "file_gap", "get the current offset with a HEAD request, and resume from there")
             }
-            Self::FileNotWhole => (Conflict, "file_not_whole", "send the rest first"),
-            Self::FileSent => (Conflict, "file_sent", "send it anew"),
-            Self::TooManyFiles => (OutOfBounds, "too_many_files", "send several messages"),
-            Self::FileLimitsInvalid => (OutOfBounds, "file_limits_invalid", "choose what fits"),
+            Self::FileNotWhole => (Conflict, "file_not_whole", "finish the upload first"),
+            Self::FileSent => (Conflict, "file_sent", "upload it again"),
+            Self::TooManyFiles => (OutOfBounds, "too_many_files", "split the files across several messages"),
+            Self::FileLimitsInvalid => (OutOfBounds, "file_limits_invalid", "choose values within those limits"),
             Self::NotAPicture => {
-                (OutOfBounds, "not_a_picture", "make it smaller, or save it as another type")
+                (OutOfBounds, "not_a_picture", "use a smaller image, or convert it to one of those formats")
             }
-            Self::NoSuchEmoji => (NotFound, "no_such_emoji", "look at the list of emoji"),
+            Self::NoSuchEmoji => (NotFound, "no_such_emoji", "check the list of custom emoji"),
             Self::EmojiExists => (Conflict, "emoji_exists", "choose another name"),
-            Self::TooManyEmoji => (Conflict, "too_many_emoji", "remove one that nobody uses"),
+            Self::TooManyEmoji => (Conflict, "too_many_emoji", "remove an unused emoji"),
             Self::ChannelQuota => (
                 Conflict,
                 "channel_quota",
@@ -359,7 +359,7 @@ impl Rejection {
             Self::MembershipQuota => {
                 (Conflict, "membership_quota", "ask them to join, or ask someone else to add them")
             }
-            Self::InviteQuota => (Conflict, "invite_quota", "revoke one of your invitations"),
+            Self::InviteQuota => (Conflict, "invite_quota", "revoke one of your invites"),
             Self::EmojiQuota => (Conflict, "emoji_quota", "remove one of your emoji"),
             Self::ReactionQuota => (Conflict, "reaction_quota", "remove one of your reactions"),
             Self::NoSuchReset => {
@@ -368,156 +368,161 @@ impl Rejection {
         }
     }
 
-    /// What is wrong, with the bounds that hold, as a sentence without its full stop.
+    /// A description of the problem, including any limit, as a sentence without a final period.
     #[must_use]
-    #[expect(clippy::too_many_lines, reason = "a line for each refusal reads best in one table")]
+    #[expect(clippy::too_many_lines, reason = "one table with a row per rejection is easiest to read")]
     pub fn message(self) -> String {
-        let at_most = |count: usize, what: &str| format!("no more than {count} {what}");
+        let at_most = |count: usize, what: &str| format!("the limit of {count} {what} has been reached");
         match self {
-            Self::Malformed => "the node made a malformed command".into(),
-            Self::RequestIdMalformed => "the request id is not a UUID of version 7".into(),
+            Self::Malformed => "the node produced a malformed command".into(),
+            Self::RequestIdMalformed => "the request id is not a UUIDv7".into(),
             Self::RequestIdAhead => format!(
-                "the request id's time is more than {} s ahead of the log's",
+                "the request id's timestamp is more than {} s ahead of the server's time",
                 limits::REQUEST_AHEAD_US_MAX / limits::SECOND_US
             ),
             Self::RequestIdExpired => {
-                "the request id is too old to say whether it has been carried out".into()
+                "the request id is too old to check whether the request already took effect".into()
             }
             Self::RequestIdConflict => "the request id was used for a different request".into(),
             Self::OutOfOrder => "the request that this one must follow has not arrived".into(),
-            Self::BadCredentials => "the name or the password is wrong".into(),
+            Self::BadCredentials => "the username or password is wrong".into(),
             Self::SessionEnded => "the session has ended".into(),
-            Self::NotAllowed => "your role does not allow this".into(),
+            Self::NotAllowed => "your role does not have permission to do this".into(),
             Self::NameInvalid => format!(
-                "a name is 1 to {} of a-z, 0-9, '.', '_' and '-', and starts with a letter or digit",
+                "names must be 1 to {} characters long, contain only a-z, 0-9, '.', '_' and '-', and start \
+                 with a letter or digit",
                 limits::NAME_BYTES_MAX
             ),
             Self::PasswordInvalid => format!(
-                "a password has {} to {} characters",
+                "passwords must be {} to {} characters long",
                 limits::PASSWORD_CHARS_MIN,
                 limits::PASSWORD_CHARS_MAX
             ),
-            Self::NameTaken => "the name is taken".into(),
+            Self::NameTaken => "this username is taken".into(),
             Self::RegistrationClosed => "registration is closed".into(),
-            Self::InviteRequired => "registration needs an invite".into(),
-            Self::InviteUnknown => "the invite is unknown or used up".into(),
-            Self::TooManyAccounts => at_most(limits::ACCOUNTS_MAX, "accounts fit"),
-            Self::TooManySessions => at_most(limits::SESSIONS_MAX, "sessions fit an account"),
-            Self::TargetMalformed => "a message goes to '@user' or '#channel'".into(),
+            Self::InviteRequired => "you need an invite to register".into(),
+            Self::InviteUnknown => "this invite is invalid, expired or used up".into(),
+            Self::TooManyAccounts => at_most(limits::ACCOUNTS_MAX, "accounts"),
+            Self::TooManySessions => at_most(limits::SESSIONS_MAX, "sessions per account"),
+            Self::TargetMalformed => "the recipient must be '@user' or '#channel'".into(),
             Self::NoSuchUser => "there is no such user".into(),
             Self::NoSuchChannel => "there is no such channel".into(),
             Self::NoSuchMessage => "there is no such message".into(),
             Self::NoSuchSession => "there is no such session".into(),
-            Self::ChannelExists => "a channel of this name exists".into(),
+            Self::ChannelExists => "a channel with this name already exists".into(),
             Self::TopicInvalid => format!(
-                "a topic has at most {} bytes and no control characters",
+                "topics must be a single line of at most {} bytes, without control characters",
                 limits::TOPIC_BYTES_MAX
             ),
-            Self::TooManyChannels => at_most(limits::CHANNELS_MAX, "channels fit"),
-            Self::ChannelFull => at_most(limits::MEMBERS_MAX, "members fit a channel"),
+            Self::TooManyChannels => at_most(limits::CHANNELS_MAX, "channels"),
+            Self::ChannelFull => at_most(limits::MEMBERS_MAX, "members per channel"),
             Self::TooManyConversations => {
-                at_most(limits::CONVERSATIONS_PER_ACCOUNT_MAX, "conversations fit an account")
+                at_most(limits::CONVERSATIONS_PER_ACCOUNT_MAX, "conversations per account")
             }
-            Self::NotAMember => "only members of the channel may do that".into(),
-            Self::TextEmpty => "the text is empty".into(),
+            Self::NotAMember => "only members of the channel can do this".into(),
+            Self::TextEmpty => "the message is empty".into(),
             Self::TextTooLong => {
-                format!("the text has more than {} bytes", limits::TEXT_BYTES_MAX)
+                format!("the message is too long; the limit is {} bytes", limits::TEXT_BYTES_MAX)
             }
             Self::TextControl => {
-                "the text has control characters other than newline and tab".into()
+                "messages can't contain control characters other than newline and tab".into()
             }
-            Self::ToSelf => "one cannot write to oneself".into(),
-            Self::ReplyUnknown => "the message answered is not in this conversation".into(),
-            Self::LimitInvalid => format!("a page has 1 to {} items", limits::PAGE_MAX),
+            Self::ToSelf => "you can't send a message to yourself".into(),
+            Self::ReplyUnknown => "the message you are replying to is not in this conversation".into(),
+            Self::LimitInvalid => format!("the page size must be 1 to {}", limits::PAGE_MAX),
             Self::GlobInvalid => format!(
-                "a pattern has 1 to {} bytes, and every '[' has its ']'",
+                "patterns must be 1 to {} bytes long, and every '[' needs a matching ']'",
                 limits::GLOB_BYTES_MAX
             ),
-            Self::NotAuthor => "only who wrote a message may change it".into(),
-            Self::MessageDeleted => "the message is deleted".into(),
-            Self::AccountDeleted => "the account is deleted".into(),
-            Self::LastOwner => "there would be no owner who can act".into(),
+            Self::NotAuthor => "you can only edit your own messages".into(),
+            Self::MessageDeleted => "this message has been deleted".into(),
+            Self::AccountDeleted => "this account has been deleted".into(),
+            Self::LastOwner => "the team must have at least one active owner".into(),
             Self::TooManyHidden => {
-                at_most(limits::HIDDEN_MAX, "messages of others can be deleted for oneself")
+                at_most(limits::HIDDEN_MAX, "hidden messages")
             }
             Self::EraseWithinInvalid => format!(
-                "deleted texts are erased within {} seconds to {} days",
+                "the deadline for erasing deleted messages must be {} seconds to {} days",
                 limits::ERASE_WITHIN_US_MIN / limits::SECOND_US,
                 limits::ERASE_WITHIN_US_MAX / limits::DAY_US
             ),
             Self::AccountSuspended => "the account is suspended".into(),
-            Self::ResetUnknown => "the link is unknown, used, expired or revoked".into(),
+            Self::ResetUnknown => "this password-reset link is invalid, used, expired or revoked".into(),
             Self::InviteInvalid => format!(
-                "an invitation is for 1 to {} people, into at most {} channels, and lasts {} seconds to {} days",
+                "an invite can have 1 to {} uses and up to {} channels, and must last {} seconds to {} days",
                 limits::INVITE_USES_MAX,
                 limits::INVITE_CHANNELS_MAX,
                 limits::INVITE_LIFETIME_US_MIN / limits::SECOND_US,
                 limits::INVITE_LIFETIME_US_MAX / limits::DAY_US
             ),
-            Self::TooManyInvites => at_most(limits::INVITES_MAX, "invitations fit"),
-            Self::NoSuchInvite => "there is no such invitation".into(),
-            Self::NotRunner => "only who runs the channel may do that".into(),
-            Self::LastRunner => "nobody would run the channel".into(),
+            Self::TooManyInvites => at_most(limits::INVITES_MAX, "active invites"),
+            Self::NoSuchInvite => "there is no such invite".into(),
+            Self::NotRunner => "only a channel moderator can do this".into(),
+            Self::LastRunner => "the channel must have at least one moderator".into(),
             Self::ChannelArchived => "the channel is archived".into(),
             Self::TooManyForNewcomers => {
-                at_most(limits::NEWCOMER_CHANNELS_MAX, "channels take newcomers")
+                at_most(limits::NEWCOMER_CHANNELS_MAX, "default channels")
             }
             Self::ProfileInvalid => format!(
-                "a display name has at most {} bytes and a status {}, each is one line without spaces around it",
+                "display names can be up to {} bytes long and statuses up to {}; each must be a single line \
+                 without leading or trailing spaces",
                 limits::DISPLAY_NAME_BYTES_MAX,
                 limits::STATUS_BYTES_MAX
             ),
-            Self::OnOneself => "one cannot do that to oneself".into(),
+            Self::OnOneself => "you can't do this to your own account".into(),
             Self::PreferenceInvalid => format!(
-                "its name has 1 to {} of a-z, 0-9, '.', '_', '-' and ':', and its value at most {} bytes of one line",
+                "a preference key must be 1 to {} characters from a-z, 0-9, '.', '_', '-' and ':', and its \
+                 value a single line of at most {} bytes",
                 limits::PREFERENCE_KEY_BYTES_MAX,
                 limits::PREFERENCE_BYTES_MAX
             ),
-            Self::TooManyPreferences => at_most(limits::PREFERENCES_MAX, "things can be kept"),
+            Self::TooManyPreferences => at_most(limits::PREFERENCES_MAX, "preferences"),
             Self::RetentionInvalid => format!(
-                "messages are kept for {} seconds to {} days, or for ever",
+                "the retention period must be {} seconds to {} days, or forever",
                 limits::RETENTION_US_MIN / limits::SECOND_US,
                 limits::RETENTION_US_MAX / limits::DAY_US
             ),
-            Self::EmojiInvalid => "a reaction is one emoji".into(),
+            Self::EmojiInvalid => "a reaction must be a single emoji".into(),
             Self::TooManyReactions => format!(
-                "a message has at most {} kinds of reactions, and {} in all",
+                "a message can have at most {} different reactions, and {} in total",
                 limits::REACTION_KINDS_MAX,
                 limits::REACTIONS_MAX
             ),
-            Self::TooManyPins => at_most(limits::PINS_MAX, "messages can be pinned here"),
-            Self::TooManySaved => at_most(limits::SAVED_MAX, "messages can be saved"),
+            Self::TooManyPins => at_most(limits::PINS_MAX, "pinned messages per conversation"),
+            Self::TooManySaved => at_most(limits::SAVED_MAX, "saved messages"),
             Self::NoSuchFile => "there is no such file".into(),
             Self::FileInvalid => format!(
-                "a file has a name of at most {} bytes without '/', a type such as 'image/png', and a preview of 1 to {} bytes",
+                "a file needs a name of at most {} bytes without '/' and a type such as 'image/png'; a \
+                 thumbnail can be up to {} KB",
                 limits::FILE_NAME_BYTES_MAX,
                 limits::PIECE_BYTES_MAX
             ),
-            Self::FileTooLarge => "the file is larger than this team allows".into(),
-            Self::FilesFull => "there is no room for more files".into(),
-            Self::FilesOfOneFull => "your files take all the room that one account may have".into(),
-            Self::TooManyUploads => at_most(limits::UPLOADS_MAX, "files can wait to be sent"),
-            Self::FileGap => "this does not follow what has come of the file".into(),
-            Self::FileNotWhole => "the file has not come to its end".into(),
-            Self::FileSent => "the file is in use already".into(),
+            Self::FileTooLarge => "the file is larger than the team's size limit".into(),
+            Self::FilesFull => "the team's file storage is full".into(),
+            Self::FilesOfOneFull => "you have used up your file storage quota".into(),
+            Self::TooManyUploads => at_most(limits::UPLOADS_MAX, "unsent uploads"),
+            Self::FileGap => "the upload offset does not match the bytes received".into(),
+            Self::FileNotWhole => "the file has not finished uploading".into(),
+            Self::FileSent => "the file is already in use".into(),
             Self::TooManyFiles => {
-                format!("a message brings 1 to {} files", limits::FILES_PER_MESSAGE_MAX)
+                format!("you can attach 1 to {} files to a message", limits::FILES_PER_MESSAGE_MAX)
             }
             Self::FileLimitsInvalid => format!(
-                "a file has at most {} MiB, all files {} GiB, and they are kept for {} seconds to {} days",
+                "the file size limit can be at most {} MB, the storage limit at most {} GB, and file \
+                 retention {} seconds to {} days",
                 limits::FILE_BYTES_MAX >> 20,
                 limits::ALL_FILES_BYTES_MAX >> 30,
                 limits::RETENTION_US_MIN / limits::SECOND_US,
                 limits::RETENTION_US_MAX / limits::DAY_US
             ),
             Self::NotAPicture => format!(
-                "a picture is a png, jpeg, gif, webp or avif of 1 to {} bytes",
+                "the image must be a PNG, JPEG, GIF, WebP or AVIF file of at most {} KB",
                 limits::PIECE_BYTES_MAX
             ),
-            Self::NoSuchEmoji => "the team has no such emoji".into(),
-            Self::EmojiExists => "somebody else added an emoji of this name".into(),
-            Self::TooManyEmoji => at_most(limits::TEAM_EMOJI_MAX, "emoji fit a team"),
-            Self::GroupInvalid => format!("a group has 3 to {} people", limits::GROUP_MAX),
+            Self::NoSuchEmoji => "there is no such custom emoji".into(),
+            Self::EmojiExists => "someone else has already added an emoji with this name".into(),
+            Self::TooManyEmoji => at_most(limits::TEAM_EMOJI_MAX, "custom emoji"),
+            Self::GroupInvalid => format!("a group DM must have 3 to {} people", limits::GROUP_MAX),
             Self::ChannelQuota => format!(
                 "one account can create at most {} channels and group DMs",
                 limits::CHANNELS_PER_CREATOR_MAX
@@ -527,7 +532,7 @@ impl Rejection {
                 limits::MEMBERSHIPS_PER_ADDER_MAX
             ),
             Self::InviteQuota => format!(
-                "one admin can have at most {} active invitations",
+                "one admin can have at most {} active invites",
                 limits::INVITES_PER_ADMIN_MAX
             ),
             Self::EmojiQuota => format!(

@@ -1,15 +1,15 @@
-//! Request ids: what makes a retried command take effect at most once.
+//! Request ids, which make commands idempotent: a retried command takes effect at most once.
 //!
-//! What always holds, per account and whatever arrives in whatever order:
-//! - An id whose outcome is remembered is answered with that outcome and does nothing.
-//! - An id below the floor (older than 24 h, or not above the greatest id dropped) is never carried
-//!   out: it may have been before.
-//! - So no id is ever carried out twice, and none in silence.
+//! Invariants, per account and for any arrival order:
+//! - An id with a remembered outcome gets that outcome and has no effect.
+//! - An id below the floor (older than 24 hours, or not above the greatest evicted id) is rejected, because it may
+//!   have been executed before.
+//! - So no id is executed twice, and none is ignored silently.
 //!
-//! Up to feature level 1, log time judged how old an id is. Log time never goes back: when it was ahead of all
-//! clocks, ids made by right clocks were too old until these had caught up. From
-//! [`CLOCKS_LEVEL`](crate::limits::CLOCKS_LEVEL) on the clocks judge, and they may be set back. Then an id that
-//! was forgotten for its age may be young again, so whatever is dropped raises the floor.
+//! At feature level 1, an id's age is measured in log time. Log time never goes back, so if it got ahead, clients
+//! with correct clocks were rejected until real time caught up. From [`CLOCKS_LEVEL`](crate::limits::CLOCKS_LEVEL)
+//! on, the leader's clock is used, which can be set back. An expired id could then become valid again, so every
+//! eviction raises the floor.
 
 use core::fmt;
 
@@ -31,7 +31,7 @@ const DIGITS: &[u8; 16] = b"0123456789abcdef";
 pub struct RequestId([u8; 16]);
 
 impl RequestId {
-    /// Read the text form, with or without hyphens, in either case.
+    /// Reads the text form, with or without hyphens, in either case.
     ///
     /// # Errors
     /// [`Rejection::RequestIdMalformed`] for anything but a UUID of version 7.
@@ -61,7 +61,7 @@ impl RequestId {
         if id.is_valid() { Ok(id) } else { Err(Rejection::RequestIdMalformed) }
     }
 
-    /// Make an id from milliseconds since 1970 (48 bits of them) and 74 random bits.
+    /// Builds an id from milliseconds since 1970 (48 bits) and 74 random bits.
     #[must_use]
     pub const fn new(unix_ms: u64, random: u128) -> Self {
         let version = 0x7_u128 << 76;
@@ -91,7 +91,7 @@ impl RequestId {
         u64::from_be_bytes([0, 0, a, b, c, d, e, f]) * 1_000
     }
 
-    /// Is this a UUID of version 7? The derived decoding takes any bytes, so `Command::decode` asks.
+    /// Whether this is a UUIDv7. The derived decoder accepts any bytes, so `Command::decode` checks this.
     pub(crate) const fn is_valid(self) -> bool {
         let [_, _, _, _, _, _, version, _, variant, ..] = self.0;
         version >> 4 == 7 && variant >> 6 == 0b10
@@ -119,32 +119,32 @@ impl fmt::Debug for RequestId {
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Requests {
     remembered: Map<RequestId, Remembered>,
-    /// The greatest id dropped for the cap or, since the clocks judge, for its age; none at or below
-    /// it is carried out.
+    /// The greatest id evicted, for capacity or (from feature level 2 on) for age. No id at or below it is
+    /// executed.
     dropped: Option<RequestId>,
 }
 
-/// An outcome to give again.
+/// A remembered outcome.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Remembered {
-    /// Hash of what was asked, without what a retry may change.
+    /// Hash of the command, excluding fields that a retry may change.
     body_hash: u64,
     result: Result<Answer, Rejection>,
 }
 
-/// What to do with a request.
+/// The result of checking a request id.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Admission {
-    /// Carry it out, and remember the outcome.
+    /// A new request: execute it and remember the outcome.
     Fresh,
-    /// The request was carried out: answer this.
+    /// A retry: return this outcome.
     Repeated(Result<Answer, Rejection>),
-    /// The request is neither new nor repeated, and this answer is not remembered.
+    /// An unusable id. This rejection is not remembered.
     Refused(Rejection),
 }
 
 impl Requests {
-    /// Judge a request.
+    /// Classifies a request as new, a retry, or invalid.
     pub(crate) fn admit(&self, id: RequestId, body_hash: u64, entry: Entry) -> Admission {
         if is_old(id, entry.clock_us) {
             return Admission::Refused(Rejection::RequestIdExpired);
@@ -165,19 +165,18 @@ impl Requests {
         }
     }
 
-    /// Nearly every id is above all that are held, and need not be looked for.
+    /// Nearly every id is greater than all remembered ones, which saves the lookup.
     fn outcome_of(&self, id: RequestId) -> Option<&Remembered> {
         let is_above = self.remembered.last().is_none_or(|(greatest, _)| *greatest < id);
         if is_above { None } else { self.remembered.get(&id) }
     }
 
-    /// Has `id` an outcome that will not change? Also true below the floor, where it never will be
-    /// carried out.
+    /// Whether `id` has a final outcome. Also true below the floor, where it can never be executed.
     pub(crate) fn is_settled(&self, id: RequestId, entry: Entry) -> bool {
         self.remembered.contains_key(&id) || self.is_below_floor(id, entry)
     }
 
-    /// Remember the outcome of a request that was admitted as fresh.
+    /// Remembers the outcome of a request that was admitted as fresh.
     pub(crate) fn remember(
         &mut self,
         id: RequestId,
@@ -185,39 +184,38 @@ impl Requests {
         result: Result<Answer, Rejection>,
     ) {
         let before = self.remembered.insert(id, Remembered { body_hash, result });
-        assert!(before.is_none(), "a request is carried out once");
+        assert!(before.is_none(), "a request is executed once");
         if self.len() > REQUESTS_MAX {
-            // The lowest id goes, not the oldest arrival: the floor must lie above everything that was forgotten.
+            // Evict the lowest id, not the earliest arrival, so that the floor is above every evicted id.
             self.drop_lowest();
         }
     }
 
-    /// Is the outcome of `id` held?
     pub(crate) fn remembers(&self, id: RequestId) -> bool {
         self.remembered.contains_key(&id)
     }
 
-    /// The outcomes that are held, by rising ids.
+    /// Iterates by ascending id.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&RequestId, &Remembered)> {
         self.remembered.iter()
     }
 
-    /// The greatest id that was dropped and may not be too old.
+    /// The floor: the greatest evicted id.
     pub(crate) const fn dropped(&self) -> Option<RequestId> {
         self.dropped
     }
 
-    /// The requests of an account of which no outcome is held, and all up to `dropped` were dropped.
+    /// Creates an empty table with the floor `dropped`.
     pub(crate) fn after(dropped: Option<RequestId>) -> Self {
         Self { remembered: Map::new(), dropped }
     }
 
-    /// Hold one more outcome, if its id comes after all others. Says whether it did.
+    /// Appends an outcome. Returns false unless its id is valid and the greatest so far.
     pub(crate) fn push(&mut self, id: RequestId, outcome: Remembered) -> bool {
         id.is_valid() && Some(id) > self.dropped && self.remembered.push(id, outcome).is_ok()
     }
 
-    /// Where the newest request went, if it was a message.
+    /// The conversation of the newest request, if it sent a message.
     pub(crate) fn latest_sent_to(&self) -> Option<ConversationId> {
         let (_, newest) = self.remembered.last()?;
         if let Ok(Answer::Sent { conversation, .. }) = newest.result {
@@ -234,7 +232,6 @@ impl Requests {
             || self.remembered.values().any(|outcome| outcome.result == Ok(Answer::PasswordSet))
     }
 
-    /// How many outcomes are held.
     pub(crate) fn len(&self) -> usize {
         self.remembered.len()
     }
@@ -243,13 +240,13 @@ impl Requests {
         self.dropped.is_some_and(|dropped| id <= dropped) || is_old(id, entry.clock_us)
     }
 
-    /// How many outcomes will not be asked for again? The count ends at `most`.
+    /// Counts the expired outcomes, up to `most`.
     pub(crate) fn old(&self, clock_us: u64, most: usize) -> usize {
         self.remembered.keys().take(most).take_while(|id| is_old(**id, clock_us)).count()
     }
 
-    /// Drop the `count` outcomes with the lowest ids; when log time judges, which never goes back, they stay too
-    /// old without a floor.
+    /// Evicts the `count` lowest ids. With `by_log_time` the floor is not raised: log time never goes back, so they
+    /// stay expired.
     pub(crate) fn forget(&mut self, count: usize, by_log_time: bool) {
         for _ in 0..count {
             if by_log_time {
@@ -267,7 +264,7 @@ impl Requests {
         }
     }
 
-    /// Carry out nothing up to `floor` any more: outcomes may have been dropped there.
+    /// Rejects all ids up to `floor` from now on, because their outcomes may have been evicted.
     pub(crate) fn raise_floor(&mut self, floor: RequestId) {
         while self.remembered.first().is_some_and(|(lowest, _)| *lowest <= floor) {
             self.remembered.pop_first();
@@ -284,14 +281,14 @@ pub(crate) const fn newest_old(time_us: u64) -> Option<RequestId> {
     }
 }
 
-/// Judge the id of a request that belongs to no account yet.
+/// Validates the request id of a registration, which has no account yet.
 pub(crate) fn check_unowned(id: RequestId, entry: Entry) -> Result<(), Rejection> {
     check_ahead(id, entry)?;
     if is_old(id, entry.clock_us) { Err(Rejection::RequestIdExpired) } else { Ok(()) }
 }
 
-/// A client that took the time from a node while log time ran ahead goes on from there, and right clocks go on
-/// while log time waits for a slow one: both are allowed as much more as log time is ahead.
+/// Rejects ids from the future. While log time is ahead of the leader's clock, the tolerance grows by that lead: a
+/// client may have taken its time from log time, or the leader's clock may be the slow one.
 fn check_ahead(id: RequestId, entry: Entry) -> Result<(), Rejection> {
     let waits_us = entry.time_us - entry.clock_us;
     if id.time_us() > entry.time_us.saturating_add(REQUEST_AHEAD_US_MAX + waits_us) {

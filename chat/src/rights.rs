@@ -1,5 +1,5 @@
-//! The rights, as two tables: the fold judges by them, `docs/rights.md` shows them, and tests go through
-//! all of them.
+//! The permission tables. The fold enforces them, `docs/admin/permissions.md` shows them, and tests cover every
+//! cell.
 
 use alloc::vec::Vec;
 
@@ -12,66 +12,66 @@ use crate::{
     state::State,
 };
 
-/// What somebody does to the team or to another account.
+/// A team-level permission.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Right {
-    /// Invite people, see and revoke invitations.
+    /// Create, list and revoke invites.
     Invite,
-    /// Lock an account out, and let it in again.
+    /// Suspend and unsuspend accounts.
     Suspend,
-    /// Make a link to a new password.
+    /// Create password-reset links.
     ResetPassword,
-    /// Give another role.
+    /// Change roles.
     SetRole,
-    /// Say who may register.
+    /// Set who may register.
     SetRegistration,
-    /// Say how soon deleted texts are erased.
+    /// Set the deadline for erasing deleted messages.
     SetErasing,
-    /// Say how long messages are kept.
+    /// Set the team's message retention.
     SetRetention,
-    /// Say how large files may be, and for how long they are kept.
+    /// Set the file size limits and file retention.
     SetFileLimits,
-    /// Take away an emoji that somebody else added.
+    /// Remove custom emoji that others added.
     RemoveEmoji,
-    /// See who did what.
+    /// Read the audit log.
     SeeAudit,
 }
 
-/// To whom somebody may do something.
+/// The accounts that a permission can be used on.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Reach {
-    /// To nobody: they may not do it.
+    /// None: the role lacks the permission.
     Nobody,
-    /// To members, not to admins and owners.
+    /// Members, but not admins or owners.
     Members,
-    /// To everybody.
+    /// All accounts.
     Everybody,
 }
 
-/// What somebody does in a channel.
+/// A channel-level permission.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ChannelRight {
-    /// Read it.
+    /// Read messages.
     Read,
-    /// Write to it.
+    /// Send messages.
     Write,
-    /// Make somebody a member.
+    /// Add members.
     AddMember,
-    /// Change topic and name, archive it, and back, and say how long its messages are kept.
+    /// Change the topic, name and retention, and archive or unarchive the channel.
     Change,
-    /// Put somebody out of it.
+    /// Remove members.
     RemoveMember,
-    /// Have another member run it too, and take that back.
+    /// Add and remove moderators.
     ShareRunning,
-    /// Delete a message of somebody else for everyone.
+    /// Delete other people's messages for everyone.
     RemoveMessage,
-    /// Have whoever registers be in it from the start.
+    /// Make it a default channel.
     TakeNewcomers,
     /// Delete it with its messages and files.
     Delete,
 }
 
-/// The people that have a right in a channel.
+/// The holders of a channel permission.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Who {
     /// No one.
@@ -80,9 +80,9 @@ pub enum Who {
     Everyone,
     /// Its members.
     Members,
-    /// Its runners.
+    /// Its moderators.
     Runners,
-    /// Its runners, and admins and owners.
+    /// Its moderators, and admins and owners.
     RunnersAndAdmins,
     /// Admins and owners.
     Admins,
@@ -92,7 +92,7 @@ pub enum Who {
     OwnersWhoAreMembers,
 }
 
-/// What members, admins and owners may do.
+/// The scope of each team permission for members, admins and owners.
 pub const TEAM: [(Right, [Reach; 3]); 10] = [
     (Right::Invite, [Reach::Nobody, Reach::Everybody, Reach::Everybody]),
     (Right::Suspend, [Reach::Nobody, Reach::Members, Reach::Everybody]),
@@ -106,7 +106,8 @@ pub const TEAM: [(Right, [Reach; 3]); 10] = [
     (Right::SeeAudit, [Reach::Nobody, Reach::Everybody, Reach::Everybody]),
 ];
 
-/// Each right with its holders in a public channel and in a private one, which does not exist for outsiders.
+/// The holders of each permission in a public and in a private channel. A private channel is invisible to
+/// non-members.
 pub const CHANNEL: [(ChannelRight, [Who; 2]); 9] = [
     (ChannelRight::Read, [Who::Everyone, Who::Members]),
     (ChannelRight::Write, [Who::Members, Who::Members]),
@@ -119,7 +120,7 @@ pub const CHANNEL: [(ChannelRight, [Who; 2]); 9] = [
     (ChannelRight::Delete, [Who::Owners, Who::OwnersWhoAreMembers]),
 ];
 
-/// What somebody of this role may do.
+/// The scope of a permission for a role.
 #[must_use]
 pub fn reach(role: Role, right: Right) -> Reach {
     let row = TEAM.iter().find(|(known, _)| *known == right);
@@ -132,7 +133,7 @@ pub fn reach(role: Role, right: Right) -> Reach {
 }
 
 impl State {
-    /// May `by` do this at all?
+    /// Checks that `by` has a permission, in any scope.
     ///
     /// # Errors
     /// [`Rejection::NotAllowed`].
@@ -141,7 +142,7 @@ impl State {
         if reach(role, right) == Reach::Nobody { Err(Rejection::NotAllowed) } else { Ok(()) }
     }
 
-    /// May `by` do this to `other`?
+    /// Checks that `by` may use a permission on `other`.
     pub(crate) fn may_to(
         &self,
         by: AccountId,
@@ -156,7 +157,7 @@ impl State {
         }
     }
 
-    /// May `by` do this in a channel?
+    /// Checks that `by` has a permission in a channel.
     ///
     /// # Errors
     /// [`Rejection::NotAMember`], [`Rejection::NotRunner`] or [`Rejection::NotAllowed`].
@@ -224,7 +225,7 @@ impl Conversation {
         }
     }
 
-    /// A channel's runners: those who were named, or else its longest-standing member.
+    /// A channel's regular moderators: those who were named, or else its longest-standing member.
     pub(crate) fn run_by(&self) -> Vec<AccountId> {
         let Kind::Channel(channel) = &self.kind else { return Vec::new() };
         if channel.runners.len() > 0 {
@@ -233,7 +234,8 @@ impl Conversation {
         self.eldest().into_iter().collect()
     }
 
-    /// Is this account a runner? Builds no list: every listing of channels asks this for each.
+    /// Whether the account is a regular moderator. Does not allocate, because channel listings call it for every
+    /// channel.
     pub(crate) fn is_run_by(&self, account: AccountId) -> bool {
         let Kind::Channel(channel) = &self.kind else { return false };
         if channel.runners.len() > 0 {

@@ -1,11 +1,10 @@
-//! Sessions: what a token opens.
+//! Sessions and their tokens.
 //!
-//! A session ends when it is logged out or 30 days of log time after its last use, as far as nodes have said
-//! that it is in use. That is judged at every entry and at every look-up; what is left of an ended session is
-//! swept bit by bit.
+//! A session ends at logout, or 30 days of log time after nodes last renewed it. Expiry is checked on every entry
+//! and lookup, and expired sessions are swept gradually.
 //!
-//! Besides the tokens of its log-in a session has a few access tokens, each good for ten minutes:
-//! whoever must not hold the session's own token, such as a page in a browser, works with those.
+//! In addition to its login tokens, a session has a few access tokens that last ten minutes each. They are for
+//! clients that must not hold the login token, such as JavaScript in a browser.
 
 use alloc::vec::Vec;
 
@@ -20,12 +19,12 @@ use crate::{
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Session {
     pub(crate) opened_us: u64,
-    /// When it was last said to be in use.
+    /// The time of the last renewal.
     pub(crate) used_us: u64,
-    /// The hashes of the tokens that open it, oldest first. More than one only after a log-in was
-    /// repeated under one request id: whichever attempt's answer reached the client must work.
+    /// The hashes of the login tokens, oldest first. Each retry of the login adds one, because the client may have
+    /// received the response to any attempt.
     pub(crate) tokens: Vec<TokenHash>,
-    /// The access tokens, oldest first, with the moment when each ends.
+    /// The access tokens and their expiry times, oldest first.
     access: Vec<(TokenHash, u64)>,
 }
 
@@ -34,7 +33,7 @@ impl Session {
         Self { opened_us, used_us: opened_us, tokens: Vec::from([token]), access: Vec::new() }
     }
 
-    /// A session that has been open for a while.
+    /// Restores a session from a checkpoint.
     pub(crate) const fn resumed(
         opened_us: u64,
         tokens: Vec<TokenHash>,
@@ -51,31 +50,30 @@ impl Session {
         time_us >= self.expires_us()
     }
 
-    /// The access tokens, with the moment when each ends.
     pub(crate) fn access(&self) -> &[(TokenHash, u64)] {
         &self.access
     }
 
-    /// Let one more token open the session. Returns the oldest one, which no longer does, if there were too many.
+    /// Adds a login token. Returns the oldest one if it had to be evicted.
     pub(crate) fn add_token(&mut self, token: TokenHash) -> Option<TokenHash> {
         assert!(!self.tokens.contains(&token), "a token is added once");
         self.tokens.push(token);
         (self.tokens.len() > TOKENS_PER_SESSION_MAX).then(|| self.tokens.remove(0))
     }
 
-    /// When an access token ends that is made now.
+    /// The expiry of an access token created at `time_us`.
     pub(crate) fn access_expires_us(&self, time_us: u64) -> u64 {
         self.expires_us().min(time_us + ACCESS_TOKEN_LIFETIME_US)
     }
 
-    /// Let an access token open the session. Returns the oldest one, which no longer does, if there were too many.
+    /// Adds an access token. Returns the oldest one if it had to be evicted.
     pub(crate) fn add_access(&mut self, token: TokenHash, expires_us: u64) -> Option<TokenHash> {
         assert!(self.all_tokens().all(|known| *known != token), "a token is added once");
         self.access.push((token, expires_us));
         (self.access.len() > ACCESS_TOKENS_MAX).then(|| self.access.remove(0).0)
     }
 
-    /// When this token of the session ends.
+    /// The expiry of one of the session's tokens.
     pub(crate) fn token_expires_us(&self, token: &TokenHash) -> u64 {
         let access = self.access.iter().find(|(known, _)| known == token);
         access.map_or_else(|| self.expires_us(), |(_, expires_us)| *expires_us)

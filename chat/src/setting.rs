@@ -1,7 +1,7 @@
-//! The settings of the whole chat: what each is, who changes it to what, and how a checkpoint keeps it.
+//! Team-wide settings: their values, permissions and checkpoint sections.
 //!
-//! Who may register and how soon deleted texts are erased are of the first release: each has a command and a deed
-//! of its own, and stands in the head of a checkpoint. Every later setting is a [`Setting`].
+//! The registration policy and the erasure deadline date from the first release, so each has its own command and
+//! audit action, and is stored in the checkpoint header. Every later setting is a [`Setting`].
 
 use serde::{Deserialize, Serialize};
 
@@ -17,12 +17,12 @@ use crate::{
     team::Deed,
 };
 
-/// A setting with its new value, as a command asks for it and the audit tells of it. Later kinds are appended.
+/// A setting and its new value, as used in commands and the audit log. New variants are appended.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Setting {
-    /// Messages are kept for ever where a channel says nothing else.
+    /// Keep messages forever, unless a channel overrides it.
     KeepForever,
-    /// Messages are kept for so long where a channel says nothing else.
+    /// Keep messages for a fixed period, unless a channel overrides it.
     KeepFor {
         /// In microseconds.
         within_us: u64,
@@ -30,7 +30,7 @@ pub enum Setting {
 }
 
 impl Setting {
-    /// The feature level that brought it.
+    /// The feature level that introduced it.
     pub(crate) const fn level(self) -> u16 {
         match self {
             Self::KeepForever | Self::KeepFor { .. } => TEAM_LEVEL,
@@ -38,14 +38,14 @@ impl Setting {
     }
 }
 
-/// What each [`Setting`] is now.
+/// The current value of each [`Setting`].
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Settings {
-    /// How long messages are kept where a channel says nothing else, in microseconds; for ever without.
+    /// The team's retention period in microseconds, or `None` for forever.
     pub retention_us: Option<u64>,
 }
 
-/// One thing, or nothing.
+/// Has at most one item.
 pub(crate) const RETENTION: Section = Section {
     tag: 12,
     items: |state| all(state.settings.retention_us.into_iter()),
@@ -69,7 +69,7 @@ impl State {
         self.registration
     }
 
-    /// How soon the text of a deleted message must be gone from all files, in microseconds.
+    /// The deadline for erasing deleted messages from disk, in microseconds.
     #[must_use]
     pub const fn erase_within_us(&self) -> u64 {
         self.erasure.within_us
@@ -115,7 +115,7 @@ impl State {
         Ok((Answer::SettingChanged, None))
     }
 
-    /// What an older build applied left no trace, and must leave none for ever.
+    /// Lower levels did not audit these settings, and must replay the same way.
     fn audit_setting(&mut self, entry: Entry, by: AccountId, deed: Deed) {
         if self.level >= TEAM_LEVEL {
             self.audit(entry, by, deed);

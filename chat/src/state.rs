@@ -1,9 +1,9 @@
-//! The state: everything the fold knows at one index of the log.
+//! The chat state at one log index.
 //!
-//! What always holds between its parts:
-//! - Every session's tokens stand in `tokens`, and every entry there leads to that session.
+//! Invariants:
+//! - `tokens` maps exactly the tokens of all sessions to those sessions.
 //! - An account is a member of exactly the conversations that it lists.
-//! - `time_us` rises strictly with every command; `applied` by one with every entry.
+//! - `time_us` increases strictly with every command, and `applied` by one with every entry.
 
 use alloc::sync::Arc;
 
@@ -27,12 +27,12 @@ use crate::{
     tombstone::Tombstones,
 };
 
-/// What stands before the first entry.
+/// The initial configuration, before the first entry.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Genesis {
     /// SHA-256 of the token that makes its bearer the owner, once.
     pub owner_token_hash: Option<TokenHash>,
-    /// The rule for registering beside the owner, until it is changed.
+    /// The initial registration policy. It does not apply to the owner.
     pub registration: Registration,
 }
 
@@ -42,9 +42,9 @@ pub struct State {
     applied: u64,
     time_us: u64,
     hash: u64,
-    /// The feature level of the log at this index. No checkpoint has it: the log's configurations do.
+    /// The feature level at this index. It is stored in the log's configurations, not in checkpoints.
     pub(crate) level: u16,
-    /// No account has dropped a greater request id.
+    /// The greatest request id that any account has evicted.
     pub(crate) floor: Option<RequestId>,
     /// None once it is used.
     pub(crate) owner_token: Option<TokenHash>,
@@ -56,7 +56,7 @@ pub struct State {
     /// By both ids, the lower first.
     pub(crate) directs: Map<(AccountId, AccountId), ConversationId>,
     pub(crate) tokens: Map<TokenHash, (AccountId, SessionId)>,
-    /// The account that was tidied up last.
+    /// The account that was swept last.
     pub(crate) swept: AccountId,
     pub(crate) settings: Settings,
     pub(crate) team: Team,
@@ -94,38 +94,38 @@ impl State {
         }
     }
 
-    /// The state behind the entry `applied`, without what is in it.
+    /// An empty state at index `applied`, to be filled from a checkpoint.
     pub(crate) fn resumed(applied: u64, time_us: u64, hash: u64) -> Self {
         Self { applied, time_us, hash, ..Self::new(Genesis::default()) }
     }
 
-    /// Pass an entry that is no command.
+    /// Skips an entry that is not a command.
     ///
     /// # Panics
-    /// When `index` is not the next one.
+    /// If `index` is not the next index.
     pub fn skip(&mut self, index: u64) {
         assert!(index == self.applied + 1, "entries are applied in order, each once");
         self.applied = index;
     }
 
-    /// Pass the entry at which every node takes a checkpoint: of the state that this leaves.
+    /// Applies a checkpoint entry. Every node then takes a checkpoint of the resulting state.
     ///
     /// # Panics
-    /// When `index` is not the next one.
+    /// If `index` is not the next index.
     pub fn pass_checkpoint(&mut self, index: u64) {
         self.skip(index);
         self.erasure.pass_checkpoint();
     }
 
-    /// When the next checkpoint is due, by the leader's stamps, so that texts which nobody can read
-    /// are gone from all files in time. None when no such text waits.
+    /// The leader timestamp by which a checkpoint is needed to erase deleted content in time, or `None` if no
+    /// erasure is pending.
     #[must_use]
     pub fn checkpoint_due_us(&self) -> Option<u64> {
         self.erasure.due_us()
     }
 
-    /// This state with nobody logged in: for a copy that goes on elsewhere, where a session that ends here
-    /// meanwhile must not come back.
+    /// Removes all sessions and password-reset links. Used for backups, so that a restore cannot revive a session
+    /// that has since ended.
     #[must_use]
     pub fn without_sessions(mut self) -> Self {
         self.tokens = Map::new();
@@ -134,8 +134,7 @@ impl State {
         self
     }
 
-    /// This state without any file: for a copy that is to be small. Its messages say that theirs are gone;
-    /// the pictures of people and emoji stay.
+    /// Removes all attachments, for a smaller backup. Messages show them as expired. Avatars and custom emoji stay.
     #[must_use]
     pub fn without_files(mut self) -> Self {
         self.files = Files::with(self.files.limits);
@@ -161,7 +160,7 @@ impl State {
         self.hash
     }
 
-    /// Begin a command's entry: gives its times.
+    /// Starts applying a command: advances the index and log time.
     pub(crate) fn begin(&mut self, index: u64, stamp_us: u64) -> Entry {
         self.skip(index);
         let stamp_us = stamp_us.min(STAMP_US_MAX);
@@ -170,7 +169,7 @@ impl State {
         Entry { index, time_us: self.time_us, clock_us }
     }
 
-    /// End a command's entry.
+    /// Finishes applying a command: updates the running hash.
     pub(crate) fn end(&mut self, entry: Entry, outcome: &Outcome) {
         if entry.clock_us < entry.time_us {
             self.erasure.died_by(entry.clock_us);
@@ -183,7 +182,7 @@ impl State {
         self.accounts.get(id).is_some_and(|account| !account.deleted && !account.suspended)
     }
 
-    /// An account that holds one of this state's own references.
+    /// An account that is known to exist, because the state refers to it.
     pub(crate) fn account_known(&self, id: AccountId) -> &Account {
         match self.accounts.get(id) {
             Some(account) => account,
@@ -191,7 +190,6 @@ impl State {
         }
     }
 
-    /// An account that this state refers to, for changing it.
     pub(crate) fn account_known_mut(&mut self, id: AccountId) -> &mut Account {
         match self.accounts.get_mut(id) {
             Some(account) => account,
@@ -199,7 +197,7 @@ impl State {
         }
     }
 
-    /// A conversation that this state's own references lead to.
+    /// A conversation that is known to exist, because the state refers to it.
     pub(crate) fn conversation_known(&self, id: ConversationId) -> &Conversation {
         match self.conversations.get(&id) {
             Some(conversation) => conversation,
@@ -207,7 +205,6 @@ impl State {
         }
     }
 
-    /// A conversation that this state refers to, for changing it.
     pub(crate) fn conversation_known_mut(&mut self, id: ConversationId) -> &mut Conversation {
         match self.conversations.get_mut(&id) {
             Some(conversation) => Arc::make_mut(conversation),

@@ -1,5 +1,4 @@
-//! What the state holds of a team beside its accounts and conversations: invitations, one-time links,
-//! how people call themselves, and who did what to whom.
+//! Team state: invites, password-reset links, profiles, preferences, channel retention and the audit log.
 
 use alloc::{string::String, vec::Vec};
 use core::ops::Bound;
@@ -22,35 +21,33 @@ pub(crate) struct Team {
     pub(crate) invites: Map<TokenHash, Invite>,
     /// At most [`RESETS_MAX`], by the hash of their token, and one for an account.
     pub(crate) resets: Map<TokenHash, Link>,
-    /// Of those who say anything.
+    /// Only non-empty profiles are stored.
     pub(crate) profiles: Map<AccountId, Profile>,
     /// The newest [`AUDIT_MAX`], by the index of their entry.
     pub(crate) audit: Map<u64, Audited>,
-    /// Where whoever registers is from the start, at most
-    /// [`NEWCOMER_CHANNELS_MAX`](crate::limits::NEWCOMER_CHANNELS_MAX).
+    /// The default channels, at most [`NEWCOMER_CHANNELS_MAX`](crate::limits::NEWCOMER_CHANNELS_MAX).
     pub(crate) for_newcomers: Map<ConversationId, ()>,
-    /// The conversations that keep messages for a time of their own, or have deleted some for their age.
+    /// Conversations that have their own retention, or in which retention has deleted messages.
     pub(crate) kept: Map<ConversationId, Kept>,
-    /// What people keep for their own devices, at most
-    /// [`PREFERENCES_MAX`](crate::limits::PREFERENCES_MAX) each.
+    /// At most [`PREFERENCES_MAX`](crate::limits::PREFERENCES_MAX) per account.
     pub(crate) preferences: Map<(AccountId, String), String>,
-    /// The messages that people want to find again, at most [`SAVED_MAX`](crate::limits::SAVED_MAX) each.
+    /// Saved messages, at most [`SAVED_MAX`](crate::limits::SAVED_MAX) per account.
     pub(crate) saved: Map<(AccountId, MessageId), ConversationId>,
 }
 
-/// An invitation.
+/// An invite.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Invite {
     pub(crate) id: InviteId,
     pub(crate) by: AccountId,
     pub(crate) expires_us: u64,
-    /// How many may register by it, and how many have.
+    /// The maximum number of uses.
     pub(crate) uses: u32,
     pub(crate) used: u32,
     pub(crate) channels: Vec<ConversationId>,
 }
 
-/// How long a conversation keeps its messages, and how far that was done.
+/// A conversation's retention, and its deletion progress.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Kept {
     pub(crate) keep: Keep,
@@ -61,7 +58,7 @@ pub(crate) struct Kept {
     pub(crate) is_capped: bool,
 }
 
-/// A one-time link to a new password. A used one is known until its end, for retries.
+/// A single-use password-reset link. A used one is kept until it expires, for retries.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Link {
     pub(crate) account: AccountId,
@@ -79,7 +76,7 @@ pub(crate) struct Profile {
     pub(crate) status: Status,
 }
 
-/// Something that was done, and by whom.
+/// An audit log entry.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Audited {
     pub(crate) by: AccountId,
@@ -87,75 +84,75 @@ pub(crate) struct Audited {
     pub(crate) deed: Deed,
 }
 
-/// What was done. Later kinds are appended.
+/// An action in the audit log. New variants are appended.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Deed {
-    /// An account has another role.
+    /// An account's role was changed.
     RoleSet {
         /// The account whose role was set.
         account: AccountId,
-        /// Which one.
+        /// The new role.
         role: Role,
     },
-    /// An account was locked out, or let in again.
+    /// An account was suspended or unsuspended.
     Suspended {
-        /// The account that was locked out or let in.
+        /// The account.
         account: AccountId,
-        /// Out, or in again.
+        /// True for suspension, false for unsuspension.
         suspended: bool,
     },
-    /// A link to a new password was made.
+    /// A password-reset link was created.
     ResetOpened {
-        /// For whom.
+        /// The account that the link is for.
         account: AccountId,
     },
-    /// An invitation was made.
+    /// An invite was made.
     InviteMade {
-        /// Which one.
+        /// The invite.
         invite: InviteId,
     },
-    /// An invitation was ended before its time.
+    /// An invite was revoked.
     InviteRevoked {
-        /// Which one.
+        /// The invite.
         invite: InviteId,
     },
-    /// Others may register than before.
+    /// The registration policy was changed.
     RegistrationSet {
         /// The new rule.
         registration: Registration,
     },
-    /// Deleted texts are erased within another time.
+    /// The erasure deadline was changed.
     EraseWithinSet {
         /// In microseconds.
         within_us: u64,
     },
     /// A public channel was renamed, archived, or the like.
     ChannelSet {
-        /// Which one.
+        /// The channel.
         conversation: ConversationId,
     },
-    /// Somebody was put out of a public channel.
+    /// A member was removed from a public channel.
     MemberRemoved {
-        /// Which one.
+        /// The channel.
         conversation: ConversationId,
         /// The member that was removed.
         account: AccountId,
     },
-    /// A message of somebody else was deleted for everyone in a public channel.
+    /// Someone else's message was deleted from a public channel.
     MessageRemoved {
-        /// Which one.
+        /// The channel.
         conversation: ConversationId,
         /// The message.
         message: MessageId,
     },
-    /// A setting of the whole chat has another value.
+    /// A team-wide setting was changed.
     Set(Setting),
-    /// Files may be larger or smaller than before, or are kept for another time.
+    /// The file limits or file retention were changed.
     FileLimitsSet {
-        /// All that holds from then on.
+        /// All limits after the change.
         limits: FileLimits,
     },
-    /// An emoji that somebody else had added was taken away.
+    /// Someone else's custom emoji was removed.
     EmojiRemoved {
         /// The account that had added it.
         account: AccountId,
@@ -183,7 +180,7 @@ impl Deed {
 }
 
 impl Team {
-    /// The invitation that this token is for, if it can still be used.
+    /// The invite that this token is for, if it can still be used.
     pub(crate) fn invite(&self, token: &TokenHash, time_us: u64) -> Option<&Invite> {
         self.invites.get(token).filter(|invite| invite.is_open(time_us))
     }
@@ -192,7 +189,7 @@ impl Team {
         self.invites.iter().find(|(_, invite)| invite.id == id).map(|(token, _)| *token)
     }
 
-    /// Forget invitations that nobody can use any more.
+    /// Removes expired and used-up invites.
     pub(crate) fn sweep_invites(&mut self, time_us: u64) {
         let over = self.invites.iter().filter(|(_, invite)| !invite.is_open(time_us));
         for token in over.map(|(token, _)| *token).collect::<Vec<_>>() {
@@ -200,7 +197,8 @@ impl Team {
         }
     }
 
-    /// Make a link to a new password the only one of its account; of too many the first to end goes.
+    /// Adds a password-reset link, replacing the account's previous one. At the limit, evicts the link that expires
+    /// first.
     pub(crate) fn open_reset(&mut self, token: TokenHash, link: Link, time_us: u64) {
         let is_over = |other: &Link| other.account == link.account || other.expires_us <= time_us;
         let over = self.resets.iter().filter(|(_, other)| is_over(other));
@@ -215,7 +213,7 @@ impl Team {
         self.resets.insert(token, link);
     }
 
-    /// Nothing of an account is left here when it is deleted, but for what it did.
+    /// Removes a deleted account's data. Its audit log entries stay.
     pub(crate) fn forget(&mut self, account: AccountId) {
         self.profiles.remove(&account);
         for key in self.preferences_of(account).map(|(key, _)| key.clone()).collect::<Vec<_>>() {
@@ -227,7 +225,7 @@ impl Team {
         self.drop_resets(account);
     }
 
-    /// Removes a deleted channel from the default channels, retention settings and invitations.
+    /// Removes a deleted channel from the default channels, retention settings and invites.
     pub(crate) fn forget_channel(&mut self, id: ConversationId) {
         self.for_newcomers.remove(&id);
         self.kept.remove(&id);
@@ -248,7 +246,7 @@ impl Team {
         own.map(|((_, key), value)| (key, value))
     }
 
-    /// The messages that somebody saved, in the order in which they were sent.
+    /// An account's saved messages, oldest first.
     pub(crate) fn saved_by(
         &self,
         account: AccountId,

@@ -1,5 +1,5 @@
-//! What the chat promises, by room: transcripts for the rules as people meet them, properties for
-//! the laws, judged by a plain model, and one test per bound.
+//! Tests of the chat state machine: transcripts of user-visible rules, property tests against a simple model, and
+//! one test per limit.
 
 mod access_kit;
 mod access_properties;

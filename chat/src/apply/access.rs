@@ -1,8 +1,8 @@
-//! Registering, logging in and out, and who may.
+//! Registration, login, logout and access tokens.
 //!
-//! A refused registration leaves nothing behind: there is no account to remember it, and a table for
-//! everyone could be filled by anyone. It stays at most once, because a name is given once: an
-//! accepted one is remembered by the account that it made.
+//! A rejected registration is not remembered: there is no account to hold it, and anyone could fill a shared table.
+//! Registration is still at most once, because usernames are unique and the new account remembers the request that
+//! created it.
 
 use crate::{
     account::{Account, Registration, Role},
@@ -26,14 +26,14 @@ impl State {
         request: RequestId,
         register: &Register,
     ) -> Applied {
-        // The token is no part of it: a retry brings a fresh one.
+        // The hash excludes the token, because a retry carries a new one.
         let Register { name, password_hash, invite, token_hash } = register;
         let body_hash = hash::continued(hash::START, &(Tag::Register, name, password_hash, invite));
         let Some(id) = self.accounts.id_of(name) else {
             let done = request::check_unowned(request, entry)
                 .and_then(|()| self.register_new(entry, request, register, body_hash));
             let came = |answer| {
-                // Before, nobody was told.
+                // Lower feature levels emit no event for a registration.
                 let is_told = self.level >= TEAM_LEVEL;
                 let event = Event::Person { index: entry.index, account: AccountId(entry.index) };
                 (answer, is_told.then_some(event))
@@ -60,7 +60,7 @@ impl State {
         if !limits::is_name(&register.name) {
             return Err(Rejection::NameInvalid);
         }
-        // An account that had such a name before this level keeps it.
+        // Accounts that registered a reserved name before this level keep it.
         if self.level >= TALK_LEVEL && limits::is_everyone(&register.name) {
             return Err(Rejection::NameTaken);
         }
@@ -115,7 +115,7 @@ impl State {
             (Some(_), _) if invite == self.owner_token => Ok(Role::Owner),
             (Some(invite), registration) => {
                 let invite = self.team.invite(&invite, time_us).ok_or(Rejection::InviteUnknown)?;
-                // An invitation is void once its maker may no longer invite.
+                // An invite is void once its creator may no longer invite.
                 if !self.can_invite(invite.by) {
                     return Err(Rejection::InviteUnknown);
                 }
@@ -136,7 +136,7 @@ impl State {
         let Some(account) = self.accounts.get(id) else {
             return Applied::refused(Rejection::BadCredentials);
         };
-        // Before anything else, for a retry too: the password verified is no longer the password.
+        // Checked first, even for a retry: the password that was verified may have been changed since.
         if account.deleted || account.password_generation != password_generation {
             return Applied::refused(Rejection::BadCredentials);
         }
@@ -156,7 +156,6 @@ impl State {
         }
     }
 
-    /// Open a session.
     pub(super) fn open(
         &mut self,
         entry: Entry,
@@ -172,7 +171,7 @@ impl State {
             && let Some((&first_to_end, _)) =
                 sessions.iter().min_by_key(|(id, session)| (session.expires_us(), **id))
         {
-            // Refusing would lock out whoever forgot to log out so often.
+            // Evict instead of rejecting, which would lock out a user who never logs out.
             self.end_session(account, first_to_end);
         }
         let sessions = &mut self.account_known_mut(account).sessions;
@@ -184,7 +183,7 @@ impl State {
         Ok(Answer::LoggedIn { account, session: id, expires_us })
     }
 
-    /// Let a retry's fresh token open the session that the first attempt opened.
+    /// Adds a retry's new token to the session that the first attempt opened.
     pub(super) fn reopen(
         &mut self,
         entry: Entry,
@@ -196,7 +195,7 @@ impl State {
         let (Answer::Registered { session: id, .. } | Answer::LoggedIn { session: id, .. }) =
             answer
         else {
-            // Another body with the same hash.
+            // Hash collision with a different command.
             return Err(Rejection::RequestIdConflict);
         };
         match self.tokens.get(&token) {
@@ -218,7 +217,7 @@ impl State {
     }
 
     pub(super) fn log_out(&mut self, entry: Entry, account: AccountId, id: SessionId) -> Done {
-        // What has ended is not there, swept or not.
+        // An expired session counts as missing, whether or not it has been swept.
         self.sweep_sessions(account, entry.time_us);
         if self.end_session(account, id) {
             Ok((Answer::LoggedOut { session: id }, None))
@@ -227,7 +226,7 @@ impl State {
         }
     }
 
-    /// End a session. Says whether there was one.
+    /// Ends a session. Returns whether it existed.
     pub(super) fn end_session(&mut self, account: AccountId, id: SessionId) -> bool {
         let Some(session) = self.account_known_mut(account).sessions.remove(&id) else {
             return false;
@@ -238,7 +237,7 @@ impl State {
         true
     }
 
-    /// Let a token open the acting session for a short while.
+    /// Adds a short-lived access token to the caller's session.
     pub(super) fn open_access(
         &mut self,
         entry: Entry,
@@ -259,7 +258,7 @@ impl State {
         Ok((Answer::TokenOpened { session: id, expires_us }, None))
     }
 
-    /// Let a retry's fresh token do what the first attempt's does, for as long.
+    /// Adds a retry's new access token, with the same expiry as the first attempt's.
     pub(super) fn reopen_access(
         &mut self,
         entry: Entry,
@@ -269,7 +268,7 @@ impl State {
     ) -> Result<Answer, Rejection> {
         let answer = result?;
         let Answer::TokenOpened { session: id, expires_us } = answer else {
-            // Another body with the same hash.
+            // Hash collision with a different command.
             return Err(Rejection::RequestIdConflict);
         };
         match self.tokens.get(&token) {

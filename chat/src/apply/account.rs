@@ -1,7 +1,7 @@
-//! Changing an account's password, and deleting the account.
+//! Password changes and account deletion.
 //!
-//! Both are for who knows the password: the proposing node has verified it and says which of the
-//! account's passwords it was, so that one changed meanwhile is refused.
+//! Both require the current password. The proposing node verifies it and records its generation, so the command is
+//! rejected if the password has changed in the meantime.
 
 use alloc::vec::Vec;
 
@@ -17,7 +17,7 @@ use crate::{
 };
 
 impl State {
-    /// Change the password. The acting session stays, with its tokens; all others end.
+    /// Changes the password and ends every session except the caller's.
     pub(super) fn set_password(
         &mut self,
         (account, session): (AccountId, SessionId),
@@ -40,11 +40,10 @@ impl State {
         Ok((Answer::PasswordSet, None))
     }
 
-    /// Delete the account: its sessions end, it leaves every conversation, and what it sent is
-    /// deleted if it wants that. What others sent it stays theirs. Its name stays taken.
+    /// Deletes the account: ends its sessions, leaves every conversation, and optionally deletes its messages.
+    /// Messages from others stay, and the username stays taken.
     ///
-    /// To delete its messages costs a walk over each conversation from its first message to its
-    /// last.
+    /// Deleting the messages scans each conversation from the account's first message to its last.
     pub(super) fn delete_account(
         &mut self,
         entry: Entry,
@@ -81,7 +80,7 @@ impl State {
         for file in self.files.uploads_of(account).collect::<Vec<_>>() {
             self.remove_file(entry, file);
         }
-        // Its messages may live on, but the hash of its password stands in the log too.
+        // Even if the messages stay, the password hash must be erased from the log.
         self.erasure.died(entry.time_us);
         let event = Event::AccountDeleted { index: entry.index, account, erased: erase_messages };
         Ok((Answer::AccountDeleted { account }, Some(event)))

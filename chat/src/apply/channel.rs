@@ -1,4 +1,4 @@
-//! Making channels, and coming into and out of them.
+//! Channel creation and membership.
 
 use alloc::sync::Arc;
 
@@ -70,7 +70,7 @@ impl State {
         Ok((Answer::Left { conversation: id }, left))
     }
 
-    /// Have an account be no member, if it is one.
+    /// Removes an account from a channel, if it is a member.
     pub(super) fn leave_channel(
         &mut self,
         entry: Entry,
@@ -84,7 +84,7 @@ impl State {
             leaving.wrote.insert(id, wrote);
         }
         let was_listed = leaving.conversations.remove(&id).is_some();
-        assert!(was_member == was_listed, "an account lists what it is in");
+        assert!(was_member == was_listed, "an account's conversation list matches its memberships");
         self.quotas.release_membership(account, id);
         if was_member && self.delete_if_abandoned(id) {
             self.tombstones.add_member(entry.index, account);
@@ -103,7 +103,7 @@ impl State {
         })
     }
 
-    /// Make an account a member of a channel, if it is none.
+    /// Adds an account to a channel, unless it is already a member.
     fn admit_member(
         &mut self,
         entry: Entry,
@@ -133,12 +133,11 @@ impl State {
         }))
     }
 
-    /// Is the account not deleted?
     pub(super) fn check_lives(&self, account: AccountId) -> Result<(), Rejection> {
         if self.account_known(account).deleted { Err(Rejection::AccountDeleted) } else { Ok(()) }
     }
 
-    /// Does one more conversation fit the account?
+    /// Checks the account's conversation limit.
     pub(super) fn check_room(&self, account: AccountId) -> Result<(), Rejection> {
         if self.account_known(account).conversations.len() < CONVERSATIONS_PER_ACCOUNT_MAX {
             Ok(())
@@ -147,12 +146,12 @@ impl State {
         }
     }
 
-    /// Put an account into a conversation that it is not in.
+    /// Adds an account to a conversation. It must not already be a member.
     pub(super) fn enter(&mut self, entry: Entry, account: AccountId, id: ConversationId) {
         let wrote = self.account_known_mut(account).wrote.remove(&id).unwrap_or_default();
         let is_new = self.conversation_known_mut(id).join(account, entry.index, wrote);
-        assert!(is_new, "an account comes in once");
+        assert!(is_new, "the account is already a member");
         let is_new = self.account_known_mut(account).conversations.insert(id, ()).is_none();
-        assert!(is_new, "an account lists what it is in");
+        assert!(is_new, "an account's conversation list matches its memberships");
     }
 }

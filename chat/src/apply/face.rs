@@ -1,4 +1,4 @@
-//! Pictures of people and the team's own emoji: made of a file that somebody brought, replaced, and taken away.
+//! Sets and removes avatars and custom emoji, which are created from uploaded files.
 
 use crate::{
     apply::{Done, Entry},
@@ -60,7 +60,7 @@ impl State {
         Ok((Answer::SettingChanged, Some(Event::Emoji { index: entry.index })))
     }
 
-    /// An emoji is removed by the account that added it, or by one with the right to remove those of others.
+    /// An emoji can be removed by the account that added it, or by one with permission to remove any emoji.
     fn remove_emoji(&mut self, entry: Entry, account: AccountId, name: &str) -> Done {
         let by = self.faces.emoji(name).ok_or(Rejection::NoSuchEmoji)?.by;
         if by != account {
@@ -72,7 +72,7 @@ impl State {
         Ok((Answer::SettingChanged, Some(Event::Emoji { index: entry.index })))
     }
 
-    /// Make a picture of a file, which is none from then on. Its name is not kept, nor a preview.
+    /// Converts an upload into an image. The file is removed, including its name and thumbnail.
     fn take_image(
         &mut self,
         entry: Entry,
@@ -95,13 +95,13 @@ impl State {
         Ok(image)
     }
 
-    /// Nothing shows somebody whose account is deleted. Emoji stay with the team.
+    /// Removes a deleted account's avatar. Its custom emoji stay.
     pub(super) fn forget_face(&mut self, account: AccountId) {
         self.faces.show_person(account, None);
     }
 
-    /// Judge a reaction: an emoji, or one of the team that is there. What was given can be taken back when it is
-    /// gone.
+    /// Validates a reaction: a Unicode emoji or an existing custom emoji. A reaction can still be removed after its
+    /// custom emoji was deleted.
     pub(super) fn check_reaction(&self, emoji: &str, given: bool) -> Result<(), Rejection> {
         match limits::team_emoji(emoji) {
             Some(name) if self.faces.emoji(name).is_some() => Ok(()),

@@ -1,4 +1,4 @@
-//! Files: begun, brought piece by piece, sent with a message, and removed with it.
+//! Attachments: starting an upload, adding chunks, sending files with a message, and removing them.
 
 use alloc::{string::String, vec::Vec};
 
@@ -59,11 +59,11 @@ impl State {
             metadata: String::new(),
         };
         let is_new = self.files.add(id, file);
-        assert!(is_new, "no two entries have one index");
+        assert!(is_new, "entry indexes are unique");
         Ok((Answer::FileBegun { file: id }, None))
     }
 
-    /// Does a file of so many bytes fit an account?
+    /// Checks a new file of this size against the team's and the account's limits.
     fn check_file_room(&self, account: AccountId, bytes: u64) -> Result<(), Rejection> {
         let limits = &self.files.limits;
         if bytes > limits.file_bytes {
@@ -103,7 +103,7 @@ impl State {
         Applied { outcome, event: None }
     }
 
-    /// Says whether it brings anything new. A last piece that is not full is replaced by more of it.
+    /// Returns whether the chunk adds new bytes. A partial last chunk can be replaced by a longer one.
     fn take_piece(&mut self, entry: Entry, piece: &Piece, offset: u64) -> Result<bool, Rejection> {
         let file = self.files.get(piece.file).filter(|file| file.by == piece.account);
         let file = file.ok_or(Rejection::NoSuchFile)?;
@@ -134,7 +134,7 @@ impl State {
         Ok(true)
     }
 
-    /// The first preview counts: it may be repeated.
+    /// Only the first thumbnail is stored, so retries are harmless.
     fn take_preview(&mut self, piece: &Piece, preview: Preview) -> Result<bool, Rejection> {
         let file = self.files.get(piece.file).filter(|file| file.by == piece.account);
         let file = file.ok_or(Rejection::NoSuchFile)?;
@@ -151,7 +151,7 @@ impl State {
         Ok(true)
     }
 
-    /// Send a message that brings files.
+    /// Sends a message with attachments.
     fn post_files(
         &mut self,
         entry: Entry,
@@ -201,7 +201,7 @@ impl State {
         Ok((Answer::SettingChanged, None))
     }
 
-    /// Remove files that have been there for long enough. Their messages stay.
+    /// Removes expired files. Their messages stay.
     pub(super) fn file_tick(&mut self, entry: Entry, tick: FileTick) -> Applied {
         let old: Vec<FileId> =
             self.files.old(self.expiry_time_us(entry), tick.upto).take(TICK_FILES_MAX).collect();
@@ -211,20 +211,20 @@ impl State {
         Applied::fresh(Ok((Answer::SettingChanged, None)))
     }
 
-    /// Have nobody read a file from now on.
+    /// Removes a file and schedules its erasure from the log.
     pub(super) fn remove_file(&mut self, entry: Entry, file: FileId) {
         if self.files.remove(file) {
             self.erasure.died(entry.time_us);
         }
     }
 
-    /// Remove the files of a message that is to be deleted.
+    /// Removes the attachments of a message that is being deleted.
     pub(super) fn remove_files_of(&mut self, entry: Entry, id: ConversationId, seq: u64) {
         let files: Vec<FileId> = self.conversation_known(id).extras.files_of(seq).collect();
         files.into_iter().for_each(|file| self.remove_file(entry, file));
     }
 
-    /// Remove the files of a conversation: of this author, or all when nobody can read it any more.
+    /// Removes `author`'s attachments from a conversation, or all attachments if it has no readers left.
     pub(super) fn remove_files_in(
         &mut self,
         entry: Entry,

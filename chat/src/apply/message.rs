@@ -1,4 +1,4 @@
-//! Sending, editing, deleting and reading.
+//! Sending, editing and deleting messages, and read markers.
 
 use alloc::sync::Arc;
 
@@ -16,8 +16,8 @@ use crate::{
 };
 
 impl State {
-    /// Has the request that a message must follow an outcome? Asked before all else, since only this
-    /// refusal is not remembered.
+    /// Checks that the request this message must follow has an outcome. Runs before the other rules, because this
+    /// is the only one whose rejection is not remembered.
     pub(super) fn check_order(
         &self,
         entry: Entry,
@@ -43,7 +43,7 @@ impl State {
         self.post(entry, account, to, reply_to)
     }
 
-    /// Add a message, whose text was judged.
+    /// Appends a message whose body has been validated.
     pub(super) fn post(
         &mut self,
         entry: Entry,
@@ -63,7 +63,7 @@ impl State {
             if conversation.is_archived() {
                 return Err(Rejection::ChannelArchived);
             }
-            // Nobody leaves a direct conversation but with its account.
+            // A direct conversation loses a member only when that account is deleted.
             let is_left = |one, other| one != other && conversation.members.len() < 2;
             if matches!(conversation.kind, Kind::Direct(one, other) if is_left(one, other)) {
                 return Err(Rejection::AccountDeleted);
@@ -91,7 +91,7 @@ impl State {
         Ok((answer, Some(Event::Message { index: entry.index, conversation: id, seq })))
     }
 
-    /// Begin the direct conversation with the account `name`, by its first message.
+    /// Creates the direct conversation with the user `name`, on its first message.
     fn open_direct(
         &mut self,
         entry: Entry,
@@ -147,7 +147,7 @@ impl State {
         Ok((Answer::Edited { conversation: id, seq, id: message }, Some(event)))
     }
 
-    /// Delete one's own message for everyone, another's for oneself. What is deleted is left so.
+    /// Deletes the caller's own message for everyone, or hides someone else's for the caller. Idempotent.
     pub(super) fn delete(&mut self, entry: Entry, account: AccountId, message: MessageId) -> Done {
         let (id, post) = self.find(account, message).ok_or(Rejection::NoSuchMessage)?;
         let (index, seq) = (entry.index, post.seq);

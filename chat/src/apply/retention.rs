@@ -1,7 +1,7 @@
-//! Deleting what has been kept for as long as it was to be.
+//! Message retention.
 //!
-//! The leader's node looks for what is due and proposes a [`Tick`]; the fold checks it against the entry's
-//! time, so that no single clock deletes anything too early.
+//! The leader finds expired messages and proposes a [`Tick`]. The fold checks it against the entry's time, so that
+//! no single clock can delete anything early.
 
 use alloc::vec::Vec;
 use core::ops::Bound;
@@ -20,7 +20,7 @@ use crate::{
 };
 
 impl State {
-    /// How long messages of a conversation are kept, in microseconds; for ever without an answer.
+    /// A conversation's retention period in microseconds, or `None` for forever.
     #[must_use]
     pub fn retention_us(&self, id: ConversationId) -> Option<u64> {
         let team_us = self.settings.retention_us;
@@ -33,9 +33,8 @@ impl State {
         if kept.is_capped { own_us.into_iter().chain(team_us).min() } else { own_us }
     }
 
-    /// Look at `count` conversations after the one called `after`: the first where messages have been kept for
-    /// long enough by the clock `now_us`, if there is one, and where to go on. After the last one the first
-    /// follows.
+    /// Scans up to `count` conversations after `after` for messages that have expired at `now_us`. Returns a tick
+    /// for the first match, if any, and the cursor for the next scan, which wraps around at the end.
     #[must_use]
     pub fn due(
         &self,
@@ -60,7 +59,7 @@ impl State {
         (None, ConversationId::default())
     }
 
-    /// The oldest messages up to `upto` that have been kept for long enough and were not looked at before.
+    /// The oldest expired messages up to `upto` that no earlier tick has processed.
     fn old(&self, id: ConversationId, time_us: u64, upto: u64) -> Vec<Post> {
         let Some(within_us) = self.retention_us(id) else { return Vec::new() };
         let Some(conversation) = self.conversations.get(&id) else { return Vec::new() };
@@ -76,7 +75,7 @@ impl State {
         if self.level >= ACCESS_LEVEL { entry.clock_us } else { entry.time_us }
     }
 
-    /// Delete as an author does, so that all counts stay right.
+    /// Deletes each expired message as its author would, which keeps unread counts correct.
     pub(super) fn tick(&mut self, entry: Entry, tick: &Tick) -> Applied {
         let Tick { conversation: id, upto } = *tick;
         let old = self.old(id, self.expiry_time_us(entry), upto);
@@ -100,7 +99,7 @@ impl State {
         Applied::fresh(Ok((Answer::SettingChanged, is_changed.then_some(event))))
     }
 
-    /// Say how long messages of one conversation are kept. What was deleted stays so.
+    /// Sets a conversation's retention. Deleted messages stay deleted.
     ///
     /// From [`ACCESS_LEVEL`] on, only an owner's value can exceed the team's retention. Repeating the current value
     /// does not lower it, so saving an unchanged setting never deletes messages.

@@ -1,4 +1,4 @@
-//! Revocation of invitations and password-reset links.
+//! Revocation of invites and password-reset links.
 //!
 //! From [`ACCESS_LEVEL`] on, a link is deleted as soon as the permission behind it is lost, so restoring the
 //! permission does not restore the link.
@@ -43,7 +43,7 @@ impl State {
         }
     }
 
-    /// Revokes the links of an account that was demoted, suspended or deleted. Its invitations stay if it may still
+    /// Revokes the links of an account that was demoted, suspended or deleted. Its invites stay if it may still
     /// invite. A used reset link stays, to answer retries.
     pub(super) fn revoke_links_by(&mut self, issuer: AccountId) {
         if self.level < ACCESS_LEVEL {

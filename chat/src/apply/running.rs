@@ -1,4 +1,4 @@
-//! Running a channel: its name and topic, who is in it, and what is said there.
+//! Channel moderation (settings, moderators, removing members and messages) and group DMs.
 
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 
@@ -17,7 +17,7 @@ use crate::{
 };
 
 impl State {
-    /// Change a channel: all of it, or nothing.
+    /// Changes a channel's settings atomically.
     pub(super) fn set_channel(&mut self, entry: Entry, by: AccountId, change: &SetChannel) -> Done {
         let id = self.channel_seen(by, &change.channel)?;
         let is_changed = change.name.is_some()
@@ -77,7 +77,7 @@ impl State {
         channel.archived = change.archived.unwrap_or(channel.archived);
     }
 
-    /// The private channel of exactly these people: the one that `by` is in, or a new one.
+    /// Finds or creates the group DM of exactly `by` and these users.
     pub(super) fn open_group(&mut self, entry: Entry, by: AccountId, users: &[String]) -> Done {
         if users.len() > GROUP_MAX {
             return Err(Rejection::GroupInvalid);
@@ -138,7 +138,7 @@ impl State {
         Ok((Answer::Left { conversation: id }, left))
     }
 
-    /// The first time that running is shared, who ran it by being there for the longest time is named too.
+    /// When the first moderator is named, the implicit one (the longest-standing member) is named too.
     pub(super) fn set_runner(
         &mut self,
         entry: Entry,
@@ -206,7 +206,7 @@ impl State {
         Ok((Answer::SettingChanged, Some(event)))
     }
 
-    /// Delete a message of somebody else for everyone; what is deleted is left so.
+    /// Deletes someone else's message for everyone. Idempotent.
     pub(super) fn remove_message(
         &mut self,
         entry: Entry,
@@ -228,7 +228,7 @@ impl State {
         Ok((answer, changed.then_some(event)))
     }
 
-    /// What happens in a private channel stays there.
+    /// Records an action in the audit log, unless the channel is private.
     fn audit_in(&mut self, entry: Entry, by: AccountId, id: ConversationId, deed: Deed) {
         // A private channel is already deleted here if its last member was removed.
         let kind = self.conversations.get(&id).map(|conversation| &conversation.kind);

@@ -1,8 +1,8 @@
-//! Housekeeping: what has ended or is too old is judged so at every entry, and removed here.
+//! Garbage collection of expired sessions and remembered requests.
 //!
-//! Removing shows in no outcome, unless the clocks are set back; it only keeps memory to what a day of
-//! requests and the living sessions need. It goes with the commands, one account each in turn and a bounded piece of it, so
-//! that no entry pays for a whole day's.
+//! Expiry is checked on every use, so sweeping affects no outcome unless the clocks are set back. It only limits
+//! memory to one day of requests and the active sessions. Commands drive the sweep, one account at a time and in
+//! small batches, so that no single entry pays for a whole day's garbage.
 
 use alloc::vec::Vec;
 
@@ -14,14 +14,13 @@ use crate::{
 };
 
 impl State {
-    /// If it is this entry's turn, tidy up the next account, or go on with the one that was not
-    /// finished.
+    /// On every [`SWEEP_EVERY`]th entry, sweeps the next account or continues with an unfinished one.
     pub(super) fn sweep_next(&mut self, Entry { index, time_us, clock_us }: Entry) {
         if !index.is_multiple_of(SWEEP_EVERY) {
             return;
         }
         let Some(id) = self.accounts.next_after(self.swept) else { return };
-        // Only who has something to forget is changed, and so perhaps copied.
+        // Check before mutating, because mutating a shared account copies it.
         let old = self.account_known(id).requests.old(clock_us, SWEPT_REQUESTS_MAX);
         if old > 0 {
             self.forget(id, old);
@@ -32,7 +31,7 @@ impl State {
         }
     }
 
-    /// Remove what is left of the sessions of an account that have ended.
+    /// Removes an account's expired sessions.
     pub(super) fn sweep_sessions(&mut self, id: AccountId, time_us: u64) {
         let sessions = self.account_known(id).sessions.iter();
         let ended = sessions.filter(|(_, session)| session.has_ended(time_us));

@@ -1,4 +1,4 @@
-//! What people do with messages beside writing them, and whom a message is for.
+//! Dispatches actions on messages: reactions, pins, saved messages, mark unread, and posts with mentions.
 
 use alloc::vec::Vec;
 
@@ -14,10 +14,10 @@ use crate::{
     state::State,
 };
 
-/// The people that a message is for.
+/// The people that a message notifies.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Calls<'a> {
-    /// It answers another, and so those who wrote in its thread.
+    /// A reply also notifies the participants of its thread.
     pub(super) is_answer: bool,
     pub(super) mentions: &'a [AccountId],
     pub(super) everyone: bool,
@@ -42,8 +42,8 @@ impl State {
         }
     }
 
-    /// Hold whom a message that was just sent is for: whom it mentions, and with an answer all who wrote in its
-    /// thread.
+    /// Records the mentions of a message that was just sent. A reply is also added to its thread, and mentions the
+    /// thread's participants.
     pub(super) fn address(
         &mut self,
         author: AccountId,
@@ -121,7 +121,7 @@ impl State {
         Ok((Answer::SettingChanged, is_changed.then_some(event)))
     }
 
-    /// Make room on somebody's list by taking off what they cannot read any more.
+    /// Frees slots in a saved list by dropping the messages that the account can no longer read.
     fn drop_unreadable(&mut self, account: AccountId) -> Result<(), Rejection> {
         let all = self.team.saved_by(account);
         let lost = all.filter(|(message, id)| self.saved_place(account, *message, *id).is_none());
@@ -166,7 +166,7 @@ impl State {
         Ok((answer, is_changed.then_some(event)))
     }
 
-    /// A message that is there, of a conversation where one may write.
+    /// Finds a message that is not deleted, in a conversation that the account can write to.
     fn find_written(
         &self,
         account: AccountId,

@@ -1,4 +1,4 @@
-//! Applies the acts on a team: invitations, roles, suspensions, password resets and profiles.
+//! Team administration: invites, roles, suspensions, password resets and profiles.
 
 use alloc::{string::String, vec::Vec};
 
@@ -61,7 +61,7 @@ impl State {
         }
     }
 
-    /// What a retry is answered: its fresh token takes the place of the first attempt's.
+    /// Handles a retry: its new token replaces the first attempt's.
     pub(super) fn team_again(
         &mut self,
         act: &TeamAct,
@@ -113,7 +113,7 @@ impl State {
         Ok(self.done_to(entry, by, account, Deed::RoleSet { account, role }))
     }
 
-    /// A suspended account is logged out everywhere, and no link lets it in.
+    /// Suspension ends all sessions and revokes any password-reset link.
     fn suspend(&mut self, entry: Entry, by: AccountId, user: &str, suspended: bool) -> Done {
         self.may(by, Right::Suspend)?;
         let account = self.living(user)?;
@@ -151,7 +151,7 @@ impl State {
         Ok((Answer::ResetOpened { account, expires_us }, None))
     }
 
-    /// Set a new password by a one-time link: all sessions end, and a new one is opened.
+    /// Sets a new password through a reset link, ends all sessions, and opens a new one.
     pub(super) fn reset(&mut self, entry: Entry, request: RequestId, reset: &Reset) -> Applied {
         let Reset { account, link, password_hash, token_hash } = reset;
         let known = self.team.resets.get(link).filter(|link| link.account == *account).copied();
@@ -261,8 +261,8 @@ impl State {
         Ok((Answer::SettingChanged, Some(Event::Preference { index: entry.index, account })))
     }
 
-    /// The channels that a new account starts in: those for all newcomers, and those of its invitation that the
-    /// maker can still see, as far as they have room. Counts one use of the invitation.
+    /// The channels that a new account joins: the default channels, plus those of its invite that the inviter can
+    /// still see, except full or archived ones. Counts one use of the invite.
     pub(super) fn channels_of_newcomer(
         &mut self,
         entry: Entry,
@@ -283,7 +283,7 @@ impl State {
         channels
     }
 
-    /// An account that is not deleted.
+    /// Looks up a username, rejecting deleted accounts.
     pub(super) fn living(&self, user: &str) -> Result<AccountId, Rejection> {
         let account = self.accounts.id_of(user).ok_or(Rejection::NoSuchUser)?;
         self.check_lives(account)?;

@@ -1,4 +1,4 @@
-//! What a conversation's messages say about its members and authors, counted as the messages come.
+//! Rebuilds per-author message counts while a checkpoint's messages are read.
 
 use alloc::{vec, vec::Vec};
 use core::mem;
@@ -10,13 +10,13 @@ use crate::{
     state::State,
 };
 
-/// The counts for one conversation after another.
+/// Counters that are reused for each conversation.
 #[derive(Debug)]
 pub(super) struct Authors {
-    /// What is counted of each account, by ordinal.
+    /// Indexed by account ordinal.
     all: Vec<Author>,
     members: Vec<(AccountId, u32, Member)>,
-    /// The ordinals of those who wrote, by their first messages.
+    /// The ordinals of the authors, in the order of their first messages.
     wrote: Vec<u32>,
 }
 
@@ -29,13 +29,13 @@ struct Author {
 }
 
 impl Authors {
-    /// All accounts, nothing counted.
+    /// Creates zeroed counters for all accounts.
     pub(super) fn of(state: &State) -> Self {
         let accounts = state.accounts.names().len();
         Self { all: vec![Author::default(); accounts], members: Vec::new(), wrote: Vec::new() }
     }
 
-    /// Before the messages: this account is a member.
+    /// Registers a member. Call before counting messages.
     pub(super) fn join(&mut self, id: AccountId, ordinal: u32, member: Member) {
         if let Some(author) = self.all.get_mut(place(ordinal)) {
             author.read_upto = member.read_upto;
@@ -43,7 +43,7 @@ impl Authors {
         self.members.push((id, ordinal, member));
     }
 
-    /// Count the next message. None when nobody can have written it.
+    /// Counts the next message. Returns `None` if its author does not exist.
     #[inline]
     pub(super) fn count(&mut self, post: &Post) -> Option<()> {
         let author = self.all.get_mut(place(post.author))?;
@@ -56,8 +56,8 @@ impl Authors {
         Some(())
     }
 
-    /// After the messages: put the members into the conversation. None when one is named twice or out of
-    /// order.
+    /// Adds the members to the conversation, after all messages are counted. Returns `None` if one is duplicated or
+    /// out of order.
     pub(super) fn settle(&mut self, talk: &mut Conversation) -> Option<()> {
         for (id, ordinal, member) in self.members.drain(..) {
             let Author { wrote, own_after, .. } = mem::take(self.all.get_mut(place(ordinal))?);
@@ -66,7 +66,7 @@ impl Authors {
         Some(())
     }
 
-    /// After that: the ordinals of everyone else who wrote, and what. Nothing is counted any more.
+    /// Drains the counts of authors who are not members, which resets all counters. Call after `settle`.
     pub(super) fn take_others(&mut self) -> impl Iterator<Item = (u32, Wrote)> {
         let all = &mut self.all;
         self.wrote.drain(..).filter_map(|ordinal| {

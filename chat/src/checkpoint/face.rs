@@ -1,4 +1,4 @@
-//! Pictures of people and the team's own emoji, as sections.
+//! Checkpoint sections for avatars and custom emoji.
 
 use alloc::string::String;
 
@@ -38,7 +38,7 @@ pub(super) const TEAM_EMOJI: Section = Section {
 };
 
 impl State {
-    /// Can this picture stand beside all files and the pictures before it?
+    /// Whether the image is valid, and its id is used by no file or other image.
     fn may_show(&self, image: &Image) -> bool {
         let is_free = self.files.get(image.file).is_none() && !self.faces.is_shown(image.file);
         is_free && image.is_fair(self.applied())

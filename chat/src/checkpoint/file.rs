@@ -1,4 +1,4 @@
-//! What feature level 6 brought to the state, as sections.
+//! Checkpoint sections for attachments.
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
@@ -35,7 +35,7 @@ pub(super) const LIMITS: Section = Section {
     },
 };
 
-/// A file, without its pieces and the message that brings it.
+/// A file, without its chunks and its message.
 #[derive(Debug, Deserialize, Serialize)]
 struct FilePart {
     id: FileId,
@@ -96,7 +96,7 @@ pub(super) const FILES: Section = Section {
     },
 };
 
-/// The next pieces of a file, and how many of its bytes have come with them.
+/// A file, the bytes received up to the end of this batch, and the batch's chunk indexes.
 type Pieces = (FileId, u64, Vec<u64>);
 
 pub(super) const PIECES: Section = Section {
@@ -131,7 +131,7 @@ pub(super) const PIECES: Section = Section {
     },
 };
 
-/// Which messages bring which files, those included that are gone.
+/// The attachments of each message, including expired ones.
 pub(super) const ATTACHED: Section = Section {
     tag: 23,
     items: |state| {

@@ -1,4 +1,4 @@
-//! Decodes the parts of a checkpoint from bytes that arrive in pieces of any size.
+//! Decodes the parts of a checkpoint from a stream of buffers of any size.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -11,23 +11,22 @@ use crate::{
     command::{DecodeError, is_encoded_as, reason},
 };
 
-/// Bytes held at a time: so many that held bytes seldom have to be moved.
+/// Buffer size, large enough that buffered bytes rarely have to be moved.
 const HELD_BYTES: usize = 8 * PART_BYTES_MAX;
 
-/// Why reading ends. The error of a source stays with the source, so that only [`Pieces`] is compiled anew for each
-/// kind of it.
+/// A read error. The source keeps its own error, so that only [`Pieces`] is monomorphized per error type.
 pub(super) type Fault = CheckpointError<()>;
 
-/// Where the bytes come from.
+/// A source of checkpoint bytes.
 pub(super) trait Source {
-    /// Adds bytes until [`HELD_BYTES`] are held, or none is left.
+    /// Appends bytes until the buffer holds [`HELD_BYTES`] or the input ends.
     fn fill(&mut self, held: &mut Vec<u8>) -> Result<(), Fault>;
 }
 
-/// A source of pieces of any size.
+/// A [`Source`] that reads from an iterator of buffers.
 pub(super) struct Pieces<I, B, E> {
     rest: I,
-    /// The newest piece, and how many of its bytes are held already; none after the last piece.
+    /// The current buffer and the number of its bytes consumed; `None` at the end of the input.
     piece: Option<(B, usize)>,
     failed: Option<E>,
 }
@@ -38,7 +37,7 @@ impl<I: Iterator<Item = Result<B, E>>, B, E> Pieces<I, B, E> {
         Ok(Self { rest, piece: piece.map(|piece| (piece, 0)), failed: None })
     }
 
-    /// The fault, with the error of this source if that caused it.
+    /// Converts `fault` to the public error, attaching this source's error if that was the cause.
     pub(super) fn explain(self, fault: Fault) -> CheckpointError<E> {
         match fault {
             Fault::Source(()) => CheckpointError::Source(self.failed.expect("kept by `fill`")),
@@ -66,13 +65,13 @@ impl<I: Iterator<Item = Result<B, E>>, B: AsRef<[u8]>, E> Source for Pieces<I, B
     }
 }
 
-/// What is still to be read.
+/// A buffered reader of checkpoint parts.
 pub(super) struct Input<'s> {
     source: &'s mut dyn Source,
-    /// The bytes held, and how many of them are read.
+    /// The buffer, and the read position in it.
     held: Vec<u8>,
     read: usize,
-    /// Where in the checkpoint the next part begins.
+    /// The offset of the next part in the checkpoint.
     offset: u64,
 }
 
@@ -81,7 +80,7 @@ impl<'s> Input<'s> {
         Self { source, held: Vec::with_capacity(HELD_BYTES), read: 0, offset: 0 }
     }
 
-    /// The next part, if it is written in the one right way.
+    /// Decodes the next part, which must be canonically encoded.
     pub(super) fn part<'a, T: Deserialize<'a> + Serialize>(&'a mut self) -> Result<T, Fault> {
         self.hold()?;
         let read = take(ahead(&self.held, self.read));
@@ -95,7 +94,7 @@ impl<'s> Input<'s> {
         Ok(part)
     }
 
-    /// The next bytes, which stand behind their number.
+    /// Reads a length-prefixed byte string.
     pub(super) fn raw(&mut self) -> Result<&[u8], Fault> {
         let count = self.part::<usize>()?;
         self.hold()?;
@@ -105,24 +104,23 @@ impl<'s> Input<'s> {
         Ok(bytes)
     }
 
-    /// What was made of the last part; an error when nothing could be.
+    /// Turns `None` into a `Malformed` error at the current offset.
     pub(super) fn made<T>(&self, made: Option<T>) -> Result<T, Fault> {
         made.ok_or(CheckpointError::Malformed { offset: self.offset })
     }
 
-    /// Is nothing left?
     pub(super) fn is_at_end(&mut self) -> Result<bool, Fault> {
         self.hold()?;
         Ok(self.read == self.held.len())
     }
 
-    /// Check that nothing is left.
+    /// Checks that no input is left.
     pub(super) fn end(mut self) -> Result<(), Fault> {
         let is_at_end = self.is_at_end()?;
         self.made(is_at_end.then_some(()))
     }
 
-    /// Hold the longest part that may come, if that much is left.
+    /// Buffers enough bytes for the largest possible part, or the rest of the input.
     fn hold(&mut self) -> Result<(), Fault> {
         if self.held.len().saturating_sub(self.read) >= PART_BYTES_MAX {
             return Ok(());
@@ -133,7 +131,7 @@ impl<'s> Input<'s> {
     }
 }
 
-/// The part that `rest` begins with, and its length.
+/// Decodes the part at the start of `rest`, and returns it with its length.
 fn take<'a, T: Deserialize<'a> + Serialize>(rest: &'a [u8]) -> Result<(T, usize), DecodeError> {
     let (part, after) = postcard::take_from_bytes::<T>(rest).map_err(reason)?;
     let (bytes, _) = rest.split_at(rest.len().saturating_sub(after.len()));
@@ -144,7 +142,7 @@ fn take<'a, T: Deserialize<'a> + Serialize>(rest: &'a [u8]) -> Result<(T, usize)
     }
 }
 
-/// As many of the held bytes as a part may have, whatever the pieces were.
+/// The unread bytes, capped at the size of one part so that the result does not depend on buffering.
 fn ahead(held: &[u8], read: usize) -> &[u8] {
     let rest = held.get(read..).unwrap_or_default();
     rest.get(..PART_BYTES_MAX).unwrap_or(rest)

@@ -1,4 +1,4 @@
-//! Judges each part of a checkpoint: can it stand in a state, beside what stands there already?
+//! Validates each part of a checkpoint against the state loaded so far.
 
 #![warn(clippy::indexing_slicing)]
 
@@ -21,14 +21,14 @@ use crate::{
     state::State,
 };
 
-/// No log lives to have this many entries.
+/// No real log reaches this many entries.
 const INDEX_MAX: u64 = u64::MAX / 4;
 
 impl State {
     /// The state without its accounts and conversations.
     pub(super) fn begun(head: &Head) -> Option<Self> {
         let Head { applied, time_us, hash, .. } = *head;
-        // Log time may be beyond its greatest stamp: it still rises by one with every command.
+        // Log time can exceed the maximum timestamp, because it still increases by one with every command.
         if applied > INDEX_MAX || time_us > STAMP_US_MAX + applied {
             return None;
         }
@@ -46,7 +46,7 @@ impl State {
         Some(state)
     }
 
-    /// The next account, without what is in it.
+    /// Validates the next account, and returns it without sessions, requests or hidden messages.
     pub(super) fn account_of(&self, part: &AccountPart<'_>) -> Option<Account> {
         let AccountPart { id, name, password_hash, deleted, .. } = *part;
         let is_next = id.0 <= self.applied() && self.accounts.last().is_none_or(|last| last < id);
@@ -74,7 +74,7 @@ impl State {
         })
     }
 
-    /// Give an account its next session.
+    /// Validates a session and adds it to its account.
     pub(super) fn open_again(
         &mut self,
         (id, account): (AccountId, &mut Account),
@@ -114,7 +114,7 @@ impl State {
         }
     }
 
-    /// One member of a conversation that has this many messages, and the member's ordinal.
+    /// Validates a member of a conversation with `messages` messages, and returns it with its ordinal.
     pub(super) fn member_of(&self, part: &MemberPart, messages: u64) -> Option<(u32, Member)> {
         let MemberPart { id, joined, read_upto } = *part;
         let account = self.accounts.get(id).filter(|account| !account.deleted)?;
@@ -124,14 +124,14 @@ impl State {
         Some((account.ordinal, Member { joined, read_upto, own_after: 0, wrote: Wrote::default() }))
     }
 
-    /// Can this message stand in the conversation `id`?
+    /// Whether the message is valid in conversation `id`.
     #[inline]
     pub(super) fn may_hold(&self, id: ConversationId, post: &Post) -> bool {
         let newest = post.text.unwrap_or(post.index).max(post.index);
         post.index >= id.0 && newest <= self.applied() && post.time_us <= self.time_us()
     }
 
-    /// Take up the next conversation with its messages, and tell the accounts of it.
+    /// Adds a loaded conversation to the state and to its members' accounts.
     pub(super) fn take_up(
         &mut self,
         id: ConversationId,
@@ -150,7 +150,7 @@ impl State {
                 return None;
             }
             let account = self.accounts.get_mut(author)?;
-            // Of a deleted account nothing is kept that could ask for this.
+            // A deleted account keeps no record of its messages.
             (account.deleted || account.wrote.push(id, wrote).is_ok()).then_some(())?;
         }
         match &talk.kind {
@@ -165,7 +165,7 @@ impl State {
         self.conversations.push(id, Arc::new(talk)).ok()
     }
 
-    /// Are all hidden messages there, and by others than who has hidden them? Markers that point into a deleted
+    /// Whether every hidden message exists and was written by someone else. Markers that point into a deleted
     /// channel are allowed.
     pub(super) fn has_hidden_others(&self) -> bool {
         self.accounts.iter().all(|(_, account)| {

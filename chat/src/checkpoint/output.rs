@@ -1,17 +1,17 @@
-//! Encodes the parts of a checkpoint, and hands the bytes to a sink in pieces of about 256 KiB.
+//! Encodes the parts of a checkpoint, and passes the bytes to a sink in buffers of about 256 KiB.
 
 use alloc::vec::Vec;
 use core::mem;
 
 use serde::Serialize;
 
-/// Bytes given away at a time, or a little more.
+/// The buffer size at which output is flushed.
 const PIECE_BYTES: usize = 256 << 10;
 
-/// An error when the sink has failed, which keeps the reason.
+/// An error means that the sink failed; the sink keeps the cause.
 pub(super) type Written = Result<(), ()>;
 
-/// Bytes that are written and not yet given away.
+/// A buffered writer of checkpoint parts.
 pub(super) struct Output<'a> {
     sink: &'a mut dyn FnMut(&[u8]) -> Written,
     bytes: Vec<u8>,
@@ -40,7 +40,7 @@ impl<'a> Output<'a> {
         self.give(1)
     }
 
-    /// Give away what there is, if that is `least` or more.
+    /// Flushes the buffer if it holds at least `least` bytes.
     fn give(&mut self, least: usize) -> Written {
         if self.bytes.len() >= least {
             (self.sink)(&self.bytes)?;

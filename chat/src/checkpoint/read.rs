@@ -1,7 +1,7 @@
-//! Makes a state of the parts of a checkpoint.
+//! Loads a state from a checkpoint.
 //!
-//! Each part is judged when it comes: what it refers to must be there already. Only the messages that an account
-//! has hidden are checked later, when all messages are there.
+//! Each part is validated as it is read, and may refer only to earlier parts. The exception is hidden messages,
+//! which are checked once all messages are loaded.
 
 use alloc::vec::Vec;
 
@@ -20,11 +20,11 @@ use crate::{
 };
 
 impl State {
-    /// Read what [`write_checkpoint`](Self::write_checkpoint) wrote, in pieces of any size. The state is
-    /// equal to the one that was written.
+    /// Reads the output of [`write_checkpoint`](Self::write_checkpoint), in buffers of any size. The result equals
+    /// the state that was written.
     ///
     /// # Errors
-    /// When the bytes cannot be had, or are not exactly those that some state is written as.
+    /// If the source fails, or the bytes are not the canonical encoding of a state.
     pub fn read_checkpoint<B: AsRef<[u8]>, E>(
         pieces: impl IntoIterator<Item = Result<B, E>>,
     ) -> Result<Self, CheckpointError<E>> {

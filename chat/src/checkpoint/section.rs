@@ -1,11 +1,10 @@
-//! Sections: what the state has that V1 cannot say stands behind the parts of V1, one section for each kind of
-//! thing.
+//! Checkpoint sections: data that V1 cannot represent follows the V1 parts, one section per kind.
 //!
-//! What always holds:
-//! - A state that needs no section is written as V1: so nodes of two builds write the same bytes as long as nobody
-//!   uses what only the newer one knows.
-//! - Tags ascend and no section is empty, so that there is one way to write a state.
-//! - An unknown tag is of a later version: then nothing of the checkpoint counts.
+//! Invariants:
+//! - A state that needs no section is written as V1, so two builds write the same bytes until a newer feature is
+//!   used.
+//! - Tags ascend and no section is empty, so the encoding is canonical.
+//! - An unknown tag comes from a later version, and the whole checkpoint is rejected.
 
 use alloc::{boxed::Box, vec::Vec};
 
@@ -23,20 +22,20 @@ use crate::{
     state::State,
 };
 
-/// A kind of thing that V1 cannot say.
+/// The codec of one section.
 pub(crate) struct Section {
-    /// The section's tag, given once, and never to anything else.
+    /// The section's tag, which is never reused.
     pub(crate) tag: u8,
-    /// The state's items of this kind, in the one right order. An item is no longer than a part: small things
-    /// share one.
+    /// Encodes the section's items in canonical order. An item must fit in a part; small values are batched into
+    /// one item.
     pub(crate) items: fn(&State) -> Items<'_>,
-    /// Take up the next item; none when it cannot stand there.
+    /// Loads the next item. Returns `None` if it is invalid.
     pub(crate) take: fn(&mut State, &[u8]) -> Option<()>,
 }
 
 pub(crate) type Items<'a> = Box<dyn Iterator<Item = Vec<u8>> + 'a>;
 
-/// All that this build knows, tags ascending.
+/// All sections that this build knows, by ascending tag.
 pub(crate) const SECTIONS: &[Section] = &[
     team::INVITES,
     team::RESETS,
@@ -72,14 +71,14 @@ pub(crate) const SECTIONS: &[Section] = &[
     file::UPLOAD_METADATA,
 ];
 
-/// How a section begins. Its items follow, each with its length.
+/// A section's header. Its length-prefixed items follow.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 struct SectionPart {
     tag: u8,
     items: u64,
 }
 
-/// The sections that a state has, on their way out.
+/// The non-empty sections of a state, ready to be written.
 pub(super) struct Sections<'a>(Vec<(SectionPart, Items<'a>)>);
 
 impl<'a> Sections<'a> {
@@ -91,7 +90,7 @@ impl<'a> Sections<'a> {
         Self(all.collect())
     }
 
-    /// The oldest version that can say everything in these sections.
+    /// The oldest version that can represent these sections.
     pub(super) const fn version(&self) -> Version {
         if self.0.is_empty() { Version::V1 } else { Version::V2 }
     }
@@ -105,7 +104,7 @@ impl<'a> Sections<'a> {
     }
 }
 
-/// All sections of a checkpoint, which has one at least.
+/// Reads the sections of a V2 checkpoint, which has at least one.
 pub(super) fn read(
     input: &mut Input<'_>,
     state: &mut State,
@@ -124,7 +123,7 @@ pub(super) fn read(
             let taken = (section.take)(state, item);
             input.made(taken)?;
         }
-        // In another order, or with one twice, it would be a second way to write the state.
+        // Reject reordered or duplicate items, which would be a second encoding of the same state.
         let known = (section.items)(state);
         let again = known.fold(hash::START, |hash, item| hash::continued(hash, &*item));
         input.made((again == read).then_some(()))?;
@@ -133,7 +132,7 @@ pub(super) fn read(
     Ok(())
 }
 
-/// The item that these bytes are the one encoding of.
+/// Decodes an item, which must be canonically encoded.
 pub(crate) fn item<'a, T: Deserialize<'a> + Serialize>(bytes: &'a [u8]) -> Option<T> {
     let (item, rest) = postcard::take_from_bytes::<T>(bytes).ok()?;
     (rest.is_empty() && is_encoded_as(&item, bytes)).then_some(item)

@@ -1,4 +1,4 @@
-//! What feature level 5 brought to the state, as sections.
+//! Checkpoint sections for reactions, mentions, threads, pins and saved messages (feature level 5).
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 use core::iter;
@@ -12,10 +12,10 @@ use crate::{
     state::State,
 };
 
-/// Small things that share an item.
+/// Maximum number of small values batched into one item.
 const SHARED_MAX: usize = 256;
 
-/// The emoji in use, before the reactions that have them.
+/// The emoji in use. Precedes the reactions, which refer to them.
 pub(super) const EMOJI: Section = Section {
     tag: 14,
     items: |state| {
@@ -69,7 +69,7 @@ pub(super) const MENTIONS: Section = Section {
     },
 };
 
-/// The thread of every answer. It does not follow from the messages: a deleted one has lost what it answered.
+/// The thread of every reply. It cannot be derived from the messages, because a deleted reply loses its parent.
 pub(super) const THREADS: Section = Section {
     tag: 17,
     items: |state| {
@@ -127,7 +127,7 @@ fn talk_mut(state: &mut State, id: ConversationId) -> Option<&mut Conversation> 
     state.conversations.get_mut(&id).map(Arc::make_mut)
 }
 
-/// Groups small things, as many as fit into one item.
+/// Batches small values into items.
 pub(super) fn shared<T>(mut things: impl Iterator<Item = T>) -> impl Iterator<Item = Vec<T>> {
     iter::from_fn(move || {
         let part: Vec<T> = things.by_ref().take(SHARED_MAX).collect();

@@ -1,4 +1,4 @@
-//! What feature level 4 brought to the state, as sections.
+//! Checkpoint sections for team administration (feature level 4).
 
 use alloc::string::String;
 
@@ -130,7 +130,7 @@ pub(super) const SUSPENDED: Section = Section {
     },
 };
 
-/// Those that were said to be in use after they were opened.
+/// Sessions that were renewed after they were opened.
 pub(super) const KEPT_SESSIONS: Section = Section {
     tag: 9,
     items: |state| {

@@ -13,11 +13,11 @@ use crate::{
 };
 
 impl State {
-    /// Write the state: the same bytes on every node that has applied the same entries. `sink` gets
-    /// them in pieces.
+    /// Writes the state to `sink`, in several buffers. Nodes that have applied the same entries write the same
+    /// bytes.
     ///
     /// # Errors
-    /// Those of `sink`, at the first of which it ends.
+    /// The first error from `sink`.
     pub fn write_checkpoint<E>(
         &self,
         sink: &mut impl FnMut(&[u8]) -> Result<(), E>,
@@ -31,7 +31,7 @@ impl State {
         known: &[Section],
         sink: &mut impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
-        // The sink's error stays here, so that only these lines are compiled anew for each kind of sink.
+        // The sink's error is kept here, so that only this function is monomorphized per sink type.
         let mut failed = None;
         let mut sink = |piece: &[u8]| sink(piece).map_err(|error| failed = Some(error));
         let written = self.write_parts(known, Output::new(&mut sink));

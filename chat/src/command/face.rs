@@ -1,4 +1,4 @@
-//! Pictures of people, and the team's own emoji: files that somebody brought become one or the other.
+//! Commands that turn an uploaded file into an avatar or a custom emoji.
 
 use alloc::string::String;
 
@@ -6,30 +6,30 @@ use serde::{Deserialize, Serialize};
 
 use crate::{id::FileId, limits::FILES_LEVEL};
 
-/// One act of it, in a session. Later kinds are appended.
+/// An action on an avatar or a custom emoji. New variants are appended.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum FaceAct {
-    /// Have a picture of oneself, or none any more.
+    /// Set or remove the caller's avatar.
     SetPicture {
-        /// Which file.
+        /// The uploaded image, or `None` to remove the avatar.
         file: Option<FileId>,
     },
-    /// Give the team an emoji, or another picture to one's own.
+    /// Add a custom emoji, or replace the image of one that the caller added.
     SetEmoji {
-        /// What it is called, without colons, case-folded.
+        /// The emoji's name, in lowercase and without colons.
         name: String,
-        /// Which file.
+        /// The file.
         file: FileId,
     },
-    /// Take an emoji away.
+    /// Remove a custom emoji.
     RemoveEmoji {
-        /// What it is called.
+        /// The emoji's name.
         name: String,
     },
 }
 
 impl FaceAct {
-    /// The feature level that brought it.
+    /// The feature level that introduced it.
     pub(super) const fn level(&self) -> u16 {
         match self {
             Self::SetPicture { .. } | Self::SetEmoji { .. } | Self::RemoveEmoji { .. } => {

@@ -1,4 +1,4 @@
-//! Files: begun, brought in pieces, and sent with a message.
+//! Commands for attachments: starting an upload, adding chunks, and sending files with a message.
 
 use alloc::{string::String, vec::Vec};
 use core::{fmt, ops::Deref};
@@ -14,24 +14,24 @@ use crate::{
     limits::{ACCESS_LEVEL, FILES_LEVEL},
 };
 
-/// One act of it, in a session. Later kinds are appended.
+/// An action on attachments. New variants are appended.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum FileAct {
-    /// Begin a file, whose pieces follow.
+    /// Start an upload. Its chunks follow.
     Begin(NewFile),
-    /// Give up a file that is in no message.
+    /// Cancel an upload that is not attached to a message.
     Drop {
-        /// Which one.
+        /// The file.
         file: FileId,
     },
-    /// Send a message with files. Its text may be empty.
+    /// Send a message with attachments. Its body may be empty.
     Post {
         /// The message.
         posting: Posting,
         /// The files, in their order.
         files: Vec<FileId>,
     },
-    /// Say how large files may be, and for how long they are kept.
+    /// Set the file size limits and file retention.
     SetLimits(SetFileLimits),
     /// Store a client's metadata with an upload, until the file is sent.
     SetMetadata {
@@ -45,65 +45,65 @@ pub enum FileAct {
 /// A file as its sender describes it.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct NewFile {
-    /// What it is called.
+    /// The file name.
     pub name: String,
     /// Its type, such as `image/png`.
     pub kind: String,
-    /// How long it is.
+    /// The size in bytes.
     pub bytes: u64,
-    /// Width and height of a picture.
+    /// Width and height of an image.
     pub size: Option<(u32, u32)>,
 }
 
-/// What is missing stays.
+/// A change to the file limits. `None` leaves a value unchanged.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct SetFileLimits {
-    /// Bytes of a file.
+    /// The maximum size of one file, in bytes.
     pub file_bytes: Option<u64>,
-    /// Bytes of all files.
+    /// The maximum total size of all files, in bytes.
     pub all_bytes: Option<u64>,
-    /// For how long files are kept.
+    /// File retention.
     pub keep: Option<KeepFiles>,
 }
 
-/// For how long files are kept.
+/// File retention.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum KeepFiles {
     /// As long as their messages.
     AsMessages,
-    /// So long, even if their messages stay.
+    /// For a fixed period, even if their messages stay.
     For {
         /// In microseconds.
         within_us: u64,
     },
 }
 
-/// Some bytes that belong to a file. A command of its own, since it is so much longer than all others, and not
-/// remembered as a request: it can be repeated by its place.
+/// A chunk of a file, or its thumbnail. This is a separate command because it is much larger than the others. It is
+/// idempotent by offset, so its request id is not remembered.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Piece {
     /// The account that sends the file.
     pub account: AccountId,
-    /// In which session.
+    /// The uploader's session.
     pub session: SessionId,
-    /// Which file.
+    /// The file.
     pub file: FileId,
-    /// What they are there.
+    /// The chunk's position in the file.
     pub place: Place,
     /// The bytes.
     pub bytes: Bytes,
 }
 
-/// What a piece is of its file.
+/// The part of a file that a chunk holds.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Place {
-    /// Its bytes from this one on: a multiple of [`PIECE_BYTES_MAX`](crate::limits::PIECE_BYTES_MAX).
+    /// The content at this offset, a multiple of [`PIECE_BYTES_MAX`](crate::limits::PIECE_BYTES_MAX).
     At(u64),
-    /// A small picture of it: the first one counts.
+    /// The thumbnail. Only the first one is stored.
     Preview(Picture),
 }
 
-/// The types of pictures that every browser shows, and runs nothing of.
+/// The image formats that every browser displays and that cannot contain scripts.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Picture {
     /// `image/png`
@@ -118,8 +118,8 @@ pub enum Picture {
     Avif,
 }
 
-/// Remove files that are too old, and uploads that nobody finished. Proposed by the leader's node; the fold judges
-/// it by log time.
+/// Removes expired files and abandoned uploads. The leader proposes it, and the fold checks it against the entry's
+/// time.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct FileTick {
     /// Up to this one, but no more than [`TICK_FILES_MAX`](crate::limits::TICK_FILES_MAX) files.
@@ -127,7 +127,7 @@ pub struct FileTick {
 }
 
 impl FileAct {
-    /// The feature level that brought it.
+    /// The feature level that introduced it.
     pub(super) const fn level(&self) -> u16 {
         match self {
             Self::Begin(_) | Self::Drop { .. } | Self::Post { .. } | Self::SetLimits(_) => {
@@ -137,7 +137,8 @@ impl FileAct {
         }
     }
 
-    /// What a retry has in common with the first attempt. Another build may find other names in the same text.
+    /// The action without its mentions, for comparison with a retry: another build may parse different mentions
+    /// from the same body.
     pub(crate) fn as_retried(&self) -> Self {
         let mut act = self.clone();
         if let Self::Post { posting, .. } = &mut act {
@@ -150,7 +151,7 @@ impl FileAct {
 impl Picture {
     const ALL: [Self; 5] = [Self::Png, Self::Jpeg, Self::Gif, Self::Webp, Self::Avif];
 
-    /// Its type as the web calls it.
+    /// The media type.
     #[must_use]
     pub const fn kind(self) -> &'static str {
         match self {
@@ -162,14 +163,14 @@ impl Picture {
         }
     }
 
-    /// The picture of this type, if it is one.
+    /// The format with this media type, if any.
     #[must_use]
     pub fn of(kind: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|picture| picture.kind() == kind)
     }
 }
 
-/// Bytes that are written and read at once, and not one by one.
+/// A byte string that serde handles as one value instead of element by element.
 #[derive(Clone, Default, Eq, PartialEq)]
 pub struct Bytes(pub Vec<u8>);
 

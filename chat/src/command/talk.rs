@@ -1,4 +1,4 @@
-//! What people do with messages beside writing them.
+//! Commands for reactions, mentions, pins, saved messages and marking unread.
 
 use alloc::{string::String, vec::Vec};
 
@@ -11,43 +11,43 @@ use crate::{
     request::RequestId,
 };
 
-/// One act of it, in a session. Later kinds are appended.
+/// An action on a message. New variants are appended.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum TalkAct {
-    /// React to a message, or take that back. No error when it is so already.
+    /// Add or remove a reaction. Idempotent.
     React {
-        /// Which one.
+        /// The message.
         message: MessageId,
-        /// With what.
+        /// A Unicode emoji, or `:name:` for a custom emoji.
         emoji: String,
-        /// From now on, or no longer.
+        /// True to add the reaction, false to remove it.
         given: bool,
     },
     /// Send a message.
     Post(Posting),
-    /// Count a message and all after it as not read.
+    /// Mark a message and all later ones as unread.
     Unread {
-        /// Which one.
+        /// The message.
         message: MessageId,
     },
-    /// Pin a message to its conversation, or take it off. No error when it is so already.
+    /// Pin or unpin a message. Idempotent.
     Pin {
-        /// Which one.
+        /// The message.
         message: MessageId,
-        /// From now on, or no longer.
+        /// True to pin, false to unpin.
         pinned: bool,
     },
-    /// Put a message on one's own list, or take it off. No error when it is so already.
+    /// Add a message to the caller's saved messages, or remove it. Idempotent.
     Save {
-        /// Which one.
+        /// The message.
         message: MessageId,
-        /// From now on, or no longer.
+        /// True to save, false to remove.
         saved: bool,
     },
 }
 
 impl TalkAct {
-    /// The feature level that brought it.
+    /// The feature level that introduced it.
     pub(super) const fn level(&self) -> u16 {
         match self {
             Self::React { .. }
@@ -59,18 +59,18 @@ impl TalkAct {
     }
 }
 
-/// A message, and whom it mentions: its node has found them in the text, and nobody looks there again.
+/// A message with its mentions. The proposing node parses them from the body, and the fold does not parse it again.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Posting {
-    /// To whom.
+    /// The recipient.
     pub to: Target,
-    /// The text.
+    /// The message body.
     pub text: String,
-    /// The message of the same conversation that this one answers.
+    /// The message of the same conversation that this one replies to.
     pub reply_to: Option<MessageId>,
-    /// Refuse as `out_of_order` unless this earlier request of the account is settled.
+    /// Reject as `out_of_order` unless this earlier request of the account is settled.
     pub after_request: Option<RequestId>,
-    /// The accounts mentioned: of more than [`MENTIONS_MAX`](crate::limits::MENTIONS_MAX) the first ones.
+    /// The mentioned accounts. Only the first [`MENTIONS_MAX`](crate::limits::MENTIONS_MAX) count.
     pub mentions: Vec<AccountId>,
     /// Everybody in the conversation is mentioned.
     pub everyone: bool,

@@ -1,4 +1,4 @@
-//! What looks after a team: who may come, who may do what, how a channel is run, how people call themselves.
+//! Commands for team administration: invites, roles, channel moderation and profiles.
 
 use alloc::{string::String, vec::Vec};
 
@@ -11,90 +11,90 @@ use crate::{
     setting::Setting,
 };
 
-/// One act of it, in a session. Later kinds are appended.
+/// An action on the team, a channel or the caller's profile. New variants are appended.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum TeamAct {
     /// Give an account another role.
     SetRole {
-        /// The account's name.
+        /// The username.
         user: String,
-        /// The new one.
+        /// The new role.
         role: Role,
     },
-    /// Lock an account out, or let it in again. What it wrote stays.
+    /// Suspend or unsuspend an account. Its messages stay.
     Suspend {
-        /// The account's name.
+        /// The username.
         user: String,
-        /// Out, or in again.
+        /// True for suspension, false for unsuspension.
         suspended: bool,
     },
-    /// Make a link by which an account sets a new password, once.
+    /// Create a single-use password-reset link.
     OpenReset {
-        /// The account's name.
+        /// The username.
         user: String,
-        /// SHA-256 of the link's token. A retry brings a fresh one, which takes the place of the first.
+        /// SHA-256 of the link's token. A retry carries a new one, which replaces the first.
         token_hash: TokenHash,
     },
-    /// Make a link by which people register.
+    /// Create an invite link.
     MakeInvite {
-        /// SHA-256 of the link's token. A retry brings a fresh one, which takes the place of the first.
+        /// SHA-256 of the link's token. A retry carries a new one, which replaces the first.
         token_hash: TokenHash,
-        /// How many may.
+        /// The maximum number of uses.
         uses: u32,
-        /// For how long, in microseconds.
+        /// The invite's lifetime, in microseconds.
         lifetime_us: u64,
-        /// The channels that they are in from the start, by name.
+        /// The names of the channels that invited users join.
         channels: Vec<String>,
     },
-    /// End an invitation before its time.
+    /// Revoke an invite.
     RevokeInvite {
-        /// Which one.
+        /// The invite.
         invite: InviteId,
     },
-    /// Say how one is called, and what one is up to.
+    /// Set the caller's display name or status.
     SetProfile(SetProfile),
     /// Change a channel.
     SetChannel(SetChannel),
-    /// Have somebody be in a channel no longer.
+    /// Remove a user from a channel.
     RemoveMember {
         /// The channel's name.
         channel: String,
-        /// The member's name.
+        /// The member's username.
         user: String,
     },
-    /// Share running a channel with a member of it, or take that back.
+    /// Add or remove a channel moderator.
     SetRunner {
         /// The channel's name.
         channel: String,
-        /// The member's name.
+        /// The member's username.
         user: String,
-        /// From now on, or no longer.
+        /// True to add the moderator, false to remove them.
         runs: bool,
     },
-    /// Delete a message of somebody else for everyone and for good.
+    /// Permanently delete someone else's message for everyone.
     RemoveMessage {
-        /// Which one.
+        /// The message.
         message: MessageId,
     },
-    /// The session is in use: it ends a whole lifetime from now.
+    /// Renew the session for a full lifetime.
     KeepSession,
-    /// Keep something for one's own devices: clients say what it means.
+    /// Store a preference that syncs across the caller's devices. Clients define its meaning.
     SetPreference {
-        /// What it is called.
+        /// The preference's key.
         key: String,
-        /// What it is; empty for nothing.
+        /// The value. An empty value removes the preference.
         value: String,
     },
-    /// Talk to several people: a private channel of exactly these and oneself, the one that there is or a new one.
+    /// Find or create the group DM (a private channel) of exactly the caller and these users.
     OpenGroup {
-        /// The others.
+        /// The other participants.
         users: Vec<String>,
     },
-    /// Change a setting of the whole chat.
+    /// Change a team-wide setting.
     Set(Setting),
     /// Revoke an account's unused password-reset link.
     RevokeReset {
-        /// The account's name.
+        /// The username.
         user: String,
     },
     /// Permanently delete a channel with its messages and files.
@@ -104,65 +104,65 @@ pub enum TeamAct {
     },
 }
 
-/// What is missing stays.
+/// A change to a profile. `None` leaves a field unchanged.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct SetProfile {
-    /// What people call the account; empty for its name.
+    /// The display name. An empty one falls back to the username.
     pub display_name: Option<String>,
-    /// What it is up to.
+    /// The status.
     pub status: Option<Status>,
 }
 
-/// What somebody is up to, and until when.
+/// A user's custom status.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Status {
-    /// In words; empty for nothing.
+    /// The status text; empty for no status.
     pub text: String,
-    /// It shows until then, in microseconds since 1970; without an end until it is changed.
+    /// The expiry, in microseconds since 1970. `None` keeps the status until it is changed.
     pub until_us: Option<u64>,
 }
 
-/// What is missing stays.
+/// A change to a channel. `None` leaves a field unchanged.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct SetChannel {
-    /// The channel's name now.
+    /// The channel's current name.
     pub channel: String,
-    /// Its name from now on.
+    /// The new name.
     pub name: Option<String>,
-    /// What it is about.
+    /// The new topic.
     pub topic: Option<String>,
-    /// Nobody writes to an archived channel; whoever could read it still can.
+    /// Whether the channel is archived, which makes it read-only.
     pub archived: Option<bool>,
-    /// New accounts are members from the start.
+    /// Whether it is a default channel, which new accounts join automatically.
     pub for_newcomers: Option<bool>,
-    /// How long its messages are kept.
+    /// The channel's retention.
     pub keep: Option<Keep>,
 }
 
-/// How long the messages of a channel are kept.
+/// A channel's message retention.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Keep {
-    /// As everywhere.
+    /// Use the team's retention.
     AsAll,
-    /// Whatever holds elsewhere.
+    /// Keep messages forever.
     Forever,
-    /// So long.
+    /// Keep messages for a fixed period.
     For {
         /// In microseconds.
         within_us: u64,
     },
 }
 
-/// Delete what was kept for long enough. Proposed by the leader's node; the fold judges it by log time.
+/// Deletes expired messages. The leader proposes it, and the fold checks it against the entry's time.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Tick {
-    /// Where.
+    /// The conversation.
     pub conversation: ConversationId,
     /// Up to this `seq`, but no more than [`TICK_MESSAGES_MAX`](crate::limits::TICK_MESSAGES_MAX) messages.
     pub upto: u64,
 }
 
-/// Set a new password by a one-time link, and open a session. Not done in a session.
+/// Sets a new password through a reset link, and opens a session. Needs no existing session.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Reset {
     /// The account whose password is set.
@@ -171,12 +171,12 @@ pub struct Reset {
     pub link: TokenHash,
     /// The new password as an argon2 PHC string, salted as in [`Register`](crate::Register).
     pub password_hash: String,
-    /// SHA-256 of the token that the session answers to. A retry brings a fresh one.
+    /// SHA-256 of the token that opens the session. A retry carries a new one.
     pub token_hash: TokenHash,
 }
 
 impl TeamAct {
-    /// The feature level that brought it.
+    /// The feature level that introduced it.
     pub(super) const fn level(&self) -> u16 {
         match self {
             Self::SetRole { .. }
@@ -197,7 +197,7 @@ impl TeamAct {
         }
     }
 
-    /// What a retry has in common with the first attempt.
+    /// The action without its token, for comparison with a retry.
     pub(crate) fn without_token(&self) -> Self {
         let mut act = self.clone();
         if let Self::OpenReset { token_hash, .. } | Self::MakeInvite { token_hash, .. } = &mut act {

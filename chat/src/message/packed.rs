@@ -1,16 +1,16 @@
-//! Messages as bytes, as memory and checkpoints hold them: ten or so for each.
+//! The packed message encoding, used in memory and in checkpoints: about ten bytes per message.
 //!
-//! A chunk is packed by itself. Of each message, as numbers of 7 bits a byte, the lowest first:
+//! Each chunk is packed independently. A message is a sequence of LEB128 varints:
 //!
-//! | number | is |
+//! | field | content |
 //! |---|---|
-//! | author × 8 | the ordinal of who wrote it, + 1 if it answers another, + 2 if it was edited, or + 4 if it is deleted |
-//! | index | of the entry that sent it, less that of the message before it in the chunk |
-//! | time | log time in microseconds, likewise |
-//! | answered | how many places before it; only with 1 |
-//! | text | index of the last edit, less its own; only with 2 |
+//! | header | author ordinal × 8, plus flags: 1 for a reply, 2 if edited, or only 4 if deleted |
+//! | index | the log index, as a delta from the previous message in the chunk |
+//! | time | the log time in microseconds, as a delta |
+//! | parent | the distance in `seq` to the message replied to; only with flag 1 |
+//! | body | the distance in log indexes to the last edit; only with flag 2 |
 //!
-//! There is one way to write a message, and [`Unpacked::read`] takes no other, whatever the bytes.
+//! The encoding is canonical, and [`Unpacked::read`] rejects any other.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -20,15 +20,15 @@ const ANSWERS: u64 = 1;
 const EDITED: u64 = 2;
 const GONE: u64 = 4;
 const FLAG_BITS: u32 = 3;
-/// Bytes of the longest number.
+/// Maximum size of a varint.
 const NUMBER_BYTES_MAX: usize = 10;
-/// Bytes of the longest message.
+/// Maximum size of a packed message.
 pub(crate) const PACKED_BYTES_MAX: usize = 5 * NUMBER_BYTES_MAX;
 
 /// One message.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Post {
-    /// Its place in the conversation, from 1.
+    /// The sequence number in the conversation, from 1.
     pub(crate) seq: u64,
     /// Index of the entry that sent it; the message's id.
     pub(crate) index: u64,
@@ -36,14 +36,13 @@ pub(crate) struct Post {
     pub(crate) time_us: u64,
     /// Ordinal of the account that wrote it.
     pub(crate) author: u32,
-    /// Index of the entry with its text, another one than `index` once it was edited; none when it
-    /// is deleted.
+    /// Index of the entry that holds the body. Differs from `index` after an edit, and is `None` after deletion.
     pub(crate) text: Option<u64>,
-    /// `seq` of the message that it answers; none when it is deleted.
+    /// The `seq` of the message that this one replies to. Cleared on deletion.
     pub(crate) answers: Option<u64>,
 }
 
-/// Packed messages that are read one by one; each is written as the difference to the one before.
+/// A decoder of delta-encoded messages.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Unpacked<'a> {
     bytes: &'a [u8],
@@ -58,8 +57,8 @@ impl<'a> Unpacked<'a> {
         Self { bytes, seq: first.saturating_sub(1), index: 0, time_us: 0 }
     }
 
-    /// The next message, if one is there, written in the one right way.
-    // A restart reads every message: inlined, the state of the reading stays in registers.
+    /// Decodes the next message. Returns `None` at the end or on invalid input.
+    // A restart decodes every message. Inlining keeps the decoder state in registers.
     #[inline(always)]
     pub(crate) fn read(&mut self) -> Option<Post> {
         let head = self.number()?;
@@ -84,7 +83,7 @@ impl<'a> Unpacked<'a> {
         Some(Post { seq, index, time_us, author, text, answers })
     }
 
-    /// What is not read yet.
+    /// The remaining input.
     pub(crate) const fn rest(&self) -> &'a [u8] {
         self.bytes
     }
@@ -110,13 +109,13 @@ impl<'a> Unpacked<'a> {
             return None;
         }
         self.bytes = self.bytes.get(before as usize / 8..)?.get(1..)?;
-        // Close the gaps between seven bits and seven bits, then between pairs, then between the halves.
+        // Compact the 7-bit groups: first into pairs, then into fours, then into one number.
         let word = word & 0x007f_007f_007f_007f | (word & 0x7f00_7f00_7f00_7f00) >> 1;
         let word = word & 0x0000_3fff_0000_3fff | (word & 0x3fff_0000_3fff_0000) >> 2;
         Some(word & 0x0fff_ffff | (word & 0x0fff_ffff_0000_0000) >> 4)
     }
 
-    /// One of nine or ten bytes, or one near the end.
+    /// The slow path, for varints of nine or ten bytes and near the end of the input.
     #[cold]
     fn long_number(&mut self) -> Option<u64> {
         let mut number = 0;
@@ -144,8 +143,8 @@ impl Iterator for Unpacked<'_> {
     }
 }
 
-/// The authors of a chunk that is known to be well formed; none for a deleted message. The other numbers are only
-/// passed over, which is much faster than reading them.
+/// Iterates over the authors of a valid chunk, with `None` for a deleted message. Skips the other fields, which is
+/// much faster than decoding them.
 pub(super) struct Authors<'a>(Unpacked<'a>);
 
 impl<'a> Authors<'a> {
@@ -162,7 +161,8 @@ impl Iterator for Authors<'_> {
         const HIGH_BITS: u128 = u128::from_le_bytes([0x80; 16]);
         let head = self.0.number()?;
         let has = |flag| u128::from(head & flag != 0);
-        // A bit for each byte ahead that ends a number. Taking 1 off clears the lowest: all but the message's last.
+        // One bit per upcoming byte that ends a varint. Clear the lowest bits until the message's last varint is
+        // first.
         let mut ends =
             self.0.bytes.first_chunk().map_or(0, |ahead| !u128::from_le_bytes(*ahead) & HIGH_BITS);
         for is_there in [1, has(ANSWERS), has(EDITED)] {
@@ -178,7 +178,7 @@ impl Iterator for Authors<'_> {
     }
 }
 
-/// Write `post`, which comes after the message at index and time `before`; (0, 0) for a chunk's first.
+/// Encodes `post`. `before` is the index and time of the previous message, or (0, 0) at the start of a chunk.
 pub(crate) fn pack(bytes: &mut Vec<u8>, before: (u64, u64), post: &Post) {
     let edited = post.text.filter(|text| *text != post.index);
     let mut flags = if post.text.is_none() { GONE } else { 0 };

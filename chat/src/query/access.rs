@@ -1,4 +1,4 @@
-//! Identity and rights: passwords, tokens, sessions, and who may hear of an event.
+//! Authentication and authorization queries: passwords, tokens, sessions and event visibility.
 
 use alloc::vec::Vec;
 
@@ -18,16 +18,16 @@ use crate::{
 /// A session, as its account sees it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct SessionView {
-    /// Its name.
+    /// The session's id.
     pub id: SessionId,
-    /// Log time of the log-in.
+    /// Log time of the login.
     pub opened_us: u64,
-    /// When it ends.
+    /// The expiry, in log time.
     pub expires_us: u64,
 }
 
 impl State {
-    /// What a verifier needs to check a password of the account called `name`.
+    /// The password hash of the user `name`.
     #[must_use]
     pub fn password_hash(&self, name: &str) -> Option<PasswordHash<'_>> {
         let id = self.accounts.id_of(name)?;
@@ -39,9 +39,8 @@ impl State {
         })
     }
 
-    /// The session that a token opens, by the token's hash. `now_us` is the asking node's clock; log
-    /// time counts if that is later. The view's end is that of the token, which may be an access
-    /// token.
+    /// Looks up a session by token hash. Expiry is checked against the later of `now_us` (the node's clock) and log
+    /// time. The view has the expiry of the token, which may be an access token.
     #[must_use]
     pub fn session(
         &self,
@@ -58,14 +57,14 @@ impl State {
         Some((account, id, view))
     }
 
-    /// Has this session not ended? `now_us` as for [`session`](Self::session).
+    /// Whether the session is active. `now_us` is as for [`session`](Self::session).
     #[must_use]
     pub fn is_session(&self, account: AccountId, session: SessionId, now_us: u64) -> bool {
         let session = self.accounts.get(account).and_then(|account| account.sessions.get(&session));
         session.is_some_and(|session| !session.has_ended(now_us.max(self.time_us())))
     }
 
-    /// When a session was last said to be in use: it ends a whole lifetime after that.
+    /// The time of the session's last renewal. It expires one lifetime later.
     #[must_use]
     pub fn session_used_us(&self, account: AccountId, session: SessionId) -> Option<u64> {
         self.accounts.get(account)?.sessions.get(&session).map(|session| session.used_us)
@@ -88,17 +87,17 @@ impl State {
             .collect()
     }
 
-    /// Is there an outcome that this request of the account will be answered with?
+    /// Whether the outcome of this request is remembered.
     #[must_use]
     pub fn remembers(&self, account: AccountId, request: RequestId) -> bool {
         self.accounts.get(account).is_some_and(|account| account.requests.remembers(request))
     }
 
-    /// Would a registration under a name that is free be refused, as things stand? A taken name is not judged: the
-    /// request may be a retry, which is answered with its first outcome.
+    /// Checks whether a registration would currently be allowed. A taken username passes, because the request may
+    /// be a retry that must get its first outcome.
     ///
     /// # Errors
-    /// As registering: the invite is unknown or missing, or registration is closed.
+    /// If the invite is unknown or missing, or registration is closed.
     pub fn may_register(&self, name: &str, invite: Option<TokenHash>) -> Result<(), Rejection> {
         if self.accounts.id_of(name).is_some() {
             return Ok(());
@@ -106,7 +105,7 @@ impl State {
         self.role_of_newcomer(invite, self.time_us()).map(|_role| ())
     }
 
-    /// Is the owner's token still to be used?
+    /// Whether the owner's token is still unused.
     #[must_use]
     pub const fn awaits_owner(&self) -> bool {
         self.owner_token.is_some()
@@ -125,7 +124,7 @@ impl State {
         match to {
             Target::User(name) => {
                 let other = self.accounts.id_of(name).ok_or(Rejection::NoSuchUser)?;
-                // Up to then nobody could.
+                // Messages to oneself were introduced at this level.
                 if other == reader && self.level < TEAM_LEVEL {
                     return Err(Rejection::ToSelf);
                 }
@@ -136,7 +135,7 @@ impl State {
         }
     }
 
-    /// May `account` hear of `event` now?
+    /// Whether `account` may currently receive `event`.
     #[must_use]
     pub fn sees(&self, account: AccountId, event: &Event) -> bool {
         match event.audience() {
@@ -158,8 +157,8 @@ impl State {
         }
     }
 
-    /// The two accounts who alone will ever hear of `event`, whatever happens; one account is given twice. None
-    /// when there may be others.
+    /// The only two accounts that can ever receive `event` (the same one twice, if there is one). `None` if there
+    /// may be others.
     #[must_use]
     pub fn only_for(&self, event: &Event) -> Option<[AccountId; 2]> {
         match event.audience() {
@@ -179,8 +178,8 @@ impl State {
         }
     }
 
-    /// The accounts that a command which led to `event` may concern, whatever happens later. A command without an
-    /// event changed at most something of the account that asked, such as where it is logged in.
+    /// The accounts that a command with this `event` may affect, regardless of later changes. A command without an
+    /// event affects at most the caller, for example its sessions.
     #[must_use]
     pub fn concern(&self, command: &Command, event: Option<&Event>) -> Concern {
         match (event, command.body()) {
@@ -197,7 +196,7 @@ impl State {
         }
     }
 
-    /// Is this conversation a channel?
+    /// Whether the conversation is a channel.
     #[must_use]
     pub fn is_channel(&self, conversation: ConversationId) -> bool {
         self.conversations
@@ -218,13 +217,13 @@ impl State {
         self.tombstones.members.contains_key(&(index, account))
     }
 
-    /// Is this account deleted?
+    /// Whether the account is deleted.
     #[must_use]
     pub fn is_deleted(&self, account: AccountId) -> bool {
         self.accounts.get(account).is_some_and(|account| account.deleted)
     }
 
-    /// Is `account` in this conversation?
+    /// Whether `account` is a member of the conversation.
     #[must_use]
     pub fn is_member(&self, account: AccountId, conversation: ConversationId) -> bool {
         self.conversations
@@ -248,7 +247,7 @@ impl State {
 }
 
 impl Conversation {
-    /// May this account see the channel? Members may, and everyone sees a public one.
+    /// Whether the account is a member, or the conversation is a public channel.
     pub(crate) fn is_seen_by(&self, account: AccountId) -> bool {
         let is_public = match &self.kind {
             Kind::Channel(channel) => !channel.private,

@@ -1,4 +1,4 @@
-//! How much the state holds, for whoever watches over the node.
+//! State statistics, for metrics and for admins.
 
 use alloc::vec::Vec;
 
@@ -8,30 +8,30 @@ use crate::{
     rights::Right,
 };
 
-/// Counts of what the state holds.
+/// Object counts.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Census {
     /// Accounts, deleted ones included: their names stay taken.
     pub accounts: usize,
-    /// Sessions that have not been ended; those past their time count until they are collected.
+    /// Session tokens, including expired ones that have not been swept yet.
     pub sessions: usize,
-    /// Channels, and pairs of people who wrote to each other.
+    /// Channels and direct conversations.
     pub conversations: usize,
 }
 
-/// How much there is of something that has a bound.
+/// The usage of a limited resource.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Usage {
-    /// Of what.
+    /// The resource's name.
     pub what: &'static str,
-    /// So much.
+    /// The amount in use.
     pub used: usize,
-    /// So much fits.
+    /// The limit.
     pub limit: usize,
 }
 
 impl State {
-    /// What is used of the bounds that a team may reach.
+    /// The usage of the limits that a team is likely to reach.
     ///
     /// # Errors
     /// [`Rejection::NotAllowed`].
@@ -45,7 +45,7 @@ impl State {
         ]))
     }
 
-    /// Count what the state holds, which costs the same however much there is.
+    /// Returns object counts, in constant time.
     #[must_use]
     pub fn census(&self) -> Census {
         Census {

@@ -1,7 +1,7 @@
-//! The accounts, channels and members that there are, by pattern and in pages.
+//! Paginated listings of accounts, channels and members, filtered by glob pattern.
 //!
-//! A page costs at most [`NAMES_SCANNED_MAX`] names. So a page may have fewer items than asked for,
-//! even none, and still a `next`: only a page without `next` is the last.
+//! One page scans at most [`NAMES_SCANNED_MAX`] names. A page can therefore be short or empty and still have a
+//! `next` cursor; only a page without `next` is the last.
 
 use alloc::{borrow::ToOwned, string::String, vec::Vec};
 use core::ops::Bound;
@@ -28,15 +28,15 @@ pub struct AccountView {
     pub name: String,
     /// Its role.
     pub role: Role,
-    /// It is deleted: nobody answers to the name, and nobody ever will again.
+    /// Whether the account is deleted. Its username is never reused.
     pub deleted: bool,
-    /// Nobody logs in to it.
+    /// Whether the account is suspended.
     pub suspended: bool,
-    /// What people call it, if it says something else than its name.
+    /// The display name, if set.
     pub display_name: Option<String>,
-    /// What it is up to, and until when: perhaps that is over.
+    /// The status, which may have expired.
     pub status: Option<Status>,
-    /// The picture of it.
+    /// The avatar.
     pub picture: Option<FileId>,
 }
 
@@ -45,45 +45,45 @@ pub struct AccountView {
 pub struct AccountPage {
     /// The accounts.
     pub items: Vec<AccountView>,
-    /// Where the next page begins: after this name.
+    /// The cursor for the next page, which starts after this name.
     pub next: Option<String>,
 }
 
 /// Members of a channel by name.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct MemberPage {
-    /// The members, and whether each runs the channel.
+    /// The members, and whether each is a moderator.
     pub items: Vec<(AccountView, bool)>,
-    /// Where the next page begins: after this name.
+    /// The cursor for the next page, which starts after this name.
     pub next: Option<String>,
 }
 
-/// A channel, as one who may see it does.
+/// A channel, as one reader sees it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ChannelView {
     /// Its id.
     pub id: ConversationId,
     /// Its name, without `#`.
     pub name: String,
-    /// What it is about; empty for nothing.
+    /// The topic; may be empty.
     pub topic: String,
     /// Only members know of it.
     pub private: bool,
     /// Log time of its creation.
     pub created_us: u64,
-    /// How many members it has.
+    /// The number of members.
     pub members: usize,
-    /// The reader is one of them.
+    /// Whether the reader is a member.
     pub joined: bool,
-    /// The reader is one of those who run it.
+    /// Whether the reader is a moderator.
     pub runs: bool,
-    /// Nobody writes there any more.
+    /// Whether the channel is archived, and so read-only.
     pub archived: bool,
-    /// The other people of a group, by whose names it is shown; else none.
+    /// For a group DM, the other participants' usernames; otherwise empty.
     pub people: Vec<String>,
-    /// New accounts are members from the start.
+    /// Whether it is a default channel, which new accounts join automatically.
     pub for_newcomers: bool,
-    /// How long its messages are kept, in microseconds; for ever without.
+    /// The retention period in microseconds, or `None` for forever.
     pub retention_us: Option<u64>,
     /// `seq` of its last message; 0 without one.
     pub last_seq: u64,
@@ -94,7 +94,7 @@ pub struct ChannelView {
 pub struct ChannelPage {
     /// The channels.
     pub items: Vec<ChannelView>,
-    /// Where the next page begins: after this name.
+    /// The cursor for the next page, which starts after this name.
     pub next: Option<String>,
 }
 
@@ -231,7 +231,7 @@ impl State {
     }
 }
 
-/// Go through `names` after `after`: those that match `glob` and have a view, at most `limit`.
+/// Collects up to `limit` views of the names after `after` that match `glob`, and the next cursor.
 fn page<I: Copy, V>(
     names: &Map<Name, I>,
     glob: &Glob,

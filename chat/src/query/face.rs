@@ -1,28 +1,28 @@
-//! The team's own emoji, as everybody in it sees them.
+//! Custom emoji queries.
 
 use alloc::{string::String, vec::Vec};
 
 use crate::{faces::Emoji, id::FileId, state::State};
 
-/// An emoji of the team.
+/// A custom emoji.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct EmojiView {
-    /// What it is called, without colons.
+    /// The name, without colons.
     pub name: String,
-    /// Its picture.
+    /// The image.
     pub file: FileId,
     /// The name of the user who added it.
     pub by: String,
 }
 
 impl State {
-    /// All emoji of the team, by name.
+    /// All custom emoji, sorted by name.
     #[must_use]
     pub fn emoji(&self) -> Vec<EmojiView> {
         self.faces.all_emoji().map(|(name, emoji)| self.emoji_view(name, &emoji)).collect()
     }
 
-    /// One of them.
+    /// The custom emoji with this name.
     #[must_use]
     pub fn emoji_named(&self, name: &str) -> Option<EmojiView> {
         self.faces.emoji(name).map(|emoji| self.emoji_view(name, emoji))

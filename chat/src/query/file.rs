@@ -1,4 +1,4 @@
-//! Files, as those see them who may read the messages that bring them.
+//! Attachment queries. A file is visible to those who can read its message.
 
 use alloc::{string::String, vec::Vec};
 use core::cmp::Reverse;
@@ -20,40 +20,40 @@ use crate::{
 pub struct FileView {
     /// Its id.
     pub id: FileId,
-    /// What it is called.
+    /// The file name.
     pub name: String,
-    /// Its type, as its sender says.
+    /// The media type, as declared by the uploader.
     pub kind: String,
-    /// How long it is.
+    /// The size in bytes.
     pub bytes: u64,
-    /// Width and height of a picture.
+    /// Width and height of an image.
     pub size: Option<(u32, u32)>,
-    /// There is a small picture of it, of this type.
+    /// The thumbnail's format, if there is one.
     pub preview: Option<Picture>,
 }
 
-/// A file, and where its bytes are.
+/// A file and the log entries that hold its content.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct FileSource {
-    /// What it is.
+    /// The file's description.
     pub view: FileView,
-    /// How many of its bytes have come.
+    /// The number of bytes received.
     pub received: u64,
-    /// The entries with its pieces, in order. All but the last have
+    /// The entries with its chunks, in order. All but the last have
     /// [`PIECE_BYTES_MAX`](crate::limits::PIECE_BYTES_MAX) bytes.
     pub pieces: Vec<u64>,
-    /// The entry with its preview.
+    /// The entry with its thumbnail.
     pub preview: Option<u64>,
 }
 
-/// How much room files take.
+/// The team's file storage use.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct FileUsage {
-    /// What fits.
+    /// The current limits.
     pub limits: FileLimits,
-    /// How many there are.
+    /// The number of files.
     pub files: usize,
-    /// Their bytes.
+    /// Their total size.
     pub bytes: u64,
 }
 
@@ -62,15 +62,15 @@ pub struct FileUsage {
 pub struct LargeFile {
     /// Its id.
     pub id: FileId,
-    /// How much room it takes, with its preview.
+    /// The size, including the thumbnail.
     pub bytes: u64,
     /// The name of the account that sent it.
     pub by: String,
-    /// When, in microseconds of log time.
+    /// The start of the upload, in microseconds of log time.
     pub time_us: u64,
-    /// What it is called, for whoever may read it.
+    /// The file name, if the reader can read the file.
     pub name: Option<String>,
-    /// The message that brings it and its conversation, for whoever may read them.
+    /// The conversation and id of its message, if the reader can read it.
     pub message: Option<(String, MessageId)>,
 }
 
@@ -88,8 +88,8 @@ impl File {
 }
 
 impl State {
-    /// A file that `reader` sent and no message brings yet, or whose message `reader` can read; or a picture of
-    /// somebody or of an emoji, which everyone may see.
+    /// Returns `reader`'s own upload, an attachment of a message that `reader` can read, or any avatar or custom
+    /// emoji.
     ///
     /// # Errors
     /// [`Rejection::NoSuchFile`].
@@ -113,7 +113,7 @@ impl State {
         is_seen && self.posted(reader, id, seq).is_some_and(|place| place.body.is_some())
     }
 
-    /// The files that a message brings, and how many of them are gone.
+    /// A message's attachments, and the number that have expired.
     pub(crate) fn files_of(&self, at: &Posted) -> (Vec<FileView>, u64) {
         let Some(talk) = self.conversations.get(&at.conversation) else { return (Vec::new(), 0) };
         let mut gone = 0;
@@ -133,15 +133,15 @@ impl State {
         })
     }
 
-    /// How much room files take.
+    /// The team's file storage use.
     #[must_use]
     pub const fn file_usage(&self) -> FileUsage {
         FileUsage { limits: self.files.limits, files: self.files.len(), bytes: self.files.bytes() }
     }
 
-    /// May an account begin one more file, however small? The fold bounds only the bytes of an account, and the
-    /// outcome of a command never changes: so nodes ask this before they propose. A request that is repeated may
-    /// always pass, to be answered with its first outcome.
+    /// Checks the account's quota on the number of files. The fold limits only an account's bytes, and its outcomes
+    /// must never change, so nodes run this check before proposing. A retry always passes, to get its first
+    /// outcome.
     ///
     /// # Errors
     /// [`Rejection::FilesOfOneFull`].
@@ -187,7 +187,7 @@ impl State {
         Ok(all.into_iter().filter_map(view).collect())
     }
 
-    /// The files that have been there for long enough by the clock `now_us`, if there are any.
+    /// A tick for the files that have expired at `now_us`, if there are any.
     #[must_use]
     pub fn files_due(&self, now_us: u64) -> Option<FileTick> {
         let old = self.files.old(now_us, FileId(u64::MAX)).take(TICK_FILES_MAX);

@@ -1,5 +1,5 @@
-//! Messages: the pages of a conversation, one message as a reader sees it, and what a subscriber
-//! missed. Texts stand in the log: these say which entry to read.
+//! Message history: pagination, single messages, and catch-up for subscribers. Bodies are stored in the log, so
+//! these queries return the index of the entry to read.
 
 use alloc::{borrow::ToOwned, boxed::Box, collections::BTreeMap, format, string::String, vec::Vec};
 
@@ -15,7 +15,7 @@ use crate::{
     state::State,
 };
 
-/// Which part of a conversation.
+/// The position of a page in a conversation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Window {
     /// The last ones.
@@ -28,16 +28,15 @@ pub enum Window {
     Around(u64),
 }
 
-/// The author's name that readers see on what a deleted account sent. This is no valid name, so nobody can take
-/// it.
+/// The author name shown for a deleted account's messages. It is not a valid username, so it cannot be registered.
 pub const DELETED_USER: &str = "deleted user";
 
-/// A message's place, as one reader finds it.
+/// A message without its body, as one reader sees it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Posted {
     /// The conversation.
     pub conversation: ConversationId,
-    /// The message's place there, from 1.
+    /// The message's sequence number, from 1.
     pub seq: u64,
     /// The message's id: the index of the entry that sent it.
     pub id: MessageId,
@@ -45,17 +44,17 @@ pub struct Posted {
     pub time_us: u64,
     /// The account that sent it.
     pub author: AccountId,
-    /// The message that it answers.
+    /// The message that it replies to.
     pub reply_to: Option<MessageId>,
-    /// The index of the entry with its text: another one than its id once it was edited. None when
-    /// it is deleted, for everyone or for this reader.
+    /// The index of the entry that holds the body, which differs from the id after an edit. `None` if the message
+    /// is deleted, or hidden for this reader.
     pub body: Option<u64>,
 }
 
 /// A page of a conversation.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct History {
-    /// By rising `seq`, and without a gap but in a thread.
+    /// The messages by ascending `seq`, which has gaps only in a thread.
     pub items: Vec<Posted>,
     /// `seq` of the first item; 0 without items.
     pub first: u64,
@@ -74,28 +73,28 @@ pub struct MessageView {
     pub id: MessageId,
     /// `#channel`, or `@other` as the reader sees it.
     pub conversation: String,
-    /// Its place there.
+    /// The sequence number in the conversation.
     pub seq: u64,
     /// The author's name, of a deleted message too; [`DELETED_USER`] when that account is deleted.
     pub author: String,
-    /// What people call the author, if that is something else.
+    /// The author's display name, if set.
     pub author_name: Option<String>,
     /// Its log time.
     pub time_us: u64,
-    /// What there is to read; none when it is deleted, for everyone or for this reader.
+    /// The content. `None` if the message is deleted, or hidden for this reader.
     pub content: Option<Content>,
-    /// What it has beside that.
+    /// Reactions, mentions, thread, pin and attachments.
     pub details: Box<Details>,
 }
 
-/// What there is to read of a message.
+/// The content of a message.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Content {
-    /// Its text.
+    /// The message body.
     pub text: String,
-    /// The text is another one than was sent.
+    /// Whether the message was edited.
     pub edited: bool,
-    /// The message that it answers.
+    /// The message that it replies to.
     pub reply_to: Option<MessageId>,
 }
 
@@ -180,8 +179,7 @@ impl State {
         self.place(reader, id, post).ok_or(Rejection::NoSuchMessage)
     }
 
-    /// The place of the message `seq` of a conversation, as `reader` finds it. This does not check whether the
-    /// reader is in that conversation.
+    /// The message `seq` of a conversation, as `reader` sees it. Does not check membership.
     #[must_use]
     pub fn posted(&self, reader: AccountId, id: ConversationId, seq: u64) -> Option<Posted> {
         let conversation = self.conversations.get(&id)?;
@@ -205,9 +203,8 @@ impl State {
         })
     }
 
-    /// A message as `reader` sees it; `body` is the entry at the index which its place names, if it
-    /// names one. None when that entry is not the text of this message, or in a direct conversation
-    /// of others.
+    /// Combines a message with `body`, the log entry at `at.body`. Returns `None` if that entry is not this
+    /// message's body, or if `reader` is not part of the direct conversation.
     #[must_use]
     pub fn view(
         &self,
@@ -235,8 +232,8 @@ impl State {
         })
     }
 
-    /// What `account` may see of the messages after the entry `cursor`, oldest first, at most
-    /// `limit` of them: what a subscriber missed.
+    /// Up to `limit` messages that `account` can see after the entry `cursor`, oldest first. Subscribers use this
+    /// to catch up.
     #[must_use]
     pub fn messages_after(&self, account: AccountId, cursor: u64, limit: usize) -> Vec<Posted> {
         let conversations = self.accounts.get(account).map(|account| &account.conversations);
@@ -257,9 +254,9 @@ impl State {
         items
     }
 
-    /// What `reader` calls a conversation: `#channel`, or `@other`; none for a direct conversation of others. An
-    /// account that has just left a private channel still hears its name, in the event that says so: for anyone
-    /// else ask [`State::sees`] first.
+    /// The conversation's label for `reader`: `#channel` or `@other`, or `None` for other people's direct
+    /// conversations. Does not check channel visibility, because the event for leaving a private channel must name
+    /// it; check [`State::sees`] first.
     #[must_use]
     pub fn label(&self, reader: AccountId, id: ConversationId) -> Option<String> {
         let other = match &self.conversations.get(&id)?.kind {
@@ -277,27 +274,27 @@ impl State {
         self.accounts.get(account).map(|account| account.name.to_owned())
     }
 
-    /// What people call an account, if it says something else than its name.
+    /// The account's display name, if set.
     #[must_use]
     pub fn display_name(&self, account: AccountId) -> Option<String> {
         let profile = self.team.profiles.get(&account)?;
         (!profile.display_name.is_empty()).then(|| profile.display_name.clone())
     }
 
-    /// What the author of a message is called.
+    /// The username, or [`DELETED_USER`].
     fn author_name(&self, account: AccountId) -> Option<String> {
         let account = self.accounts.get(account)?;
         Some(if account.deleted { DELETED_USER.to_owned() } else { account.name.clone() })
     }
 
-    /// Where a message is, among the conversations that `reader` is in.
+    /// Finds a message in the conversations that `reader` is a member of.
     pub(crate) fn find(
         &self,
         reader: AccountId,
         message: MessageId,
     ) -> Option<(ConversationId, Post)> {
         let reader = self.accounts.get(reader)?;
-        // Most messages that are asked for were sent just now, and most of the others lie not far back.
+        // Most lookups are for a message that was just sent, so try the reader's latest conversation first.
         let latest = reader.requests.latest_sent_to();
         let latest = latest.filter(|id| reader.conversations.contains_key(id));
         // A conversation is older than its messages.

@@ -1,4 +1,4 @@
-//! The conversations of an account, latest first, and how much in them is unread.
+//! The inbox: an account's conversations by recent activity, with unread counts.
 
 use alloc::{string::String, vec::Vec};
 use core::ops::Bound;
@@ -13,7 +13,7 @@ use crate::{
     state::State,
 };
 
-/// A conversation that an account is in, and its standing there.
+/// A conversation and one member's state in it.
 pub(crate) type Membership<'a> = (ConversationId, &'a Conversation, &'a Member);
 
 /// A conversation, as one of its members sees it.
@@ -23,13 +23,13 @@ pub struct InboxItem {
     pub id: ConversationId,
     /// `#channel` or `@other`.
     pub conversation: String,
-    /// The other people of a group, by whose names it is shown; else none.
+    /// For a group DM, the other participants' usernames; otherwise empty.
     pub people: Vec<String>,
-    /// Messages by others after the read mark that are not deleted.
+    /// Messages by others after the read marker that are not deleted.
     pub unread: u64,
-    /// Those of them that are for the reader.
+    /// The number of unread messages that mention the reader.
     pub mentions: u64,
-    /// The read mark.
+    /// The read marker.
     pub read_upto: u64,
     /// The last message, deleted or not.
     pub last: Option<Posted>,
@@ -42,7 +42,7 @@ pub struct InboxItem {
 pub struct InboxPage {
     /// The conversations.
     pub items: Vec<InboxItem>,
-    /// Where the next page begins: before this activity.
+    /// The cursor for the next page, which starts before this activity.
     pub next: Option<u64>,
 }
 

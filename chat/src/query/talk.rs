@@ -1,4 +1,4 @@
-//! What a message has beside its author and text, as readers see it.
+//! Queries for reactions, mentions, threads, pins and saved messages.
 
 use alloc::{borrow::ToOwned, string::String, vec::Vec};
 use core::{iter, ops::Range};
@@ -17,27 +17,26 @@ use crate::{
     state::State,
 };
 
-/// What a message has beside its author and text. A deleted one has nothing of it.
+/// A message's reactions, mentions, thread, pin and attachments.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Details {
-    /// The reactions, each with the names of those who gave it.
+    /// Each emoji, with the usernames of those who reacted with it.
     pub reactions: Vec<(String, Vec<String>)>,
-    /// The names of the people it is for: those it mentions, those who wrote in the thread that it answers, and
-    /// `all`.
+    /// The mentioned usernames, including thread participants for a reply, and `all` for everyone.
     pub mentions: Vec<String>,
-    /// How many messages answer it, and answers of it.
+    /// The number of replies in the thread that this message starts.
     pub replies: u64,
-    /// `seq` of the message that began the thread which it is in.
+    /// For a reply, the `seq` of its thread's root.
     pub thread: Option<u64>,
     /// It is pinned to its conversation.
     pub pinned: bool,
-    /// The files that it brings, in their order.
+    /// The attachments, in order.
     pub files: Vec<FileView>,
-    /// How many it brought that were kept for long enough.
+    /// The number of attachments that have expired.
     pub files_gone: u64,
 }
 
-/// Which of these places, which rise, a window shows.
+/// The range of the sorted `all` that `window` selects.
 fn cut(all: &[u64], window: Window, limit: usize) -> Range<usize> {
     let before = |end: usize| end.saturating_sub(limit)..end;
     let from = |start: usize| start..all.len().min(start + limit);
@@ -81,7 +80,7 @@ impl State {
         }
     }
 
-    /// The messages that are pinned to a conversation, by rising `seq`.
+    /// The messages that are pinned to a conversation, by ascending `seq`.
     ///
     /// # Errors
     /// As [`State::history_with`].
@@ -112,7 +111,7 @@ impl State {
         Ok(found)
     }
 
-    /// Where a saved message is, if its reader can still read it.
+    /// Looks up a saved message, if the reader can still read it.
     pub(crate) fn saved_place(
         &self,
         reader: AccountId,
@@ -124,7 +123,7 @@ impl State {
         self.posted(reader, id, post.seq).filter(|place| place.body.is_some())
     }
 
-    /// The ids of the messages that are pinned to a conversation. This does not check who asks.
+    /// The ids of a conversation's pinned messages. Does not check permissions.
     #[must_use]
     pub fn pinned(&self, id: ConversationId) -> Vec<MessageId> {
         let Some(conversation) = self.conversations.get(&id) else { return Vec::new() };
@@ -133,8 +132,7 @@ impl State {
         posts.map(|post| MessageId(post.index)).collect()
     }
 
-    /// A page of a thread: the message that began it, and all that answer it or an answer and are not deleted.
-    /// `seq` is that of any of them.
+    /// A page of a thread: its root and all undeleted replies. `seq` may be any message of the thread.
     ///
     /// # Errors
     /// As [`State::history_with`], and [`Rejection::NoSuchMessage`].
@@ -166,7 +164,7 @@ impl State {
         })
     }
 
-    /// How many messages that `account` has not read are for it.
+    /// Counts the unread messages that mention `account`.
     pub(crate) fn mentions_in(
         &self,
         account: AccountId,
@@ -176,7 +174,7 @@ impl State {
         let mut before = 0;
         let unread = conversation.extras.mentions.from(member.read_upto + 1);
         let for_it = unread.filter(|(_, who)| [reader.ordinal, EVERYONE].contains(who));
-        // A message may be for it by its name, and for everybody.
+        // Count a message once, even if it mentions both the reader and everyone.
         let each = for_it.filter(|(seq, _)| core::mem::replace(&mut before, *seq) != *seq);
         let is_by_others =
             |seq| conversation.posts.get(seq).is_some_and(|post| post.author != reader.ordinal);

@@ -1,4 +1,4 @@
-//! What those who look after a team see: invitations, links to a new password, and who did what.
+//! Team queries: invites, password-reset links, the audit log, preferences and statuses.
 
 use alloc::{string::String, vec::Vec};
 use core::{cmp::Reverse, ops::Bound};
@@ -13,24 +13,24 @@ use crate::{
     team::Deed,
 };
 
-/// An invitation that can still be used.
+/// An invite that can still be used.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct InviteView {
-    /// Its name.
+    /// The invite's id.
     pub id: InviteId,
     /// The name of the user who made it.
     pub by: String,
-    /// When it ends.
+    /// The expiry, in log time.
     pub expires_us: u64,
-    /// How many may register by it.
+    /// The maximum number of uses.
     pub uses: u32,
-    /// How many have.
+    /// The number of uses so far.
     pub used: u32,
-    /// Where it leads, as far as the reader may know: names without `#`.
+    /// The invite's channels that the reader can see, without `#`.
     pub channels: Vec<String>,
 }
 
-/// Something that was done.
+/// An audit log entry.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AuditView {
     /// The index of its entry.
@@ -39,16 +39,16 @@ pub struct AuditView {
     pub time_us: u64,
     /// The name of the user who did it.
     pub by: String,
-    /// What.
+    /// The action.
     pub deed: Deed,
-    /// To whom, by name.
+    /// The affected user's name.
     pub user: Option<String>,
-    /// In which channel, by its name without `#`.
+    /// The affected channel's name, without `#`.
     pub channel: Option<String>,
 }
 
 impl State {
-    /// The invitations that can still be used, newest first.
+    /// The invites that can still be used, newest first.
     ///
     /// # Errors
     /// [`Rejection::NotAllowed`].
@@ -83,15 +83,15 @@ impl State {
         self.label(AccountId::default(), id)?.strip_prefix('#').map(String::from)
     }
 
-    /// The account that a one-time link is for, if the link can still be used, or was used by a request that is
-    /// remembered. `now_us` is the asking node's clock.
+    /// The account that a password-reset link is for, until the link expires. A used link is included, for retries.
+    /// `now_us` is the node's clock.
     #[must_use]
     pub fn reset_link(&self, link: &TokenHash, now_us: u64) -> Option<AccountId> {
         let link = self.team.resets.get(link)?;
         (now_us.max(self.time_us()) < link.expires_us).then_some(link.account)
     }
 
-    /// What owners and admins did before the entry `before`, newest first.
+    /// The audit log before the entry `before`, newest first.
     ///
     /// # Errors
     /// [`Rejection::NotAllowed`], [`Rejection::LimitInvalid`].
@@ -119,12 +119,12 @@ impl State {
         Ok(views.collect())
     }
 
-    /// What an account keeps for its own devices.
+    /// An account's preferences.
     pub fn preferences(&self, account: AccountId) -> impl Iterator<Item = (&String, &String)> {
         self.team.preferences_of(account)
     }
 
-    /// The other people of a group, by whose names it is shown; none for any other conversation.
+    /// For a group DM, the other participants' usernames; otherwise empty.
     #[must_use]
     pub fn people_of_group(&self, reader: AccountId, id: ConversationId) -> Vec<String> {
         let group = self.conversations.get(&id).filter(|talk| talk.is_group());
@@ -133,7 +133,7 @@ impl State {
         others.filter_map(|person| self.name(*person)).collect()
     }
 
-    /// What an account is up to, unless that is over.
+    /// An account's status, unless it has expired.
     #[must_use]
     pub fn status(&self, account: AccountId, now_us: u64) -> Option<Status> {
         let status = &self.team.profiles.get(&account)?.status;
@@ -141,7 +141,7 @@ impl State {
         (!status.text.is_empty() && !is_over).then(|| status.clone())
     }
 
-    /// The channels that whoever registers is in from the start, by name without `#`.
+    /// The names of the default channels, without `#`.
     #[must_use]
     pub fn newcomers_channels(&self) -> Vec<String> {
         let ids = self.team.for_newcomers.after(Bound::Unbounded).map(|(id, ())| *id);
@@ -150,7 +150,7 @@ impl State {
 }
 
 impl Deed {
-    /// The account and the channel that it was done to.
+    /// The affected account and channel.
     const fn concerned(self) -> (Option<AccountId>, Option<ConversationId>) {
         match self {
             Self::RoleSet { account, .. }

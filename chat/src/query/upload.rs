@@ -19,7 +19,7 @@ pub struct UploadView {
 }
 
 impl State {
-    /// Returns an upload of `account`, or `None` if the file is missing, sent, or somebody else's.
+    /// Returns an upload of `account`, or `None` if the file is missing, sent, or someone else's.
     #[must_use]
     pub fn upload(&self, account: AccountId, id: FileId) -> Option<UploadView> {
         let file = self.files.get(id).filter(|file| file.by == account && file.place.is_none())?;

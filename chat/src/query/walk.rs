@@ -1,7 +1,8 @@
-//! A walk through all that somebody can read, newest first, for whoever looks into the texts.
+//! Scans all messages that a reader can see, newest first. Search is built on this.
 //!
-//! What always holds: it passes the messages that the reader's conversations and the public channels show, each
-//! once, and no other; where it rests depends on these alone, so it tells nothing of what others write.
+//! Invariants:
+//! - A scan visits exactly the messages of the reader's conversations and of public channels, each once.
+//! - The points where it pauses depend only on those messages, so they reveal nothing about other conversations.
 
 use alloc::{collections::BinaryHeap, string::String, sync::Arc, vec::Vec};
 use core::{
@@ -20,50 +21,50 @@ use crate::{
     state::State,
 };
 
-/// Which messages somebody looks for.
+/// A filter for a scan.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Wanted {
-    /// Those of one conversation, as the reader calls it.
+    /// Only this conversation.
     pub to: Option<Target>,
-    /// Those that this account wrote, by its name.
+    /// Only messages by this username.
     pub author: Option<String>,
-    /// Those sent at this log time or later.
+    /// Only messages sent at or after this log time.
     pub from_us: u64,
-    /// Those sent before this log time.
+    /// Only messages sent before this log time.
     pub until_us: u64,
 }
 
-/// A message that was passed.
+/// A message found by a scan.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Passed {
     /// The message's id.
     pub id: MessageId,
     /// Its conversation.
     pub conversation: ConversationId,
-    /// Its place there.
+    /// The sequence number in the conversation.
     pub seq: u64,
-    /// The index of the entry with its text.
+    /// The index of the entry with its body.
     pub body: u64,
 }
 
-/// The conversations of a reader as they were at one moment, and how far they were passed.
+/// A scan over a snapshot of a reader's conversations.
 #[derive(Debug)]
 pub struct Walk {
-    /// Those that nobody has looked into.
+    /// Conversations whose starting position has not been computed yet.
     unopened: Vec<(ConversationId, Arc<Conversation>)>,
     /// The walk begins before this entry and this log time.
     before: (u64, u64),
-    /// Those that have more, the newest message first.
+    /// Conversations with messages remaining, ordered by their newest one.
     left: BinaryHeap<Left>,
-    /// What the reader deleted for itself.
+    /// The messages that the reader has hidden.
     hidden: Map<(ConversationId, u64), ()>,
-    /// The ordinal of the author whose messages are wanted.
+    /// The ordinal of the author to filter by.
     author: Option<u32>,
     from_us: u64,
     passed: usize,
 }
 
-/// A conversation, and the newest of its messages that were not passed.
+/// A conversation and its newest unvisited message.
 #[derive(Debug)]
 struct Left {
     newest: u64,
@@ -79,11 +80,11 @@ impl Default for Wanted {
 }
 
 impl State {
-    /// A walk through what `reader` can read now, from the message `before` on backwards. It shares the memory of
-    /// the state, and what follows changes nothing in it.
+    /// Starts a backwards scan of what `reader` can read, from the message `before`. The scan shares memory with
+    /// the state, and later changes do not affect it.
     ///
     /// # Errors
-    /// [`Rejection::NoSuchUser`] for an author who is not there, and as [`State::resolve`].
+    /// [`Rejection::NoSuchUser`] for an unknown author, and as [`State::resolve`].
     pub fn walk(
         &self,
         reader: AccountId,
@@ -110,8 +111,8 @@ impl State {
         })
     }
 
-    /// Moves a walk that was started at the earlier `index` to this state: it passes the messages that existed then,
-    /// with their current bodies. The walk must not have taken a step.
+    /// Moves a scan that was started at the earlier `index` to this state: it visits the messages that existed
+    /// then, with their current bodies. The scan must not have taken a step.
     #[must_use]
     pub fn refreshed(&self, mut walk: Walk, reader: AccountId, index: u64) -> Walk {
         let readable = walk.unopened.iter().map(|(id, _)| *id).filter(|id| self.reads(reader, *id));
@@ -123,14 +124,14 @@ impl State {
         walk
     }
 
-    /// Where a message is that was passed, if its reader can still read it.
+    /// Looks up a scanned message, if the reader can still read it.
     #[must_use]
     pub fn place_of(&self, reader: AccountId, passed: &Passed) -> Option<Posted> {
         self.seen(reader, passed.conversation).ok()?;
         self.posted(reader, passed.conversation, passed.seq).filter(|place| place.body.is_some())
     }
 
-    /// May `reader` read this conversation?
+    /// Whether `reader` may read the conversation.
     #[must_use]
     pub fn reads(&self, reader: AccountId, conversation: ConversationId) -> bool {
         self.seen(reader, conversation).is_ok()
@@ -146,9 +147,9 @@ impl State {
 }
 
 impl Walk {
-    /// Pass the next messages, which lie within so many entries of the log. Gives those that can be read, are wanted,
-    /// and have their text where `may_hold` finds it worth a look: newest first. It is asked about single indexes, and
-    /// about ranges so that many messages are passed at once. None when all were passed.
+    /// Scans the messages in the next `entries` log entries. Returns the readable ones that match the filter and
+    /// whose body index `may_hold` accepts, newest first, or `None` when the scan is complete. `may_hold` is called
+    /// with ranges, to skip whole chunks, and with single indexes.
     pub fn step(
         &mut self,
         entries: u64,
@@ -188,7 +189,8 @@ impl Walk {
         Some(found)
     }
 
-    /// Find where the walk begins in each conversation. Whoever holds the state need not wait for that.
+    /// Finds the starting position in each conversation. Deferred to the first step, so that the state's lock is
+    /// not held for it.
     fn open(&mut self) {
         let ((index, time_us), from_us) = (self.before, self.from_us);
         let left = self.unopened.drain(..).filter_map(|(id, conversation)| {
@@ -200,18 +202,18 @@ impl Walk {
         self.left.extend(left);
     }
 
-    /// The conversation with the newest message, if that lies behind an entry.
+    /// Pops the conversation with the newest message, if that is after `index`.
     fn pop_after(&mut self, index: u64) -> Option<Left> {
         if self.left.peek()?.newest > index { self.left.pop() } else { None }
     }
 
-    /// How many messages were passed, wanted or not.
+    /// The number of messages visited, matching or not.
     #[must_use]
     pub const fn passed(&self) -> usize {
         self.passed
     }
 
-    /// Where a later walk goes on after a step: before this message. None when all were passed.
+    /// The `before` cursor that resumes this scan, or `None` if it is complete.
     #[must_use]
     pub fn next(&self) -> Option<MessageId> {
         self.left.peek().map(|left| MessageId(left.newest + 1))

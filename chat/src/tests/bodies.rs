@@ -5,7 +5,7 @@ use std::{borrow::ToOwned, vec::Vec};
 use super::kit::{World, create, join};
 use crate::{Action, Command, Posted, SetChannel, TeamAct};
 
-/// Sends a message, and returns its place and its entry.
+/// Sends a message, and returns it with its log entry.
 fn sent(world: &mut World, who: &str, to: &str) -> (Posted, Command) {
     world.send(who, to, "text").unwrap();
     let at = world.state.bodies(world.state.applied() - 1, u64::MAX).next().unwrap();

@@ -1,4 +1,4 @@
-//! Every bound, at the bound and one beyond.
+//! Every limit, at its value and one beyond.
 
 use std::{format, string::String, vec::Vec};
 
@@ -23,7 +23,7 @@ fn names() {
     for bad in ["", ".a", "_a", "-a", "a b", "a\u{301}", "\u{e4}", "a/b", "a\n", &long] {
         assert_eq!(limits::name(bad), Err(Rejection::NameInvalid), "{bad:?}");
     }
-    // The fold takes names in their folded form only.
+    // The fold accepts only lowercase names.
     let mut world = World::with(&["alice"]);
     assert_eq!(world.register("Bob").outcome, Err(Rejection::NameInvalid));
     let applied = world.act("alice", create("Ops"));
@@ -108,7 +108,7 @@ fn sessions() {
     for _ in 1..SESSIONS_MAX {
         world.login("alice").outcome.unwrap();
     }
-    // One more, and the one that ends first gives way.
+    // One more login evicts the session that expires first.
     let (account, _) = world.people["alice"];
     let before = world.state.sessions(account, 0);
     world.login("alice").outcome.unwrap();
@@ -116,7 +116,7 @@ fn sessions() {
     assert_eq!((before.len(), after.len()), (SESSIONS_MAX, SESSIONS_MAX));
     assert_eq!(before[1..], after[..SESSIONS_MAX - 1]);
     assert_eq!(world.state.tokens.len(), SESSIONS_MAX);
-    // All of them end, and leave nothing behind.
+    // All of them expire and are removed.
     world.clock_us = world.state.time_us() + SESSION_LIFETIME_US;
     world.login("alice").outcome.unwrap();
     assert_eq!(world.state.sessions(account, 0).len(), 1);
@@ -136,7 +136,7 @@ fn messages_deleted_for_oneself() {
         delete(message).unwrap();
     }
     assert_eq!(delete(sent[HIDDEN_MAX]), Err(Rejection::TooManyHidden));
-    // What is hidden is so already.
+    // Hiding an already hidden message still succeeds.
     delete(sent[0]).unwrap();
     assert_eq!(world.state.unread(world.id("bob")), 1);
     assert_eq!(world.state.unread(world.id("alice")), 0);
@@ -152,7 +152,7 @@ fn access_tokens() {
         let (owner, id, _) = world.state.session(&token_hash, 0).unwrap();
         assert_eq!((owner, id), (account, session));
     }
-    // The oldest drops; the session's own stays, and it is one session.
+    // The oldest access token is evicted. The login token stays, and there is still one session.
     assert_eq!(world.state.session(&tokens[0], 0), None);
     assert!(tokens[1..].iter().all(|token| world.state.session(token, 0).is_some()));
     assert_eq!(world.state.tokens.len(), 1 + ACCESS_TOKENS_MAX);
@@ -179,7 +179,7 @@ fn an_access_token_ends_after_its_lifetime_or_with_its_session() {
     assert!(world.state.session(&token_hash, expires_us).is_none());
 }
 
-/// Trap 44: by log time, which all nodes share.
+/// Trap 44: expiry uses log time, which all nodes share.
 #[test]
 fn a_session_ends_after_its_lifetime_to_the_microsecond() {
     let mut world = World::new();
@@ -242,21 +242,21 @@ fn channels_and_conversations() {
         }
     }
     assert_eq!(world.act("alice", create("more")).outcome, Err(Rejection::TooManyChannels));
-    // The other side is full as well.
+    // The recipient's limit applies too.
     assert_eq!(world.send("alice", "@maker0", "x"), Err(Rejection::TooManyConversations));
     world.send("alice", "@bob", "x").unwrap();
 }
 
 #[test]
-fn log_time_never_stops_and_can_always_be_written() {
+fn log_time_always_increases_and_is_capped() {
     let mut world = World::with(&["alice", "bob"]);
     let before_us = world.state.time_us();
-    // The leader's clock stands at the beginning of time: log time goes on all the same.
+    // Log time advances even if the leader's clock is zero.
     world.clock_us = 0;
     let request = world.request_at(before_us);
     world.act_as(request, "alice", send("@bob", "x")).outcome.unwrap();
     assert_eq!(world.state.time_us(), before_us + 1);
-    // Or at its end.
+    // The same holds at the maximum.
     world.clock_us = u64::MAX;
     world.act("alice", send("@bob", "x"));
     assert_eq!(world.state.time_us(), STAMP_US_MAX);
@@ -265,8 +265,8 @@ fn log_time_never_stops_and_can_always_be_written() {
 }
 
 #[test]
-fn every_rejection_explains_itself() {
-    // Appended kinds are found by decoding; the first number that is none ends the list.
+fn every_rejection_has_a_code_message_and_hint() {
+    // Enumerate the variants by decoding indexes until one fails.
     let mut count: u8 = 0;
     let mut codes = std::collections::BTreeSet::new();
     while let Ok(rejection) = postcard::from_bytes::<Rejection>(&[count]) {

@@ -1,4 +1,4 @@
-//! Checkpoints: frozen, canonical, and read back whole or not at all.
+//! Checkpoints: frozen formats, canonical encoding, and all-or-nothing loading.
 
 use std::{boxed::Box, format, string::String, vec::Vec};
 
@@ -22,12 +22,12 @@ pub(super) fn written(state: &State) -> Vec<u8> {
     bytes
 }
 
-/// Read in pieces of this size.
+/// Reads in pieces of this size.
 pub(super) fn read(bytes: &[u8], piece_bytes: usize) -> Result<State, CheckpointError<()>> {
     State::read_checkpoint(bytes.chunks(piece_bytes).map(Ok))
 }
 
-/// Something of everything, and so many messages in one channel.
+/// A state that uses every V1 feature, with `messages` messages in one channel.
 fn town(messages: u64) -> World {
     let mut world = World::with(&["alice", "bob", "carol", "dave", "erin"]);
     world.act("alice", create("ops"));
@@ -63,7 +63,7 @@ fn town(messages: u64) -> World {
     world
 }
 
-/// This file is released: it stays as it is, and is read and written for ever.
+/// The golden file is a released format, and must never change.
 #[test]
 fn version_1_is_frozen() {
     let state = town(CHUNK_MESSAGES + 2).state;
@@ -86,7 +86,7 @@ fn chunks_are_read_as_they_were_written() {
         for piece_bytes in [1, 9_999, usize::MAX] {
             assert_eq!(read(&bytes, piece_bytes).as_ref(), Ok(&world.state));
         }
-        // And they go on alike.
+        // Both states also evolve identically.
         let mut again = world.clone();
         again.state = read(&bytes, 5).unwrap();
         for world in [&mut world, &mut again] {
@@ -119,7 +119,7 @@ fn a_state_without_sessions_keeps_all_else() {
 }
 
 #[test]
-fn a_failing_source_or_sink_is_named() {
+fn source_and_sink_errors_are_returned() {
     let state = town(12).state;
     let bytes = written(&state);
     assert_eq!(state.write_checkpoint(&mut |_: &[u8]| Err("full")), Err("full"));
@@ -130,8 +130,7 @@ fn a_failing_source_or_sink_is_named() {
     assert_eq!(read(&newer, 1_000), Err(CheckpointError::UpgradeNeeded));
 }
 
-/// What a later build may keep in sections: here the names of all private channels, and of all who have a
-/// 'v' in their name.
+/// Sections of an imaginary later build: the names of private channels, and usernames that contain a 'v'.
 const LATER: [Section; 2] = [
     Section {
         tag: 0x63,
@@ -168,7 +167,7 @@ fn written_later(state: &State) -> Vec<u8> {
 }
 
 #[test]
-fn what_is_new_follows_the_parts_of_version_1_and_asks_older_builds_to_be_upgraded() {
+fn new_sections_follow_v1_and_require_an_upgrade() {
     let state = town(12).state;
     let old = written(&state);
     let new = written_later(&state);
@@ -176,7 +175,7 @@ fn what_is_new_follows_the_parts_of_version_1_and_asks_older_builds_to_be_upgrad
     assert_eq!(new, [&[1], &old[1..], sections].concat());
     let read_later = |bytes: &[u8]| State::read_with(&LATER, bytes.chunks(9).map(Ok::<_, ()>));
     assert_eq!(read_later(&new).as_ref(), Ok(&state));
-    assert_eq!(read_later(&old).as_ref(), Ok(&state), "what an older build wrote");
+    assert_eq!(read_later(&old).as_ref(), Ok(&state), "a checkpoint from an older build");
     assert_eq!(read(&new, 1_000), Err(CheckpointError::UpgradeNeeded));
 
     for (sections, what) in [
@@ -184,15 +183,15 @@ fn what_is_new_follows_the_parts_of_version_1_and_asks_older_builds_to_be_upgrad
         (b"\x63\0", "an empty one"),
         (b"\x67\x01\x04dave\x63\x01\x03dev", "not ascending"),
         (b"\x63\x01\x03dev\x63\x01\x03dev", "one twice"),
-        (b"\x63\x01\x03who", "an item that cannot be"),
-        (b"\x63\x02\x03dev", "an item too few"),
+        (b"\x63\x01\x03who", "an invalid item"),
+        (b"\x63\x02\x03dev", "a missing item"),
     ] {
         let read = read_later(&[&[1], &old[1..], sections].concat());
         assert!(matches!(read, Err(CheckpointError::Malformed { .. })), "{what}: {read:?}");
     }
 }
 
-/// As long as nobody uses what only the newer of two builds knows, both write the same.
+/// Two builds write the same bytes until a newer feature is used.
 #[test]
 fn a_state_without_anything_new_is_written_as_version_1() {
     let state = World::with(&["alice", "bob"]).state;
@@ -200,7 +199,7 @@ fn a_state_without_anything_new_is_written_as_version_1() {
 }
 
 #[test]
-fn no_part_of_a_checkpoint_is_one() {
+fn truncated_and_extended_checkpoints_are_rejected() {
     let bytes = written(&town(12).state);
     for end in 0..bytes.len() {
         let cut = read(&bytes[..end], 700);
@@ -214,10 +213,10 @@ fn no_part_of_a_checkpoint_is_one() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2_000, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// What is taken for a state is one, whatever else it may be: it is written as it was read, can be
-    /// asked everything, and goes on.
+    /// Any checkpoint that loads is a valid state: it re-encodes to the same bytes, and supports queries and
+    /// commands.
     #[test]
-    fn damaged_checkpoints_are_refused_or_whole(
+    fn corrupt_checkpoints_are_rejected_or_valid(
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
     ) {
         let mut bytes = written(&town(12).state);

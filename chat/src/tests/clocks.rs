@@ -1,4 +1,4 @@
-//! Clocks that were wrong: log time stays ahead of them, and requests go on, each at most once.
+//! Wrong clocks: while log time is ahead of the clocks, requests still succeed, each at most once.
 
 use std::{collections::BTreeSet, vec::Vec};
 
@@ -13,7 +13,7 @@ use crate::{
     },
 };
 
-/// A cluster of this feature level whose clocks show this at its first start.
+/// A cluster at this feature level that first starts at `clock_us`.
 fn begun(level: u16, clock_us: u64) -> World {
     let mut world = World::new();
     world.state.pass_level(1, level);
@@ -29,7 +29,7 @@ fn read_again(state: &State) -> State {
 }
 
 #[test]
-fn after_a_wrong_first_start_right_clocks_are_heard_and_times_stand() {
+fn correct_clocks_are_accepted_after_a_start_in_the_future() {
     let mut world = begun(CLOCKS_LEVEL, START_US + 2 * DAY_US);
     let early = world.request();
     let first = world.act_as(early, "alice", send("@bob", "from the future"));
@@ -42,21 +42,21 @@ fn after_a_wrong_first_start_right_clocks_are_heard_and_times_stand() {
         let sent = world.send("alice", "@bob", "from now");
         assert_eq!(seq(sent), Ok((expected, false)));
         let Ok(Accepted { answer: Answer::Sent { time_us, .. }, .. }) = sent else { panic!() };
-        assert_eq!(time_us, stands_us + at, "times rise, by as little as they can");
+        assert_eq!(time_us, stands_us + at, "log time advances by the minimum step");
     }
-    // What was sent then is still known, and whoever follows the node's old time is heard as well.
+    // Earlier requests are still remembered, and ids based on the node's old time are accepted too.
     let again = world.act_as(early, "alice", send("@bob", "from the future"));
     assert_eq!(seq(again.outcome), Ok((1, true)));
     let runs_on = world.request_at(stands_us + DAY_US / 2);
     assert_eq!(seq(world.act_as(runs_on, "alice", send("@bob", "x")).outcome), Ok((4, false)));
-    // Once they have caught up everything is as ever.
+    // Once the clocks catch up, log time follows them again.
     world.clock_us = stands_us + SECOND_US;
     world.send("alice", "@bob", "later").unwrap();
     assert_eq!(world.state.time_us(), stands_us + SECOND_US);
 }
 
 #[test]
-fn what_an_older_build_wrote_folds_as_it_did() {
+fn old_logs_replay_unchanged() {
     let mut world = begun(CLOCKS_LEVEL - 1, START_US + 2 * DAY_US);
     world.clock_us = START_US;
     assert_eq!(world.send("alice", "@bob", "from now"), Err(Rejection::RequestIdExpired));
@@ -65,8 +65,8 @@ fn what_an_older_build_wrote_folds_as_it_did() {
 }
 
 #[test]
-fn what_was_forgotten_under_a_wrong_clock_is_not_done_again() {
-    // The log changes over to the clocks before or after the outcomes are forgotten.
+fn requests_evicted_under_a_wrong_clock_are_not_executed_again() {
+    // The level rises either before or after the outcomes are evicted.
     for changes_first in [true, false] {
         let mut world = begun(if changes_first { CLOCKS_LEVEL } else { 1 }, START_US);
         let request = world.request();
@@ -81,7 +81,7 @@ fn what_was_forgotten_under_a_wrong_clock_is_not_done_again() {
         world.state = read_again(&world.state);
         let again = world.act_as(request, "alice", send("@bob", "once"));
         assert_eq!(again.outcome, Err(Rejection::RequestIdExpired), "{changes_first}");
-        // What an older build forgot is not known: there only a later id is surely new.
+        // An older build does not record what it evicted, so only a later id is certainly new.
         let new = world.send("alice", "@bob", "new");
         assert_eq!(new.is_ok(), changes_first, "{new:?}");
         assert_eq!(world.state.floor_us() < Some(world.clock_us), changes_first);
@@ -89,7 +89,7 @@ fn what_was_forgotten_under_a_wrong_clock_is_not_done_again() {
 }
 
 #[test]
-fn a_text_that_died_in_the_future_is_erased_in_time() {
+fn content_deleted_at_a_future_time_is_erased_in_time() {
     let mut world = begun(CLOCKS_LEVEL, START_US + 9 * DAY_US);
     world.act("alice", send("@bob", ""));
     assert!(world.state.checkpoint_due_us().unwrap() > START_US + 9 * DAY_US);
@@ -102,9 +102,9 @@ fn a_text_that_died_in_the_future_is_erased_in_time() {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// However the clocks leap, and wherever a node begins again from a checkpoint.
+    /// Holds for any clock jumps, and for restarts from a checkpoint at any point.
     #[test]
-    fn nothing_is_done_twice_whatever_the_clocks_show(
+    fn no_request_is_executed_twice_under_any_clocks(
         steps in prop::collection::vec((0..8_u64, 0..8_u64, 0..3_u128, 0..30_u8), 1..400),
         changes_at in 0..100_usize,
     ) {

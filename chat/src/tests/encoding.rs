@@ -1,4 +1,4 @@
-//! The bytes of commands: frozen, canonical, bounded.
+//! Command encoding: frozen, canonical and size-limited.
 
 use std::{format, string::String, vec, vec::Vec};
 
@@ -15,7 +15,7 @@ use crate::{
     tests::kit::{PHC, check_file, send},
 };
 
-/// One of every kind, with every field set to something that shows.
+/// One command of every kind, with distinctive field values.
 fn samples() -> Vec<(&'static str, Command)> {
     let name = String::from;
     let actions = vec![
@@ -241,7 +241,7 @@ fn the_newest_level_is_that_of_the_newest_command() {
     assert_eq!(levels.max(), Some(NEWEST_LEVEL));
 }
 
-/// Logs and checkpoints of level 4 hold the time for which messages are kept as an `Option`.
+/// Logs and checkpoints of level 4 encode the retention period as an `Option`.
 #[test]
 fn retention_is_encoded_as_a_time_or_none() {
     let a_time = (Setting::KeepFor { within_us: 300 }, Some(300_u64));
@@ -252,7 +252,7 @@ fn retention_is_encoded_as_a_time_or_none() {
 }
 
 #[test]
-fn an_unknown_version_or_kind_asks_for_an_upgrade() {
+fn an_unknown_version_or_variant_requires_an_upgrade() {
     let bytes = send_command("x").encode();
     // The version, then sixteen bytes of request id, then the body's kind.
     for at in [0, 17] {
@@ -267,7 +267,7 @@ fn an_unknown_version_or_kind_asks_for_an_upgrade() {
 }
 
 #[test]
-fn only_one_encoding_is_a_command() {
+fn only_the_canonical_encoding_is_accepted() {
     let bytes = send_command("x").encode();
     let mut trailing = bytes.clone();
     trailing.push(0);
@@ -297,9 +297,9 @@ fn the_longest_message_is_a_command_and_a_longer_one_is_not() {
     }
 }
 
-/// Only what brings a piece of a file may be so long.
+/// Only a file chunk may be this long.
 #[test]
-fn the_longest_piece_is_a_command() {
+fn the_largest_file_chunk_fits_in_a_command() {
     let place = Place::At(u64::MAX);
     let longest = Command::new(request(7), Body::Piece(piece(place, &[7; PIECE_BYTES_MAX])));
     let bytes = longest.encode();
@@ -320,14 +320,14 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_bytes_are_read_twice_differently(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn decoded_bytes_re_encode_to_themselves(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         if let Ok(command) = Command::decode(&bytes) {
             prop_assert_eq!(command.encode(), bytes);
         }
     }
 
     #[test]
-    fn damaged_commands_are_refused_or_canonical(
+    fn corrupt_commands_are_rejected_or_canonical(
         kind in 0..18_usize,
         at in any::<prop::sample::Index>(),
         byte: u8,

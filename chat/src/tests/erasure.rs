@@ -1,4 +1,4 @@
-//! Texts that nobody can read: which they are, and when checkpoints are due to be rid of them.
+//! Erasure: which content is dead, and when checkpoints are due to erase it.
 
 use std::{vec, vec::Vec};
 
@@ -39,7 +39,7 @@ fn the_first_checkpoint_is_due_by_a_quarter_and_the_second_by_half() {
     let died_us = world.state.time_us();
     assert_eq!(world.state.checkpoint_due_us(), Some(died_us + QUARTER_US));
     world.clock_us += 5 * SECOND_US;
-    // It is gone already: this changes nothing.
+    // Deleting it again changes nothing.
     world.act("alice", Action::Delete { message }).outcome.unwrap();
     assert_eq!(world.state.checkpoint_due_us(), Some(died_us + QUARTER_US));
     pass_checkpoint(&mut world);
@@ -49,7 +49,7 @@ fn the_first_checkpoint_is_due_by_a_quarter_and_the_second_by_half() {
 }
 
 #[test]
-fn whatever_leaves_a_text_that_nobody_can_read_calls_for_a_checkpoint() {
+fn any_dead_content_schedules_a_checkpoint() {
     let private = Action::CreateChannel { name: "ops".into(), private: true, topic: "".into() };
     let gone = Action::DeleteAccount { password_generation: 0, erase_messages: false };
     let cases: Vec<(&str, Vec<Action>, usize, bool)> = vec![
@@ -84,7 +84,7 @@ fn whatever_leaves_a_text_that_nobody_can_read_calls_for_a_checkpoint() {
 }
 
 #[test]
-fn a_retry_brings_a_deleted_text_into_the_log_again() {
+fn a_retry_of_a_deleted_message_schedules_erasure_again() {
     let mut world = World::with(&["alice", "bob"]);
     let request = world.request();
     world.act_as(request, "alice", send("@bob", "x")).outcome.unwrap();
@@ -117,7 +117,7 @@ fn an_owner_sets_the_deadline() {
     for right in [ERASE_WITHIN_US_MIN, ERASE_WITHIN_US_MAX] {
         world.act("olivia", set(right)).outcome.unwrap();
         assert_eq!(world.state.erase_within_us(), right);
-        // For what is waiting as well.
+        // The new deadline applies to pending erasures too.
         assert_eq!(world.state.checkpoint_due_us(), Some(died_us + right / 4));
     }
 }
@@ -125,9 +125,9 @@ fn an_owner_sets_the_deadline() {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// When every checkpoint is taken as soon as it is due, two follow each death by half of the deadline.
+    /// If checkpoints are taken when due, two follow each deletion within half of the deadline.
     #[test]
-    fn two_checkpoints_follow_each_death_in_time(
+    fn two_checkpoints_follow_each_deletion_in_time(
         pauses in prop::collection::vec(0..QUARTER_US, 1..40),
     ) {
         let mut world = World::with(&["alice", "bob"]);

@@ -1,4 +1,4 @@
-//! Pictures of people and the team's own emoji: made of files, seen by everybody, replaced and taken away.
+//! Avatars and custom emoji: creation from uploads, visibility, replacement and removal.
 
 use std::{format, string::String, vec, vec::Vec};
 
@@ -16,7 +16,7 @@ use crate::{
     },
 };
 
-/// What the laws are tried with.
+/// Actions for the property tests.
 pub(super) fn acts_on_faces() -> impl Strategy<Value = Action> {
     let file = || (9..60_u64).prop_map(FileId);
     let name = || prop_oneof![Just("party"), Just("ship"), Just(":no")].prop_map(String::from);
@@ -28,7 +28,7 @@ pub(super) fn acts_on_faces() -> impl Strategy<Value = Action> {
     acts.prop_map(Action::Face)
 }
 
-/// Every picture shows one thing that is there, and is no file any more.
+/// Checks that every image has exactly one owner, and is no longer a file.
 pub(super) fn check_faces(state: &State) {
     let people = state.faces.people().map(|(account, image)| {
         assert!(!state.is_deleted(account));
@@ -67,7 +67,7 @@ fn check_checkpoint(world: &World) {
 }
 
 #[test]
-fn a_picture_is_seen_by_everybody_until_another_one_takes_its_place() {
+fn an_avatar_is_public_until_it_is_replaced() {
     let mut world = World::with(&["alice", "bob"]);
     let (first, second) = (whole(&mut world, "alice", 9), whole(&mut world, "alice", 9));
     assert_eq!(world.state.file(world.id("bob"), first).unwrap_err(), Rejection::NoSuchFile);
@@ -81,8 +81,8 @@ fn a_picture_is_seen_by_everybody_until_another_one_takes_its_place() {
     assert_eq!((seen.received, seen.pieces.len()), (9, 1));
     assert!(world.state.live().any(|index| index == seen.pieces[0]));
     check_checkpoint(&world);
-    assert_eq!(world.act("alice", set_picture(Some(first))).event, None, "it is that already");
-    // It is no file any more: no message brings it, it takes no room, and no age ends it.
+    assert_eq!(world.act("alice", set_picture(Some(first))).event, None, "the avatar is unchanged");
+    // An avatar is no longer a file: it cannot be attached, uses no quota, and never expires.
     assert_eq!(world.act("alice", bring("@bob", "", &[first])).outcome, Err(Rejection::NoSuchFile));
     assert_eq!(world.state.file_usage().files, 1);
     world.clock_us += 2 * DAY_US;
@@ -90,14 +90,14 @@ fn a_picture_is_seen_by_everybody_until_another_one_takes_its_place() {
 
     world.act("alice", set_picture(Some(second))).outcome.unwrap();
     assert_eq!(world.state.file(world.id("bob"), first).unwrap_err(), Rejection::NoSuchFile);
-    assert!(!world.state.live().any(|index| index == seen.pieces[0]), "what is replaced is dead");
+    assert!(!world.state.live().any(|index| index == seen.pieces[0]), "the old avatar is dead");
     assert!(world.state.checkpoint_due_us().is_some());
     assert!(world.act("alice", set_picture(None)).event.is_some());
     assert_eq!((picture_of(&world, "alice"), world.state.live().count()), (None, 0));
 }
 
 #[test]
-fn only_a_small_whole_picture_of_ones_own_will_do() {
+fn an_image_must_be_small_complete_and_the_callers_own() {
     let mut world = World::with(&["alice", "bob"]);
     let of_bob = whole(&mut world, "bob", 1);
     let half = begin(&mut world, "alice", 2);
@@ -129,7 +129,7 @@ fn only_a_small_whole_picture_of_ones_own_will_do() {
 }
 
 #[test]
-fn emoji_are_the_teams_and_react() {
+fn custom_emoji_are_shared_and_usable_as_reactions() {
     let mut world = team();
     world.act("mia", create("ops")).outcome.unwrap();
     world.act("max", join("ops")).outcome.unwrap();
@@ -154,7 +154,7 @@ fn emoji_are_the_teams_and_react() {
     react(&mut world, ":ship:").unwrap();
     check_checkpoint(&world);
 
-    // Its account goes, and the emoji stays; who runs the team takes it away; what it was given for stays too.
+    // The emoji outlives its creator's account, and an admin can remove it.
     let gone = Action::DeleteAccount { password_generation: 0, erase_messages: true };
     world.act("mia", gone).outcome.unwrap();
     assert_eq!(world.state.emoji().len(), 1);
@@ -167,7 +167,7 @@ fn emoji_are_the_teams_and_react() {
 }
 
 #[test]
-fn a_reaction_outlives_its_emoji_and_can_be_taken_back() {
+fn a_reaction_outlives_its_emoji_and_can_be_removed() {
     let mut world = World::with(&["alice", "bob"]);
     world.state.level = FILES_LEVEL;
     let file = whole(&mut world, "alice", 9);
@@ -183,7 +183,7 @@ fn a_reaction_outlives_its_emoji_and_can_be_taken_back() {
 }
 
 #[test]
-fn the_teams_emoji_are_bounded() {
+fn custom_emoji_are_limited() {
     let mut world = World::with(&["alice"]);
     for at in 0..TEAM_EMOJI_MAX {
         let file = whole(&mut world, "alice", 1);
@@ -196,7 +196,7 @@ fn the_teams_emoji_are_bounded() {
 }
 
 #[test]
-fn a_picture_goes_with_its_account() {
+fn an_avatar_is_deleted_with_its_account() {
     let mut world = World::with(&["alice", "bob"]);
     let file = whole(&mut world, "alice", 9);
     world.act("alice", set_picture(Some(file))).outcome.unwrap();
@@ -207,9 +207,9 @@ fn a_picture_goes_with_its_account() {
     check_faces(&world.state);
 }
 
-/// A copy without files keeps them.
+/// A state without files also keeps its images.
 #[test]
-fn sections_of_faces_are_frozen() {
+fn avatar_and_emoji_sections_are_frozen() {
     let mut world = World::with(&["alice", "bob"]);
     let (mine, ship) = (whole(&mut world, "alice", 9), begin(&mut world, "bob", 300));
     add(&mut world, "bob", ship, (Place::At(0), 300)).outcome.unwrap();

@@ -1,4 +1,4 @@
-//! Files: begun, brought in pieces, sent, read by whom it may concern, and gone with their message.
+//! Attachments: chunked uploads, sending, visibility and deletion.
 
 use std::{format, string::String, vec, vec::Vec};
 
@@ -21,7 +21,7 @@ use crate::{
 
 const FULL: u64 = PIECE_BYTES_MAX as u64;
 
-/// What the laws are tried with: small files of few accounts, and messages that bring them.
+/// Actions for the property tests: small files, and messages that attach them.
 pub(super) fn acts_on_files() -> impl Strategy<Value = Action> {
     let file = || (9..60_u64).prop_map(FileId);
     let posts = (any::<bool>(), prop::collection::vec(file(), 0..3));
@@ -55,7 +55,7 @@ pub(super) fn pieces() -> impl Strategy<Value = Body> {
     })
 }
 
-/// Every file is on its way or brought by one message that somebody can read, and the sums hold.
+/// Checks that every file is an upload or attached to one readable message, and that the totals are correct.
 pub(super) fn check_files(state: &State) {
     let (mut bytes, mut uploads) = (0, 0);
     for (id, file) in state.files.iter() {
@@ -117,14 +117,14 @@ pub(super) fn add(
     applied
 }
 
-/// How much has come after a piece, and whether it had come before.
+/// The bytes received after a chunk, and whether the chunk was a duplicate.
 fn upto(applied: Applied) -> Result<(u64, bool), Rejection> {
     let accepted = applied.outcome?;
     let Answer::PieceAdded { upto, .. } = accepted.answer else { panic!("{accepted:?}") };
     Ok((upto, accepted.repeated))
 }
 
-/// A file of so many bytes that has come to its end.
+/// Uploads a complete file of this size.
 pub(super) fn whole(world: &mut World, who: &str, bytes: u64) -> FileId {
     let file = begin(world, who, bytes);
     for offset in (0..bytes).step_by(PIECE_BYTES_MAX) {
@@ -157,17 +157,17 @@ fn live(state: &State) -> Vec<u64> {
 }
 
 #[test]
-fn a_file_comes_in_pieces_each_of_which_may_be_repeated() {
+fn chunk_uploads_are_idempotent() {
     let mut world = people();
     let file = begin(&mut world, "alice", 2 * FULL + 5);
     let mut try_add =
         |offset, bytes| upto(add(&mut world, "alice", file, (Place::At(offset), bytes)));
     assert_eq!(try_add(FULL, 5), Err(Rejection::FileGap), "the first is missing");
     assert_eq!(try_add(0, 100), Ok((100, false)));
-    assert_eq!(try_add(100, 5), Err(Rejection::FileGap), "pieces begin where full ones end");
+    assert_eq!(try_add(100, 5), Err(Rejection::FileGap), "offsets must be chunk-aligned");
     assert_eq!(try_add(FULL, 5), Err(Rejection::FileGap), "the first is not full");
     assert_eq!(try_add(0, 60), Ok((100, true)));
-    assert_eq!(try_add(0, PIECE_BYTES_MAX), Ok((FULL, false)), "it takes the place of a short one");
+    assert_eq!(try_add(0, PIECE_BYTES_MAX), Ok((FULL, false)), "a full chunk replaces a short one");
     assert_eq!(try_add(0, PIECE_BYTES_MAX), Ok((FULL, true)));
     assert_eq!(try_add(FULL, PIECE_BYTES_MAX + 1), Err(Rejection::FileGap));
     assert_eq!(try_add(FULL, PIECE_BYTES_MAX), Ok((2 * FULL, false)));
@@ -182,7 +182,7 @@ fn a_file_comes_in_pieces_each_of_which_may_be_repeated() {
 }
 
 #[test]
-fn who_can_read_the_message_can_read_its_files_and_nobody_else() {
+fn only_readers_of_a_message_can_read_its_files() {
     let mut world = people();
     let private = Action::CreateChannel { name: "dev".into(), private: true, topic: "".into() };
     world.act("alice", private).outcome.unwrap();
@@ -204,7 +204,7 @@ fn who_can_read_the_message_can_read_its_files_and_nobody_else() {
         assert_eq!((&*shown[0].name, shown[0].size), ("a.png", Some((640, 480))));
         assert_eq!(read(&written(&world.state), 99).as_ref(), Ok(&world.state));
         if to == "@carol" {
-            // Whoever hides the message has hidden the file.
+            // Hiding a message hides its files.
             world.act("carol", Action::Delete { message }).outcome.unwrap();
             assert_eq!(seen(&world, file), ["alice"]);
         }
@@ -215,7 +215,7 @@ fn who_can_read_the_message_can_read_its_files_and_nobody_else() {
 }
 
 #[test]
-fn only_whole_files_of_ones_own_are_sent_and_each_once() {
+fn only_complete_own_files_can_be_attached_and_only_once() {
     let mut world = people();
     let (one, other) = (whole(&mut world, "alice", 0), whole(&mut world, "bob", 1));
     let half = begin(&mut world, "alice", 1);
@@ -239,12 +239,12 @@ fn only_whole_files_of_ones_own_are_sent_and_each_once() {
     assert_eq!(
         world.act("alice", bring("#ops", "", &[one])).outcome,
         Err(Rejection::FileSent),
-        "one message brings it"
+        "it is already attached"
     );
     let dropped = Action::File(FileAct::Drop { file: one });
     assert_eq!(world.act("alice", dropped).outcome, Err(Rejection::FileSent));
     world.act("alice", Action::File(FileAct::Drop { file: half })).outcome.unwrap();
-    // A caption may be taken away, a text without files may not.
+    // An edit may empty the body only if the message has attachments.
     let message = sent(world.act("bob", bring("#ops", "look", &[other])));
     world.act("bob", Action::Edit { message, text: "".into() }).outcome.unwrap();
     let message = sent(world.act("bob", send("#ops", "hi")));
@@ -253,7 +253,7 @@ fn only_whole_files_of_ones_own_are_sent_and_each_once() {
 }
 
 #[test]
-fn whatever_ends_a_message_ends_its_files_and_calls_for_a_checkpoint() {
+fn deleting_a_message_deletes_its_files_and_schedules_a_checkpoint() {
     type End = fn(&mut World, MessageId);
     let ends: [(&str, bool, End); 5] = [
         ("deleted", false, |world, message| {
@@ -263,7 +263,7 @@ fn whatever_ends_a_message_ends_its_files_and_calls_for_a_checkpoint() {
             let act = crate::TeamAct::RemoveMessage { message };
             world.act("alice", Action::Team(act)).outcome.unwrap();
         }),
-        ("kept for long enough", false, |world, _| {
+        ("expired", false, |world, _| {
             let keep = crate::TeamAct::Set(crate::Setting::KeepFor { within_us: 5 * SECOND_US });
             world.act("owner", Action::Team(keep)).outcome.unwrap();
             world.clock_us += 6 * SECOND_US;
@@ -317,7 +317,7 @@ fn uploads_and_old_files_are_removed_in_time() {
         world.apply(request, Body::FileTick(tick)).outcome.is_ok()
     };
     assert!(!tick(&mut world));
-    // A clock that is ahead removes nothing: log time counts.
+    // An early tick removes nothing, because the fold checks log time.
     let request = world.request();
     world.apply(request, Body::FileTick(FileTick { upto: kept })).outcome.unwrap();
     assert!(world.state.files.get(given_up).is_some());
@@ -335,7 +335,7 @@ fn uploads_and_old_files_are_removed_in_time() {
     assert!(!tick(&mut world));
     world.clock_us += DAY_US + SECOND_US;
     assert!(tick(&mut world));
-    // The text stays, and says that something is gone.
+    // The message stays, and reports the expired file.
     let shown = details(&world, "bob", message);
     assert_eq!((shown.files.len(), shown.files_gone), (0, 1));
     assert!(world.state.message(world.id("bob"), message).unwrap().body.is_some());
@@ -343,7 +343,7 @@ fn uploads_and_old_files_are_removed_in_time() {
 }
 
 #[test]
-fn empty_files_of_one_account_leave_room_for_the_others() {
+fn one_account_cannot_exhaust_the_file_count_with_empty_files() {
     let mut world = people();
     let (alice, first) = (world.id("alice"), begin(&mut world, "alice", 0));
     let (begun, _) = world.state.account_known(alice).requests.iter().last().unwrap();
@@ -361,7 +361,7 @@ fn empty_files_of_one_account_leave_room_for_the_others() {
 }
 
 #[test]
-fn files_are_bounded() {
+fn files_are_limited() {
     let mut world = people();
     let begin_as = |world: &mut World, about| {
         world.act("alice", Action::File(FileAct::Begin(about))).outcome.map(|_| ())
@@ -405,7 +405,7 @@ fn files_are_bounded() {
     );
 }
 
-/// Something of everything that feature level 6 brought.
+/// Uses every file section of feature level 6.
 #[test]
 fn sections_of_files_are_frozen() {
     let mut world = people();
@@ -422,7 +422,7 @@ fn sections_of_files_are_frozen() {
     });
     check_file("checkpoint_files.txt", &lines.collect::<String>());
     assert_eq!(read(&bytes, 1_000).as_ref(), Ok(&world.state));
-    // A copy without files says that they are gone.
+    // A state without files reports them as expired.
     let small = world.state.without_files();
     assert_eq!(read(&written(&small), 1_000).as_ref(), Ok(&small));
     assert_eq!(small.live().count(), 1);

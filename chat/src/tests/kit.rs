@@ -1,4 +1,4 @@
-//! A world for tests: one state, the log that made it, a clock, and people with names.
+//! Test fixture: a state, its log, a clock, and named users.
 
 use std::{borrow::ToOwned, collections::BTreeMap, format, string::String, vec::Vec};
 
@@ -11,14 +11,14 @@ use crate::{
 pub(super) const START_US: u64 = 1_767_225_600_000_000;
 pub(super) const OWNER_TOKEN: TokenHash = [0xaa; 32];
 
-/// Text after which the log's commands are made.
+/// A dummy password hash.
 pub(super) const PHC: &str = "$argon2id$v=19$m=19456,t=2,p=1$c2FsdA$aGFzaA";
 
 #[derive(Clone, Debug)]
 pub(super) struct World {
     pub(super) state: State,
     pub(super) clock_us: u64,
-    /// The entry of index i at i - 1.
+    /// The entry with index i is at position i - 1.
     pub(super) log: Vec<Command>,
     pub(super) people: BTreeMap<String, (AccountId, SessionId)>,
     made: u64,
@@ -66,7 +66,7 @@ impl World {
         token
     }
 
-    /// Apply a command by way of its bytes.
+    /// Applies a command after an encode/decode round trip.
     pub(super) fn apply(&mut self, request: RequestId, body: Body) -> Applied {
         let command = Command::decode(&Command::new(request, body).encode()).unwrap();
         let index = self.state.applied() + 1;
@@ -171,7 +171,7 @@ pub(super) fn seq(outcome: Outcome) -> Result<(u64, bool), Rejection> {
     }
 }
 
-/// Compare with a file in `testdata`, or write it when `HOLDFAST_REWRITE` is set. Look at the
+/// Compares with a file in `testdata`, or write it when `HOLDFAST_REWRITE` is set. Look at the
 /// difference before you commit it.
 pub(super) fn check_file(name: &str, actual: &str) {
     let path = format!("{}/testdata/{name}", env!("CARGO_MANIFEST_DIR"));
@@ -181,6 +181,6 @@ pub(super) fn check_file(name: &str, actual: &str) {
     let expected = std::fs::read_to_string(&path).unwrap_or_default();
     assert!(
         expected == actual,
-        "{name} differs; HOLDFAST_REWRITE=1 writes what it is now:\n{actual}"
+        "{name} differs; set HOLDFAST_REWRITE=1 to update it to:\n{actual}"
     );
 }

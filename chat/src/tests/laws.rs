@@ -1,5 +1,5 @@
-//! The laws of the fold, over histories drawn at random from a small world where everything
-//! collides: four names, three channels, few request ids, clocks that jump.
+//! Property tests of the fold's invariants. Random histories use a small domain to force collisions: four names,
+//! three channels, few request ids, and clocks that jump.
 
 use std::{collections::BTreeSet, format, string::String, vec, vec::Vec};
 
@@ -27,13 +27,13 @@ pub(super) const CHANNELS: [&str; 4] = ["general", "ops", "dev", "#"];
 pub(super) type Stamped = (u64, Command);
 
 pub(super) fn history() -> impl Strategy<Value = Vec<Stamped>> {
-    // One jump of the clock ends sessions and ages requests, and most of what follows is refused:
-    // so in most histories there is none.
+    // A clock jump expires sessions and request ids, so most later commands are rejected. Most histories therefore
+    // have none.
     prop_oneof![3 => history_of(calm().boxed()), 1 => history_of(stamp().boxed())]
 }
 
 fn history_of(stamp: BoxedStrategy<u64>) -> impl Strategy<Value = Vec<Stamped>> {
-    // Accounts and channels first, so that most of what follows has someone to do it, somewhere.
+    // Create accounts and channels first, so that most later commands are valid.
     let founded: Vec<_> = (0..9).map(|at| Just((START_US, founding(at)))).collect();
     (founded, prop::collection::vec((stamp, command()), 1..150))
         .prop_map(|(founded, rest)| founded.into_iter().chain(rest).collect())
@@ -67,7 +67,7 @@ fn calm() -> impl Strategy<Value = u64> {
 
 fn request() -> impl Strategy<Value = RequestId> {
     prop_oneof![
-        // Never the same twice, for all that matters.
+        // Practically unique.
         40 => any::<u128>().prop_map(|random| RequestId::new(START_US / 1_000, random)),
         4 => (0..8_u128).prop_map(|random| RequestId::new(START_US / 1_000, random)),
         2 => (0..40_u64, any::<u128>()).prop_map(|(days, random)| {
@@ -207,11 +207,12 @@ fn team() -> impl Strategy<Value = TeamAct> {
     ]
 }
 
-/// Of what is there. Two thirds of the entries are no messages, so there are many of these.
+/// Edits, deletions and account changes. They are frequent because two thirds of the target indexes are not
+/// messages.
 fn change() -> impl Strategy<Value = Action> {
-    // Some of them again and again.
+    // Target some messages repeatedly.
     let message = || prop_oneof![10..30_u64, 10..90_u64].prop_map(MessageId);
-    // A password changed now and then, and the right one named mostly.
+    // Passwords rarely change, so generation 0 is usually right.
     let generation = || prop_oneof![4 => Just(0_u32), 1 => Just(1)];
     prop_oneof![
         12 => (message(), text()).prop_map(|(message, text)| Action::Edit { message, text }),
@@ -258,7 +259,7 @@ proptest! {
             let index = state.applied() + 1;
             let applied = state.apply(index, *stamp_us, command);
             model.learn(index, command, applied.outcome);
-            // What is readable, for how long, and by whom: often enough to see it while it lasts.
+            // Check often enough to observe short-lived states.
             if at % 16 == 0 {
                 model.check(&state);
             }
@@ -280,7 +281,7 @@ proptest! {
         prop_assert_eq!(whole, parts);
     }
 
-    /// A node that begins with a checkpoint is like one that has applied every entry.
+    /// A node that starts from a checkpoint equals one that applied every entry.
     #[test]
     fn folding_on_from_a_checkpoint_is_folding_at_once(
         log in history(),
@@ -299,7 +300,7 @@ proptest! {
 
     /// Compaction keeps what is live and nothing else.
     #[test]
-    fn what_can_be_read_is_live_and_what_is_dead_stays_dead(log in history()) {
+    fn readable_content_is_live_and_dead_content_stays_dead(log in history()) {
         let (mut state, mut live) = (start(), BTreeSet::new());
         for (stamp_us, command) in &log {
             let index = state.applied() + 1;
@@ -361,7 +362,7 @@ proptest! {
     }
 
     #[test]
-    fn who_is_not_concerned_has_nothing_new(log in history()) {
+    fn accounts_outside_the_concern_are_unaffected(log in history()) {
         let mut state = start();
         for (stamp_us, command) in &log {
             let before = state.clone();
@@ -382,7 +383,7 @@ proptest! {
     }
 
     #[test]
-    fn an_event_is_heard_by_those_who_can_read_it(log in history()) {
+    fn an_event_is_delivered_to_those_who_can_read_it(log in history()) {
         let mut state = start();
         for (stamp_us, command) in &log {
             let index = state.applied() + 1;

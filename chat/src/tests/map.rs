@@ -1,4 +1,4 @@
-//! The map with shared leaves is a `BTreeMap`, and so is every copy of it.
+//! The persistent map and all its clones behave like a `BTreeMap`.
 
 use std::{collections::BTreeMap, ops::Bound, vec, vec::Vec};
 
@@ -14,7 +14,7 @@ enum Step {
     Remove(u16),
     Change(u16),
     PopFirst(u8),
-    /// Go on with a copy, and keep this one.
+    /// Continue with a clone, and keep the original.
     Copy,
 }
 
@@ -75,7 +75,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn it_is_a_map_and_so_is_every_copy(steps in steps()) {
+    fn the_map_and_its_clones_match_a_btree_map(steps in steps()) {
         let mut worlds = vec![(Map::new(), BTreeMap::new())];
         for (at, step) in steps.into_iter().enumerate() {
             if let (Step::Copy, Some(newest)) = (step, worlds.last().cloned()) {
@@ -87,7 +87,7 @@ proptest! {
         }
         for (map, model) in &worlds {
             check(map, model);
-            // However it came to be.
+            // Equality does not depend on insertion order.
             let mut again = Map::new();
             for (key, value) in model.iter().rev() {
                 again.insert(*key, *value);

@@ -1,6 +1,5 @@
-//! The chat once more, as plainly as it can be said: lists that are searched from end to end, texts
-//! that are kept, counts that are counted. It is told what each command came to, and knows what
-//! everyone must then be able to read.
+//! A naive reference model of the chat, with linear searches, stored bodies and no cached counts. It is given each
+//! command's outcome, and predicts what every account can read.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,10 +19,10 @@ pub(super) struct Model {
     /// Every name ever given, and whether its account is deleted.
     accounts: BTreeMap<AccountId, (String, bool)>,
     sessions: BTreeSet<(AccountId, SessionId)>,
-    /// What opens which session.
+    /// The session of each token.
     tokens: BTreeMap<TokenHash, (AccountId, SessionId)>,
     messages: Vec<Message>,
-    /// How far each member has read.
+    /// The read marker of each member.
     members: BTreeMap<(ConversationId, AccountId), u64>,
     /// Messages by others that an account has deleted for itself.
     hidden: BTreeSet<(AccountId, MessageId)>,
@@ -42,7 +41,7 @@ struct Message {
 }
 
 impl Model {
-    /// The entry at `index` came to this.
+    /// Records the outcome of the entry at `index`.
     pub(super) fn learn(&mut self, index: u64, command: &Command, outcome: Outcome) {
         self.bodies.insert(index, command.clone());
         let Ok(Accepted { answer, repeated }) = outcome else { return };
@@ -73,7 +72,7 @@ impl Model {
                     }
                 }
             }
-            Body::Tick(_) | Body::FileTick(_) => panic!("nothing is deleted for its age here"),
+            Body::Tick(_) | Body::FileTick(_) => panic!("the model does not support retention"),
             Body::Piece(_) => {}
             Body::Act { account, session, action } => {
                 if let (Action::OpenToken { token_hash }, Answer::TokenOpened { session, .. }) =
@@ -234,7 +233,7 @@ impl Model {
         self.messages.iter().filter(move |message| message.conversation == conversation)
     }
 
-    /// The state says the same.
+    /// Checks that the state agrees with the model.
     pub(super) fn check(&self, state: &State) {
         for (&account, (name, deleted)) in &self.accounts {
             let view = state.account_named(name).unwrap();
@@ -245,7 +244,7 @@ impl Model {
         self.check_tokens(state);
     }
 
-    /// A token opens a session that is there, or nothing.
+    /// Checks that every valid token belongs to an active session.
     fn check_tokens(&self, state: &State) {
         for token in (0..32_u8).map(|byte| [byte; 32]) {
             if let Some((account, id, view)) = state.session(&token, 0) {
@@ -290,7 +289,7 @@ impl Model {
         }
     }
 
-    /// What there is to read.
+    /// The content that `reader` should see.
     fn content(&self, reader: AccountId, message: &Message) -> Option<Content> {
         if self.hidden.contains(&(reader, message.id)) {
             return None;

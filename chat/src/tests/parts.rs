@@ -1,4 +1,4 @@
-//! The parts below the fold, each against a plain model of itself.
+//! Unit tests of the fold's components, each against a simple model.
 
 use std::{string::String, vec::Vec};
 
@@ -16,7 +16,7 @@ const CONFIG: fn() -> ProptestConfig =
     || ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
 
 #[test]
-fn accounts_are_bounded() {
+fn accounts_are_limited() {
     assert_eq!(ordinal_after(0), Some(0));
     assert_eq!(ordinal_after(ACCOUNTS_MAX - 1), u32::try_from(ACCOUNTS_MAX - 1).ok());
     assert_eq!(ordinal_after(ACCOUNTS_MAX), None);
@@ -32,7 +32,7 @@ fn roles_are_ordered_by_what_they_may_do() {
 }
 
 #[test]
-fn entries_that_are_no_commands_only_count() {
+fn skipped_entries_only_advance_the_index() {
     let mut state = State::new(Genesis::default());
     let (hash, time_us) = (state.hash(), state.time_us());
     state.skip(1);
@@ -74,7 +74,7 @@ fn window() -> impl Strategy<Value = Window> {
 }
 
 #[test]
-fn a_conversation_is_called_by_what_its_reader_knows() {
+fn conversation_labels_depend_on_the_reader() {
     let mut world = World::with(&["alice", "bob", "carol"]);
     world.send("alice", "@bob", "hi").unwrap();
     let id = ConversationId(4);
@@ -83,7 +83,7 @@ fn a_conversation_is_called_by_what_its_reader_knows() {
     assert_eq!(label(&world, "bob").as_deref(), Some("@alice"));
     assert_eq!(label(&world, "carol"), None);
 
-    // The one who leaves a private channel is told which, on every device.
+    // An account that leaves a private channel still gets its name in the event.
     let private = Action::CreateChannel { name: "ops".into(), private: true, topic: "".into() };
     world.act("alice", private);
     let left = world.act("alice", Action::Leave { channel: "ops".into() }).event.unwrap();
@@ -94,7 +94,7 @@ fn a_conversation_is_called_by_what_its_reader_knows() {
 }
 
 #[test]
-fn what_is_deleted_is_taken_from_a_count_once() {
+fn a_deleted_message_leaves_the_unread_count_once() {
     let mut world = World::with(&["alice", "bob"]);
     let sent = |world: &mut World, who: &str, to: &str| {
         world.send(who, to, "x").unwrap();
@@ -121,15 +121,15 @@ fn what_is_deleted_is_taken_from_a_count_once() {
 }
 
 #[test]
-fn a_login_needs_the_password_of_now_and_a_token_of_its_own() {
+fn a_login_needs_the_current_password_and_a_unique_token() {
     let mut world = World::with(&["alice", "bob"]);
     let (account, request, token_hash) = (world.id("alice"), world.request(), world.token());
     let body = Body::Login(Login { account, password_generation: 1, token_hash });
     let stale = world.apply(request, body.clone());
     assert_eq!(stale.outcome, Err(Rejection::BadCredentials));
-    // That was no outcome of the request: with the right password it goes through.
+    // That rejection is not remembered, so the request succeeds with the right password.
     world.login_as(request, "alice", token_hash).outcome.unwrap();
-    // And its retry is refused again once the password is another one.
+    // A retry with a stale password is still rejected.
     let stale = world.apply(request, body);
     assert_eq!(stale.outcome, Err(Rejection::BadCredentials));
 
@@ -140,7 +140,7 @@ fn a_login_needs_the_password_of_now_and_a_token_of_its_own() {
     assert_eq!(owner, account);
 }
 
-/// Does `name` match, by the definition, in exponential time?
+/// A reference matcher that takes exponential time.
 fn matches_slowly(pattern: &[u8], name: &[u8]) -> bool {
     match (pattern, name) {
         ([], []) => true,
@@ -185,7 +185,7 @@ proptest! {
     }
 
     #[test]
-    fn any_pattern_is_judged(pattern: String, name in "[a-z0-9.-]{0,32}") {
+    fn no_pattern_causes_a_panic(pattern: String, name in "[a-z0-9.-]{0,32}") {
         if let Ok(glob) = Glob::parse(&pattern) {
             glob.matches(&name);
         }
@@ -217,7 +217,7 @@ proptest! {
                 all.iter().copied().filter(|seq| *seq > start).take(limit).collect()
             }
             Window::Around(seq) => {
-                // As many as fit, with the wanted one among them if it is there.
+                // A full page that includes the requested message, if it exists.
                 prop_assert_eq!(seqs.len(), size);
                 prop_assert!(!all.contains(&seq) || seqs.contains(&seq), "{:?}", seqs);
                 seqs.clone()

@@ -1,4 +1,4 @@
-//! How people call themselves, what they keep, and whom they talk to by themselves.
+//! Profiles, preferences, session renewal, group DMs and messages to oneself.
 
 use std::{format, string::String, vec::Vec};
 
@@ -17,7 +17,7 @@ pub(super) fn keep(key: &str, value: &str) -> Action {
 }
 
 #[test]
-fn people_are_called_as_they_want() {
+fn display_names_and_statuses_can_be_set() {
     let mut world = team();
     let profile = |name: &str, text: &str, until_us| {
         let status = Some(Status { text: text.into(), until_us });
@@ -54,7 +54,7 @@ fn a_session_ends_a_lifetime_after_its_last_use() {
 }
 
 #[test]
-fn what_one_keeps_is_for_ones_own_devices() {
+fn preferences_are_private_and_limited() {
     let mut world = team();
     let kept = world.act("mia", keep("notify:7", "mentions"));
     let event = kept.event.unwrap();
@@ -82,7 +82,7 @@ fn what_one_keeps_is_for_ones_own_devices() {
 }
 
 #[test]
-fn several_people_have_one_talk_by_themselves() {
+fn a_set_of_people_has_one_group_dm() {
     let mut world = team();
     let group = |users: &[&str]| {
         let users = users.iter().map(|user| String::from(*user)).collect();
@@ -95,7 +95,7 @@ fn several_people_have_one_talk_by_themselves() {
             .all(|who| { made.event.is_some_and(|event| world.state.sees(world.id(who), &event)) })
     );
     let made = made.outcome.unwrap();
-    // Any of its people gets this very group when asking for it.
+    // Any participant gets the same group DM.
     let again = world.act("anna", group(&["mia", "max"]));
     assert_eq!((again.outcome.unwrap().answer, again.event), (made.answer, None));
     let inbox = world.state.inbox(world.id("max"), None, 9).unwrap();
@@ -111,7 +111,7 @@ fn several_people_have_one_talk_by_themselves() {
 }
 
 #[test]
-fn one_writes_to_oneself_once_every_node_understands_it() {
+fn messages_to_oneself_need_the_team_level() {
     let mut world = team();
     assert_eq!(world.send("mia", "@mia", "note"), Err(Rejection::ToSelf));
     world.state = world.state.at_level(TEAM_LEVEL);

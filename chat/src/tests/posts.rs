@@ -71,7 +71,7 @@ enum Change {
     DeleteBy(u32, u64),
 }
 
-/// Of any length.
+/// A number of any bit length.
 fn number() -> impl Strategy<Value = u64> {
     (any::<u64>(), 0..64_u32).prop_map(|(number, shift)| number >> shift)
 }
@@ -129,7 +129,7 @@ proptest! {
         }
     }
 
-    /// Numbers of every length, each written in one way alone.
+    /// Covers varints of every length.
     #[test]
     fn packed_messages_are_read_as_they_were(numbers in prop::collection::vec(number(), 5..50)) {
         let (mut bytes, mut posts) = (vec![], vec![]);
@@ -154,7 +154,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_are_two_messages(bytes in prop::collection::vec(prop_oneof![0..9_u8, any::<u8>()], 0..60)) {
+    fn the_packed_encoding_is_canonical(bytes in prop::collection::vec(prop_oneof![0..9_u8, any::<u8>()], 0..60)) {
         let mut unpacked = Unpacked::new(9, &bytes);
         let (mut again, mut before) = (vec![], (0, 0));
         while let Some(post) = unpacked.read() {

@@ -27,7 +27,7 @@ fn a_retry_gets_the_first_outcome_and_does_nothing() {
 }
 
 #[test]
-fn a_refusal_is_remembered() {
+fn a_rejection_is_remembered() {
     let mut world = World::with(&["alice"]);
     let request = world.request();
     let refused = world.act_as(request, "alice", send("@bob", "hi"));
@@ -47,13 +47,13 @@ fn the_same_id_with_another_body_is_a_conflict() {
         let applied = world.act_as(request, "alice", action);
         assert_eq!(applied.outcome, Err(Rejection::RequestIdConflict));
     }
-    // Ids are each account's own.
+    // Request ids are per account.
     let other = world.act_as(request, "bob", send("@alice", "hi"));
     assert_eq!(seq(other.outcome), Ok((2, false)));
 }
 
 #[test]
-fn an_id_is_judged_by_log_time_at_both_edges() {
+fn an_id_is_checked_against_log_time_at_both_edges() {
     let mut world = World::with(&["alice", "bob"]);
     world.clock_us += 2 * DAY_US;
     let now_us = world.clock_us;
@@ -86,7 +86,7 @@ fn an_outcome_is_forgotten_only_when_its_id_is_refused() {
 }
 
 #[test]
-fn what_is_too_old_leaves_memory_a_bounded_piece_at_a_time() {
+fn expired_requests_are_swept_in_small_batches() {
     let mut world = World::with(&["alice", "bob"]);
     let old = 10 * SWEPT_REQUESTS_MAX;
     for _ in 0..old {
@@ -98,7 +98,7 @@ fn what_is_too_old_leaves_memory_a_bounded_piece_at_a_time() {
     };
     assert_eq!(remembered(&world), 1 + old);
     world.clock_us += DAY_US + SECOND_US;
-    // Alice is gone; Bob goes on, and each of his messages makes a little room.
+    // Alice is idle. Bob's messages drive the sweep of her requests.
     let mut before = remembered(&world);
     let turns = u64::try_from(2 * old / SWEPT_REQUESTS_MAX).unwrap();
     for _ in 0..turns * SWEEP_EVERY {
@@ -130,7 +130,7 @@ fn a_chain_keeps_its_order_whatever_is_lost() {
         at => send_after("@bob", &format!("{at}"), ids[at - 1]),
     };
     assert_eq!(seq(world.act_as(ids[0], "alice", message(0)).outcome), Ok((1, false)));
-    // The second is lost on its way: none after it gets in, and none of that is remembered.
+    // The second request is lost. Later ones are rejected, and those rejections are not remembered.
     for at in [2, 3] {
         let applied = world.act_as(ids[at], "alice", message(at));
         assert_eq!(applied.outcome, Err(Rejection::OutOfOrder));
@@ -141,7 +141,7 @@ fn a_chain_keeps_its_order_whatever_is_lost() {
 }
 
 #[test]
-fn a_chain_goes_on_after_a_refusal_and_after_what_is_below_the_floor() {
+fn a_chain_continues_after_a_rejected_or_expired_request() {
     let mut world = World::with(&["alice", "bob"]);
     let refused = world.request();
     world.act_as(refused, "alice", send("@bob", ""));
@@ -161,7 +161,7 @@ fn a_chain_goes_on_after_a_refusal_and_after_what_is_below_the_floor() {
 }
 
 #[test]
-fn at_the_cap_the_lowest_id_goes_and_is_never_carried_out_again() {
+fn at_capacity_the_lowest_id_is_evicted_and_never_executed_again() {
     let mut world = World::with(&["alice", "bob"]);
     // The registration is the first that is remembered.
     let ids: Vec<_> = (1..REQUESTS_MAX).map(|_| world.request()).collect();
@@ -179,11 +179,11 @@ fn at_the_cap_the_lowest_id_goes_and_is_never_carried_out_again() {
     assert_eq!(dropped.outcome, Err(Rejection::RequestIdExpired));
     let kept = world.act_as(ids[1], "alice", send("@bob", "x"));
     assert_eq!(seq(kept.outcome), Ok((2, true)));
-    // An id that was never used, but lies below what was dropped, could have been.
+    // An unused id below the floor is rejected too, because it might have been used.
     let never_used = RequestId::new(world.clock_us / 1_000, 0);
     let refused = world.act_as(never_used, "alice", send("@bob", "x"));
     assert_eq!(refused.outcome, Err(Rejection::RequestIdExpired));
-    // And it settles what comes after it.
+    // An evicted id counts as settled for `after_request`.
     let applied = world.act("alice", send_after("@bob", "after", ids[0]));
     applied.outcome.unwrap();
 }
@@ -194,7 +194,7 @@ fn a_request_survives_a_new_login() {
     let request = world.request();
     let (_, session) = world.people["alice"];
     world.act("alice", Action::Logout { session });
-    // The session is gone: refused, but not for good.
+    // The session has ended. The rejection is not remembered.
     let refused = world.act_as(request, "alice", send("@bob", "hi"));
     assert_eq!(refused.outcome, Err(Rejection::SessionEnded));
     world.login("alice");
@@ -217,7 +217,7 @@ fn a_repeated_login_opens_the_same_session_with_a_fresh_token() {
     }
     sessions.dedup();
     assert_eq!(sessions.len(), 1);
-    // One more than fit: the first token opens it no longer, the others do.
+    // One token too many: the first is evicted, and the others still work.
     let opens = |token| world.state.session(token, world.clock_us).is_some();
     assert!(!opens(&tokens[0]));
     assert!(tokens[1..].iter().all(opens));

@@ -1,4 +1,4 @@
-//! Messages are kept for as long as was said, and no longer.
+//! Message retention.
 
 use crate::{
     Action, Body, ConversationId, Keep, Rejection, SetChannel, Setting, TeamAct, Tick, Window,
@@ -14,36 +14,36 @@ fn keep(keep: Keep) -> Action {
     change("ops", SetChannel { keep: Some(keep), ..SetChannel::default() })
 }
 
-/// What the leader's node does until nothing is due.
+/// Applies ticks as the leader would, until nothing is due.
 pub(super) fn tick_all(world: &mut World) -> usize {
     let mut ticks = 0;
     while let (Some(tick), _) = world.state.due(ConversationId(0), usize::MAX, world.clock_us) {
         let request = world.request();
         world.apply(request, Body::Tick(tick)).outcome.unwrap();
         ticks += 1;
-        assert!(ticks < 100, "it comes to an end");
+        assert!(ticks < 100, "ticks terminate");
     }
     ticks
 }
 
-/// How many of the newest messages mia can read.
+/// Counts the recent messages that mia can read.
 fn texts(world: &World, to: &str) -> usize {
     let page = world.state.history_with(world.id("mia"), &target(to), Window::Newest, 200).unwrap();
     page.items.iter().filter(|post| post.body.is_some()).count()
 }
 
 #[test]
-fn a_channel_forgets_after_its_time() {
+fn channel_retention_deletes_expired_messages() {
     let (mut world, _) = channel(false);
     for _ in 0..TICK_MESSAGES_MAX + 10 {
         world.send("max", "#ops", "old").unwrap();
     }
     world.send("mia", "@max", "elsewhere").unwrap();
     world.act("anna", Action::Mark { to: target("#ops"), upto: 5 }).outcome.unwrap();
-    assert_eq!(tick_all(&mut world), 0, "for ever, when nothing is said");
+    assert_eq!(tick_all(&mut world), 0, "the default is forever");
     world.act("mia", keep(Keep::For { within_us: DAY_US })).outcome.unwrap();
     assert_eq!(tick_all(&mut world), 0, "not yet");
-    // No clock but the log's deletes anything.
+    // An early tick deletes nothing, because the fold checks log time.
     let ops = world.state.channel(world.id("mia"), "ops").unwrap().id;
     let request = world.request();
     let early = world.apply(request, Body::Tick(Tick { conversation: ops, upto: u64::MAX }));
@@ -51,14 +51,14 @@ fn a_channel_forgets_after_its_time() {
 
     world.clock_us += DAY_US + 1_000_000;
     world.send("anna", "#ops", "new").unwrap();
-    assert_eq!(tick_all(&mut world), 2, "a part at a time");
+    assert_eq!(tick_all(&mut world), 2, "one batch per tick");
     assert_eq!((texts(&world, "#ops"), texts(&world, "@max")), (1, 1));
     assert_eq!(world.state.unread(world.id("max")), 2, "counts stay right");
     assert_eq!(read(&written(&world.state), 999).as_ref(), Ok(&world.state));
 }
 
 #[test]
-fn what_holds_for_all_holds_where_nothing_else_is_said() {
+fn team_retention_applies_unless_a_channel_overrides_it() {
     let (mut world, _) = channel(false);
     world.send("mia", "@max", "hello").unwrap();
     let for_all = Action::Team(TeamAct::Set(Setting::KeepFor { within_us: DAY_US }));

@@ -1,4 +1,4 @@
-//! Sessions, their tokens, and the password behind them: what ends what.
+//! Sessions, tokens and password changes.
 
 use std::{string::String, vec::Vec};
 
@@ -21,7 +21,7 @@ fn opens(world: &World, token: TokenHash) -> bool {
 }
 
 #[test]
-fn a_session_takes_all_its_tokens_with_it() {
+fn logout_revokes_all_tokens_of_the_session() {
     let mut world = World::with(&["alice"]);
     let (login, own, short) = (world.request(), world.token(), world.token());
     world.login_as(login, "alice", own).outcome.unwrap();
@@ -86,7 +86,7 @@ fn a_new_password_leaves_the_acting_session_alone() {
     assert!(opens(&world, own) && opens(&world, short));
     let known = world.state.password_hash("alice").unwrap();
     assert_eq!((known.phc, known.generation), ("$new", 1));
-    // What is no hash changes nothing, and neither does who knew only the old password.
+    // An invalid hash or a stale password generation changes nothing.
     for (generation, phc, why) in [
         (1, "clear text", Rejection::Malformed),
         (0, PHC, Rejection::BadCredentials),
@@ -110,7 +110,7 @@ fn a_retry_may_name_another_password_than_the_first_attempt() {
 }
 
 #[test]
-fn of_a_deleted_account_little_is_left() {
+fn account_deletion_clears_sessions_and_keeps_outcomes() {
     let mut world = World::with(&["alice", "bob"]);
     let (sent, leaving) = (world.request(), world.request());
     world.act_as(sent, "alice", send("@bob", "hi")).outcome.unwrap();
@@ -122,13 +122,13 @@ fn of_a_deleted_account_little_is_left() {
     assert_eq!((account.hidden.len(), account.wrote.len()), (0, 0));
     assert!(world.state.tokens.values().all(|(account, _)| *account == world.id("bob")));
 
-    // What was done is answered as done, however often it comes; nothing more is.
+    // Retries still get their outcomes, but new requests are rejected.
     let again = world.act_as(leaving, "alice", delete_account(0)).outcome.unwrap();
     assert_eq!((again.answer, again.repeated), (gone.answer, true));
     assert!(world.act_as(sent, "alice", send("@bob", "hi")).outcome.unwrap().repeated);
     assert_eq!(world.send("alice", "@bob", "more"), Err(Rejection::SessionEnded));
     assert_eq!(world.state.unread(world.id("bob")), 1);
-    // Not even with the password of the generation that follows.
+    // Login fails for the old and for the next password generation.
     let (account, request, token_hash) = (world.id("alice"), world.request(), world.token());
     for password_generation in [0, 1] {
         let login = crate::Login { account, password_generation, token_hash };

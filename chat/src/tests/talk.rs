@@ -1,4 +1,4 @@
-//! What people do with messages beside writing them.
+//! Reactions, mentions, threads, pins, saved messages and marking unread.
 
 use std::{format, string::String, vec, vec::Vec};
 
@@ -21,7 +21,7 @@ use crate::{
 const THUMB: &str = "\u{1f44d}";
 const HEART: &str = "\u{2764}\u{fe0f}";
 
-/// What the laws are tried with.
+/// Actions for the property tests.
 pub(super) fn acts() -> impl Strategy<Value = Action> {
     let message = || prop_oneof![10..30_u64, 10..90_u64].prop_map(MessageId);
     let emoji = prop_oneof![Just(THUMB), Just(HEART), Just("no")].prop_map(String::from);
@@ -50,7 +50,7 @@ fn posting() -> impl Strategy<Value = Posting> {
     )
 }
 
-/// Of what nobody can read, and of what is not there, nothing is held.
+/// Checks that deleted and missing messages have no reactions, mentions or pins, and that threads are consistent.
 pub(super) fn check_extras(state: &State) {
     for talk in state.conversations.values() {
         let is_there = |seq| talk.posts.get(seq).is_some_and(|post| post.text.is_some());
@@ -59,7 +59,7 @@ pub(super) fn check_extras(state: &State) {
         for (seq, first) in talk.extras.threads.iter() {
             let is_listed = talk.extras.threads.answers(first).any(|(known, _)| known == seq);
             assert_eq!(is_listed, is_there(seq), "{seq} in the thread of {first}");
-            assert_eq!(talk.extras.threads.first_of(first), None, "what began a thread is in none");
+            assert_eq!(talk.extras.threads.first_of(first), None, "a thread root is not a reply");
         }
         assert!(talk.extras.pins.keys().all(|seq| is_there(*seq)));
         let used: Vec<u32> = talk.extras.reactions.iter().map(|(_, emoji, _)| emoji).collect();
@@ -98,7 +98,7 @@ fn reactions(world: &World, message: MessageId) -> Vec<(String, String)> {
 }
 
 #[test]
-fn people_react_and_take_it_back() {
+fn reactions_can_be_added_and_removed() {
     let (mut world, message) = room(&["alice", "bob", "carol"]);
     for (who, emoji) in [("bob", THUMB), ("carol", HEART), ("carol", THUMB)] {
         let applied = world.act(who, react(message, emoji, true));
@@ -112,7 +112,7 @@ fn people_react_and_take_it_back() {
     assert!(world.act("bob", react(message, THUMB, false)).event.is_some());
     assert_eq!(world.act("bob", react(message, THUMB, false)).event, None);
     assert_eq!(reactions(&world, message), [told(THUMB, "carol"), told(HEART, "carol")]);
-    // An account that is gone shows nowhere, and a message that is gone has nothing.
+    // A deleted account's reactions are hidden, and a deleted message has none.
     let gone = Action::DeleteAccount { password_generation: 0, erase_messages: false };
     world.act("carol", gone).outcome.unwrap();
     assert_eq!(reactions(&world, message), []);
@@ -125,7 +125,7 @@ fn people_react_and_take_it_back() {
 }
 
 #[test]
-fn only_who_may_write_reacts_and_only_with_an_emoji() {
+fn reacting_needs_write_access_and_an_emoji() {
     let (mut world, message) = room(&["alice", "bob"]);
     world.register("eve").outcome.unwrap();
     assert_eq!(
@@ -146,7 +146,7 @@ fn only_who_may_write_reacts_and_only_with_an_emoji() {
 }
 
 #[test]
-fn a_message_has_so_many_reactions() {
+fn reactions_per_message_are_limited() {
     let people: Vec<String> = (0..=REACTIONS_MAX).map(|at| format!("p{at}")).collect();
     let names: Vec<&str> = people.iter().map(String::as_str).collect();
     let (mut world, message) = room(&names);
@@ -165,7 +165,7 @@ fn a_message_has_so_many_reactions() {
 }
 
 fn post(to: &str, text: &str, reply_to: Option<MessageId>, mentions: &[AccountId]) -> Action {
-    // What the node finds for everybody.
+    // Stands in for the node's mention parser.
     let (to, everyone) = (target(to), text.contains("@all"));
     let (text, mentions, after_request) = (text.into(), mentions.to_vec(), None);
     Action::Talk(TalkAct::Post(Posting { to, text, reply_to, after_request, mentions, everyone }))
@@ -177,7 +177,7 @@ fn posted(world: &mut World, who: &str, action: Action) -> MessageId {
     id
 }
 
-/// How many unread messages in `#ops` there are, and how many are for this account.
+/// The unread and mention counts of `who` in `#ops`.
 fn counts(world: &World, who: &str) -> (u64, u64) {
     let inbox = world.state.inbox(world.id(who), None, 9).unwrap();
     let ops = inbox.items.into_iter().find(|item| item.conversation == "#ops").unwrap();
@@ -185,7 +185,7 @@ fn counts(world: &World, who: &str) -> (u64, u64) {
 }
 
 #[test]
-fn who_is_mentioned_sees_it_counted_until_it_is_read() {
+fn mentions_are_counted_until_read() {
     let (mut world, _) = room(&["alice", "bob", "carol"]);
     let (alice, bob, carol) = (world.id("alice"), world.id("bob"), world.id("carol"));
     let first = posted(&mut world, "alice", post("#ops", "@bob, @alice", None, &[bob, alice]));
@@ -214,7 +214,7 @@ fn who_is_mentioned_sees_it_counted_until_it_is_read() {
 }
 
 #[test]
-fn a_message_mentions_so_many() {
+fn mentions_per_message_are_limited() {
     let people: Vec<String> = (0..=MENTIONS_MAX + 1).map(|at| format!("p{at}")).collect();
     let names: Vec<&str> = people.iter().map(String::as_str).collect();
     let (mut world, _) = room(&names);
@@ -226,13 +226,13 @@ fn a_message_mentions_so_many() {
 }
 
 #[test]
-fn an_answer_is_for_all_who_wrote_in_its_thread() {
+fn a_reply_mentions_all_thread_participants() {
     let (mut world, first) = room(&["alice", "bob", "carol", "dave"]);
     let answer = posted(&mut world, "bob", post("#ops", "one", Some(first), &[]));
     let deeper = posted(&mut world, "carol", post("#ops", "two", Some(answer), &[]));
     assert_eq!(details(&world, "dave", answer).mentions, ["alice"]);
     assert_eq!(details(&world, "dave", deeper).mentions, ["alice", "bob"]);
-    // What answers a deleted answer stays in the thread, on every node.
+    // A reply to a deleted reply stays in the thread, also after a checkpoint.
     world.act("bob", Action::Delete { message: answer }).outcome.unwrap();
     world.state = read(&written(&world.state), 99).unwrap();
     let last = posted(&mut world, "dave", post("#ops", "three", Some(answer), &[]));
@@ -242,9 +242,9 @@ fn an_answer_is_for_all_who_wrote_in_its_thread() {
     assert_eq!(details(&world, "dave", last).mentions, ["alice"]);
 }
 
-/// A retry may cross the rise of the level, and another build may find other names in the text.
+/// A retry may cross a level change, and another build may parse different mentions.
 #[test]
-fn a_message_is_the_same_whomever_it_mentions() {
+fn a_retry_may_have_different_mentions() {
     let (mut world, _) = room(&["alice", "bob"]);
     let (request, bob) = (world.request(), world.id("bob"));
     let first = world.act_as(request, "alice", send("#ops", "@bob")).outcome.unwrap();
@@ -255,7 +255,7 @@ fn a_message_is_the_same_whomever_it_mentions() {
 }
 
 #[test]
-fn nobody_new_is_called_as_everybody_is() {
+fn names_that_mention_everyone_are_reserved() {
     let mut world = World::new();
     world.register("here").outcome.unwrap();
     let next = world.state.applied() + 1;
@@ -269,7 +269,7 @@ fn nobody_new_is_called_as_everybody_is() {
 }
 
 #[test]
-fn answers_of_earlier_releases_are_in_threads_from_the_new_level_on() {
+fn old_replies_join_threads_when_the_level_rises() {
     let (mut world, first) = room(&["alice", "bob"]);
     let answer = |world: &mut World, who: &str, reply_to| {
         let action = Action::Send {
@@ -297,7 +297,7 @@ fn answers_of_earlier_releases_are_in_threads_from_the_new_level_on() {
 }
 
 #[test]
-fn a_thread_holds_answers_to_answers_in_pages() {
+fn a_thread_includes_nested_replies_and_is_paginated() {
     let (mut world, first) = room(&["alice", "bob"]);
     let mut last = first;
     for _ in 0..6 {
@@ -326,14 +326,14 @@ fn a_thread_holds_answers_to_answers_in_pages() {
     assert_eq!((answer.replies, answer.thread), (0, Some(1)));
     world.act("bob", Action::Delete { message: last }).outcome.unwrap();
     assert_eq!(details(&world, "alice", first).replies, 5);
-    // What has no answers is a thread of itself, and what is not there is none.
+    // A message without replies is a thread of one, and a missing message is an error.
     assert_eq!(page(&world, 2, Window::Newest, 9).0, [2]);
     let none = world.state.thread(alice, &target("#ops"), 99, (Window::Newest, 9));
     assert_eq!(none, Err(Rejection::NoSuchMessage));
 }
 
 #[test]
-fn what_is_unread_again_counts_as_it_did() {
+fn marking_unread_restores_the_counts() {
     let (mut world, _) = room(&["alice", "bob"]);
     let bob = world.id("bob");
     let second = posted(&mut world, "alice", post("#ops", "@bob", None, &[bob]));
@@ -355,7 +355,7 @@ fn what_is_unread_again_counts_as_it_did() {
 }
 
 #[test]
-fn a_conversation_has_so_many_pins() {
+fn pins_per_conversation_are_limited() {
     let (mut world, first) = room(&["alice", "bob"]);
     let pin = |message, pinned| Action::Talk(TalkAct::Pin { message, pinned });
     let applied = world.act("bob", pin(first, true));
@@ -381,7 +381,7 @@ fn a_conversation_has_so_many_pins() {
 }
 
 #[test]
-fn saved_messages_are_ones_own_and_so_many() {
+fn saved_messages_are_private_and_limited() {
     let (mut world, first) = room(&["alice", "bob"]);
     let save = |message, saved| Action::Talk(TalkAct::Save { message, saved });
     let applied = world.act("bob", save(first, true));
@@ -404,7 +404,7 @@ fn saved_messages_are_ones_own_and_so_many() {
     assert_eq!(ids(&world, bob, Some(newest[0]), 2), newest[1..]);
     assert_eq!(ids(&world, alice, None, 3), []);
     assert_eq!(read(&written(&world.state), 99).as_ref(), Ok(&world.state));
-    // What is deleted makes room, and who leaves a private talk finds nothing of it.
+    // Deleting a saved message frees its slot.
     world.act("alice", Action::Delete { message: all[1] }).outcome.unwrap();
     assert_eq!(ids(&world, bob, Some(all[3]), 9), [all[2], first]);
     world.act("bob", save(last, true)).outcome.unwrap();
@@ -415,9 +415,9 @@ fn saved_messages_are_ones_own_and_so_many() {
     assert_eq!(world.state.team.saved.len(), 0);
 }
 
-/// Something of everything that feature level 5 brought.
+/// Uses every section of feature level 5.
 #[test]
-fn sections_of_talk_are_frozen() {
+fn level_5_sections_are_frozen() {
     let (mut world, message) = room(&["alice", "bob"]);
     for (who, act) in [
         ("alice", react(message, HEART, true)),

@@ -1,4 +1,4 @@
-//! Looking after a team: who may do what, who comes, and how channels are run.
+//! Team administration: permissions, invites and channel moderation.
 
 use std::{format, string::String, vec, vec::Vec};
 
@@ -115,7 +115,7 @@ fn try_right(world: &mut World, who: &str, right: Right, other: &str) -> Result<
 }
 
 #[test]
-fn everyone_may_do_to_the_team_what_the_table_says() {
+fn team_permissions_follow_the_table() {
     let roles = [(Role::Member, MEMBERS), (Role::Admin, ADMINS), (Role::Owner, OWNERS)];
     for (right, _) in TEAM {
         for (role, [who, _]) in roles {
@@ -171,8 +171,8 @@ fn try_in_channel(
 }
 
 #[test]
-fn everyone_may_do_in_a_channel_what_the_table_says() {
-    // Each person's name, and whether they are a member, a runner and an admin.
+fn channel_permissions_follow_the_table() {
+    // Each person's name, and whether they are a member, a moderator and an admin.
     let people = [
         ("mia", true, true, false),
         ("max", true, false, false),
@@ -194,7 +194,7 @@ fn everyone_may_do_in_a_channel_what_the_table_says() {
                     Who::OwnersWhoAreMembers => OWNERS.contains(&who) && is_member,
                 };
                 let (mut world, message) = channel(is_private);
-                // What one deletes, one has read.
+                // Only members can look up a message to delete it.
                 let must_read = right == ChannelRight::RemoveMessage;
                 let allowed = allowed && (is_member || !must_read);
                 let done = try_in_channel(&mut world, who, right, message);
@@ -224,7 +224,7 @@ fn the_manual_has_the_tables() {
     let path = format!("{}/../docs/rights.md", env!("CARGO_MANIFEST_DIR"));
     let manual = std::fs::read_to_string(path).unwrap();
     for table in [page, channels] {
-        assert!(manual.contains(&table), "docs/rights.md should have this:\n{table}");
+        assert!(manual.contains(&table), "docs/admin/permissions.md should contain:\n{table}");
     }
 }
 
@@ -241,7 +241,7 @@ fn words_of(name: &str) -> String {
 }
 
 #[test]
-fn people_come_by_invitation_into_its_channels() {
+fn invited_users_join_the_invites_channels() {
     let mut world = team();
     world.act("mia", create("general")).outcome.unwrap();
     world.act("anna", create_private("ops")).outcome.unwrap();
@@ -249,7 +249,7 @@ fn people_come_by_invitation_into_its_channels() {
     world.act("olga", Action::SetRegistration { registration: Registration::Invite });
     assert_eq!(world.register("ned").outcome, Err(Rejection::InviteRequired));
 
-    // Nobody invites into what they don't know.
+    // An invite cannot name a channel that its creator cannot see.
     assert_eq!(world.act("adam", invite(1, 2, &["ops"])).outcome, Err(Rejection::NoSuchChannel));
     world.act("anna", invite(1, 2, &["ops"])).outcome.unwrap();
     for (name, is_in) in [("ned", true), ("nina", true), ("nora", false)] {
@@ -265,7 +265,7 @@ fn people_come_by_invitation_into_its_channels() {
 }
 
 #[test]
-fn an_invitation_is_worth_what_its_maker_may_do_now() {
+fn an_invite_follows_its_creators_current_permissions() {
     let mut world = team();
     world.act("anna", create_private("ops")).outcome.unwrap();
     world.act("anna", invite(1, 9, &["ops"])).outcome.unwrap();
@@ -277,7 +277,7 @@ fn an_invitation_is_worth_what_its_maker_may_do_now() {
 }
 
 #[test]
-fn an_invitation_ends_by_time_by_hand_and_with_registration() {
+fn an_invite_fails_if_expired_revoked_or_registration_is_closed() {
     let mut world = team();
     for token in 1..=3 {
         world.act("adam", invite(token, 9, &[])).outcome.unwrap();
@@ -300,9 +300,9 @@ fn an_invitation_ends_by_time_by_hand_and_with_registration() {
     assert_eq!(register_by(&mut world, "nina", 3), Err(Rejection::InviteUnknown));
 }
 
-/// A client that asks again has lost the first answer, and its token with it.
+/// A client that retries has lost the first response, and the token in it.
 #[test]
-fn a_repeated_invitation_or_reset_answers_to_the_new_token() {
+fn a_retried_invite_or_reset_uses_the_new_token() {
     let mut world = team();
     let request = world.request();
     let first = world.act_as(request, "adam", invite(1, 1, &[])).outcome.unwrap();
@@ -326,7 +326,7 @@ pub(super) fn reset(account: AccountId, link: u8, token: u8) -> Body {
 }
 
 #[test]
-fn a_link_sets_a_new_password_once_and_ends_what_was_open() {
+fn a_reset_link_works_once_and_ends_all_sessions() {
     let mut world = team();
     let mia = world.id("mia");
     world.act("adam", open_reset("mia", [1; 32])).outcome.unwrap();
@@ -350,7 +350,7 @@ fn a_link_sets_a_new_password_once_and_ends_what_was_open() {
 }
 
 #[test]
-fn who_is_suspended_is_out_at_once_and_comes_back_with_everything() {
+fn suspension_is_immediate_and_reversible() {
     let mut world = team();
     world.send("max", "@mia", "hello").unwrap();
     world.act("adam", open_reset("mia", [1; 32])).outcome.unwrap();
@@ -359,7 +359,7 @@ fn who_is_suspended_is_out_at_once_and_comes_back_with_everything() {
     assert_eq!(world.send("mia", "@max", "hi"), Err(Rejection::SessionEnded));
     assert_eq!(world.login("mia").outcome, Err(Rejection::AccountSuspended));
     assert_eq!(world.state.reset_link(&[1; 32], 0), None);
-    assert_eq!(world.act("adam", suspend("mia", true)).event, None, "it is done");
+    assert_eq!(world.act("adam", suspend("mia", true)).event, None, "already suspended");
     world.act("anna", suspend("mia", false)).outcome.unwrap();
     world.login("mia").outcome.unwrap();
     assert_eq!(world.state.unread(world.id("mia")), 1);
@@ -368,7 +368,7 @@ fn who_is_suspended_is_out_at_once_and_comes_back_with_everything() {
 }
 
 #[test]
-fn there_is_always_an_owner_who_can_act() {
+fn there_is_always_an_active_owner() {
     let mut world = team();
     world.act("olga", suspend("otto", true)).outcome.unwrap();
     for role in [Role::Admin, Role::Member] {
@@ -384,7 +384,7 @@ fn there_is_always_an_owner_who_can_act() {
 }
 
 #[test]
-fn a_channel_is_run_by_who_made_it_until_that_is_shared() {
+fn the_creator_moderates_until_moderators_are_named() {
     let (mut world, _) = channel(false);
     let runs = |world: &World| {
         let view = |who| world.state.channel(world.id(who), "ops").unwrap().runs;
@@ -399,7 +399,7 @@ fn a_channel_is_run_by_who_made_it_until_that_is_shared() {
         world.act("anna", set_runner("ops", "anna", false)).outcome,
         Err(Rejection::LastRunner)
     );
-    // When the last runner leaves, the longest-standing member runs the channel.
+    // When the last moderator leaves, the longest-standing member takes over.
     world.act("anna", Action::Leave { channel: "ops".into() }).outcome.unwrap();
     assert_eq!(runs(&world), [true, false, false]);
 }
@@ -423,7 +423,7 @@ fn a_renamed_channel_keeps_everything_and_gives_its_old_name_up() {
 }
 
 #[test]
-fn nobody_writes_to_an_archived_channel() {
+fn an_archived_channel_is_read_only() {
     let (mut world, message) = channel(false);
     world.act("mia", archive("ops")).outcome.unwrap();
     let edit = Action::Edit { message, text: "more".into() };
@@ -431,7 +431,7 @@ fn nobody_writes_to_an_archived_channel() {
         let who = if action == join("ops") { "adam" } else { "max" };
         assert_eq!(world.act(who, action).outcome, Err(Rejection::ChannelArchived));
     }
-    // What should never have been there can go.
+    // Messages can still be deleted.
     world.act("max", Action::Delete { message }).outcome.unwrap();
     let back = SetChannel { archived: Some(false), ..SetChannel::default() };
     world.act("mia", change("ops", back)).outcome.unwrap();
@@ -439,18 +439,18 @@ fn nobody_writes_to_an_archived_channel() {
 }
 
 #[test]
-fn a_leaked_password_is_gone_for_everyone() {
+fn a_removed_message_is_erased_for_everyone() {
     let (mut world, message) = channel(false);
     assert!(world.state.live().any(|index| index == message.0));
     let due = world.state.checkpoint_due_us();
     world.act("mia", Action::Team(TeamAct::RemoveMessage { message })).outcome.unwrap();
     assert!(world.state.live().all(|index| index != message.0));
-    assert!(due.is_none() && world.state.checkpoint_due_us().is_some(), "it leaves all files");
+    assert!(due.is_none() && world.state.checkpoint_due_us().is_some(), "erasure is scheduled");
     assert_eq!(world.state.unread(world.id("anna")), 0);
 }
 
 #[test]
-fn every_list_has_its_bound() {
+fn invites_default_channels_and_the_audit_log_are_limited() {
     let mut world = team();
     for at in 0..=INVITES_MAX {
         let mut token_hash = [0; 32];
@@ -476,7 +476,7 @@ fn every_list_has_its_bound() {
     assert_eq!((world.state.team.audit.len(), world.state.team.resets.len()), (AUDIT_MAX, 1));
 }
 
-/// Something of everything that version 1 could not say. The file is released: it stays as it is.
+/// Uses every section of feature level 4. The golden file is a released format, and must never change.
 #[test]
 fn version_2_is_frozen() {
     let (mut world, message) = channel(false);

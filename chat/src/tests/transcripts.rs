@@ -1,10 +1,9 @@
-//! Scenarios as text. A file is paragraphs: a step, `----`, and what came of it, which this fills in
-//! when asked to rewrite. Lines that start with `#` are prose.
+//! Transcript tests. Each paragraph of a file holds steps, `----`, and the expected output, which
+//! `HOLDFAST_REWRITE=1` regenerates. Lines that start with `#` are comments.
 //!
-//! Steps: `clock +DURATION` · `register NAME [invite=owner|wrong]` · `login NAME` · `NAME ACTION ..`
-//! with the actions and questions below. `id=X` names a request id, so that a later step can retry
-//! it or follow it (`after=X`). `hash` shows the running hash, which must never come out otherwise
-//! for the same log, on any machine or build.
+//! Steps: `clock +DURATION` · `register NAME [invite=owner|wrong]` · `login NAME` · `NAME ACTION ..` with the
+//! actions and queries below. `id=X` names a request id, so that a later step can retry it or follow it
+//! (`after=X`). `hash` prints the running hash, which must be the same for the same log on every machine and build.
 
 use std::{borrow::ToOwned, collections::BTreeMap, format, string::String, vec::Vec};
 
@@ -84,7 +83,7 @@ struct Play {
     ids: BTreeMap<String, RequestId>,
 }
 
-/// The words of a step, apart from those that say `key=value`.
+/// A step, split into positional and `key=value` arguments.
 struct Words<'a> {
     plain: Vec<&'a str>,
     keyed: BTreeMap<&'a str, &'a str>,
@@ -238,13 +237,13 @@ impl Play {
                 format!("{} deleted{with}", name(*account))
             }
             Event::Expired { upto, .. } => format!("messages up to {upto} expired"),
-            Event::Preference { account, .. } => format!("{} keeps something", name(*account)),
-            Event::Pins { .. } => "other pins".into(),
+            Event::Preference { account, .. } => format!("{} changed a preference", name(*account)),
+            Event::Pins { .. } => "pins changed".into(),
             Event::Saved { account, .. } => format!("{} saved something", name(*account)),
             Event::Reaction { seq, .. } => format!("reaction to {seq}"),
-            Event::Person { account, .. } => format!("{} is another", name(*account)),
+            Event::Person { account, .. } => format!("{} changed", name(*account)),
             Event::ChannelDeleted { conversation, .. } => format!("channel {conversation} deleted"),
-            Event::Emoji { .. } => "the emoji are others".into(),
+            Event::Emoji { .. } => "custom emoji changed".into(),
         };
         let heard: Vec<_> = state
             .accounts

@@ -1,4 +1,4 @@
-//! A walk through the messages passes what the pages of the conversations show.
+//! A scan visits exactly the messages that history pagination shows.
 
 use std::{collections::BTreeMap, string::String, vec::Vec};
 
@@ -13,7 +13,7 @@ use crate::{
     limits::PAGE_MAX,
 };
 
-/// Everything that the pages show of what `reader` may open, by id.
+/// All messages that `reader` can page through, by id.
 fn shown(state: &State, reader: AccountId) -> BTreeMap<MessageId, Posted> {
     let inbox = state.inbox(reader, None, PAGE_MAX).unwrap().items;
     let channels = state.channels(reader, "*", None, PAGE_MAX).unwrap().items;
@@ -26,8 +26,8 @@ fn shown(state: &State, reader: AccountId) -> BTreeMap<MessageId, Posted> {
     pages.map(|post| (post.id, post)).collect()
 }
 
-/// All that a walk gives, in steps of so many entries, if only every so many-th index is worth a look; begun anew now
-/// and then where the last one rested.
+/// Collects a scan in steps of `entries`, accepting only every `every`th index. Restarts from the cursor after
+/// every three steps.
 fn walked(
     state: &State,
     reader: AccountId,
@@ -54,7 +54,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_walk_passes_what_can_be_read_newest_first(
+    fn a_scan_visits_readable_messages_newest_first(
         log in history(),
         (entries, every) in (1..60_u64, 1..5_u64),
         (first, last) in (0..40_usize, 0..60_usize),
@@ -95,7 +95,7 @@ proptest! {
 }
 
 #[test]
-fn where_a_walk_rests_tells_nothing_of_private_places() {
+fn scan_cursors_reveal_nothing_about_private_channels() {
     let mut world = World::with(&["ann", "bob"]);
     world.act("ann", create("general"));
     world.act("bob", join("general"));
