@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::{
     id::{AccountId, ConversationId, SessionId},
     limits::ACCOUNTS_MAX,
-    map::Map,
-    message::Wrote,
+    message::Authorship,
     name::Name,
+    persistent_map::Map,
     request::Requests,
     session::Session,
 };
@@ -102,7 +102,7 @@ pub(crate) struct Account {
     /// [`HIDDEN_MAX`](crate::limits::HIDDEN_MAX).
     pub(crate) hidden: Map<(ConversationId, u64), ()>,
     /// The account's messages in conversations that it has left.
-    pub(crate) wrote: Map<ConversationId, Wrote>,
+    pub(crate) wrote: Map<ConversationId, Authorship>,
     pub(crate) deleted: bool,
     /// A suspended account cannot log in.
     pub(crate) suspended: bool,
@@ -173,7 +173,11 @@ impl Accounts {
     }
 
     /// Changes an account's role or suspension, keeping the owner count correct.
-    pub(crate) fn set_standing(&mut self, id: AccountId, change: impl FnOnce(&mut Account)) {
+    pub(crate) fn update_role_or_suspension(
+        &mut self,
+        id: AccountId,
+        change: impl FnOnce(&mut Account),
+    ) {
         if let Some(account) = self.get_mut(id) {
             let before = account.is_acting_owner();
             change(account);

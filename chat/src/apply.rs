@@ -6,19 +6,25 @@
 
 mod access;
 mod account;
+mod avatar;
 mod channel;
 mod channel_deletion;
-mod face;
+mod emoji;
 mod file;
+mod group_dm;
+mod image;
+mod mentions;
 mod message;
+mod moderation;
+mod pins;
+mod reactions;
 mod retention;
 mod revocation;
-mod running;
+mod saved;
 mod sweep;
-mod talk;
 mod team;
 
-use talk::Calls;
+use mentions::Recipients;
 
 use crate::{
     command::{Action, Body, Command, Posting, TalkAct},
@@ -45,8 +51,15 @@ pub(crate) struct Entry {
     pub(crate) clock_us: u64,
 }
 
+/// The account and session that perform an action.
+#[derive(Clone, Copy, Debug)]
+struct Caller {
+    account: AccountId,
+    session: SessionId,
+}
+
 /// The result of executing a command.
-pub(crate) type Done = Result<(Answer, Option<Event>), Rejection>;
+pub(crate) type ExecResult = Result<(Answer, Option<Event>), Rejection>;
 
 impl State {
     /// Applies the command at `index`, which the leader timestamped with `stamp_us`.
@@ -59,17 +72,20 @@ impl State {
         let applied = match command.body() {
             Body::Register(register) => self.register(entry, request, register),
             Body::Login(login) => self.login(entry, request, login),
-            Body::Act { account, session, action } => {
-                self.act_once(entry, request, (*account, *session), action)
-            }
+            Body::Act { account, session, action } => self.act_once(
+                entry,
+                request,
+                Caller { account: *account, session: *session },
+                action,
+            ),
             Body::Reset(reset) => self.reset(entry, request, reset),
             Body::Tick(tick) => self.tick(entry, tick),
             Body::Piece(piece) => self.add_piece(entry, piece),
             Body::FileTick(tick) => self.file_tick(entry, *tick),
         };
-        if command.has_content() && !applied.is_kept() {
+        if command.has_content() && !applied.is_retained() {
             // Rejected or a duplicate: this entry's content will never be read, so it must be erased.
-            self.erasure.died(entry.time_us);
+            self.erasure.record_deletion(entry.time_us);
         }
         self.sweep_next(entry);
         self.end(entry, &applied.outcome);
@@ -83,7 +99,7 @@ impl State {
         &mut self,
         entry: Entry,
         request: RequestId,
-        (account, session): (AccountId, SessionId),
+        Caller { account, session }: Caller,
         action: &Action,
     ) -> Applied {
         // The hash excludes the session: a client that had to log in again retries with the same id.
@@ -95,9 +111,11 @@ impl State {
             Admission::Repeated(result) => {
                 let result = match action {
                     Action::OpenToken { token_hash } => {
-                        self.reopen_access(entry, (account, session), result, *token_hash)
+                        self.reopen_access(entry, Caller { account, session }, result, *token_hash)
                     }
-                    Action::Team(act) => result.and_then(|answer| self.team_again(act, answer)),
+                    Action::Team(act) => {
+                        result.and_then(|answer| self.retry_team_action(act, answer))
+                    }
                     Action::Logout { .. }
                     | Action::CreateChannel { .. }
                     | Action::Join { .. }
@@ -124,10 +142,10 @@ impl State {
             // Not remembered, so that the request can be retried in a new session.
             return Applied::refused(Rejection::SessionEnded);
         }
-        let done = self.act(entry, (account, session), action);
+        let done = self.act(entry, account, session, action);
         if done != Err(Rejection::OutOfOrder) {
             let result = done.map(|(answer, _)| answer);
-            self.remember(account, (request, body_hash), result);
+            self.remember(account, request, body_hash, result);
         }
         Applied::fresh(done)
     }
@@ -135,25 +153,33 @@ impl State {
     fn act(
         &mut self,
         entry: Entry,
-        (account, session): (AccountId, SessionId),
+        account: AccountId,
+        session: SessionId,
         action: &Action,
-    ) -> Done {
+    ) -> ExecResult {
         match action {
             Action::Logout { session } => self.log_out(entry, account, *session),
-            Action::CreateChannel { name, private, topic } => {
-                self.create_channel(entry, account, (name, topic, *private))
-            }
+            Action::CreateChannel { name, private, topic } => self.create_channel(
+                entry,
+                account,
+                channel::NewChannel { name, topic, private: *private },
+            ),
             Action::Join { channel } => self.join(entry, account, channel),
             Action::Leave { channel } => self.leave(entry, account, channel),
             Action::Invite { channel, user } => self.invite(entry, account, channel, user),
             Action::Send { to, text, reply_to, after_request } => {
                 self.check_order(entry, account, *after_request)?;
-                let sent = self.send(entry, account, to, (text, *reply_to))?;
+                let sent =
+                    self.send(entry, account, to, message::Draft { text, reply_to: *reply_to })?;
                 if self.level < TALK_LEVEL {
                     return Ok(sent);
                 }
-                let is_answer = reply_to.is_some();
-                Ok(self.address(account, sent, Calls { is_answer, ..Calls::default() }))
+                let is_reply = reply_to.is_some();
+                Ok(self.record_mentions(
+                    account,
+                    sent,
+                    Recipients { is_reply, ..Recipients::default() },
+                ))
             }
             Action::Mark { to, upto } => self.mark(entry, account, to, *upto),
             Action::SetRegistration { registration } => {
@@ -162,21 +188,21 @@ impl State {
             Action::Edit { message, text } => self.edit(entry, account, *message, text),
             Action::Delete { message } => self.delete(entry, account, *message),
             Action::SetPassword { password_generation, password_hash } => {
-                self.set_password((account, session), *password_generation, password_hash)
+                self.set_password(account, session, *password_generation, password_hash)
             }
             Action::DeleteAccount { password_generation, erase_messages } => {
                 self.delete_account(entry, account, *password_generation, *erase_messages)
             }
             Action::OpenToken { token_hash } => {
-                self.open_access(entry, (account, session), *token_hash)
+                self.open_access(entry, account, session, *token_hash)
             }
             Action::SetEraseWithin { within_us } => {
                 self.set_erase_within(account, entry, *within_us)
             }
-            Action::Team(act) => self.act_in_team(entry, (account, session), act),
-            Action::Talk(act) => self.act_in_talk(entry, account, act),
-            Action::File(act) => self.act_on_files(entry, account, act),
-            Action::Face(act) => self.act_on_faces(entry, account, act),
+            Action::Team(act) => self.apply_team_action(entry, account, session, act),
+            Action::Talk(act) => self.apply_message_action(entry, account, act),
+            Action::File(act) => self.apply_file_action(entry, account, act),
+            Action::Face(act) => self.apply_image_action(entry, account, act),
         }
     }
 }
@@ -222,7 +248,7 @@ impl Action {
 impl Applied {
     /// Whether the command's content is now readable and must stay in the log. The entry that begins a file has no
     /// content to read, so it counts as retained.
-    pub(crate) const fn is_kept(&self) -> bool {
+    pub(crate) const fn is_retained(&self) -> bool {
         let is_piece = matches!(
             self.outcome,
             Ok(Accepted {
@@ -233,7 +259,7 @@ impl Applied {
         is_piece || self.event.is_some()
     }
 
-    fn fresh(done: Done) -> Self {
+    fn fresh(done: ExecResult) -> Self {
         match done {
             Ok((answer, event)) => {
                 Self { outcome: Ok(Accepted { answer, repeated: false }), event }

@@ -21,16 +21,16 @@
 //! These formats are released and frozen (see the golden files). New data goes into a new [section].
 
 mod access;
+mod annotations;
 mod authors;
-mod face;
 mod file;
+mod images;
 mod input;
-mod judge;
 mod output;
 mod read;
 pub(crate) mod section;
-mod talk;
 mod team;
+mod validate;
 mod write;
 
 use core::fmt;
@@ -119,7 +119,7 @@ struct SessionPart {
 
 /// A conversation. Conversations are stored in creation order.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-struct TalkPart<'a> {
+struct ConversationPart<'a> {
     id: ConversationId,
     #[serde(borrow)]
     kind: KindPart<'a>,
@@ -144,9 +144,9 @@ impl<E: fmt::Display> fmt::Display for CheckpointError<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Source(_) => f.write_str("the checkpoint cannot be read"),
-            Self::UpgradeNeeded => f.write_str(
-                "the checkpoint was written by a newer version: upgrade this node",
-            ),
+            Self::UpgradeNeeded => {
+                f.write_str("the checkpoint was written by a newer version: upgrade this node")
+            }
             Self::Malformed { offset } => {
                 write!(f, "the chat checkpoint is malformed at offset {offset}")
             }

@@ -11,21 +11,21 @@
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-mod face;
 mod file;
-mod talk;
+mod image;
+mod message;
 mod team;
 
 use alloc::{borrow::ToOwned, format, string::String, vec::Vec};
 use core::fmt;
 
-pub use face::FaceAct;
 pub use file::{
     Bytes, FileAct, FileTick, KeepFiles, NewFile, Picture, Piece, Place, SetFileLimits,
 };
+pub use image::FaceAct;
+pub use message::{Posting, TalkAct};
 use postcard::ser_flavors::Flavor;
 use serde::{Deserialize, Serialize};
-pub use talk::{Posting, TalkAct};
 pub use team::{Keep, Reset, SetChannel, SetProfile, Status, TeamAct, Tick};
 
 use crate::{
@@ -494,9 +494,7 @@ impl fmt::Display for DecodeError {
             Self::TooLong { bytes } => {
                 &*format!("the command is {bytes} bytes; the limit is {COMMAND_BYTES_MAX}")
             }
-            Self::UpgradeNeeded => {
-                "the command was written by a newer version: upgrade this node"
-            }
+            Self::UpgradeNeeded => "the command was written by a newer version: upgrade this node",
             Self::Malformed => "the command is malformed",
             Self::NotCanonical => "the command is not canonically encoded",
         };

@@ -7,12 +7,12 @@
 use alloc::string::String;
 
 use crate::{
+    annotations::Annotations,
     apply::Entry,
-    extras::Extras,
     id::AccountId,
     limits::MEMBERS_MAX,
-    map::Map,
-    message::{Post, Posts, Wrote},
+    message::{Authorship, Post, Posts},
+    persistent_map::Map,
 };
 
 /// A conversation.
@@ -21,7 +21,7 @@ pub(crate) struct Conversation {
     pub(crate) kind: Kind,
     pub(crate) members: Map<AccountId, Member>,
     pub(crate) posts: Posts,
-    pub(crate) extras: Extras,
+    pub(crate) annotations: Annotations,
 }
 
 /// The kind of a conversation.
@@ -40,10 +40,10 @@ pub(crate) struct Channel {
     pub(crate) topic: String,
     pub(crate) private: bool,
     pub(crate) created_us: u64,
-    /// Nobody writes there any more.
+    /// An archived channel is read-only.
     pub(crate) archived: bool,
     /// The named moderators. If there are none, the longest-standing member is the moderator.
-    pub(crate) runners: Map<AccountId, ()>,
+    pub(crate) moderators: Map<AccountId, ()>,
     /// Whether this is a group DM, which is displayed by its members' names.
     pub(crate) is_group: bool,
 }
@@ -56,7 +56,7 @@ impl Channel {
             private,
             created_us,
             archived: false,
-            runners: Map::new(),
+            moderators: Map::new(),
             is_group: false,
         }
     }
@@ -71,12 +71,17 @@ pub(crate) struct Member {
     pub(crate) read_upto: u64,
     /// Own messages after `read_upto` that are not deleted.
     pub(crate) own_after: u64,
-    pub(crate) wrote: Wrote,
+    pub(crate) wrote: Authorship,
 }
 
 impl Conversation {
     pub(crate) fn new(kind: Kind) -> Self {
-        Self { kind, members: Map::new(), posts: Posts::default(), extras: Extras::default() }
+        Self {
+            kind,
+            members: Map::new(),
+            posts: Posts::default(),
+            annotations: Annotations::default(),
+        }
     }
 
     /// Whether the conversation has members, or is a public channel that anyone can join.
@@ -99,20 +104,20 @@ impl Conversation {
     }
 
     /// Whether another member can join.
-    pub(crate) fn has_room(&self) -> bool {
+    pub(crate) fn has_capacity(&self) -> bool {
         !self.is_archived() && self.members.len() < MEMBERS_MAX
     }
 
     /// Removes a member, and returns its state.
     pub(crate) fn part(&mut self, account: AccountId) -> Option<Member> {
         if let Kind::Channel(channel) = &mut self.kind {
-            channel.runners.remove(&account);
+            channel.moderators.remove(&account);
         }
         self.members.remove(&account)
     }
 
     /// Adds a member, restoring `wrote` from an earlier membership. Returns false if it already was a member.
-    pub(crate) fn join(&mut self, account: AccountId, index: u64, wrote: Wrote) -> bool {
+    pub(crate) fn join(&mut self, account: AccountId, index: u64, wrote: Authorship) -> bool {
         if self.members.contains_key(&account) {
             return false;
         }
@@ -125,7 +130,8 @@ impl Conversation {
     pub(crate) fn post(
         &mut self,
         entry: Entry,
-        (account, ordinal): (AccountId, u32),
+        account: AccountId,
+        ordinal: u32,
         answers: Option<u64>,
     ) -> u64 {
         let seq = self.posts.push(entry, ordinal, answers);
@@ -143,7 +149,7 @@ impl Conversation {
     /// Deletes a message that `account` wrote. Returns false if it was already deleted.
     pub(crate) fn delete_own(&mut self, account: AccountId, post: Post) -> bool {
         let changed = self.posts.delete(post);
-        self.extras.forget(post.seq);
+        self.annotations.forget(post.seq);
         if let Some(member) = self.members.get_mut(&account)
             && changed
             && post.seq > member.read_upto
@@ -154,9 +160,9 @@ impl Conversation {
     }
 
     /// Deletes all messages of a former member.
-    pub(crate) fn delete_by(&mut self, author: u32, wrote: Wrote) {
+    pub(crate) fn delete_by(&mut self, author: u32, wrote: Authorship) {
         for seq in self.posts.delete_by(author, wrote) {
-            self.extras.forget(seq);
+            self.annotations.forget(seq);
         }
     }
 
@@ -185,7 +191,7 @@ impl Conversation {
     }
 
     /// Moves a member's read marker back to `upto`, if it is higher. Returns the same as [`mark`](Self::mark).
-    pub(crate) fn mark_back(
+    pub(crate) fn mark_unread(
         &mut self,
         account: AccountId,
         ordinal: u32,

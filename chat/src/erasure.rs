@@ -32,12 +32,12 @@ impl Erasure {
     }
 
     /// Records that content in the log has become unreadable.
-    pub(crate) fn died(&mut self, time_us: u64) {
+    pub(crate) fn record_deletion(&mut self, time_us: u64) {
         self.followed_by_none_us.get_or_insert(time_us);
     }
 
     /// Caps the deletion times at `clock_us`, so that erasure is not delayed while log time is ahead of the clocks.
-    pub(crate) fn died_by(&mut self, clock_us: u64) {
+    pub(crate) fn cap_deletion_times(&mut self, clock_us: u64) {
         for died_us in [&mut self.followed_by_none_us, &mut self.followed_by_one_us] {
             *died_us = died_us.map(|died_us| died_us.min(clock_us));
         }

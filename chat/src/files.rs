@@ -14,7 +14,7 @@ use crate::{
     command::{KeepFiles, Picture},
     id::{AccountId, ConversationId, FileId},
     limits::{ALL_FILES_BYTES_DEFAULT, FILE_BYTES_DEFAULT, PIECE_BYTES_MAX, UPLOAD_LIFETIME_US},
-    map::Map,
+    persistent_map::Map,
 };
 
 /// All files.
@@ -25,14 +25,14 @@ pub(crate) struct Files {
     /// Files that are not attached to a message, by uploader.
     uploads: Map<(AccountId, FileId), ()>,
     /// Storage use of each account that has files.
-    used: Map<AccountId, Used>,
+    used: Map<AccountId, StorageUse>,
     bytes: u64,
     pub(crate) limits: FileLimits,
 }
 
 /// One account's storage use.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Used {
+pub(crate) struct StorageUse {
     pub(crate) files: usize,
     pub(crate) bytes: u64,
 }
@@ -89,12 +89,12 @@ pub(crate) struct Preview {
 }
 
 impl File {
-    pub(crate) const fn is_whole(&self) -> bool {
+    pub(crate) const fn is_complete(&self) -> bool {
         self.received == self.bytes
     }
 
     /// The storage that the file uses, including its thumbnail.
-    pub(crate) fn weight(&self) -> u64 {
+    pub(crate) fn stored_bytes(&self) -> u64 {
         self.bytes + self.preview.map_or(0, |preview| u64::from(preview.bytes))
     }
 
@@ -135,7 +135,7 @@ impl Files {
         self.bytes
     }
 
-    pub(crate) fn used_by(&self, account: AccountId) -> Used {
+    pub(crate) fn used_by(&self, account: AccountId) -> StorageUse {
         self.used.get(&account).copied().unwrap_or_default()
     }
 
@@ -161,34 +161,34 @@ impl Files {
 
     /// Adds a file. Returns false if the id was in use.
     pub(crate) fn add(&mut self, id: FileId, file: File) -> bool {
-        let (by, weight, is_upload) = (file.by, file.weight(), file.place.is_none());
+        let (by, stored_bytes, is_upload) = (file.by, file.stored_bytes(), file.place.is_none());
         if self.all.insert(id, Arc::new(file)).is_some() {
             return false;
         }
         if is_upload {
             self.uploads.insert((by, id), ());
         }
-        self.count(by, None, Some(weight));
+        self.count(by, None, Some(stored_bytes));
         true
     }
 
     /// Modifies a file and updates the totals.
     pub(crate) fn change(&mut self, id: FileId, change: impl FnOnce(&mut File)) {
         let Some(file) = self.all.get_mut(&id) else { return };
-        let (by, before) = (file.by, file.weight());
+        let (by, before) = (file.by, file.stored_bytes());
         change(Arc::make_mut(file));
-        let (weight, is_upload) = (file.weight(), file.place.is_none());
+        let (stored_bytes, is_upload) = (file.stored_bytes(), file.place.is_none());
         if !is_upload {
             self.uploads.remove(&(by, id));
         }
-        self.count(by, Some(before), Some(weight));
+        self.count(by, Some(before), Some(stored_bytes));
     }
 
     /// Removes a file. Returns whether there was one.
     pub(crate) fn remove(&mut self, id: FileId) -> bool {
         let Some(file) = self.all.remove(&id) else { return false };
         self.uploads.remove(&(file.by, id));
-        self.count(file.by, Some(file.weight()), None);
+        self.count(file.by, Some(file.stored_bytes()), None);
         true
     }
 
@@ -196,9 +196,9 @@ impl Files {
     fn count(&mut self, by: AccountId, before: Option<u64>, after: Option<u64>) {
         let changed = |bytes: u64| bytes - before.unwrap_or(0) + after.unwrap_or(0);
         self.bytes = changed(self.bytes);
-        let Used { files, bytes } = self.used_by(by);
+        let StorageUse { files, bytes } = self.used_by(by);
         let files = files + usize::from(after.is_some()) - usize::from(before.is_some());
-        let used = Used { files, bytes: changed(bytes) };
+        let used = StorageUse { files, bytes: changed(bytes) };
         if files == 0 {
             self.used.remove(&by);
         } else if before != after {

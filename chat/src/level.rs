@@ -62,8 +62,8 @@ impl State {
             let answers: Vec<_> =
                 posts.filter_map(|post| Some((post.seq, post.answers?, post.author))).collect();
             for (seq, answered, author) in answers {
-                let threads = &mut self.conversation_known_mut(id).extras.threads;
-                if threads.first_of(seq).is_none() {
+                let threads = &mut self.conversation_known_mut(id).annotations.threads;
+                if threads.root_of(seq).is_none() {
                     threads.add(seq, answered, author);
                 }
             }
@@ -83,7 +83,8 @@ impl State {
     pub(crate) fn remember(
         &mut self,
         account: AccountId,
-        (request, body_hash): (RequestId, u64),
+        request: RequestId,
+        body_hash: u64,
         result: Result<Answer, Rejection>,
     ) {
         let requests = &mut self.account_known_mut(account).requests;

@@ -32,25 +32,28 @@ mod outcome;
 mod rejection;
 
 pub mod limits;
+pub mod permissions;
 pub mod plain;
-pub mod rights;
 
-mod map;
 mod name;
+mod persistent_map;
 
 mod account;
+mod annotations;
 mod conversation;
 mod erasure;
-mod extras;
-mod faces;
 mod files;
+mod images;
 mod level;
+mod mentions;
 mod message;
 mod quota;
+mod reactions;
 mod session;
 mod setting;
 mod state;
 mod team;
+mod threads;
 mod tombstone;
 
 mod apply;

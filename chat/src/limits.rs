@@ -84,7 +84,7 @@ pub const INVITE_CHANNELS_MAX: usize = 16;
 /// Active password-reset links per team.
 pub const RESETS_MAX: usize = 1_024;
 /// Default channels, which new accounts join automatically.
-pub const NEWCOMER_CHANNELS_MAX: usize = 16;
+pub const DEFAULT_CHANNELS_MAX: usize = 16;
 /// Audit log entries. The newest are kept.
 pub const AUDIT_MAX: usize = 10_000;
 /// Channel moderation entries of one account with the member role: its share of [`AUDIT_MAX`].
@@ -116,7 +116,7 @@ pub const SAVED_MAX: usize = 1_000;
 pub const FILES_MAX: usize = 262_144;
 /// Files of one account: its share of [`FILES_MAX`].
 #[expect(clippy::cast_possible_truncation, reason = "the number of shares is small")]
-pub const FILES_OF_ONE_MAX: usize = FILES_MAX / FILE_SHARES as usize;
+pub const FILES_PER_ACCOUNT_MAX: usize = FILES_MAX / FILE_SHARES as usize;
 /// Attachments per message.
 pub const FILES_PER_MESSAGE_MAX: usize = 10;
 /// Unsent uploads per account.
@@ -138,8 +138,8 @@ pub const SWEPT_REQUESTS_MAX: usize = 16;
 /// Sweeping runs on one in this many entries, because touching an idle account causes cache misses.
 pub const SWEEP_EVERY: u64 = 8;
 /// Custom emoji per team.
-pub const TEAM_EMOJI_MAX: usize = 1_000;
-/// Custom emoji that one account added: its share of [`TEAM_EMOJI_MAX`]. Owners are exempt.
+pub const CUSTOM_EMOJI_MAX: usize = 1_000;
+/// Custom emoji that one account added: its share of [`CUSTOM_EMOJI_MAX`]. Owners are exempt.
 pub const EMOJI_PER_ACCOUNT_MAX: usize = 500;
 /// Maximum page size.
 pub const PAGE_MAX: usize = 200;
@@ -330,13 +330,13 @@ pub fn is_file_kind(kind: &str) -> bool {
 /// # Errors
 /// [`Rejection::FileLimitsInvalid`].
 pub fn file_limits(limits: &SetFileLimits) -> Result<(), Rejection> {
-    let is_fair = limits.file_bytes.is_none_or(|bytes| bytes <= FILE_BYTES_MAX)
+    let is_valid = limits.file_bytes.is_none_or(|bytes| bytes <= FILE_BYTES_MAX)
         && limits.all_bytes.is_none_or(|bytes| bytes <= ALL_FILES_BYTES_MAX)
         && match limits.keep {
             Some(KeepFiles::For { within_us }) => retention(within_us).is_ok(),
             Some(KeepFiles::AsMessages) | None => true,
         };
-    if is_fair { Ok(()) } else { Err(Rejection::FileLimitsInvalid) }
+    if is_valid { Ok(()) } else { Err(Rejection::FileLimitsInvalid) }
 }
 
 /// Validates a channel's topic: one line, or empty.
@@ -364,8 +364,12 @@ pub fn display_name(text: &str) -> Result<(), Rejection> {
 /// # Errors
 /// [`Rejection::ProfileInvalid`].
 pub fn status(status: &Status) -> Result<(), Rejection> {
-    let has_fair_end = status.until_us.is_none_or(|until_us| until_us <= STAMP_US_MAX);
-    if has_fair_end { line(&status.text, STATUS_BYTES_MAX) } else { Err(Rejection::ProfileInvalid) }
+    let has_valid_expiry = status.until_us.is_none_or(|until_us| until_us <= STAMP_US_MAX);
+    if has_valid_expiry {
+        line(&status.text, STATUS_BYTES_MAX)
+    } else {
+        Err(Rejection::ProfileInvalid)
+    }
 }
 
 /// Rejects surrounding whitespace, which would make different names look alike.
@@ -392,8 +396,8 @@ pub fn preference(key: &str, value: &str) -> Result<(), Rejection> {
 /// [`Rejection::EmojiInvalid`].
 pub fn emoji(text: &str) -> Result<(), Rejection> {
     let is_word = |c: char| c.is_control() || c.is_whitespace() || c.is_ascii_alphabetic();
-    let is_fair = (1..=EMOJI_BYTES_MAX).contains(&text.len()) && !text.contains(is_word);
-    if is_fair { Ok(()) } else { Err(Rejection::EmojiInvalid) }
+    let is_valid = (1..=EMOJI_BYTES_MAX).contains(&text.len()) && !text.contains(is_word);
+    if is_valid { Ok(()) } else { Err(Rejection::EmojiInvalid) }
 }
 
 /// Extracts the name from `:name:`, the syntax for a custom emoji.
@@ -415,9 +419,9 @@ pub fn reaction(text: &str) -> Result<(), Rejection> {
 /// # Errors
 /// [`Rejection::InviteInvalid`].
 pub fn invite(uses: u32, lifetime_us: u64) -> Result<(), Rejection> {
-    let is_fair = (1..=INVITE_USES_MAX).contains(&uses)
+    let is_valid = (1..=INVITE_USES_MAX).contains(&uses)
         && (INVITE_LIFETIME_US_MIN..=INVITE_LIFETIME_US_MAX).contains(&lifetime_us);
-    if is_fair { Ok(()) } else { Err(Rejection::InviteInvalid) }
+    if is_valid { Ok(()) } else { Err(Rejection::InviteInvalid) }
 }
 
 /// Validates a retention period.
@@ -425,8 +429,8 @@ pub fn invite(uses: u32, lifetime_us: u64) -> Result<(), Rejection> {
 /// # Errors
 /// [`Rejection::RetentionInvalid`].
 pub fn retention(within_us: u64) -> Result<(), Rejection> {
-    let is_fair = (RETENTION_US_MIN..=RETENTION_US_MAX).contains(&within_us);
-    if is_fair { Ok(()) } else { Err(Rejection::RetentionInvalid) }
+    let is_valid = (RETENTION_US_MIN..=RETENTION_US_MAX).contains(&within_us);
+    if is_valid { Ok(()) } else { Err(Rejection::RetentionInvalid) }
 }
 
 /// Validates an erasure deadline.

@@ -8,21 +8,23 @@ impl State {
     ///
     /// Scans every message, file and image.
     pub fn live(&self) -> impl Iterator<Item = u64> {
-        let files = self.files.entries().chain(self.faces.entries());
+        let files = self.files.entries().chain(self.images.entries());
         self.texts().chain(files.map(|(index, _)| index))
     }
 
     /// The live entries that hold message bodies.
     pub fn texts(&self) -> impl Iterator<Item = u64> {
-        let readable = self.conversations.values().filter(|talk| talk.is_readable());
-        readable.flat_map(|talk| talk.posts.after(0)).filter_map(|post| post.text)
+        let readable =
+            self.conversations.values().filter(|conversation| conversation.is_readable());
+        readable.flat_map(|conversation| conversation.posts.after(0)).filter_map(|post| post.text)
     }
 
     /// The indexes from [`live`](Self::live), each with its author.
     pub fn written(&self) -> impl Iterator<Item = (u64, AccountId)> {
-        let readable = self.conversations.values().filter(|talk| talk.is_readable());
-        let posts = readable.flat_map(|talk| talk.posts.after(0));
+        let readable =
+            self.conversations.values().filter(|conversation| conversation.is_readable());
+        let posts = readable.flat_map(|conversation| conversation.posts.after(0));
         let texts = posts.filter_map(|post| Some((post.text?, self.accounts.author(post.author)?)));
-        texts.chain(self.files.entries()).chain(self.faces.entries())
+        texts.chain(self.files.entries()).chain(self.images.entries())
     }
 }

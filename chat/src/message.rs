@@ -15,7 +15,7 @@ use core::{
 
 use self::packed::Authors;
 pub(crate) use self::packed::{PACKED_BYTES_MAX, Post, Unpacked, pack};
-use crate::{apply::Entry, id::MessageId, map::Map};
+use crate::{apply::Entry, id::MessageId, persistent_map::Map};
 
 /// Messages in a full chunk.
 pub(crate) const CHUNK_MESSAGES: u64 = 32;
@@ -27,7 +27,7 @@ pub(crate) struct Posts {
     full: Map<u64, Chunk>,
     /// The messages after the full chunks: fewer than [`CHUNK_MESSAGES`].
     open: Chunk,
-    /// How many messages there are.
+    /// The number of messages.
     count: u64,
     /// The last message, cached because it is read most often.
     last: Option<Post>,
@@ -35,7 +35,7 @@ pub(crate) struct Posts {
 
 /// A summary of one author's messages in a conversation.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Wrote {
+pub(crate) struct Authorship {
     /// `seq` of the first message.
     pub(crate) first: u64,
     /// The number of messages, including deleted ones.
@@ -238,7 +238,11 @@ impl Posts {
     }
 
     /// Deletes all messages by `author`, and returns their `seq`s.
-    pub(crate) fn delete_by(&mut self, author: u32, Wrote { first, count }: Wrote) -> Vec<u64> {
+    pub(crate) fn delete_by(
+        &mut self,
+        author: u32,
+        Authorship { first, count }: Authorship,
+    ) -> Vec<u64> {
         let own = self.after(first.saturating_sub(1)).filter(|post| post.author == author);
         let own: Vec<_> = own.take(usize::try_from(count).unwrap_or(usize::MAX)).collect();
         assert!(u64::try_from(own.len()) == Ok(count), "the author's message count is correct");

@@ -48,7 +48,7 @@ pub(crate) enum Audience {
     /// The members of the channel, and this account though it may have left.
     MembersAnd(ConversationId, AccountId),
     /// Everyone who can see the channel.
-    Onlookers(ConversationId),
+    Viewers(ConversationId),
     /// The accounts that were members of the channel deleted at this index.
     FormerMembers(u64),
     /// Every account that is not deleted.
@@ -399,7 +399,7 @@ impl Event {
             Self::Member { conversation, account, .. } => {
                 Audience::MembersAnd(conversation, account)
             }
-            Self::Channel { conversation, .. } => Audience::Onlookers(conversation),
+            Self::Channel { conversation, .. } => Audience::Viewers(conversation),
             Self::ChannelDeleted { index, private: true, .. } => Audience::FormerMembers(index),
             Self::ChannelDeleted { private: false, .. }
             | Self::AccountDeleted { .. }

@@ -117,8 +117,21 @@ pub const fn is_picture(c: char) -> bool {
 pub fn not_of_name(name: &str) -> Option<String> {
     let is_wrong = |c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '_' | '-');
     let (at, found) = name.chars().enumerate().find(|(_, c)| is_wrong(*c))?;
-    let (place, code) = (at.saturating_add(1), u32::from(found));
-    Some(format!("character {place} is {found:?} (U+{code:04X})"))
+    Some(match found {
+        ' ' => "spaces are not allowed".to_owned(),
+        '\n' | '\r' => "line breaks are not allowed".to_owned(),
+        _ if is_invisible(found) => format!(
+            "the invisible character U+{:04X} at position {} is not allowed",
+            u32::from(found),
+            at.saturating_add(1)
+        ),
+        _ => format!("'{found}' is not allowed"),
+    })
+}
+
+/// Whether `c` has no glyph of its own, so that an error message must name its code point.
+fn is_invisible(c: char) -> bool {
+    c.is_control() || c.is_whitespace() || c.escape_debug().nth(1) == Some('u')
 }
 
 /// Describes the first control character that is not allowed in a message, with its position.
@@ -170,10 +183,13 @@ pub fn odd_sign(line: &str) -> Option<String> {
                     _ if !c.is_ascii() && c.is_whitespace() => "a plain space",
                     _ => continue,
                 };
-                let (place, code) = (at.saturating_add(1), u32::from(c));
-                return Some(format!(
-                    "character {place} is {c} (U+{code:04X}): write {plain} there"
-                ));
+                let place = at.saturating_add(1);
+                let code = if is_invisible(c) {
+                    format!(" (U+{:04X})", u32::from(c))
+                } else {
+                    String::new()
+                };
+                return Some(format!("character {place} is {c}{code}: write {plain} there"));
             }
         }
     }
@@ -205,8 +221,8 @@ mod tests {
 
     #[test]
     fn the_byte_order_mark_is_stripped() {
-        for (kept, told) in [("\u{feff}one", "one"), ("one", "one"), ("\u{feff}", "\u{feff}")] {
-            assert_eq!(without_mark(kept.to_owned()), told);
+        for (kept, expected) in [("\u{feff}one", "one"), ("one", "one"), ("\u{feff}", "\u{feff}")] {
+            assert_eq!(without_mark(kept.to_owned()), expected);
         }
     }
 
@@ -255,7 +271,14 @@ mod tests {
             assert_eq!(name(given, '#'), "general", "{given:?}");
         }
         assert_eq!(name("@general", '#'), "@general");
-        assert_eq!(not_of_name("Zo\u{eb}").as_deref(), Some("character 3 is '\u{eb}' (U+00EB)"));
+        for (invalid, expected) in [
+            ("Zo\u{eb}", "'\u{eb}' is not allowed"),
+            ("a b", "spaces are not allowed"),
+            ("a\n", "line breaks are not allowed"),
+            ("car\u{200b}l", "the invisible character U+200B at position 4 is not allowed"),
+        ] {
+            assert_eq!(not_of_name(invalid).as_deref(), Some(expected));
+        }
         assert_eq!(not_of_name("-a.b_C"), None);
         assert_eq!(name("##general", '#'), "#general");
     }
@@ -265,12 +288,12 @@ mod tests {
         assert_eq!(utf8(b"one\xc3\xa4".to_vec()).unwrap(), "one\u{e4}");
         assert!(utf8(b"one\ntw\xe4\n".to_vec()).unwrap_err().starts_with("line 2 "));
         assert!(utf8(b"\xff\xfeo\0".to_vec()).unwrap_err().contains("UTF-16"));
-        for (line, told) in [
-            ("name = \u{201c}team\u{201d}", "character 8 is \u{201c} (U+201C): write a plain \""),
-            ("name = \u{2018}team\u{2019}", "character 8 is \u{2018} (U+2018): write a plain '"),
+        for (line, expected) in [
+            ("name = \u{201c}team\u{201d}", "character 8 is \u{201c}: write a plain \""),
+            ("name = \u{2018}team\u{2019}", "character 8 is \u{2018}: write a plain '"),
             ("id\u{a0}= 1", "character 3 is \u{a0} (U+00A0): write a plain space"),
         ] {
-            assert!(odd_sign(line).unwrap().starts_with(told), "{line}: {:?}", odd_sign(line));
+            assert!(odd_sign(line).unwrap().starts_with(expected), "{line}: {:?}", odd_sign(line));
         }
         for fine in
             ["topic = \"\u{201c}x\u{201d}\"", "id = 1 # \u{201c}one\u{201d}", "\u{feff}id = 1"]
@@ -282,10 +305,10 @@ mod tests {
     #[test]
     fn a_control_character_is_reported_with_its_position() {
         assert_eq!(control("one\n\ttwo"), None);
-        let told = |text| control(text).unwrap();
-        assert_eq!(told("a\u{1b}[2J"), "character 2 is the control character U+001B");
+        let expected = |text| control(text).unwrap();
+        assert_eq!(expected("a\u{1b}[2J"), "character 2 is the control character U+001B");
         assert_eq!(
-            told("a\nb\n\u{e4}\u{7}"),
+            expected("a\nb\n\u{e4}\u{7}"),
             "character 2 of line 3 is the control character U+0007"
         );
     }

@@ -2,26 +2,30 @@
 
 pub(crate) mod access;
 pub(crate) mod body;
-pub(crate) mod census;
+pub(crate) mod details;
 pub(crate) mod directory;
-pub(crate) mod face;
+pub(crate) mod emoji;
 pub(crate) mod file;
 pub(crate) mod history;
 pub(crate) mod inbox;
+pub(crate) mod mentions;
+pub(crate) mod pins;
 pub(crate) mod point_in_time;
-pub(crate) mod talk;
+pub(crate) mod saved;
+pub(crate) mod scan;
+pub(crate) mod stats;
 pub(crate) mod team;
+pub(crate) mod threads;
 pub(crate) mod upload;
-pub(crate) mod walk;
 
 pub use access::SessionView;
-pub use census::{Census, Usage};
+pub use details::Details;
 pub use directory::{AccountPage, AccountView, ChannelPage, ChannelView, MemberPage};
-pub use face::EmojiView;
+pub use emoji::EmojiView;
 pub use file::{FileSource, FileUsage, FileView, LargeFile};
 pub use history::{Content, DELETED_USER, History, MessageView, Posted, Window};
 pub use inbox::{InboxItem, InboxPage};
-pub use talk::Details;
+pub use scan::{Passed, Walk, Wanted};
+pub use stats::{Census, Usage};
 pub use team::{AuditView, InviteView};
 pub use upload::UploadView;
-pub use walk::{Passed, Walk, Wanted};

@@ -11,7 +11,7 @@ use crate::{
         ACCESS_LEVEL, CHANNELS_PER_CREATOR_MAX, DIRECTS_RESERVED, EMOJI_PER_ACCOUNT_MAX,
         INVITES_PER_ADMIN_MAX, MEMBERSHIPS_PER_ADDER_MAX, REACTION_KINDS_PER_ACCOUNT_MAX,
     },
-    map::Map,
+    persistent_map::Map,
     rejection::Rejection,
     state::State,
 };
@@ -115,7 +115,7 @@ impl State {
     }
 
     pub(crate) fn check_emoji_quota(&self, by: AccountId) -> Result<(), Rejection> {
-        let own = self.faces.all_emoji().filter(|(_, emoji)| emoji.by == by);
+        let own = self.images.all_emoji().filter(|(_, emoji)| emoji.by == by);
         let is_full = self.has_team_quotas(by) && own.count() >= EMOJI_PER_ACCOUNT_MAX;
         if is_full { Err(Rejection::EmojiQuota) } else { Ok(()) }
     }
@@ -129,10 +129,11 @@ impl State {
     pub(crate) fn check_reaction_quota(
         &self,
         ordinal: u32,
-        (id, seq): (ConversationId, u64),
+        id: ConversationId,
+        seq: u64,
         emoji: &str,
     ) -> Result<(), Rejection> {
-        let reactions = || self.conversation_known(id).extras.reactions.to(seq);
+        let reactions = || self.conversation_known(id).annotations.reactions.to(seq);
         let is_full = self.has_quotas()
             && reactions().all(|(known, _)| known != emoji)
             && reactions().filter(|(_, by)| *by == ordinal).count()

@@ -214,12 +214,19 @@ impl Rejection {
     }
 
     /// Class, code and hint.
-    #[expect(clippy::too_many_lines, reason = "one table with a row per rejection is easiest to read")]
+    #[expect(
+        clippy::too_many_lines,
+        reason = "one table with a row per rejection is easiest to read"
+    )]
     const fn row(self) -> (Kind, &'static str, &'static str) {
         use Kind::{Conflict, Forbidden, Malformed, NotFound, OutOfBounds, Unauthenticated};
         match self {
-            Self::Malformed => (Malformed, "malformed", "report this as a bug, and include the node's log"),
-            Self::RequestIdMalformed => (Malformed, "request_id_malformed", "generate a new UUIDv7"),
+            Self::Malformed => {
+                (Malformed, "malformed", "report this as a bug, and include the node's log")
+            }
+            Self::RequestIdMalformed => {
+                (Malformed, "request_id_malformed", "generate a new UUIDv7")
+            }
             Self::RequestIdAhead => (
                 Conflict,
                 "request_id_ahead",
@@ -262,7 +269,9 @@ impl Rejection {
                 "no_such_channel",
                 "check the list of channels, or ask a member to add you",
             ),
-            Self::NoSuchMessage => (NotFound, "no_such_message", "check the conversation's history"),
+            Self::NoSuchMessage => {
+                (NotFound, "no_such_message", "check the conversation's history")
+            }
             Self::NoSuchSession => (NotFound, "no_such_session", "check the list of sessions"),
             Self::ChannelExists => (Conflict, "channel_exists", "choose another name"),
             Self::TopicInvalid => (OutOfBounds, "topic_invalid", "make it shorter"),
@@ -293,7 +302,9 @@ impl Rejection {
             }
             Self::AccountSuspended => (Forbidden, "account_suspended", "ask an admin"),
             Self::ResetUnknown => (Forbidden, "reset_unknown", "ask an admin for a new link"),
-            Self::InviteInvalid => (OutOfBounds, "invite_invalid", "choose values within those limits"),
+            Self::InviteInvalid => {
+                (OutOfBounds, "invite_invalid", "choose values within those limits")
+            }
             Self::TooManyInvites => (Conflict, "too_many_invites", "revoke an invite"),
             Self::NoSuchInvite => (NotFound, "no_such_invite", "check the list of invites"),
             Self::NotRunner => (Forbidden, "not_runner", "ask a channel moderator"),
@@ -301,34 +312,40 @@ impl Rejection {
             Self::ChannelArchived => {
                 (Conflict, "channel_archived", "ask a channel moderator to unarchive it")
             }
-            Self::TooManyForNewcomers => {
-                (Conflict, "too_many_for_newcomers", "remove another channel from the default channels first")
-            }
+            Self::TooManyForNewcomers => (
+                Conflict,
+                "too_many_for_newcomers",
+                "remove another channel from the default channels first",
+            ),
             Self::ProfileInvalid => (OutOfBounds, "profile_invalid", "make it shorter"),
             Self::OnOneself => (Conflict, "on_oneself", "ask another admin or owner"),
             Self::PreferenceInvalid => (OutOfBounds, "preference_invalid", "make it shorter"),
             Self::TooManyPreferences => (Conflict, "too_many_preferences", "remove a preference"),
-            Self::GroupInvalid => {
-                (OutOfBounds, "group_invalid", "send a direct message to one person, or create a channel for a larger group")
-            }
+            Self::GroupInvalid => (
+                OutOfBounds,
+                "group_invalid",
+                "send a direct message to one person, or create a channel for a larger group",
+            ),
             Self::RetentionInvalid => {
                 (OutOfBounds, "retention_invalid", "choose a value in that range, or forever")
             }
-            Self::EmojiInvalid => (OutOfBounds, "emoji_invalid", "choose one emoji, such as \u{1f44d}"),
+            Self::EmojiInvalid => {
+                (OutOfBounds, "emoji_invalid", "choose one emoji, such as \u{1f44d}")
+            }
             Self::TooManyReactions => {
                 (Conflict, "too_many_reactions", "use an existing reaction, or reply instead")
             }
             Self::TooManyPins => (Conflict, "too_many_pins", "unpin a message first"),
             Self::TooManySaved => (Conflict, "too_many_saved", "remove a saved message first"),
-            Self::NoSuchFile => (
-                NotFound,
-                "no_such_file",
-                "check the message: its files may have expired",
-            ),
-            Self::FileInvalid => (OutOfBounds, "file_invalid", "check the file's name and type"),
-            Self::FileTooLarge => {
-                (OutOfBounds, "file_too_large", "use a smaller file, or ask an admin to raise the limit")
+            Self::NoSuchFile => {
+                (NotFound, "no_such_file", "check the message: its files may have expired")
             }
+            Self::FileInvalid => (OutOfBounds, "file_invalid", "check the file's name and type"),
+            Self::FileTooLarge => (
+                OutOfBounds,
+                "file_too_large",
+                "use a smaller file, or ask an admin to raise the limit",
+            ),
             Self::FilesFull => (
                 Conflict,
                 "files_full",
@@ -338,16 +355,24 @@ impl Rejection {
                 (Conflict, "your_files_full", "delete some of your messages with large files")
             }
             Self::TooManyUploads => (Conflict, "too_many_uploads", "send or cancel some of them"),
-            Self::FileGap => {
-                (Conflict, "file_gap", "get the current offset with a HEAD request, and resume from there")
-            }
+            Self::FileGap => (
+                Conflict,
+                "file_gap",
+                "get the current offset with a HEAD request, and resume from there",
+            ),
             Self::FileNotWhole => (Conflict, "file_not_whole", "finish the upload first"),
             Self::FileSent => (Conflict, "file_sent", "upload it again"),
-            Self::TooManyFiles => (OutOfBounds, "too_many_files", "split the files across several messages"),
-            Self::FileLimitsInvalid => (OutOfBounds, "file_limits_invalid", "choose values within those limits"),
-            Self::NotAPicture => {
-                (OutOfBounds, "not_a_picture", "use a smaller image, or convert it to one of those formats")
+            Self::TooManyFiles => {
+                (OutOfBounds, "too_many_files", "split the files across several messages")
             }
+            Self::FileLimitsInvalid => {
+                (OutOfBounds, "file_limits_invalid", "choose values within those limits")
+            }
+            Self::NotAPicture => (
+                OutOfBounds,
+                "not_a_picture",
+                "use a smaller image, or convert it to one of those formats",
+            ),
             Self::NoSuchEmoji => (NotFound, "no_such_emoji", "check the list of custom emoji"),
             Self::EmojiExists => (Conflict, "emoji_exists", "choose another name"),
             Self::TooManyEmoji => (Conflict, "too_many_emoji", "remove an unused emoji"),
@@ -370,9 +395,13 @@ impl Rejection {
 
     /// A description of the problem, including any limit, as a sentence without a final period.
     #[must_use]
-    #[expect(clippy::too_many_lines, reason = "one table with a row per rejection is easiest to read")]
+    #[expect(
+        clippy::too_many_lines,
+        reason = "one table with a row per rejection is easiest to read"
+    )]
     pub fn message(self) -> String {
-        let at_most = |count: usize, what: &str| format!("the limit of {count} {what} has been reached");
+        let at_most =
+            |count: usize, what: &str| format!("the limit of {count} {what} has been reached");
         match self {
             Self::Malformed => "the node produced a malformed command".into(),
             Self::RequestIdMalformed => "the request id is not a UUIDv7".into(),
@@ -428,7 +457,9 @@ impl Rejection {
                 "messages can't contain control characters other than newline and tab".into()
             }
             Self::ToSelf => "you can't send a message to yourself".into(),
-            Self::ReplyUnknown => "the message you are replying to is not in this conversation".into(),
+            Self::ReplyUnknown => {
+                "the message you are replying to is not in this conversation".into()
+            }
             Self::LimitInvalid => format!("the page size must be 1 to {}", limits::PAGE_MAX),
             Self::GlobInvalid => format!(
                 "patterns must be 1 to {} bytes long, and every '[' needs a matching ']'",
@@ -438,16 +469,16 @@ impl Rejection {
             Self::MessageDeleted => "this message has been deleted".into(),
             Self::AccountDeleted => "this account has been deleted".into(),
             Self::LastOwner => "the team must have at least one active owner".into(),
-            Self::TooManyHidden => {
-                at_most(limits::HIDDEN_MAX, "hidden messages")
-            }
+            Self::TooManyHidden => at_most(limits::HIDDEN_MAX, "hidden messages"),
             Self::EraseWithinInvalid => format!(
                 "the deadline for erasing deleted messages must be {} seconds to {} days",
                 limits::ERASE_WITHIN_US_MIN / limits::SECOND_US,
                 limits::ERASE_WITHIN_US_MAX / limits::DAY_US
             ),
             Self::AccountSuspended => "the account is suspended".into(),
-            Self::ResetUnknown => "this password-reset link is invalid, used, expired or revoked".into(),
+            Self::ResetUnknown => {
+                "this password-reset link is invalid, used, expired or revoked".into()
+            }
             Self::InviteInvalid => format!(
                 "an invite can have 1 to {} uses and up to {} channels, and must last {} seconds to {} days",
                 limits::INVITE_USES_MAX,
@@ -460,9 +491,7 @@ impl Rejection {
             Self::NotRunner => "only a channel moderator can do this".into(),
             Self::LastRunner => "the channel must have at least one moderator".into(),
             Self::ChannelArchived => "the channel is archived".into(),
-            Self::TooManyForNewcomers => {
-                at_most(limits::NEWCOMER_CHANNELS_MAX, "default channels")
-            }
+            Self::TooManyForNewcomers => at_most(limits::DEFAULT_CHANNELS_MAX, "default channels"),
             Self::ProfileInvalid => format!(
                 "display names can be up to {} bytes long and statuses up to {}; each must be a single line \
                  without leading or trailing spaces",
@@ -495,7 +524,7 @@ impl Rejection {
                 "a file needs a name of at most {} bytes without '/' and a type such as 'image/png'; a \
                  thumbnail can be up to {} KB",
                 limits::FILE_NAME_BYTES_MAX,
-                limits::PIECE_BYTES_MAX
+                limits::PIECE_BYTES_MAX >> 10
             ),
             Self::FileTooLarge => "the file is larger than the team's size limit".into(),
             Self::FilesFull => "the team's file storage is full".into(),
@@ -517,11 +546,11 @@ impl Rejection {
             ),
             Self::NotAPicture => format!(
                 "the image must be a PNG, JPEG, GIF, WebP or AVIF file of at most {} KB",
-                limits::PIECE_BYTES_MAX
+                limits::PIECE_BYTES_MAX >> 10
             ),
             Self::NoSuchEmoji => "there is no such custom emoji".into(),
             Self::EmojiExists => "someone else has already added an emoji with this name".into(),
-            Self::TooManyEmoji => at_most(limits::TEAM_EMOJI_MAX, "custom emoji"),
+            Self::TooManyEmoji => at_most(limits::CUSTOM_EMOJI_MAX, "custom emoji"),
             Self::GroupInvalid => format!("a group DM must have 3 to {} people", limits::GROUP_MAX),
             Self::ChannelQuota => format!(
                 "one account can create at most {} channels and group DMs",

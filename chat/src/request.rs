@@ -19,8 +19,8 @@ use crate::{
     apply::Entry,
     id::ConversationId,
     limits::{REQUEST_AHEAD_US_MAX, REQUEST_REMEMBERED_US, REQUESTS_MAX},
-    map::Map,
     outcome::Answer,
+    persistent_map::Map,
     rejection::Rejection,
 };
 
@@ -91,7 +91,7 @@ impl RequestId {
         u64::from_be_bytes([0, 0, a, b, c, d, e, f]) * 1_000
     }
 
-    /// Whether this is a UUIDv7. The derived decoder accepts any bytes, so `Command::decode` checks this.
+    /// Whether this is a version 7 UUID. The derived decoder accepts any bytes, so `Command::decode` checks this.
     pub(crate) const fn is_valid(self) -> bool {
         let [_, _, _, _, _, _, version, _, variant, ..] = self.0;
         version >> 4 == 7 && variant >> 6 == 0b10

@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     account::Registration,
-    apply::{Done, Entry},
+    apply::{Entry, ExecResult},
     checkpoint::section::{Section, all, item},
     id::AccountId,
     limits::{self, TEAM_LEVEL},
     outcome::Answer,
-    rights::Right,
+    permissions::Permission,
     state::State,
     team::Deed,
 };
@@ -75,14 +75,14 @@ impl State {
         self.erasure.within_us
     }
 
-    pub(crate) fn set(&mut self, entry: Entry, by: AccountId, setting: Setting) -> Done {
+    pub(crate) fn set(&mut self, entry: Entry, by: AccountId, setting: Setting) -> ExecResult {
         match setting {
             Setting::KeepForever => {
-                self.may(by, Right::SetRetention)?;
+                self.check_permission(by, Permission::SetRetention)?;
                 self.settings.retention_us = None;
             }
             Setting::KeepFor { within_us } => {
-                self.may(by, Right::SetRetention)?;
+                self.check_permission(by, Permission::SetRetention)?;
                 limits::retention(within_us)?;
                 self.settings.retention_us = Some(within_us);
             }
@@ -96,8 +96,8 @@ impl State {
         account: AccountId,
         entry: Entry,
         registration: Registration,
-    ) -> Done {
-        self.may(account, Right::SetRegistration)?;
+    ) -> ExecResult {
+        self.check_permission(account, Permission::SetRegistration)?;
         self.registration = registration;
         self.audit_setting(entry, account, Deed::RegistrationSet { registration });
         Ok((Answer::SettingChanged, None))
@@ -108,8 +108,8 @@ impl State {
         account: AccountId,
         entry: Entry,
         within_us: u64,
-    ) -> Done {
-        self.may(account, Right::SetErasing)?;
+    ) -> ExecResult {
+        self.check_permission(account, Permission::SetErasureDeadline)?;
         self.erasure.within_us = limits::erase_within(within_us)?;
         self.audit_setting(entry, account, Deed::EraseWithinSet { within_us });
         Ok((Answer::SettingChanged, None))

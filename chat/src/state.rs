@@ -12,14 +12,14 @@ use crate::{
     apply::Entry,
     conversation::Conversation,
     erasure::Erasure,
-    faces::Faces,
     files::Files,
     hash,
     id::{AccountId, ConversationId, SessionId, TokenHash},
+    images::Images,
     limits::{CLOCKS_LEVEL, STAMP_US_MAX},
-    map::Map,
     name::Name,
     outcome::Outcome,
+    persistent_map::Map,
     quota::Quotas,
     request::RequestId,
     setting::Settings,
@@ -61,7 +61,7 @@ pub struct State {
     pub(crate) settings: Settings,
     pub(crate) team: Team,
     pub(crate) files: Files,
-    pub(crate) faces: Faces,
+    pub(crate) images: Images,
     pub(crate) quotas: Quotas,
     pub(crate) tombstones: Tombstones,
 }
@@ -88,7 +88,7 @@ impl State {
             settings: Settings::default(),
             team: Team::default(),
             files: Files::default(),
-            faces: Faces::default(),
+            images: Images::default(),
             quotas: Quotas::default(),
             tombstones: Tombstones::default(),
         }
@@ -172,7 +172,7 @@ impl State {
     /// Finishes applying a command: updates the running hash.
     pub(crate) fn end(&mut self, entry: Entry, outcome: &Outcome) {
         if entry.clock_us < entry.time_us {
-            self.erasure.died_by(entry.clock_us);
+            self.erasure.cap_deletion_times(entry.clock_us);
         }
         self.hash = hash::continued(self.hash, &(self.applied, outcome));
     }

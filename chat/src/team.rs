@@ -11,7 +11,7 @@ use crate::{
     files::FileLimits,
     id::{AccountId, ConversationId, InviteId, MessageId, TokenHash},
     limits::{AUDIT_MAX, AUDIT_PER_MEMBER_MAX, RESETS_MAX},
-    map::Map,
+    persistent_map::Map,
     setting::Setting,
 };
 
@@ -20,15 +20,15 @@ pub(crate) struct Team {
     /// At most [`INVITES_MAX`](crate::limits::INVITES_MAX), by the hash of their token.
     pub(crate) invites: Map<TokenHash, Invite>,
     /// At most [`RESETS_MAX`], by the hash of their token, and one for an account.
-    pub(crate) resets: Map<TokenHash, Link>,
+    pub(crate) resets: Map<TokenHash, ResetLink>,
     /// Only non-empty profiles are stored.
     pub(crate) profiles: Map<AccountId, Profile>,
     /// The newest [`AUDIT_MAX`], by the index of their entry.
-    pub(crate) audit: Map<u64, Audited>,
-    /// The default channels, at most [`NEWCOMER_CHANNELS_MAX`](crate::limits::NEWCOMER_CHANNELS_MAX).
+    pub(crate) audit: Map<u64, AuditEntry>,
+    /// The default channels, at most [`DEFAULT_CHANNELS_MAX`](crate::limits::DEFAULT_CHANNELS_MAX).
     pub(crate) for_newcomers: Map<ConversationId, ()>,
     /// Conversations that have their own retention, or in which retention has deleted messages.
-    pub(crate) kept: Map<ConversationId, Kept>,
+    pub(crate) retention: Map<ConversationId, ChannelRetention>,
     /// At most [`PREFERENCES_MAX`](crate::limits::PREFERENCES_MAX) per account.
     pub(crate) preferences: Map<(AccountId, String), String>,
     /// Saved messages, at most [`SAVED_MAX`](crate::limits::SAVED_MAX) per account.
@@ -49,7 +49,7 @@ pub(crate) struct Invite {
 
 /// A conversation's retention, and its deletion progress.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct Kept {
+pub(crate) struct ChannelRetention {
     pub(crate) keep: Keep,
     /// All messages up to this `seq` are deleted.
     pub(crate) deleted_upto: u64,
@@ -60,7 +60,7 @@ pub(crate) struct Kept {
 
 /// A single-use password-reset link. A used one is kept until it expires, for retries.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct Link {
+pub(crate) struct ResetLink {
     pub(crate) account: AccountId,
     pub(crate) expires_us: u64,
     pub(crate) is_used: bool,
@@ -78,7 +78,7 @@ pub(crate) struct Profile {
 
 /// An audit log entry.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct Audited {
+pub(crate) struct AuditEntry {
     pub(crate) by: AccountId,
     pub(crate) time_us: u64,
     pub(crate) deed: Deed,
@@ -199,8 +199,9 @@ impl Team {
 
     /// Adds a password-reset link, replacing the account's previous one. At the limit, evicts the link that expires
     /// first.
-    pub(crate) fn open_reset(&mut self, token: TokenHash, link: Link, time_us: u64) {
-        let is_over = |other: &Link| other.account == link.account || other.expires_us <= time_us;
+    pub(crate) fn open_reset(&mut self, token: TokenHash, link: ResetLink, time_us: u64) {
+        let is_over =
+            |other: &ResetLink| other.account == link.account || other.expires_us <= time_us;
         let over = self.resets.iter().filter(|(_, other)| is_over(other));
         for token in over.map(|(token, _)| *token).collect::<Vec<_>>() {
             self.resets.remove(&token);
@@ -228,7 +229,7 @@ impl Team {
     /// Removes a deleted channel from the default channels, retention settings and invites.
     pub(crate) fn forget_channel(&mut self, id: ConversationId) {
         self.for_newcomers.remove(&id);
-        self.kept.remove(&id);
+        self.retention.remove(&id);
         let affected = self.invites.iter().filter(|(_, invite)| invite.channels.contains(&id));
         for token in affected.map(|(token, _)| *token).collect::<Vec<_>>() {
             if let Some(invite) = self.invites.get_mut(&token) {
@@ -264,7 +265,7 @@ impl Team {
     }
 
     /// Appends to the audit log. Returns the entry that was evicted, if any.
-    pub(crate) fn note(&mut self, index: u64, audited: Audited) -> Option<Audited> {
+    pub(crate) fn append_audit(&mut self, index: u64, audited: AuditEntry) -> Option<AuditEntry> {
         self.audit.insert(index, audited);
         if self.audit.len() > AUDIT_MAX { self.audit.pop_first().map(|(_, old)| old) } else { None }
     }

@@ -9,8 +9,8 @@ use core::ops::Bound;
 use crate::{
     id::{AccountId, ConversationId},
     limits::TOMBSTONE_MEMBERS_MAX,
-    map::Map,
     name::Name,
+    persistent_map::Map,
 };
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

@@ -6,13 +6,13 @@
 
 use crate::{
     account::{Account, Registration, Role},
-    apply::{Done, Entry},
+    apply::{Caller, Entry, ExecResult},
     command::{Login, Register},
     hash::{self, Tag},
     id::{AccountId, SessionId, TokenHash},
     limits::{self, SESSIONS_MAX, TALK_LEVEL, TEAM_LEVEL},
-    map::Map,
     outcome::{Answer, Applied, Event},
+    persistent_map::Map,
     rejection::Rejection,
     request::{self, Admission, RequestId, Requests},
     session::Session,
@@ -34,9 +34,9 @@ impl State {
                 .and_then(|()| self.register_new(entry, request, register, body_hash));
             let came = |answer| {
                 // Lower feature levels emit no event for a registration.
-                let is_told = self.level >= TEAM_LEVEL;
+                let has_event = self.level >= TEAM_LEVEL;
                 let event = Event::Person { index: entry.index, account: AccountId(entry.index) };
-                (answer, is_told.then_some(event))
+                (answer, has_event.then_some(event))
             };
             return Applied::fresh(done.map(came));
         };
@@ -69,7 +69,7 @@ impl State {
         {
             return Err(Rejection::Malformed);
         }
-        let role = self.role_of_newcomer(register.invite, entry.time_us)?;
+        let role = self.initial_role(register.invite, entry.time_us)?;
         let ordinal = self.accounts.next_ordinal().ok_or(Rejection::TooManyAccounts)?;
 
         let (id, session_id) = (AccountId(entry.index), SessionId(entry.index));
@@ -96,7 +96,7 @@ impl State {
                 suspended: false,
             },
         );
-        for channel in self.channels_of_newcomer(entry, register.invite) {
+        for channel in self.initial_channels(entry, register.invite) {
             self.enter(entry, id, channel);
         }
         self.tokens.insert(register.token_hash, (id, session_id));
@@ -106,7 +106,7 @@ impl State {
         Ok(answer)
     }
 
-    pub(crate) fn role_of_newcomer(
+    pub(crate) fn initial_role(
         &self,
         invite: Option<TokenHash>,
         time_us: u64,
@@ -150,7 +150,7 @@ impl State {
             }
             Admission::Fresh => {
                 let result = self.open(entry, id, token_hash);
-                self.remember(id, (request, body_hash), result);
+                self.remember(id, request, body_hash, result);
                 Applied::fresh(result.map(|answer| (answer, None)))
             }
         }
@@ -216,7 +216,12 @@ impl State {
         Ok(answer)
     }
 
-    pub(super) fn log_out(&mut self, entry: Entry, account: AccountId, id: SessionId) -> Done {
+    pub(super) fn log_out(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        id: SessionId,
+    ) -> ExecResult {
         // An expired session counts as missing, whether or not it has been swept.
         self.sweep_sessions(account, entry.time_us);
         if self.end_session(account, id) {
@@ -241,9 +246,10 @@ impl State {
     pub(super) fn open_access(
         &mut self,
         entry: Entry,
-        (account, id): (AccountId, SessionId),
+        account: AccountId,
+        id: SessionId,
         token: TokenHash,
-    ) -> Done {
+    ) -> ExecResult {
         if self.tokens.contains_key(&token) {
             return Err(Rejection::Malformed);
         }
@@ -262,7 +268,7 @@ impl State {
     pub(super) fn reopen_access(
         &mut self,
         entry: Entry,
-        acting: (AccountId, SessionId),
+        Caller { account, session: caller_session }: Caller,
         result: Result<Answer, Rejection>,
         token: TokenHash,
     ) -> Result<Answer, Rejection> {
@@ -272,16 +278,16 @@ impl State {
             return Err(Rejection::RequestIdConflict);
         };
         match self.tokens.get(&token) {
-            Some(known) if *known == acting => return Ok(answer),
+            Some(known) if *known == (account, caller_session) => return Ok(answer),
             Some(_) => return Err(Rejection::Malformed),
             None => {}
         }
-        let session = self.account_known_mut(acting.0).sessions.get_mut(&id);
+        let session = self.account_known_mut(account).sessions.get_mut(&id);
         let session = session
-            .filter(|session| id == acting.1 && !session.has_ended(entry.time_us))
+            .filter(|session| id == caller_session && !session.has_ended(entry.time_us))
             .ok_or(Rejection::SessionEnded)?;
         let dropped = session.add_access(token, expires_us);
-        self.tokens.insert(token, acting);
+        self.tokens.insert(token, (account, id));
         if let Some(dropped) = dropped {
             self.tokens.remove(&dropped);
         }

@@ -6,10 +6,10 @@
 use alloc::vec::Vec;
 
 use crate::{
-    apply::{Done, Entry},
+    apply::{Entry, ExecResult},
     id::{AccountId, SessionId},
     limits,
-    message::Wrote,
+    message::Authorship,
     outcome::{Answer, Event},
     rejection::Rejection,
     session::Session,
@@ -20,10 +20,11 @@ impl State {
     /// Changes the password and ends every session except the caller's.
     pub(super) fn set_password(
         &mut self,
-        (account, session): (AccountId, SessionId),
+        account: AccountId,
+        session: SessionId,
         generation: u32,
         password_hash: &str,
-    ) -> Done {
+    ) -> ExecResult {
         if !limits::is_password_hash(password_hash) {
             return Err(Rejection::Malformed);
         }
@@ -50,7 +51,7 @@ impl State {
         account: AccountId,
         generation: u32,
         erase_messages: bool,
-    ) -> Done {
+    ) -> ExecResult {
         self.check_generation(account, generation)?;
         if self.accounts.is_last_owner(account) {
             return Err(Rejection::LastOwner);
@@ -61,12 +62,12 @@ impl State {
         }
         self.team.forget(account);
         self.revoke_links_by(account);
-        self.forget_face(account);
+        self.remove_avatar(account);
         let mut wrote = deleted.wrote;
         for id in deleted.conversations.keys() {
             let member = self.conversation_known_mut(*id).part(account);
             self.quotas.release_membership(account, *id);
-            wrote.insert(*id, member.map_or_else(Wrote::default, |member| member.wrote));
+            wrote.insert(*id, member.map_or_else(Authorship::default, |member| member.wrote));
         }
         for (id, wrote) in wrote.iter() {
             self.remove_files_in(entry, *id, erase_messages.then_some(account));
@@ -81,7 +82,7 @@ impl State {
             self.remove_file(entry, file);
         }
         // Even if the messages stay, the password hash must be erased from the log.
-        self.erasure.died(entry.time_us);
+        self.erasure.record_deletion(entry.time_us);
         let event = Event::AccountDeleted { index: entry.index, account, erased: erase_messages };
         Ok((Answer::AccountDeleted { account }, Some(event)))
     }

@@ -3,7 +3,7 @@
 use alloc::sync::Arc;
 
 use crate::{
-    apply::{Done, Entry},
+    apply::{Entry, ExecResult},
     conversation::{Channel, Conversation, Kind},
     id::{AccountId, ConversationId},
     limits::{self, CHANNELS_MAX, CONVERSATIONS_PER_ACCOUNT_MAX, MEMBERS_MAX},
@@ -13,13 +13,21 @@ use crate::{
     state::State,
 };
 
+/// The properties of a channel to create.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct NewChannel<'a> {
+    pub(super) name: &'a str,
+    pub(super) topic: &'a str,
+    pub(super) private: bool,
+}
+
 impl State {
     pub(super) fn create_channel(
         &mut self,
         entry: Entry,
         account: AccountId,
-        (name, topic, private): (&str, &str, bool),
-    ) -> Done {
+        NewChannel { name, topic, private }: NewChannel<'_>,
+    ) -> ExecResult {
         if !limits::is_name(name) {
             return Err(Rejection::NameInvalid);
         }
@@ -31,7 +39,7 @@ impl State {
             return Err(Rejection::TooManyChannels);
         }
         self.check_channel_quota(account)?;
-        self.check_room(account)?;
+        self.check_conversation_limit(account)?;
 
         let id = ConversationId(entry.index);
         let channel = Channel::new(name.into(), topic.into(), private, entry.time_us);
@@ -43,7 +51,7 @@ impl State {
         Ok((Answer::ChannelCreated { conversation: id }, Some(event)))
     }
 
-    pub(super) fn join(&mut self, entry: Entry, account: AccountId, name: &str) -> Done {
+    pub(super) fn join(&mut self, entry: Entry, account: AccountId, name: &str) -> ExecResult {
         let id = self.channel_seen(account, name)?;
         let event = self.admit_member(entry, account, account, id)?;
         Ok((Answer::Joined { conversation: id }, event))
@@ -55,16 +63,16 @@ impl State {
         account: AccountId,
         name: &str,
         user: &str,
-    ) -> Done {
+    ) -> ExecResult {
         let id = self.channel_seen(account, name)?;
         self.conversation_of_member(account, id)?;
         let invited = self.accounts.id_of(user).ok_or(Rejection::NoSuchUser)?;
-        self.check_lives(invited)?;
+        self.check_not_deleted(invited)?;
         let event = self.admit_member(entry, account, invited, id)?;
         Ok((Answer::Invited { conversation: id, account: invited }, event))
     }
 
-    pub(super) fn leave(&mut self, entry: Entry, account: AccountId, name: &str) -> Done {
+    pub(super) fn leave(&mut self, entry: Entry, account: AccountId, name: &str) -> ExecResult {
         let id = self.channel_seen(account, name)?;
         let left = self.leave_channel(entry, account, id);
         Ok((Answer::Left { conversation: id }, left))
@@ -93,7 +101,7 @@ impl State {
         }
         if was_member && !self.conversation_known(id).is_readable() {
             self.remove_files_in(entry, id, None);
-            self.erasure.died(entry.time_us);
+            self.erasure.record_deletion(entry.time_us);
         }
         was_member.then_some(Event::Member {
             index: entry.index,
@@ -122,7 +130,7 @@ impl State {
             return Err(Rejection::ChannelFull);
         }
         self.check_membership_quota(adder, account)?;
-        self.check_room(account)?;
+        self.check_conversation_limit(account)?;
         self.enter(entry, account, id);
         self.charge_membership(adder, account, id);
         Ok(Some(Event::Member {
@@ -133,12 +141,12 @@ impl State {
         }))
     }
 
-    pub(super) fn check_lives(&self, account: AccountId) -> Result<(), Rejection> {
+    pub(super) fn check_not_deleted(&self, account: AccountId) -> Result<(), Rejection> {
         if self.account_known(account).deleted { Err(Rejection::AccountDeleted) } else { Ok(()) }
     }
 
     /// Checks the account's conversation limit.
-    pub(super) fn check_room(&self, account: AccountId) -> Result<(), Rejection> {
+    pub(super) fn check_conversation_limit(&self, account: AccountId) -> Result<(), Rejection> {
         if self.account_known(account).conversations.len() < CONVERSATIONS_PER_ACCOUNT_MAX {
             Ok(())
         } else {

@@ -6,21 +6,21 @@
 use alloc::{collections::BTreeSet, vec::Vec};
 
 use crate::{
-    apply::{Done, Entry},
+    apply::{Entry, ExecResult},
     conversation::Kind,
     id::{AccountId, ConversationId},
     limits::ACCESS_LEVEL,
     name::Name,
     outcome::{Answer, Event},
-    rights::ChannelRight,
+    permissions::ChannelPermission,
     state::State,
     team::Deed,
 };
 
 impl State {
-    pub(super) fn delete_channel(&mut self, entry: Entry, by: AccountId, name: &str) -> Done {
+    pub(super) fn delete_channel(&mut self, entry: Entry, by: AccountId, name: &str) -> ExecResult {
         let id = self.channel_seen(by, name)?;
-        self.may_in(by, ChannelRight::Delete, id)?;
+        self.check_channel_permission(by, ChannelPermission::Delete, id)?;
         let channel = self.conversation_known(id);
         let private = channel.is_private_channel();
         for member in channel.members.keys().copied().collect::<Vec<_>>() {
@@ -77,11 +77,11 @@ impl State {
                 self.account_known_mut(author).wrote.remove(&id);
             }
         }
-        for file in conversation.extras.files.values() {
+        for file in conversation.annotations.files.values() {
             self.files.remove(*file);
         }
         self.team.forget_channel(id);
-        self.erasure.died(self.time_us());
+        self.erasure.record_deletion(self.time_us());
     }
 
     /// Removes an account's hidden-message markers that point into deleted channels.

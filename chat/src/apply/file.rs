@@ -3,7 +3,7 @@
 use alloc::{string::String, vec::Vec};
 
 use crate::{
-    apply::{Done, Entry, talk::Calls},
+    apply::{Entry, ExecResult, mentions::Recipients},
     command::{FileAct, FileTick, NewFile, Piece, Place, Posting, SetFileLimits},
     files::{File, Preview},
     id::{AccountId, ConversationId, FileId},
@@ -12,14 +12,19 @@ use crate::{
         UPLOADS_MAX,
     },
     outcome::{Accepted, Answer, Applied},
+    permissions::Permission,
     rejection::Rejection,
-    rights::Right,
     state::State,
     team::Deed,
 };
 
 impl State {
-    pub(super) fn act_on_files(&mut self, entry: Entry, account: AccountId, act: &FileAct) -> Done {
+    pub(super) fn apply_file_action(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        act: &FileAct,
+    ) -> ExecResult {
         match act {
             FileAct::Begin(file) => self.begin_file(entry, account, file),
             FileAct::Drop { file } => {
@@ -41,9 +46,9 @@ impl State {
         }
     }
 
-    fn begin_file(&mut self, entry: Entry, account: AccountId, file: &NewFile) -> Done {
+    fn begin_file(&mut self, entry: Entry, account: AccountId, file: &NewFile) -> ExecResult {
         limits::file(file)?;
-        self.check_file_room(account, file.bytes)?;
+        self.check_file_limits(account, file.bytes)?;
         let id = FileId(entry.index);
         let file = File {
             by: account,
@@ -64,7 +69,7 @@ impl State {
     }
 
     /// Checks a new file of this size against the team's and the account's limits.
-    fn check_file_room(&self, account: AccountId, bytes: u64) -> Result<(), Rejection> {
+    fn check_file_limits(&self, account: AccountId, bytes: u64) -> Result<(), Rejection> {
         let limits = &self.files.limits;
         if bytes > limits.file_bytes {
             return Err(Rejection::FileTooLarge);
@@ -110,8 +115,8 @@ impl State {
         let full = PIECE_BYTES_MAX as u64;
         let bytes = piece.bytes.len() as u64;
         let end = offset.saturating_add(bytes);
-        let is_fair = (1..=full).contains(&bytes) && offset.is_multiple_of(full);
-        if !is_fair || end > file.bytes || offset > file.received {
+        let is_valid = (1..=full).contains(&bytes) && offset.is_multiple_of(full);
+        if !is_valid || end > file.bytes || offset > file.received {
             return Err(Rejection::FileGap);
         }
         if end <= file.received {
@@ -129,7 +134,7 @@ impl State {
             file.received = end;
         });
         if !is_next {
-            self.erasure.died(entry.time_us);
+            self.erasure.record_deletion(entry.time_us);
         }
         Ok(true)
     }
@@ -158,7 +163,7 @@ impl State {
         account: AccountId,
         posting: &Posting,
         files: &[FileId],
-    ) -> Done {
+    ) -> ExecResult {
         let Posting { to, text, reply_to, after_request, mentions, everyone } = posting;
         self.check_order(entry, account, *after_request)?;
         limits::caption(text)?;
@@ -171,26 +176,34 @@ impl State {
             if file.place.is_some() || files.iter().take(at).any(|other| other == id) {
                 return Err(Rejection::FileSent);
             }
-            if !file.is_whole() {
+            if !file.is_complete() {
                 return Err(Rejection::FileNotWhole);
             }
         }
         let sent = self.post(entry, account, to, *reply_to)?;
         if let Answer::Sent { conversation, seq, .. } = sent.0 {
             for (at, file) in (0..).zip(files) {
-                self.conversation_known_mut(conversation).extras.files.insert((seq, at), *file);
+                self.conversation_known_mut(conversation)
+                    .annotations
+                    .files
+                    .insert((seq, at), *file);
                 self.files.change(*file, |file| {
                     file.place = Some((conversation, seq));
                     file.metadata = String::new();
                 });
             }
         }
-        let (is_answer, everyone) = (reply_to.is_some(), *everyone);
-        Ok(self.address(account, sent, Calls { is_answer, mentions, everyone }))
+        let (is_reply, everyone) = (reply_to.is_some(), *everyone);
+        Ok(self.record_mentions(account, sent, Recipients { is_reply, mentions, everyone }))
     }
 
-    fn set_file_limits(&mut self, entry: Entry, by: AccountId, change: &SetFileLimits) -> Done {
-        self.may(by, Right::SetFileLimits)?;
+    fn set_file_limits(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        change: &SetFileLimits,
+    ) -> ExecResult {
+        self.check_permission(by, Permission::SetFileLimits)?;
         limits::file_limits(change)?;
         let limits = &mut self.files.limits;
         limits.file_bytes = change.file_bytes.unwrap_or(limits.file_bytes);
@@ -214,13 +227,13 @@ impl State {
     /// Removes a file and schedules its erasure from the log.
     pub(super) fn remove_file(&mut self, entry: Entry, file: FileId) {
         if self.files.remove(file) {
-            self.erasure.died(entry.time_us);
+            self.erasure.record_deletion(entry.time_us);
         }
     }
 
     /// Removes the attachments of a message that is being deleted.
     pub(super) fn remove_files_of(&mut self, entry: Entry, id: ConversationId, seq: u64) {
-        let files: Vec<FileId> = self.conversation_known(id).extras.files_of(seq).collect();
+        let files: Vec<FileId> = self.conversation_known(id).annotations.files_of(seq).collect();
         files.into_iter().for_each(|file| self.remove_file(entry, file));
     }
 
@@ -231,9 +244,9 @@ impl State {
         id: ConversationId,
         author: Option<AccountId>,
     ) {
-        let talk = self.conversation_known(id);
-        let is_readable = talk.is_readable();
-        let files = talk.extras.files.values().copied();
+        let conversation = self.conversation_known(id);
+        let is_readable = conversation.is_readable();
+        let files = conversation.annotations.files.values().copied();
         let is_dead = |file: &FileId| {
             !is_readable || self.files.get(*file).is_some_and(|file| Some(file.by) == author)
         };

@@ -3,17 +3,25 @@
 use alloc::sync::Arc;
 
 use crate::{
-    apply::{Done, Entry},
-    command::Target,
+    apply::{Entry, ExecResult, mentions::Recipients, reactions::ReactionChange},
+    command::{Posting, TalkAct, Target},
     conversation::{Conversation, Kind},
     id::{AccountId, ConversationId, MessageId},
     limits::{self, HIDDEN_MAX},
+    message::Post,
     outcome::{Answer, Event},
     query::access::pair,
     rejection::Rejection,
     request::RequestId,
     state::State,
 };
+
+/// The content of a message to send.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Draft<'a> {
+    pub(super) text: &'a str,
+    pub(super) reply_to: Option<MessageId>,
+}
 
 impl State {
     /// Checks that the request this message must follow has an outcome. Runs before the other rules, because this
@@ -37,8 +45,8 @@ impl State {
         entry: Entry,
         account: AccountId,
         to: &Target,
-        (text, reply_to): (&str, Option<MessageId>),
-    ) -> Done {
+        Draft { text, reply_to }: Draft<'_>,
+    ) -> ExecResult {
         limits::text(text)?;
         self.post(entry, account, to, reply_to)
     }
@@ -50,7 +58,7 @@ impl State {
         account: AccountId,
         to: &Target,
         reply_to: Option<MessageId>,
-    ) -> Done {
+    ) -> ExecResult {
         let (Target::User(name) | Target::Channel(name)) = to else {
             return Err(Rejection::TargetMalformed);
         };
@@ -69,7 +77,7 @@ impl State {
                 return Err(Rejection::AccountDeleted);
             }
         } else if let Some(other) = self.accounts.id_of(name) {
-            self.check_lives(other)?;
+            self.check_not_deleted(other)?;
         }
         let mut answers = None;
         if let Some(answered) = reply_to {
@@ -81,7 +89,7 @@ impl State {
             None => self.open_direct(entry, account, name)?,
         };
         let author = self.account_known(account).ordinal;
-        let seq = self.conversation_known_mut(id).post(entry, (account, author), answers);
+        let seq = self.conversation_known_mut(id).post(entry, account, author, answers);
         let answer = Answer::Sent {
             conversation: id,
             seq,
@@ -100,7 +108,7 @@ impl State {
     ) -> Result<ConversationId, Rejection> {
         let other = self.accounts.id_of(name).ok_or(Rejection::NoSuchUser)?;
         for person in [account, other] {
-            if let Err(full) = self.check_room(person)
+            if let Err(full) = self.check_conversation_limit(person)
                 && !self.has_direct_reserve(person)
             {
                 return Err(full);
@@ -123,13 +131,13 @@ impl State {
         account: AccountId,
         message: MessageId,
         text: &str,
-    ) -> Done {
+    ) -> ExecResult {
         let found = self.find(account, message);
         let has_files = found.is_some_and(|(id, post)| {
-            self.conversation_known(id).extras.files_of(post.seq).next().is_some()
+            self.conversation_known(id).annotations.files_of(post.seq).next().is_some()
         });
-        let judge = if has_files { limits::caption } else { limits::text };
-        judge(text)?;
+        let validate = if has_files { limits::caption } else { limits::text };
+        validate(text)?;
         let (id, post) = found.ok_or(Rejection::NoSuchMessage)?;
         if post.author != self.account_known(account).ordinal {
             return Err(Rejection::NotAuthor);
@@ -141,14 +149,19 @@ impl State {
             return Err(Rejection::ChannelArchived);
         }
         self.conversation_known_mut(id).posts.edit(post, entry.index);
-        self.erasure.died(entry.time_us);
+        self.erasure.record_deletion(entry.time_us);
         let seq = post.seq;
         let event = Event::Edited { index: entry.index, conversation: id, seq };
         Ok((Answer::Edited { conversation: id, seq, id: message }, Some(event)))
     }
 
     /// Deletes the caller's own message for everyone, or hides someone else's for the caller. Idempotent.
-    pub(super) fn delete(&mut self, entry: Entry, account: AccountId, message: MessageId) -> Done {
+    pub(super) fn delete(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        message: MessageId,
+    ) -> ExecResult {
         let (id, post) = self.find(account, message).ok_or(Rejection::NoSuchMessage)?;
         let (index, seq) = (entry.index, post.seq);
         let is_own = post.author == self.account_known(account).ordinal;
@@ -156,7 +169,7 @@ impl State {
             self.remove_files_of(entry, id, seq);
             let changed = self.conversation_known_mut(id).delete_own(account, post);
             if changed {
-                self.erasure.died(entry.time_us);
+                self.erasure.record_deletion(entry.time_us);
             }
             (changed, None)
         } else if post.text.is_none() {
@@ -183,12 +196,62 @@ impl State {
         account: AccountId,
         to: &Target,
         upto: u64,
-    ) -> Done {
+    ) -> ExecResult {
         let id = self.resolve(account, to)?.ok_or(Rejection::NoSuchMessage)?;
         let ordinal = self.account_known(account).ordinal;
         let marked = self.conversation_known_mut(id).mark(account, ordinal, upto);
         let (upto, moved) = marked.ok_or(Rejection::NotAMember)?;
         let event = Event::Read { index: entry.index, account, conversation: id, upto };
         Ok((Answer::Marked { conversation: id, upto }, moved.then_some(event)))
+    }
+
+    pub(super) fn apply_message_action(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        act: &TalkAct,
+    ) -> ExecResult {
+        match act {
+            TalkAct::React { message, emoji, given } => self.react(
+                entry,
+                account,
+                ReactionChange { message: *message, emoji, given: *given },
+            ),
+            TalkAct::Pin { message, pinned } => self.pin(entry, account, *message, *pinned),
+            TalkAct::Save { message, saved } => self.save(entry, account, *message, *saved),
+            TalkAct::Unread { message } => self.mark_unread(entry, account, *message),
+            TalkAct::Post(posting) => {
+                let Posting { to, text, reply_to, after_request, mentions, everyone } = posting;
+                self.check_order(entry, account, *after_request)?;
+                let sent = self.send(entry, account, to, Draft { text, reply_to: *reply_to })?;
+                let (is_reply, everyone) = (reply_to.is_some(), *everyone);
+                Ok(self.record_mentions(account, sent, Recipients { is_reply, mentions, everyone }))
+            }
+        }
+    }
+
+    fn mark_unread(&mut self, entry: Entry, account: AccountId, message: MessageId) -> ExecResult {
+        let (id, post) = self.find(account, message).ok_or(Rejection::NoSuchMessage)?;
+        let ordinal = self.account_known(account).ordinal;
+        let marked = self.conversation_known_mut(id).mark_unread(account, ordinal, post.seq - 1);
+        let (upto, moved) = marked.ok_or(Rejection::NotAMember)?;
+        let event = Event::Read { index: entry.index, account, conversation: id, upto };
+        Ok((Answer::Marked { conversation: id, upto }, moved.then_some(event)))
+    }
+
+    /// Finds a message that is not deleted, in a conversation that the account can write to.
+    pub(super) fn find_writable(
+        &self,
+        account: AccountId,
+        message: MessageId,
+    ) -> Result<(ConversationId, Post), Rejection> {
+        let (id, post) = self.find(account, message).ok_or(Rejection::NoSuchMessage)?;
+        if post.text.is_none() {
+            return Err(Rejection::MessageDeleted);
+        }
+        if self.conversation_known(id).is_archived() {
+            return Err(Rejection::ChannelArchived);
+        }
+        Ok((id, post))
     }
 }

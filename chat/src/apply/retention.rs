@@ -16,7 +16,7 @@ use crate::{
     outcome::{Answer, Applied, Event},
     rejection::Rejection,
     state::State,
-    team::Kept,
+    team::ChannelRetention,
 };
 
 impl State {
@@ -24,13 +24,13 @@ impl State {
     #[must_use]
     pub fn retention_us(&self, id: ConversationId) -> Option<u64> {
         let team_us = self.settings.retention_us;
-        let Some(kept) = self.team.kept.get(&id) else { return team_us };
-        let own_us = match kept.keep {
+        let Some(retention) = self.team.retention.get(&id) else { return team_us };
+        let own_us = match retention.keep {
             Keep::For { within_us } => Some(within_us),
             Keep::Forever => None,
             Keep::AsAll => team_us,
         };
-        if kept.is_capped { own_us.into_iter().chain(team_us).min() } else { own_us }
+        if retention.is_capped { own_us.into_iter().chain(team_us).min() } else { own_us }
     }
 
     /// Scans up to `count` conversations after `after` for messages that have expired at `now_us`. Returns a tick
@@ -63,7 +63,7 @@ impl State {
     fn old(&self, id: ConversationId, time_us: u64, upto: u64) -> Vec<Post> {
         let Some(within_us) = self.retention_us(id) else { return Vec::new() };
         let Some(conversation) = self.conversations.get(&id) else { return Vec::new() };
-        let seen = self.team.kept.get(&id).map_or(0, |kept| kept.deleted_upto);
+        let seen = self.team.retention.get(&id).map_or(0, |retention| retention.deleted_upto);
         let posts = conversation.posts.after(seen).take(TICK_MESSAGES_MAX);
         let is_old = |post: &Post| post.seq <= upto && post.time_us + within_us <= time_us;
         posts.take_while(is_old).collect()
@@ -87,12 +87,13 @@ impl State {
             }
         }
         if let Some(last) = old.last() {
-            self.team
-                .kept
-                .insert(id, Kept { deleted_upto: last.seq, ..self.channel_retention(id) });
+            self.team.retention.insert(
+                id,
+                ChannelRetention { deleted_upto: last.seq, ..self.channel_retention(id) },
+            );
         }
         if is_changed {
-            self.erasure.died(entry.time_us);
+            self.erasure.record_deletion(entry.time_us);
         }
         let upto = old.last().map_or(0, |last| last.seq);
         let event = Event::Expired { index: entry.index, conversation: id, upto };
@@ -103,7 +104,7 @@ impl State {
     ///
     /// From [`ACCESS_LEVEL`] on, only an owner's value can exceed the team's retention. Repeating the current value
     /// does not lower it, so saving an unchanged setting never deletes messages.
-    pub(super) fn set_keep(
+    pub(super) fn set_channel_retention(
         &mut self,
         by: AccountId,
         id: ConversationId,
@@ -119,15 +120,15 @@ impl State {
             && keep != Keep::AsAll
             && (before.is_capped || keep != before.keep);
         if keep == Keep::AsAll && deleted_upto == 0 {
-            self.team.kept.remove(&id);
+            self.team.retention.remove(&id);
         } else {
-            self.team.kept.insert(id, Kept { keep, deleted_upto, is_capped });
+            self.team.retention.insert(id, ChannelRetention { keep, deleted_upto, is_capped });
         }
         Ok(())
     }
 
-    fn channel_retention(&self, id: ConversationId) -> Kept {
-        let default = Kept { keep: Keep::AsAll, deleted_upto: 0, is_capped: false };
-        self.team.kept.get(&id).copied().unwrap_or(default)
+    fn channel_retention(&self, id: ConversationId) -> ChannelRetention {
+        let default = ChannelRetention { keep: Keep::AsAll, deleted_upto: 0, is_capped: false };
+        self.team.retention.get(&id).copied().unwrap_or(default)
     }
 }

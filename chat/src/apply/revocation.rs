@@ -7,25 +7,25 @@ use alloc::collections::BTreeMap;
 
 use crate::{
     account::Role,
-    apply::{Done, Entry},
+    apply::{Entry, ExecResult},
     id::AccountId,
     limits::{ACCESS_LEVEL, RESET_LIFETIME_US},
     outcome::Answer,
+    permissions::Permission,
     rejection::Rejection,
-    rights::Right,
     state::State,
-    team::{Deed, Link},
+    team::{Deed, ResetLink},
 };
 
 impl State {
-    pub(super) fn revoke_reset(&mut self, entry: Entry, by: AccountId, user: &str) -> Done {
-        self.may(by, Right::ResetPassword)?;
-        let account = self.living(user)?;
+    pub(super) fn revoke_reset(&mut self, entry: Entry, by: AccountId, user: &str) -> ExecResult {
+        self.check_permission(by, Permission::ResetPassword)?;
+        let account = self.existing_user(user)?;
         // Users may revoke a link to their own account, which an admin could not have created.
         if account != by {
-            self.may_to(by, Right::ResetPassword, account)?;
+            self.check_permission_on(by, Permission::ResetPassword, account)?;
         }
-        let is_active = |link: &Link| {
+        let is_active = |link: &ResetLink| {
             link.account == account && !link.is_used && entry.time_us < link.expires_us
         };
         if !self.team.resets.values().any(is_active) {
@@ -57,7 +57,7 @@ impl State {
 
     /// Whether the account is active and has the permission to invite.
     pub(crate) fn can_invite(&self, account: AccountId) -> bool {
-        self.is_active(account) && self.may(account, Right::Invite).is_ok()
+        self.is_active(account) && self.check_permission(account, Permission::Invite).is_ok()
     }
 
     /// Applies the rules above to links from before [`ACCESS_LEVEL`], using the audit log as their history.
@@ -83,13 +83,13 @@ impl State {
             }
             match self.issuer_if_valid(link) {
                 None => self.team.resets.remove(token),
-                issuer => self.team.resets.insert(*token, Link { issuer, ..*link }),
+                issuer => self.team.resets.insert(*token, ResetLink { issuer, ..*link }),
             };
         }
     }
 
     /// The issuer of an old reset link, if the state proves that nothing has invalidated the link since.
-    fn issuer_if_valid(&self, link: &Link) -> Option<AccountId> {
+    fn issuer_if_valid(&self, link: &ResetLink) -> Option<AccountId> {
         let opened = Deed::ResetOpened { account: link.account };
         let newest_first = || self.team.audit.values().rev();
         let created = newest_first().find(|audited| audited.deed == opened)?;

@@ -4,7 +4,7 @@ use alloc::{string::String, vec::Vec};
 
 use crate::{
     account::Role,
-    apply::{Done, Entry},
+    apply::{Entry, ExecResult, moderation::ModeratorChange},
     command::{Reset, SetProfile, TeamAct},
     hash::{self, Tag},
     id::{AccountId, ConversationId, InviteId, SessionId, TokenHash},
@@ -12,20 +12,29 @@ use crate::{
         self, ACCESS_LEVEL, INVITE_CHANNELS_MAX, INVITES_MAX, PREFERENCES_MAX, RESET_LIFETIME_US,
     },
     outcome::{Answer, Applied, Event},
+    permissions::Permission,
     rejection::Rejection,
     request::{Admission, RequestId},
-    rights::Right,
     state::State,
-    team::{Audited, Deed, Invite, Link},
+    team::{AuditEntry, Deed, Invite, ResetLink},
 };
 
+/// The limits and channels of an invite to create.
+#[derive(Clone, Copy, Debug)]
+struct InviteTerms<'a> {
+    uses: u32,
+    lifetime_us: u64,
+    channels: &'a [String],
+}
+
 impl State {
-    pub(super) fn act_in_team(
+    pub(super) fn apply_team_action(
         &mut self,
         entry: Entry,
-        (account, session): (AccountId, SessionId),
+        account: AccountId,
+        session: SessionId,
         act: &TeamAct,
-    ) -> Done {
+    ) -> ExecResult {
         match act {
             TeamAct::SetRole { user, role } => self.set_role(entry, account, user, *role),
             TeamAct::Suspend { user, suspended } => self.suspend(entry, account, user, *suspended),
@@ -33,7 +42,8 @@ impl State {
                 self.open_reset(entry, account, user, *token_hash)
             }
             TeamAct::MakeInvite { token_hash, uses, lifetime_us, channels } => {
-                self.make_invite(entry, account, *token_hash, (*uses, *lifetime_us, channels))
+                let terms = InviteTerms { uses: *uses, lifetime_us: *lifetime_us, channels };
+                self.make_invite(entry, account, *token_hash, terms)
             }
             TeamAct::RevokeInvite { invite } => self.revoke_invite(entry, account, *invite),
             TeamAct::SetProfile(profile) => self.set_profile(entry, account, profile),
@@ -41,9 +51,11 @@ impl State {
             TeamAct::RemoveMember { channel, user } => {
                 self.remove_member(entry, account, channel, user)
             }
-            TeamAct::SetRunner { channel, user, runs } => {
-                self.set_runner(entry, account, (channel, user), *runs)
-            }
+            TeamAct::SetRunner { channel, user, runs } => self.change_moderator(
+                entry,
+                account,
+                ModeratorChange { channel, user, is_added: *runs },
+            ),
             TeamAct::RemoveMessage { message } => self.remove_message(entry, account, *message),
             TeamAct::SetPreference { key, value } => {
                 self.set_preference(entry, account, key, value)
@@ -62,7 +74,7 @@ impl State {
     }
 
     /// Handles a retry: its new token replaces the first attempt's.
-    pub(super) fn team_again(
+    pub(super) fn retry_team_action(
         &mut self,
         act: &TeamAct,
         answer: Answer,
@@ -82,7 +94,7 @@ impl State {
             team.invites.insert(*token_hash, invite);
         }
         if let Answer::ResetOpened { account, expires_us } = answer {
-            let is_it = |link: &Link| link.account == account && link.expires_us == expires_us;
+            let is_it = |link: &ResetLink| link.account == account && link.expires_us == expires_us;
             let before = team.resets.iter().find(|(_, link)| is_it(link)).map(|(token, _)| *token);
             if let Some(before) = before
                 && let Some(link) = team.resets.remove(&before)
@@ -93,10 +105,10 @@ impl State {
         Ok(answer)
     }
 
-    fn set_role(&mut self, entry: Entry, by: AccountId, user: &str, role: Role) -> Done {
-        self.may(by, Right::SetRole)?;
-        let account = self.living(user)?;
-        self.may_to(by, Right::SetRole, account)?;
+    fn set_role(&mut self, entry: Entry, by: AccountId, user: &str, role: Role) -> ExecResult {
+        self.check_permission(by, Permission::SetRole)?;
+        let account = self.existing_user(user)?;
+        self.check_permission_on(by, Permission::SetRole, account)?;
         let before = self.account_known(account).role;
         if before == role {
             return Ok((Answer::SettingChanged, None));
@@ -104,20 +116,20 @@ impl State {
         if role != Role::Owner && self.accounts.is_last_owner(account) {
             return Err(Rejection::LastOwner);
         }
-        self.accounts.set_standing(account, |account| account.role = role);
+        self.accounts.update_role_or_suspension(account, |account| account.role = role);
         if role > before {
             self.revoke_reset_for(account);
         } else {
             self.revoke_links_by(account);
         }
-        Ok(self.done_to(entry, by, account, Deed::RoleSet { account, role }))
+        Ok(self.audit_account_change(entry, by, account, Deed::RoleSet { account, role }))
     }
 
     /// Suspension ends all sessions and revokes any password-reset link.
-    fn suspend(&mut self, entry: Entry, by: AccountId, user: &str, suspended: bool) -> Done {
-        self.may(by, Right::Suspend)?;
-        let account = self.living(user)?;
-        self.may_to(by, Right::Suspend, account)?;
+    fn suspend(&mut self, entry: Entry, by: AccountId, user: &str, suspended: bool) -> ExecResult {
+        self.check_permission(by, Permission::Suspend)?;
+        let account = self.existing_user(user)?;
+        self.check_permission_on(by, Permission::Suspend, account)?;
         if account == by {
             return Err(Rejection::OnOneself);
         }
@@ -127,25 +139,31 @@ impl State {
         if suspended && self.accounts.is_last_owner(account) {
             return Err(Rejection::LastOwner);
         }
-        self.accounts.set_standing(account, |account| account.suspended = suspended);
+        self.accounts.update_role_or_suspension(account, |account| account.suspended = suspended);
         self.end_all_sessions(account);
         self.team.drop_resets(account);
         if suspended {
             self.revoke_links_by(account);
         }
-        Ok(self.done_to(entry, by, account, Deed::Suspended { account, suspended }))
+        Ok(self.audit_account_change(entry, by, account, Deed::Suspended { account, suspended }))
     }
 
-    fn open_reset(&mut self, entry: Entry, by: AccountId, user: &str, token: TokenHash) -> Done {
-        self.may(by, Right::ResetPassword)?;
-        let account = self.living(user)?;
-        self.may_to(by, Right::ResetPassword, account)?;
+    fn open_reset(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        user: &str,
+        token: TokenHash,
+    ) -> ExecResult {
+        self.check_permission(by, Permission::ResetPassword)?;
+        let account = self.existing_user(user)?;
+        self.check_permission_on(by, Permission::ResetPassword, account)?;
         if self.account_known(account).suspended {
             return Err(Rejection::AccountSuspended);
         }
         let expires_us = entry.time_us + RESET_LIFETIME_US;
         let issuer = (self.level >= ACCESS_LEVEL).then_some(by);
-        let link = Link { account, expires_us, is_used: false, issuer };
+        let link = ResetLink { account, expires_us, is_used: false, issuer };
         self.team.open_reset(token, link, entry.time_us);
         self.audit(entry, by, Deed::ResetOpened { account });
         Ok((Answer::ResetOpened { account, expires_us }, None))
@@ -170,13 +188,13 @@ impl State {
                 {
                     return Applied::refused(Rejection::Malformed);
                 }
-                self.team.resets.insert(*link, Link { is_used: true, ..known });
+                self.team.resets.insert(*link, ResetLink { is_used: true, ..known });
                 self.end_all_sessions(*account);
                 let changed = self.account_known_mut(*account);
                 changed.password_hash.clone_from(password_hash);
                 changed.password_generation = changed.password_generation.wrapping_add(1);
                 let result = self.open(entry, *account, *token_hash);
-                self.remember(*account, (request, body_hash), result);
+                self.remember(*account, request, body_hash, result);
                 Applied::fresh(result.map(|answer| (answer, None)))
             }
         }
@@ -187,9 +205,9 @@ impl State {
         entry: Entry,
         by: AccountId,
         token: TokenHash,
-        (uses, lifetime_us, channels): (u32, u64, &[String]),
-    ) -> Done {
-        self.may(by, Right::Invite)?;
+        InviteTerms { uses, lifetime_us, channels }: InviteTerms<'_>,
+    ) -> ExecResult {
+        self.check_permission(by, Permission::Invite)?;
         limits::invite(uses, lifetime_us)?;
         if channels.len() > INVITE_CHANNELS_MAX {
             return Err(Rejection::InviteInvalid);
@@ -211,15 +229,15 @@ impl State {
         Ok((Answer::InviteMade { invite: id, expires_us }, None))
     }
 
-    fn revoke_invite(&mut self, entry: Entry, by: AccountId, invite: InviteId) -> Done {
-        self.may(by, Right::Invite)?;
+    fn revoke_invite(&mut self, entry: Entry, by: AccountId, invite: InviteId) -> ExecResult {
+        self.check_permission(by, Permission::Invite)?;
         let token = self.team.token_of_invite(invite).ok_or(Rejection::NoSuchInvite)?;
         self.team.invites.remove(&token);
         self.audit(entry, by, Deed::InviteRevoked { invite });
         Ok((Answer::SettingChanged, None))
     }
 
-    fn set_profile(&mut self, entry: Entry, account: AccountId, change: &SetProfile) -> Done {
+    fn set_profile(&mut self, entry: Entry, account: AccountId, change: &SetProfile) -> ExecResult {
         let before = self.team.profiles.get(&account).cloned().unwrap_or_default();
         let mut profile = before.clone();
         if let Some(name) = &change.display_name {
@@ -241,7 +259,13 @@ impl State {
         Ok((Answer::SettingChanged, Some(Event::Person { index: entry.index, account })))
     }
 
-    fn set_preference(&mut self, entry: Entry, account: AccountId, key: &str, value: &str) -> Done {
+    fn set_preference(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        key: &str,
+        value: &str,
+    ) -> ExecResult {
         limits::preference(key, value)?;
         let preferences = &mut self.team.preferences;
         let place = (account, String::from(key));
@@ -263,7 +287,7 @@ impl State {
 
     /// The channels that a new account joins: the default channels, plus those of its invite that the inviter can
     /// still see, except full or archived ones. Counts one use of the invite.
-    pub(super) fn channels_of_newcomer(
+    pub(super) fn initial_channels(
         &mut self,
         entry: Entry,
         invite: Option<TokenHash>,
@@ -279,14 +303,14 @@ impl State {
         }
         channels.sort_unstable();
         channels.dedup();
-        channels.retain(|id| self.conversation_known(*id).has_room());
+        channels.retain(|id| self.conversation_known(*id).has_capacity());
         channels
     }
 
     /// Looks up a username, rejecting deleted accounts.
-    pub(super) fn living(&self, user: &str) -> Result<AccountId, Rejection> {
+    pub(super) fn existing_user(&self, user: &str) -> Result<AccountId, Rejection> {
         let account = self.accounts.id_of(user).ok_or(Rejection::NoSuchUser)?;
-        self.check_lives(account)?;
+        self.check_not_deleted(account)?;
         Ok(account)
     }
 
@@ -297,7 +321,7 @@ impl State {
         }
     }
 
-    fn done_to(
+    fn audit_account_change(
         &mut self,
         entry: Entry,
         by: AccountId,
@@ -313,8 +337,9 @@ impl State {
         if self.level >= ACCESS_LEVEL && is_member && deed.is_moderation() {
             self.team.trim_audit_of(by);
         }
-        let evicted = self.team.note(entry.index, Audited { by, time_us: entry.time_us, deed });
-        if let Some(Audited { deed: Deed::ChannelDeleted { conversation }, .. }) = evicted {
+        let evicted =
+            self.team.append_audit(entry.index, AuditEntry { by, time_us: entry.time_us, deed });
+        if let Some(AuditEntry { deed: Deed::ChannelDeleted { conversation }, .. }) = evicted {
             self.tombstones.names.remove(&conversation);
         }
     }

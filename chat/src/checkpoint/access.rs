@@ -23,11 +23,18 @@ pub(super) const RESET_ISSUERS: Section = Section {
 
 pub(super) const CAPPED_RETENTION: Section = Section {
     tag: 27,
-    items: |state| all(state.team.kept.iter().filter(|(_, kept)| kept.is_capped).map(|(id, _)| id)),
+    items: |state| {
+        all(state
+            .team
+            .retention
+            .iter()
+            .filter(|(_, retention)| retention.is_capped)
+            .map(|(id, _)| id))
+    },
     take: |state, bytes| {
-        let kept = state.team.kept.get_mut(&item::<ConversationId>(bytes)?)?;
-        kept.is_capped = true;
-        (kept.keep != Keep::AsAll).then_some(())
+        let retention = state.team.retention.get_mut(&item::<ConversationId>(bytes)?)?;
+        retention.is_capped = true;
+        (retention.keep != Keep::AsAll).then_some(())
     },
 };
 
@@ -72,8 +79,8 @@ pub(super) const TOMBSTONE_MEMBERS: Section = Section {
     take: |state, bytes| {
         let (index, account) = item::<(u64, AccountId)>(bytes)?;
         state.accounts.get(account)?;
-        let has_room = state.tombstones.members.len() < TOMBSTONE_MEMBERS_MAX;
-        (index <= state.applied() && has_room).then_some(())?;
+        let has_capacity = state.tombstones.members.len() < TOMBSTONE_MEMBERS_MAX;
+        (index <= state.applied() && has_capacity).then_some(())?;
         state.tombstones.members.push((index, account), ()).ok()
     },
 };

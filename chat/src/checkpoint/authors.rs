@@ -6,7 +6,7 @@ use core::mem;
 use crate::{
     conversation::{Conversation, Member},
     id::AccountId,
-    message::{Post, Wrote},
+    message::{Authorship, Post},
     state::State,
 };
 
@@ -22,7 +22,7 @@ pub(super) struct Authors {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Author {
-    wrote: Wrote,
+    wrote: Authorship,
     read_upto: u64,
     /// Own messages after `read_upto` that are not deleted.
     own_after: u64,
@@ -58,16 +58,16 @@ impl Authors {
 
     /// Adds the members to the conversation, after all messages are counted. Returns `None` if one is duplicated or
     /// out of order.
-    pub(super) fn settle(&mut self, talk: &mut Conversation) -> Option<()> {
+    pub(super) fn settle(&mut self, conversation: &mut Conversation) -> Option<()> {
         for (id, ordinal, member) in self.members.drain(..) {
             let Author { wrote, own_after, .. } = mem::take(self.all.get_mut(place(ordinal))?);
-            talk.members.push(id, Member { own_after, wrote, ..member }).ok()?;
+            conversation.members.push(id, Member { own_after, wrote, ..member }).ok()?;
         }
         Some(())
     }
 
     /// Drains the counts of authors who are not members, which resets all counters. Call after `settle`.
-    pub(super) fn take_others(&mut self) -> impl Iterator<Item = (u32, Wrote)> {
+    pub(super) fn take_others(&mut self) -> impl Iterator<Item = (u32, Authorship)> {
         let all = &mut self.all;
         self.wrote.drain(..).filter_map(|ordinal| {
             let wrote = mem::take(all.get_mut(place(ordinal))?).wrote;

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     checkpoint::{
+        annotations::{batched, conversations},
         section::{Section, all, item},
-        talk::{shared, talks},
     },
     command::{NewFile, SetFileLimits},
     files::{File, FileLimits, Preview},
@@ -70,13 +70,13 @@ pub(super) const FILES: Section = Section {
                 && id.0 < preview.index
                 && preview.index <= state.applied()
         };
-        let is_fair = id.0 <= state.applied()
+        let is_valid = id.0 <= state.applied()
             && begun_us <= state.time_us()
             && about.bytes <= limits::FILE_BYTES_MAX
             && state.accounts.get(by).is_some()
             && state.files.len() < FILES_MAX
             && preview.is_none_or(is_preview);
-        is_fair.then_some(())?;
+        is_valid.then_some(())?;
         let NewFile { name, kind, bytes, size } = about;
         let (received, pieces, place, metadata) = (0, Vec::new(), None, String::new());
         let file = File {
@@ -97,32 +97,32 @@ pub(super) const FILES: Section = Section {
 };
 
 /// A file, the bytes received up to the end of this batch, and the batch's chunk indexes.
-type Pieces = (FileId, u64, Vec<u64>);
+type ChunkBatch = (FileId, u64, Vec<u64>);
 
 pub(super) const PIECES: Section = Section {
     tag: 22,
     items: |state| {
         all(state.files.iter().flat_map(|(id, file)| {
             let mut upto = 0;
-            shared(file.pieces.iter().copied()).map(move |part| {
+            batched(file.pieces.iter().copied()).map(move |part| {
                 upto += part.len() as u64 * PIECE_BYTES_MAX as u64;
                 (id, upto.min(file.received), part)
             })
         }))
     },
     take: |state, bytes| {
-        let (id, received, part) = item::<Pieces>(bytes)?;
+        let (id, received, part) = item::<ChunkBatch>(bytes)?;
         let applied = state.applied();
         let file = state.files.get(id)?;
         let before = file.pieces.last().copied().unwrap_or(id.0);
         let is_rising = part.first().is_some_and(|first| before < *first)
             && part.is_sorted_by(|one, next| one < next)
             && part.last().is_some_and(|last| *last <= applied);
-        let is_fair = is_rising
+        let is_valid = is_rising
             && received <= file.bytes
             && File::pieces_of(file.received) == file.pieces.len()
             && File::pieces_of(received) == file.pieces.len() + part.len();
-        is_fair.then_some(())?;
+        is_valid.then_some(())?;
         state.files.change(id, |file| {
             file.pieces.extend(part);
             file.received = received;
@@ -135,25 +135,25 @@ pub(super) const PIECES: Section = Section {
 pub(super) const ATTACHED: Section = Section {
     tag: 23,
     items: |state| {
-        all(talks(state).flat_map(|(id, talk)| {
-            let files = talk.extras.files.iter();
-            shared(files.map(|((seq, at), file)| (*seq, *at, *file))).map(move |part| (id, part))
+        all(conversations(state).flat_map(|(id, conversation)| {
+            let files = conversation.annotations.files.iter();
+            batched(files.map(|((seq, at), file)| (*seq, *at, *file))).map(move |part| (id, part))
         }))
     },
     take: |state, bytes| {
         let (id, part) = item::<(ConversationId, Vec<(u64, u8, FileId)>)>(bytes)?;
         for (seq, at, file) in part {
-            let talk = Arc::make_mut(state.conversations.get_mut(&id)?);
-            let post = talk.posts.get(seq)?;
+            let conversation = Arc::make_mut(state.conversations.get_mut(&id)?);
+            let post = conversation.posts.get(seq)?;
             post.text?;
-            let is_next = talk.extras.files_of(seq).count() == usize::from(at);
+            let is_next = conversation.annotations.files_of(seq).count() == usize::from(at);
             (is_next && usize::from(at) < FILES_PER_MESSAGE_MAX && file.0 < post.index)
                 .then_some(())?;
-            let is_readable = talk.is_readable();
-            talk.extras.files.push((seq, at), file).ok()?;
+            let is_readable = conversation.is_readable();
+            conversation.annotations.files.push((seq, at), file).ok()?;
             if let Some(known) = state.files.get(file) {
                 let is_by_author = state.accounts.author(post.author) == Some(known.by);
-                (known.is_whole() && known.place.is_none() && is_by_author && is_readable)
+                (known.is_complete() && known.place.is_none() && is_by_author && is_readable)
                     .then_some(())?;
                 state.files.change(file, |file| file.place = Some((id, seq)));
             }

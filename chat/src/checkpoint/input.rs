@@ -14,41 +14,41 @@ use crate::{
 /// Buffer size, large enough that buffered bytes rarely have to be moved.
 const HELD_BYTES: usize = 8 * PART_BYTES_MAX;
 
-/// A read error. The source keeps its own error, so that only [`Pieces`] is monomorphized per error type.
-pub(super) type Fault = CheckpointError<()>;
+/// A read error. The source keeps its own error, so that only [`BufferSource`] is monomorphized per error type.
+pub(super) type ReadError = CheckpointError<()>;
 
 /// A source of checkpoint bytes.
 pub(super) trait Source {
     /// Appends bytes until the buffer holds [`HELD_BYTES`] or the input ends.
-    fn fill(&mut self, held: &mut Vec<u8>) -> Result<(), Fault>;
+    fn fill(&mut self, held: &mut Vec<u8>) -> Result<(), ReadError>;
 }
 
 /// A [`Source`] that reads from an iterator of buffers.
-pub(super) struct Pieces<I, B, E> {
+pub(super) struct BufferSource<I, B, E> {
     rest: I,
     /// The current buffer and the number of its bytes consumed; `None` at the end of the input.
     piece: Option<(B, usize)>,
     failed: Option<E>,
 }
 
-impl<I: Iterator<Item = Result<B, E>>, B, E> Pieces<I, B, E> {
+impl<I: Iterator<Item = Result<B, E>>, B, E> BufferSource<I, B, E> {
     pub(super) fn new(mut rest: I) -> Result<Self, CheckpointError<E>> {
         let piece = rest.next().transpose().map_err(CheckpointError::Source)?;
         Ok(Self { rest, piece: piece.map(|piece| (piece, 0)), failed: None })
     }
 
     /// Converts `fault` to the public error, attaching this source's error if that was the cause.
-    pub(super) fn explain(self, fault: Fault) -> CheckpointError<E> {
+    pub(super) fn explain(self, fault: ReadError) -> CheckpointError<E> {
         match fault {
-            Fault::Source(()) => CheckpointError::Source(self.failed.expect("kept by `fill`")),
-            Fault::UpgradeNeeded => CheckpointError::UpgradeNeeded,
-            Fault::Malformed { offset } => CheckpointError::Malformed { offset },
+            ReadError::Source(()) => CheckpointError::Source(self.failed.expect("kept by `fill`")),
+            ReadError::UpgradeNeeded => CheckpointError::UpgradeNeeded,
+            ReadError::Malformed { offset } => CheckpointError::Malformed { offset },
         }
     }
 }
 
-impl<I: Iterator<Item = Result<B, E>>, B: AsRef<[u8]>, E> Source for Pieces<I, B, E> {
-    fn fill(&mut self, held: &mut Vec<u8>) -> Result<(), Fault> {
+impl<I: Iterator<Item = Result<B, E>>, B: AsRef<[u8]>, E> Source for BufferSource<I, B, E> {
+    fn fill(&mut self, held: &mut Vec<u8>) -> Result<(), ReadError> {
         while held.len() < HELD_BYTES
             && let Some((piece, used)) = &mut self.piece
         {
@@ -58,7 +58,7 @@ impl<I: Iterator<Item = Result<B, E>>, B: AsRef<[u8]>, E> Source for Pieces<I, B
             *used = used.saturating_add(fits);
             if fits == rest.len() {
                 let next = self.rest.next().transpose().map_err(|error| self.failed = Some(error));
-                self.piece = next.map_err(Fault::Source)?.map(|piece| (piece, 0));
+                self.piece = next.map_err(ReadError::Source)?.map(|piece| (piece, 0));
             }
         }
         Ok(())
@@ -81,7 +81,7 @@ impl<'s> Input<'s> {
     }
 
     /// Decodes the next part, which must be canonically encoded.
-    pub(super) fn part<'a, T: Deserialize<'a> + Serialize>(&'a mut self) -> Result<T, Fault> {
+    pub(super) fn part<'a, T: Deserialize<'a> + Serialize>(&'a mut self) -> Result<T, ReadError> {
         self.hold()?;
         let read = take(ahead(&self.held, self.read));
         let (part, bytes) = read.map_err(|error| match error {
@@ -95,7 +95,7 @@ impl<'s> Input<'s> {
     }
 
     /// Reads a length-prefixed byte string.
-    pub(super) fn raw(&mut self) -> Result<&[u8], Fault> {
+    pub(super) fn raw(&mut self) -> Result<&[u8], ReadError> {
         let count = self.part::<usize>()?;
         self.hold()?;
         let rest = ahead(&self.held, self.read);
@@ -105,23 +105,23 @@ impl<'s> Input<'s> {
     }
 
     /// Turns `None` into a `Malformed` error at the current offset.
-    pub(super) fn made<T>(&self, made: Option<T>) -> Result<T, Fault> {
-        made.ok_or(CheckpointError::Malformed { offset: self.offset })
+    pub(super) fn or_malformed<T>(&self, or_malformed: Option<T>) -> Result<T, ReadError> {
+        or_malformed.ok_or(CheckpointError::Malformed { offset: self.offset })
     }
 
-    pub(super) fn is_at_end(&mut self) -> Result<bool, Fault> {
+    pub(super) fn is_at_end(&mut self) -> Result<bool, ReadError> {
         self.hold()?;
         Ok(self.read == self.held.len())
     }
 
     /// Checks that no input is left.
-    pub(super) fn end(mut self) -> Result<(), Fault> {
+    pub(super) fn end(mut self) -> Result<(), ReadError> {
         let is_at_end = self.is_at_end()?;
-        self.made(is_at_end.then_some(()))
+        self.or_malformed(is_at_end.then_some(()))
     }
 
     /// Buffers enough bytes for the largest possible part, or the rest of the input.
-    fn hold(&mut self) -> Result<(), Fault> {
+    fn hold(&mut self) -> Result<(), ReadError> {
         if self.held.len().saturating_sub(self.read) >= PART_BYTES_MAX {
             return Ok(());
         }

@@ -9,39 +9,39 @@ use serde::Serialize;
 const PIECE_BYTES: usize = 256 << 10;
 
 /// An error means that the sink failed; the sink keeps the cause.
-pub(super) type Written = Result<(), ()>;
+pub(super) type WriteResult = Result<(), ()>;
 
 /// A buffered writer of checkpoint parts.
 pub(super) struct Output<'a> {
-    sink: &'a mut dyn FnMut(&[u8]) -> Written,
+    sink: &'a mut dyn FnMut(&[u8]) -> WriteResult,
     bytes: Vec<u8>,
 }
 
 impl<'a> Output<'a> {
-    pub(super) fn new(sink: &'a mut dyn FnMut(&[u8]) -> Written) -> Self {
+    pub(super) fn new(sink: &'a mut dyn FnMut(&[u8]) -> WriteResult) -> Self {
         Self { sink, bytes: Vec::new() }
     }
 
-    pub(super) fn put(&mut self, part: &impl Serialize) -> Written {
+    pub(super) fn put(&mut self, part: &impl Serialize) -> WriteResult {
         self.bytes = match postcard::to_extend(part, mem::take(&mut self.bytes)) {
             Ok(bytes) => bytes,
             Err(error) => unreachable!("every part of a state encodes: {error}"),
         };
-        self.give(PIECE_BYTES)
+        self.flush(PIECE_BYTES)
     }
 
-    pub(super) fn put_raw(&mut self, bytes: &[u8]) -> Written {
+    pub(super) fn put_raw(&mut self, bytes: &[u8]) -> WriteResult {
         self.put(&bytes.len())?;
         self.bytes.extend_from_slice(bytes);
-        self.give(PIECE_BYTES)
+        self.flush(PIECE_BYTES)
     }
 
-    pub(super) fn end(mut self) -> Written {
-        self.give(1)
+    pub(super) fn end(mut self) -> WriteResult {
+        self.flush(1)
     }
 
     /// Flushes the buffer if it holds at least `least` bytes.
-    fn give(&mut self, least: usize) -> Written {
+    fn flush(&mut self, least: usize) -> WriteResult {
         if self.bytes.len() >= least {
             (self.sink)(&self.bytes)?;
             self.bytes.clear();

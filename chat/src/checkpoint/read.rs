@@ -7,9 +7,9 @@ use alloc::vec::Vec;
 
 use crate::{
     checkpoint::{
-        AccountPart, CheckpointError, Head, MemberPart, SessionPart, TalkPart, Version,
+        AccountPart, CheckpointError, ConversationPart, Head, MemberPart, SessionPart, Version,
         authors::Authors,
-        input::{Fault, Input, Pieces},
+        input::{BufferSource, Input, ReadError},
         section::{self, SECTIONS, Section},
     },
     conversation::Conversation,
@@ -36,22 +36,22 @@ impl State {
         known: &[Section],
         pieces: impl IntoIterator<Item = Result<B, E>>,
     ) -> Result<Self, CheckpointError<E>> {
-        let mut pieces = Pieces::new(pieces.into_iter())?;
+        let mut pieces = BufferSource::new(pieces.into_iter())?;
         Self::read_parts(known, Input::new(&mut pieces)).map_err(|fault| pieces.explain(fault))
     }
 
-    fn read_parts(known: &[Section], mut input: Input<'_>) -> Result<Self, Fault> {
+    fn read_parts(known: &[Section], mut input: Input<'_>) -> Result<Self, ReadError> {
         let version = input.part()?;
         let head = input.part::<Head>()?;
-        let mut state = input.made(Self::begun(&head))?;
+        let mut state = input.or_malformed(Self::begun(&head))?;
         for _ in 0..head.accounts {
             read_account(&mut input, &mut state)?;
         }
         let mut authors = Authors::of(&state);
         for _ in 0..head.conversations {
-            read_talk(&mut input, &mut state, &mut authors)?;
+            read_conversation(&mut input, &mut state, &mut authors)?;
         }
-        input.made(state.has_hidden_others().then_some(()))?;
+        input.or_malformed(state.has_valid_hidden_messages().then_some(()))?;
         match version {
             Version::V1 => {}
             Version::V2 => section::read(&mut input, &mut state, known)?,
@@ -61,52 +61,56 @@ impl State {
     }
 }
 
-fn read_account(input: &mut Input<'_>, state: &mut State) -> Result<(), Fault> {
+fn read_account(input: &mut Input<'_>, state: &mut State) -> Result<(), ReadError> {
     let part = input.part::<AccountPart<'_>>()?;
     let (id, requests, sessions, hidden) = (part.id, part.requests, part.sessions, part.hidden);
     let account = state.account_of(&part);
-    let mut account = input.made(account)?;
+    let mut account = input.or_malformed(account)?;
     for _ in 0..requests {
         let (request, outcome) = input.part()?;
-        input.made(account.requests.push(request, outcome).then_some(()))?;
+        input.or_malformed(account.requests.push(request, outcome).then_some(()))?;
     }
     for _ in 0..sessions {
         let (session_id, session) = read_session(input)?;
-        input.made(state.open_again((id, &mut account), session_id, session))?;
+        input.or_malformed(state.restore_session(id, &mut account, session_id, session))?;
     }
     for _ in 0..hidden {
         let place = input.part()?;
-        input.made(account.hidden.push(place, ()).ok())?;
+        input.or_malformed(account.hidden.push(place, ()).ok())?;
     }
     state.floor = state.floor.max(account.requests.dropped());
     state.accounts.insert(id, account);
     Ok(())
 }
 
-fn read_session(input: &mut Input<'_>) -> Result<(SessionId, Session), Fault> {
+fn read_session(input: &mut Input<'_>) -> Result<(SessionId, Session), ReadError> {
     let part = input.part::<SessionPart>()?;
-    input.made(part.has_fair_counts().then_some(()))?;
+    input.or_malformed(part.has_valid_counts().then_some(()))?;
     let tokens = (0..part.tokens).map(|_| input.part()).collect::<Result<Vec<_>, _>>()?;
     let access = (0..part.access).map(|_| input.part()).collect::<Result<Vec<_>, _>>()?;
     Ok((part.id, Session::resumed(part.opened_us, tokens, access)))
 }
 
-fn read_talk(input: &mut Input<'_>, state: &mut State, authors: &mut Authors) -> Result<(), Fault> {
-    let part = input.part::<TalkPart<'_>>()?;
+fn read_conversation(
+    input: &mut Input<'_>,
+    state: &mut State,
+    authors: &mut Authors,
+) -> Result<(), ReadError> {
+    let part = input.part::<ConversationPart<'_>>()?;
     let (id, members, messages) = (part.id, part.members, part.messages);
     let kind = state.kind_of(&part);
-    let mut talk = Conversation::new(input.made(kind)?);
+    let mut conversation = Conversation::new(input.or_malformed(kind)?);
     for _ in 0..members {
         let part = input.part::<MemberPart>()?;
-        let (ordinal, member) = input.made(state.member_of(&part, messages))?;
+        let (ordinal, member) = input.or_malformed(state.member_of(&part, messages))?;
         authors.join(part.id, ordinal, member);
     }
-    while talk.posts.last_seq() < messages {
-        let next = CHUNK_MESSAGES.min(messages - talk.posts.last_seq());
-        let taken = talk.posts.append(next, input.raw()?, |post| {
+    while conversation.posts.last_seq() < messages {
+        let next = CHUNK_MESSAGES.min(messages - conversation.posts.last_seq());
+        let taken = conversation.posts.append(next, input.raw()?, |post| {
             if state.may_hold(id, post) { authors.count(post) } else { None }
         });
-        input.made(taken)?;
+        input.or_malformed(taken)?;
     }
-    input.made(state.take_up(id, talk, authors))
+    input.or_malformed(state.add_conversation(id, conversation, authors))
 }

@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     checkpoint::{
-        CheckpointError, Version, access, face, file,
-        input::{Fault, Input},
-        output::{Output, Written},
-        talk, team,
+        CheckpointError, Version, access, annotations, file, images,
+        input::{Input, ReadError},
+        output::{Output, WriteResult},
+        team,
     },
     command::is_encoded_as,
     hash, setting,
@@ -41,27 +41,27 @@ pub(crate) const SECTIONS: &[Section] = &[
     team::RESETS,
     team::PROFILES,
     team::AUDIT,
-    team::FOR_NEWCOMERS,
+    team::DEFAULT_CHANNELS,
     team::ARCHIVED,
-    team::RUNNERS,
+    team::MODERATORS,
     team::SUSPENDED,
-    team::KEPT_SESSIONS,
+    team::RENEWED_SESSIONS,
     team::PREFERENCES,
     team::GROUPS,
     setting::RETENTION,
-    team::KEPT,
-    talk::EMOJI,
-    talk::REACTIONS,
-    talk::MENTIONS,
-    talk::THREADS,
-    talk::PINS,
-    talk::SAVED,
+    team::CHANNEL_RETENTION,
+    annotations::EMOJI,
+    annotations::REACTIONS,
+    annotations::MENTIONS,
+    annotations::THREADS,
+    annotations::PINS,
+    annotations::SAVED,
     file::LIMITS,
     file::FILES,
     file::PIECES,
     file::ATTACHED,
-    face::PICTURES,
-    face::TEAM_EMOJI,
+    images::AVATARS,
+    images::CUSTOM_EMOJI,
     access::RESET_ISSUERS,
     access::CAPPED_RETENTION,
     access::CHANNEL_CREATORS,
@@ -95,7 +95,7 @@ impl<'a> Sections<'a> {
         if self.0.is_empty() { Version::V1 } else { Version::V2 }
     }
 
-    pub(super) fn write(self, output: &mut Output<'_>) -> Written {
+    pub(super) fn write(self, output: &mut Output<'_>) -> WriteResult {
         for (part, mut items) in self.0 {
             output.put(&part)?;
             items.try_for_each(|item| output.put_raw(&item))?;
@@ -109,11 +109,11 @@ pub(super) fn read(
     input: &mut Input<'_>,
     state: &mut State,
     known: &[Section],
-) -> Result<(), Fault> {
+) -> Result<(), ReadError> {
     let mut last = None;
     while last.is_none() || !input.is_at_end()? {
         let SectionPart { tag, items } = input.part()?;
-        input.made((items > 0 && last < Some(tag)).then_some(()))?;
+        input.or_malformed((items > 0 && last < Some(tag)).then_some(()))?;
         let section = known.iter().find(|section| section.tag == tag);
         let section = section.ok_or(CheckpointError::UpgradeNeeded)?;
         let mut read = hash::START;
@@ -121,12 +121,12 @@ pub(super) fn read(
             let item = input.raw()?;
             read = hash::continued(read, item);
             let taken = (section.take)(state, item);
-            input.made(taken)?;
+            input.or_malformed(taken)?;
         }
         // Reject reordered or duplicate items, which would be a second encoding of the same state.
         let known = (section.items)(state);
         let again = known.fold(hash::START, |hash, item| hash::continued(hash, &*item));
-        input.made((again == read).then_some(()))?;
+        input.or_malformed((again == read).then_some(()))?;
         last = Some(tag);
     }
     Ok(())

@@ -9,12 +9,12 @@ use crate::{
     conversation::{Channel, Conversation, Kind},
     id::{AccountId, ConversationId, SessionId, TokenHash},
     limits::{
-        self, AUDIT_MAX, INVITE_CHANNELS_MAX, INVITE_USES_MAX, INVITES_MAX, NEWCOMER_CHANNELS_MAX,
+        self, AUDIT_MAX, DEFAULT_CHANNELS_MAX, INVITE_CHANNELS_MAX, INVITE_USES_MAX, INVITES_MAX,
         RESETS_MAX,
     },
     session::Session,
     state::State,
-    team::{Audited, Invite, Kept, Link, Profile},
+    team::{AuditEntry, ChannelRetention, Invite, Profile, ResetLink},
 };
 
 pub(super) const INVITES: Section = Section {
@@ -22,14 +22,14 @@ pub(super) const INVITES: Section = Section {
     items: |state| all(state.team.invites.iter()),
     take: |state, bytes| {
         let (token, invite) = item::<(TokenHash, Invite)>(bytes)?;
-        let is_fair = state.accounts.get(invite.by).is_some()
+        let is_valid = state.accounts.get(invite.by).is_some()
             && invite.id.0 <= state.applied()
             && invite.used <= invite.uses
             && invite.uses <= INVITE_USES_MAX
             && invite.channels.len() <= INVITE_CHANNELS_MAX
             && invite.channels.iter().all(|id| state.channel_at(*id).is_some())
             && state.team.invites.len() < INVITES_MAX;
-        is_fair.then_some(())?;
+        is_valid.then_some(())?;
         state.team.invites.push(token, invite).ok()
     },
 };
@@ -38,9 +38,9 @@ pub(super) const RESETS: Section = Section {
     tag: 2,
     items: |state| all(state.team.resets.iter()),
     take: |state, bytes| {
-        let (token, link) = item::<(TokenHash, Link)>(bytes)?;
-        let is_fair = state.is_living(link.account) && state.team.resets.len() < RESETS_MAX;
-        is_fair.then_some(())?;
+        let (token, link) = item::<(TokenHash, ResetLink)>(bytes)?;
+        let is_valid = state.is_living(link.account) && state.team.resets.len() < RESETS_MAX;
+        is_valid.then_some(())?;
         state.team.resets.push(token, link).ok()
     },
 };
@@ -61,21 +61,21 @@ pub(super) const AUDIT: Section = Section {
     tag: 4,
     items: |state| all(state.team.audit.iter()),
     take: |state, bytes| {
-        let (index, audited) = item::<(u64, Audited)>(bytes)?;
-        let is_fair = index <= state.applied() && state.team.audit.len() < AUDIT_MAX;
-        is_fair.then_some(())?;
+        let (index, audited) = item::<(u64, AuditEntry)>(bytes)?;
+        let is_valid = index <= state.applied() && state.team.audit.len() < AUDIT_MAX;
+        is_valid.then_some(())?;
         state.team.audit.push(index, audited).ok()
     },
 };
 
-pub(super) const FOR_NEWCOMERS: Section = Section {
+pub(super) const DEFAULT_CHANNELS: Section = Section {
     tag: 5,
     items: |state| all(state.team.for_newcomers.keys()),
     take: |state, bytes| {
         let id = item::<ConversationId>(bytes)?;
-        let is_fair = state.channel_at(id).is_some_and(|channel| !channel.private)
-            && state.team.for_newcomers.len() < NEWCOMER_CHANNELS_MAX;
-        is_fair.then_some(())?;
+        let is_valid = state.channel_at(id).is_some_and(|channel| !channel.private)
+            && state.team.for_newcomers.len() < DEFAULT_CHANNELS_MAX;
+        is_valid.then_some(())?;
         state.team.for_newcomers.push(id, ()).ok()
     },
 };
@@ -83,8 +83,9 @@ pub(super) const FOR_NEWCOMERS: Section = Section {
 pub(super) const ARCHIVED: Section = Section {
     tag: 6,
     items: |state| {
-        let archived =
-            |(id, talk): (_, &alloc::sync::Arc<Conversation>)| talk.is_archived().then_some(id);
+        let archived = |(id, conversation): (_, &alloc::sync::Arc<Conversation>)| {
+            conversation.is_archived().then_some(id)
+        };
         all(state.conversations.iter().filter_map(archived))
     },
     take: |state, bytes| {
@@ -95,21 +96,21 @@ pub(super) const ARCHIVED: Section = Section {
     },
 };
 
-pub(super) const RUNNERS: Section = Section {
+pub(super) const MODERATORS: Section = Section {
     tag: 7,
     items: |state| {
-        all(state.conversations.iter().flat_map(|(id, talk)| {
-            let runners = match &talk.kind {
-                Kind::Channel(channel) => Some(channel.runners.keys()),
+        all(state.conversations.iter().flat_map(|(id, conversation)| {
+            let moderators = match &conversation.kind {
+                Kind::Channel(channel) => Some(channel.moderators.keys()),
                 Kind::Direct(..) => None,
             };
-            runners.into_iter().flatten().map(move |account| (*id, *account))
+            moderators.into_iter().flatten().map(move |account| (*id, *account))
         }))
     },
     take: |state, bytes| {
         let (id, account) = item::<(ConversationId, AccountId)>(bytes)?;
         (state.channel_at(id).is_some() && state.is_member(account, id)).then_some(())?;
-        state.channel_known_mut(id)?.runners.push(account, ()).ok()
+        state.channel_known_mut(id)?.moderators.push(account, ()).ok()
     },
 };
 
@@ -122,16 +123,16 @@ pub(super) const SUSPENDED: Section = Section {
     take: |state, bytes| {
         let id = item::<AccountId>(bytes)?;
         let account = state.accounts.get(id)?;
-        let is_fair = !account.deleted && account.sessions.len() == 0;
-        (is_fair && !(account.role == Role::Owner && state.accounts.is_last_owner(id)))
+        let is_valid = !account.deleted && account.sessions.len() == 0;
+        (is_valid && !(account.role == Role::Owner && state.accounts.is_last_owner(id)))
             .then_some(())?;
-        state.accounts.set_standing(id, |account| account.suspended = true);
+        state.accounts.update_role_or_suspension(id, |account| account.suspended = true);
         Some(())
     },
 };
 
 /// Sessions that were renewed after they were opened.
-pub(super) const KEPT_SESSIONS: Section = Section {
+pub(super) const RENEWED_SESSIONS: Section = Section {
     tag: 9,
     items: |state| {
         all(state.accounts.iter().flat_map(|(account, known)| {
@@ -164,8 +165,9 @@ pub(super) const PREFERENCES: Section = Section {
 pub(super) const GROUPS: Section = Section {
     tag: 11,
     items: |state| {
-        let groups =
-            |(id, talk): (_, &alloc::sync::Arc<Conversation>)| talk.is_group().then_some(id);
+        let groups = |(id, conversation): (_, &alloc::sync::Arc<Conversation>)| {
+            conversation.is_group().then_some(id)
+        };
         all(state.conversations.iter().filter_map(groups))
     },
     take: |state, bytes| {
@@ -176,18 +178,18 @@ pub(super) const GROUPS: Section = Section {
     },
 };
 
-pub(super) const KEPT: Section = Section {
+pub(super) const CHANNEL_RETENTION: Section = Section {
     tag: 13,
-    items: |state| all(state.team.kept.iter()),
+    items: |state| all(state.team.retention.iter()),
     take: |state, bytes| {
-        let (id, kept) = item::<(ConversationId, Kept)>(bytes)?;
+        let (id, kept) = item::<(ConversationId, ChannelRetention)>(bytes)?;
         if let Keep::For { within_us } = kept.keep {
             limits::retention(within_us).ok()?;
         }
         let last = state.conversations.get(&id)?.posts.last_seq();
         let says_something = kept.keep != Keep::AsAll || kept.deleted_upto > 0;
         (kept.deleted_upto <= last && says_something).then_some(())?;
-        state.team.kept.push(id, kept).ok()
+        state.team.retention.push(id, kept).ok()
     },
 };
 

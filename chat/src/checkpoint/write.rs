@@ -3,8 +3,8 @@
 use crate::{
     account::Account,
     checkpoint::{
-        AccountPart, Head, KindPart, MemberPart, SessionPart, TalkPart,
-        output::{Output, Written},
+        AccountPart, ConversationPart, Head, KindPart, MemberPart, SessionPart,
+        output::{Output, WriteResult},
         section::{SECTIONS, Section, Sections},
     },
     conversation::{Conversation, Kind},
@@ -38,7 +38,7 @@ impl State {
         written.map_err(|()| failed.expect("only the sink fails"))
     }
 
-    fn write_parts(&self, known: &[Section], mut output: Output<'_>) -> Written {
+    fn write_parts(&self, known: &[Section], mut output: Output<'_>) -> WriteResult {
         let sections = Sections::of(self, known);
         output.put(&sections.version())?;
         output.put(&Head {
@@ -58,14 +58,14 @@ impl State {
             write_account(&mut output, id, account)?;
         }
         for (id, conversation) in self.conversations.iter() {
-            write_talk(&mut output, *id, conversation)?;
+            write_conversation(&mut output, *id, conversation)?;
         }
         sections.write(&mut output)?;
         output.end()
     }
 }
 
-fn write_account(output: &mut Output<'_>, id: AccountId, account: &Account) -> Written {
+fn write_account(output: &mut Output<'_>, id: AccountId, account: &Account) -> WriteResult {
     output.put(&AccountPart {
         id,
         name: &account.name,
@@ -90,7 +90,11 @@ fn write_account(output: &mut Output<'_>, id: AccountId, account: &Account) -> W
     account.hidden.keys().try_for_each(|place| output.put(place))
 }
 
-fn write_talk(output: &mut Output<'_>, id: ConversationId, conversation: &Conversation) -> Written {
+fn write_conversation(
+    output: &mut Output<'_>,
+    id: ConversationId,
+    conversation: &Conversation,
+) -> WriteResult {
     let kind = match &conversation.kind {
         Kind::Direct(low, high) => KindPart::Direct(*low, *high),
         Kind::Channel(channel) => KindPart::Channel {
@@ -101,7 +105,7 @@ fn write_talk(output: &mut Output<'_>, id: ConversationId, conversation: &Conver
         },
     };
     let members = wide(conversation.members.len());
-    output.put(&TalkPart { id, kind, members, messages: conversation.posts.last_seq() })?;
+    output.put(&ConversationPart { id, kind, members, messages: conversation.posts.last_seq() })?;
     for (&id, member) in conversation.members.iter() {
         output.put(&MemberPart { id, joined: member.joined, read_upto: member.read_upto })?;
     }

@@ -196,13 +196,13 @@ impl Serialize for Bytes {
 
 impl<'de> Deserialize<'de> for Bytes {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_bytes(Whole)
+        from.deserialize_bytes(BytesVisitor)
     }
 }
 
-struct Whole;
+struct BytesVisitor;
 
-impl Visitor<'_> for Whole {
+impl Visitor<'_> for BytesVisitor {
     type Value = Bytes;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

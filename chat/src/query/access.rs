@@ -8,8 +8,8 @@ use crate::{
     conversation::{Conversation, Kind},
     id::{AccountId, ConversationId, SessionId, TokenHash},
     limits::TEAM_LEVEL,
-    map::Map,
     outcome::{Audience, Concern, Event},
+    persistent_map::Map,
     rejection::Rejection,
     request::RequestId,
     state::State,
@@ -102,7 +102,7 @@ impl State {
         if self.accounts.id_of(name).is_some() {
             return Ok(());
         }
-        self.role_of_newcomer(invite, self.time_us()).map(|_role| ())
+        self.initial_role(invite, self.time_us()).map(|_role| ())
     }
 
     /// Whether the owner's token is still unused.
@@ -147,7 +147,7 @@ impl State {
                     && self.posted(account, id, seq).is_some_and(|post| post.body.is_some())
             }
             Audience::MembersAnd(id, also) => also == account || self.is_member(account, id),
-            Audience::Onlookers(id) => {
+            Audience::Viewers(id) => {
                 self.conversations.get(&id).is_some_and(|channel| channel.is_seen_by(account))
             }
             Audience::FormerMembers(index) => self.was_member_at_deletion(account, index),
@@ -169,7 +169,7 @@ impl State {
                     Kind::Channel(_) => None,
                 }
             }
-            Audience::MembersAnd(..) | Audience::Onlookers(_) | Audience::Everyone => None,
+            Audience::MembersAnd(..) | Audience::Viewers(_) | Audience::Everyone => None,
             Audience::FormerMembers(index) => {
                 let mut members = self.tombstones.members_at(index);
                 let only = members.next()?;

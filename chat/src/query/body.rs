@@ -30,9 +30,10 @@ impl State {
     /// Every readable message whose body is at an index after `after` and up to `upto`, in no particular order.
     /// This scans all messages.
     pub fn bodies(&self, after: u64, upto: u64) -> impl Iterator<Item = Posted> {
-        let readable = self.conversations.iter().filter(|(_, talk)| talk.is_readable());
-        readable.flat_map(move |(&id, talk)| {
-            let posts = talk.posts.after(0);
+        let readable =
+            self.conversations.iter().filter(|(_, conversation)| conversation.is_readable());
+        readable.flat_map(move |(&id, conversation)| {
+            let posts = conversation.posts.after(0);
             let posts =
                 posts.filter(move |post| post.text.is_some_and(|at| after < at && at <= upto));
             // No account has this id, so no message is hidden from it.

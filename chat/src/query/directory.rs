@@ -13,8 +13,8 @@ use crate::{
     glob::Glob,
     id::{AccountId, ConversationId, FileId},
     limits::{self, NAMES_SCANNED_MAX},
-    map::Map,
     name::Name,
+    persistent_map::Map,
     rejection::Rejection,
     state::State,
 };
@@ -185,8 +185,8 @@ impl State {
         let has_more = members.len() > limit;
         members.truncate(limit);
         let next = members.last().filter(|_| has_more).map(|(name, _)| (*name).to_owned());
-        let run_by = self.moderators(conversation);
-        let view = |(_, id)| Some((self.account(id)?, run_by.contains(&id)));
+        let regular_moderators = self.moderators(conversation);
+        let view = |(_, id)| Some((self.account(id)?, regular_moderators.contains(&id)));
         Ok(MemberPage { items: members.into_iter().filter_map(view).collect(), next })
     }
 
@@ -200,7 +200,7 @@ impl State {
             suspended: account.suspended,
             display_name: self.display_name(id),
             status: profile.map(|profile| profile.status.clone()).filter(|it| !it.text.is_empty()),
-            picture: self.faces.person(id).map(|image| image.file),
+            picture: self.images.avatar(id).map(|image| image.file),
         }
     }
 
@@ -222,7 +222,7 @@ impl State {
                 joined: conversation.members.contains_key(&reader),
                 runs: self.is_moderator(conversation, reader),
                 archived: channel.archived,
-                people: self.people_of_group(reader, id),
+                people: self.group_participants(reader, id),
                 for_newcomers: self.team.for_newcomers.contains_key(&id),
                 retention_us: self.retention_us(id),
                 last_seq: conversation.posts.last_seq(),

@@ -7,11 +7,11 @@ use crate::{
     command::{FileTick, Picture},
     files::{File, FileLimits},
     id::{AccountId, FileId, MessageId},
-    limits::{self, FILES_OF_ONE_MAX, TICK_FILES_MAX},
+    limits::{self, FILES_PER_ACCOUNT_MAX, TICK_FILES_MAX},
+    permissions::Permission,
     query::history::Posted,
     rejection::Rejection,
     request::RequestId,
-    rights::Right,
     state::State,
 };
 
@@ -94,7 +94,7 @@ impl State {
     /// # Errors
     /// [`Rejection::NoSuchFile`].
     pub fn file(&self, reader: AccountId, id: FileId) -> Result<FileSource, Rejection> {
-        if let Some(shown) = self.faces.source(id, |account| self.name(account)) {
+        if let Some(shown) = self.images.source(id, |account| self.name(account)) {
             return Ok(shown);
         }
         let file = self.files.get(id).filter(|file| self.may_read_file(reader, file));
@@ -109,15 +109,18 @@ impl State {
 
     fn may_read_file(&self, reader: AccountId, file: &File) -> bool {
         let Some((id, seq)) = file.place else { return file.by == reader };
-        let is_seen = self.conversations.get(&id).is_some_and(|talk| talk.is_seen_by(reader));
+        let is_seen =
+            self.conversations.get(&id).is_some_and(|conversation| conversation.is_seen_by(reader));
         is_seen && self.posted(reader, id, seq).is_some_and(|place| place.body.is_some())
     }
 
     /// A message's attachments, and the number that have expired.
     pub(crate) fn files_of(&self, at: &Posted) -> (Vec<FileView>, u64) {
-        let Some(talk) = self.conversations.get(&at.conversation) else { return (Vec::new(), 0) };
+        let Some(conversation) = self.conversations.get(&at.conversation) else {
+            return (Vec::new(), 0);
+        };
         let mut gone = 0;
-        let files = talk.extras.files_of(at.seq).filter_map(|id| {
+        let files = conversation.annotations.files_of(at.seq).filter_map(|id| {
             let file = self.files.get(id);
             gone += u64::from(file.is_none());
             file.map(|file| file.view(id))
@@ -129,7 +132,7 @@ impl State {
     #[must_use]
     pub fn has_expired_files(&self, at: &Posted) -> bool {
         self.conversations.get(&at.conversation).is_some_and(|conversation| {
-            conversation.extras.files_of(at.seq).any(|id| self.files.get(id).is_none())
+            conversation.annotations.files_of(at.seq).any(|id| self.files.get(id).is_none())
         })
     }
 
@@ -146,8 +149,8 @@ impl State {
     /// # Errors
     /// [`Rejection::FilesOfOneFull`].
     pub fn may_begin_file(&self, account: AccountId, request: RequestId) -> Result<(), Rejection> {
-        let has_room = self.files.used_by(account).files < FILES_OF_ONE_MAX;
-        if has_room || self.remembers(account, request) {
+        let has_capacity = self.files.used_by(account).files < FILES_PER_ACCOUNT_MAX;
+        if has_capacity || self.remembers(account, request) {
             Ok(())
         } else {
             Err(Rejection::FilesOfOneFull)
@@ -163,10 +166,10 @@ impl State {
         reader: AccountId,
         limit: usize,
     ) -> Result<Vec<LargeFile>, Rejection> {
-        self.may(reader, Right::SetFileLimits)?;
+        self.check_permission(reader, Permission::SetFileLimits)?;
         let limit = limits::page(limit)?;
         let mut all: Vec<(u64, FileId)> =
-            self.files.iter().map(|(id, file)| (file.weight(), id)).collect();
+            self.files.iter().map(|(id, file)| (file.stored_bytes(), id)).collect();
         all.sort_unstable_by_key(|(bytes, id)| (Reverse(*bytes), *id));
         all.truncate(limit);
         let view = |(bytes, id): (u64, FileId)| {
@@ -179,8 +182,11 @@ impl State {
                 by: self.name(file.by).unwrap_or_default(),
                 time_us: file.begun_us,
                 name: is_readable.then(|| file.name.clone()),
-                message: place.and_then(|(talk, seq)| {
-                    Some((self.label(reader, talk)?, self.posted(reader, talk, seq)?.id))
+                message: place.and_then(|(conversation, seq)| {
+                    Some((
+                        self.label(reader, conversation)?,
+                        self.posted(reader, conversation, seq)?.id,
+                    ))
                 }),
             })
         };

@@ -8,9 +8,9 @@ use crate::{
     conversation::{Conversation, Kind},
     id::{AccountId, ConversationId, MessageId},
     limits,
-    map::Map,
     message::Post,
-    query::{access::pair, talk::Details},
+    persistent_map::Map,
+    query::{access::pair, details::Details},
     rejection::Rejection,
     state::State,
 };
@@ -123,7 +123,7 @@ impl State {
         let limit = u64::try_from(limits::page(limit)?).unwrap_or(1);
         let conversation = self.seen(reader, id)?;
         let last = conversation.posts.last_seq();
-        // The page is first..end.
+        // The range to return is `first..end`.
         let (first, end) = match window {
             Window::Newest => ((last + 1).saturating_sub(limit), last + 1),
             Window::Before(seq) => {

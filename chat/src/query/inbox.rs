@@ -7,7 +7,7 @@ use crate::{
     conversation::{Conversation, Member},
     id::{AccountId, ConversationId},
     limits,
-    map::Map,
+    persistent_map::Map,
     query::history::Posted,
     rejection::Rejection,
     state::State,
@@ -80,7 +80,7 @@ impl State {
         Some(InboxItem {
             id,
             conversation: self.label(account, id)?,
-            people: self.people_of_group(account, id),
+            people: self.group_participants(account, id),
             unread: self.unread_in(account, (id, conversation, member)),
             mentions: self.mentions_in(account, (id, conversation, member)),
             read_upto: member.read_upto,

@@ -26,14 +26,14 @@ impl State {
                 account.conversations.remove(&id);
             }
         }
-        let with_avatar = self.faces.people().map(|(account, _)| account);
+        let with_avatar = self.images.avatars().map(|(account, _)| account);
         let with_profile = self.team.profiles.keys().copied().chain(with_avatar);
         let deleted: Vec<_> = with_profile
             .filter(|id| current.accounts.get(*id).is_none_or(|account| account.deleted))
             .collect();
         for account in deleted {
             self.team.profiles.remove(&account);
-            self.faces.show_person(account, None);
+            self.images.set_avatar(account, None);
         }
         self
     }

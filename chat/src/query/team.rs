@@ -7,8 +7,8 @@ use crate::{
     command::Status,
     id::{AccountId, ConversationId, InviteId, TokenHash},
     limits::{self, GROUP_MAX},
+    permissions::Permission,
     rejection::Rejection,
-    rights::Right,
     state::State,
     team::Deed,
 };
@@ -53,7 +53,7 @@ impl State {
     /// # Errors
     /// [`Rejection::NotAllowed`].
     pub fn invites(&self, reader: AccountId, now_us: u64) -> Result<Vec<InviteView>, Rejection> {
-        self.may(reader, Right::Invite)?;
+        self.check_permission(reader, Permission::Invite)?;
         let now_us = now_us.max(self.time_us());
         let open = self.team.invites.values().filter(|invite| invite.is_open(now_us));
         let open = open.filter(|invite| self.can_invite(invite.by));
@@ -101,7 +101,7 @@ impl State {
         before: Option<u64>,
         limit: usize,
     ) -> Result<Vec<AuditView>, Rejection> {
-        self.may(reader, Right::SeeAudit)?;
+        self.check_permission(reader, Permission::ViewAuditLog)?;
         let limit = limits::page(limit)?;
         let before = before.unwrap_or(u64::MAX);
         let older = self.team.audit.iter().rev().skip_while(|(index, _)| **index >= before);
@@ -126,9 +126,9 @@ impl State {
 
     /// For a group DM, the other participants' usernames; otherwise empty.
     #[must_use]
-    pub fn people_of_group(&self, reader: AccountId, id: ConversationId) -> Vec<String> {
-        let group = self.conversations.get(&id).filter(|talk| talk.is_group());
-        let people = group.into_iter().flat_map(|talk| talk.members.keys());
+    pub fn group_participants(&self, reader: AccountId, id: ConversationId) -> Vec<String> {
+        let group = self.conversations.get(&id).filter(|conversation| conversation.is_group());
+        let people = group.into_iter().flat_map(|conversation| conversation.members.keys());
         let others = people.filter(|person| **person != reader).take(GROUP_MAX);
         others.filter_map(|person| self.name(*person)).collect()
     }
@@ -143,7 +143,7 @@ impl State {
 
     /// The names of the default channels, without `#`.
     #[must_use]
-    pub fn newcomers_channels(&self) -> Vec<String> {
+    pub fn default_channels(&self) -> Vec<String> {
         let ids = self.team.for_newcomers.after(Bound::Unbounded).map(|(id, ())| *id);
         ids.filter_map(|id| self.channel_name(id)).collect()
     }

@@ -9,16 +9,16 @@ use crate::{
     TeamAct,
     checkpoint::section::SECTIONS,
     limits::{ACCESS_LEVEL, FILES_LEVEL},
-    rights::Right,
+    permissions::Permission,
     tests::{
         access_kit::{
             add_member, assert_round_trip, delete_channel, leave, must, open_group, raise,
         },
+        annotations::check_annotations,
         files::check_files,
         kit::{OWNER_TOKEN, START_US, World, create, send},
-        laws::{CHANNELS, NAMES, command, everyone, start},
         model::Model,
-        talk::check_extras,
+        properties::{CHANNELS, NAMES, command, everyone, start},
         team::{change, create_private, invite, open_reset, set_role, suspend},
     },
 };
@@ -105,11 +105,14 @@ fn check_invariants(state: &State) {
     for link in state.team.resets.values().filter(|link| !link.is_used) {
         let issuer = link.issuer.unwrap();
         assert!(state.is_active(issuer));
-        assert_eq!(state.may_to(issuer, Right::ResetPassword, link.account), Ok(()));
+        assert_eq!(
+            state.check_permission_on(issuer, Permission::ResetPassword, link.account),
+            Ok(())
+        );
     }
     assert!(state.team.invites.values().all(|invite| state.can_invite(invite.by)));
     check_files(state);
-    check_extras(state);
+    check_annotations(state);
     // Reading a checkpoint rebuilds the indexes and rejects dangling references.
     assert_round_trip(state);
 }

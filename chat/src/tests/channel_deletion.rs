@@ -11,7 +11,7 @@ use crate::{
             new_team, old_team, open_group, raise, restore,
         },
         checkpoint::written,
-        files::whole,
+        files::upload_file,
         kit::{World, check_file, create, send, target},
         team::{
             change, create_private, for_newcomers, invite, open_reset, register_by, remove_member,
@@ -26,7 +26,7 @@ fn populate(world: &mut World, private: bool) {
     for user in ["max", "adam"] {
         must(world, "mia", add_member("ops", user));
     }
-    let files = Vec::from([whole(world, "max", 9)]);
+    let files = Vec::from([upload_file(world, "max", 9)]);
     let posting = Posting {
         to: target("#ops"),
         text: "plan".into(),

@@ -28,7 +28,7 @@ pub(super) fn read(bytes: &[u8], piece_bytes: usize) -> Result<State, Checkpoint
 }
 
 /// A state that uses every V1 feature, with `messages` messages in one channel.
-fn town(messages: u64) -> World {
+fn populated_world(messages: u64) -> World {
     let mut world = World::with(&["alice", "bob", "carol", "dave", "erin"]);
     world.act("alice", create("ops"));
     world.act("bob", join("ops"));
@@ -66,7 +66,7 @@ fn town(messages: u64) -> World {
 /// The golden file is a released format, and must never change.
 #[test]
 fn version_1_is_frozen() {
-    let state = town(CHUNK_MESSAGES + 2).state;
+    let state = populated_world(CHUNK_MESSAGES + 2).state;
     let bytes = written(&state);
     let lines = bytes.chunks(40).map(|line| {
         line.iter()
@@ -81,7 +81,7 @@ fn version_1_is_frozen() {
 #[test]
 fn chunks_are_read_as_they_were_written() {
     for messages in [CHUNK_MESSAGES - 1, CHUNK_MESSAGES, CHUNK_MESSAGES + 1, 9 * CHUNK_MESSAGES] {
-        let mut world = town(messages);
+        let mut world = populated_world(messages);
         let bytes = written(&world.state);
         for piece_bytes in [1, 9_999, usize::MAX] {
             assert_eq!(read(&bytes, piece_bytes).as_ref(), Ok(&world.state));
@@ -100,7 +100,7 @@ fn chunks_are_read_as_they_were_written() {
 
 #[test]
 fn a_state_without_sessions_keeps_all_else() {
-    let mut world = town(12);
+    let mut world = populated_world(12);
     let with = written(&world.state);
     world.state = world.state.clone().without_sessions();
     let without = written(&world.state);
@@ -120,7 +120,7 @@ fn a_state_without_sessions_keeps_all_else() {
 
 #[test]
 fn source_and_sink_errors_are_returned() {
-    let state = town(12).state;
+    let state = populated_world(12).state;
     let bytes = written(&state);
     assert_eq!(state.write_checkpoint(&mut |_: &[u8]| Err("full")), Err("full"));
     let pieces = [Ok(&bytes[..100]), Err("rot")];
@@ -135,11 +135,13 @@ const LATER: [Section; 2] = [
     Section {
         tag: 0x63,
         items: |state| {
-            let private = state.conversations.iter().filter_map(|(_, talk)| match &talk.kind {
-                Kind::Channel(channel) if channel.private => {
-                    Some(channel.name.clone().into_bytes())
+            let private = state.conversations.iter().filter_map(|(_, conversation)| {
+                match &conversation.kind {
+                    Kind::Channel(channel) if channel.private => {
+                        Some(channel.name.clone().into_bytes())
+                    }
+                    Kind::Channel(_) | Kind::Direct(..) => None,
                 }
-                Kind::Channel(_) | Kind::Direct(..) => None,
             });
             Box::new(private.collect::<Vec<_>>().into_iter())
         },
@@ -168,7 +170,7 @@ fn written_later(state: &State) -> Vec<u8> {
 
 #[test]
 fn new_sections_follow_v1_and_require_an_upgrade() {
-    let state = town(12).state;
+    let state = populated_world(12).state;
     let old = written(&state);
     let new = written_later(&state);
     let sections = b"\x63\x01\x03dev\x67\x01\x04dave";
@@ -200,7 +202,7 @@ fn a_state_without_anything_new_is_written_as_version_1() {
 
 #[test]
 fn truncated_and_extended_checkpoints_are_rejected() {
-    let bytes = written(&town(12).state);
+    let bytes = written(&populated_world(12).state);
     for end in 0..bytes.len() {
         let cut = read(&bytes[..end], 700);
         assert!(matches!(cut, Err(CheckpointError::Malformed { .. })), "{end}: {cut:?}");
@@ -219,14 +221,14 @@ proptest! {
     fn corrupt_checkpoints_are_rejected_or_valid(
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
     ) {
-        let mut bytes = written(&town(12).state);
+        let mut bytes = written(&populated_world(12).state);
         for (at, byte) in changes {
             let at = at.index(bytes.len());
             bytes[at] = byte;
         }
         if let Ok(state) = read(&bytes, 999) {
             prop_assert_eq!(written(&state), bytes);
-            let mut world = town(12);
+            let mut world = populated_world(12);
             world.state = state;
             for who in ["alice", "bob", "carol", "erin"] {
                 let inbox = world.state.inbox(world.id(who), None, 9).unwrap();

@@ -47,8 +47,8 @@ fn samples() -> Vec<(&'static str, Command)> {
             },
         ),
     ];
-    let later = later_actions().into_iter().chain(acts_in_team()).chain(acts_in_talk());
-    let actions = actions.into_iter().chain(later).chain(acts_on_files()).chain(acts_on_faces());
+    let later = later_actions().into_iter().chain(team_actions()).chain(message_actions());
+    let actions = actions.into_iter().chain(later).chain(file_actions()).chain(image_actions());
     let actions = actions.chain(acts_of_level_7());
     let mut samples = vec![
         (
@@ -109,7 +109,7 @@ fn later_actions() -> Vec<(&'static str, Action)> {
     ]
 }
 
-fn acts_in_team() -> impl Iterator<Item = (&'static str, Action)> {
+fn team_actions() -> impl Iterator<Item = (&'static str, Action)> {
     let name = String::from;
     let status = Some(Status { text: name("away"), until_us: Some(9) });
     let change = SetChannel {
@@ -148,7 +148,7 @@ fn acts_in_team() -> impl Iterator<Item = (&'static str, Action)> {
     acts.into_iter().map(|(name, act)| (name, Action::Team(act)))
 }
 
-fn acts_in_talk() -> impl Iterator<Item = (&'static str, Action)> {
+fn message_actions() -> impl Iterator<Item = (&'static str, Action)> {
     let message = MessageId(70_000);
     let posting = Posting {
         to: Target::channel("ops"),
@@ -168,7 +168,7 @@ fn acts_in_talk() -> impl Iterator<Item = (&'static str, Action)> {
     acts.into_iter().map(|(name, act)| (name, Action::Talk(act)))
 }
 
-fn acts_on_files() -> impl Iterator<Item = (&'static str, Action)> {
+fn file_actions() -> impl Iterator<Item = (&'static str, Action)> {
     let posting = Posting {
         to: Target::channel("ops"),
         text: String::new(),
@@ -197,7 +197,7 @@ fn acts_on_files() -> impl Iterator<Item = (&'static str, Action)> {
     acts.into_iter().map(|(name, act)| (name, Action::File(act)))
 }
 
-fn acts_on_faces() -> impl Iterator<Item = (&'static str, Action)> {
+fn image_actions() -> impl Iterator<Item = (&'static str, Action)> {
     let (name, file) = (String::from("ship"), FileId(300));
     let acts = [
         ("set_picture", FaceAct::SetPicture { file: Some(file) }),

@@ -4,7 +4,7 @@ use crate::{
     Action, Body, FileAct, FileTick, KeepFiles, SetFileLimits, Setting, TeamAct, Tick,
     limits::{ACCESS_LEVEL, DAY_US},
     tests::{
-        files::{bring, whole},
+        files::{attach, upload_file},
         kit::{OWNER_TOKEN, World, create},
     },
 };
@@ -20,8 +20,8 @@ fn survivors(level: u16, days_passed: u64) -> (bool, bool) {
     let limits = SetFileLimits { keep: Some(KeepFiles::For { within_us }), ..Default::default() };
     world.act("owner", Action::File(FileAct::SetLimits(limits))).outcome.unwrap();
     world.act("owner", Action::Team(TeamAct::Set(Setting::KeepFor { within_us }))).outcome.unwrap();
-    let file = whole(&mut world, "owner", 1);
-    world.act("owner", bring("#ops", "text", &[file])).outcome.unwrap();
+    let file = upload_file(&mut world, "owner", 1);
+    world.act("owner", attach("#ops", "text", &[file])).outcome.unwrap();
 
     world.clock_us += 20 * DAY_US;
     world.send("owner", "#ops", "from the future").unwrap();

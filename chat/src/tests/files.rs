@@ -10,7 +10,7 @@ use crate::{
     Target,
     files::FileLimits,
     limits::{
-        DAY_US, FILE_NAME_BYTES_MAX, FILES_OF_ONE_MAX, FILES_PER_MESSAGE_MAX, PIECE_BYTES_MAX,
+        DAY_US, FILE_NAME_BYTES_MAX, FILES_PER_ACCOUNT_MAX, FILES_PER_MESSAGE_MAX, PIECE_BYTES_MAX,
         SECOND_US, UPLOADS_MAX,
     },
     tests::{
@@ -22,7 +22,7 @@ use crate::{
 const FULL: u64 = PIECE_BYTES_MAX as u64;
 
 /// Actions for the property tests: small files, and messages that attach them.
-pub(super) fn acts_on_files() -> impl Strategy<Value = Action> {
+pub(super) fn file_actions() -> impl Strategy<Value = Action> {
     let file = || (9..60_u64).prop_map(FileId);
     let posts = (any::<bool>(), prop::collection::vec(file(), 0..3));
     let posts = posts.prop_map(|(is_general, files)| {
@@ -59,14 +59,16 @@ pub(super) fn pieces() -> impl Strategy<Value = Body> {
 pub(super) fn check_files(state: &State) {
     let (mut bytes, mut uploads) = (0, 0);
     for (id, file) in state.files.iter() {
-        bytes += file.weight();
+        bytes += file.stored_bytes();
         match file.place {
             None => uploads += 1,
-            Some((talk, seq)) => {
-                let talk = state.conversation_known(talk);
-                assert!(file.is_whole() && talk.is_readable() && file.metadata.is_empty());
-                assert!(talk.posts.get(seq).unwrap().text.is_some());
-                assert!(talk.extras.files_of(seq).any(|known| known == id));
+            Some((conversation, seq)) => {
+                let conversation = state.conversation_known(conversation);
+                assert!(
+                    file.is_complete() && conversation.is_readable() && file.metadata.is_empty()
+                );
+                assert!(conversation.posts.get(seq).unwrap().text.is_some());
+                assert!(conversation.annotations.files_of(seq).any(|known| known == id));
             }
         }
         assert_eq!(file.pieces.len() as u64, file.received.div_ceil(FULL));
@@ -93,7 +95,7 @@ fn posting(to: Target, text: &str) -> Posting {
     }
 }
 
-pub(super) fn bring(to: &str, text: &str, files: &[FileId]) -> Action {
+pub(super) fn attach(to: &str, text: &str, files: &[FileId]) -> Action {
     Action::File(FileAct::Post { posting: posting(target(to), text), files: files.into() })
 }
 
@@ -125,7 +127,7 @@ fn upto(applied: Applied) -> Result<(u64, bool), Rejection> {
 }
 
 /// Uploads a complete file of this size.
-pub(super) fn whole(world: &mut World, who: &str, bytes: u64) -> FileId {
+pub(super) fn upload_file(world: &mut World, who: &str, bytes: u64) -> FileId {
     let file = begin(world, who, bytes);
     for offset in (0..bytes).step_by(PIECE_BYTES_MAX) {
         let size = usize::try_from((bytes - offset).min(FULL)).unwrap();
@@ -195,9 +197,9 @@ fn only_readers_of_a_message_can_read_its_files() {
         ("#dev", vec!["alice"]),
         ("@carol", vec!["alice", "carol"]),
     ] {
-        let file = whole(&mut world, "alice", 5);
+        let file = upload_file(&mut world, "alice", 5);
         assert_eq!(seen(&world, file), ["alice"], "before");
-        let message = sent(world.act("alice", bring(to, "", &[file])));
+        let message = sent(world.act("alice", attach(to, "", &[file])));
         assert_eq!(seen(&world, file), readers, "{to}");
         let shown = details(&world, "alice", message).files;
         assert_eq!((shown.len(), shown[0].id, shown[0].bytes), (1, file, 5));
@@ -217,7 +219,7 @@ fn only_readers_of_a_message_can_read_its_files() {
 #[test]
 fn only_complete_own_files_can_be_attached_and_only_once() {
     let mut world = people();
-    let (one, other) = (whole(&mut world, "alice", 0), whole(&mut world, "bob", 1));
+    let (one, other) = (upload_file(&mut world, "alice", 0), upload_file(&mut world, "bob", 1));
     let half = begin(&mut world, "alice", 1);
     let too_many = vec![one; FILES_PER_MESSAGE_MAX + 1];
     for (files, rejection) in [
@@ -228,16 +230,16 @@ fn only_complete_own_files_can_be_attached_and_only_once() {
         (&[one, half], Rejection::FileNotWhole),
         (&[FileId(1)], Rejection::NoSuchFile),
     ] {
-        assert_eq!(world.act("alice", bring("#ops", "", files)).outcome, Err(rejection));
+        assert_eq!(world.act("alice", attach("#ops", "", files)).outcome, Err(rejection));
     }
     let request = world.request();
-    let first = world.act_as(request, "alice", bring("#ops", "", &[one]));
-    let again = world.act_as(request, "alice", bring("#ops", "", &[one]));
+    let first = world.act_as(request, "alice", attach("#ops", "", &[one]));
+    let again = world.act_as(request, "alice", attach("#ops", "", &[one]));
     assert_eq!(sent(first), sent(again));
-    let another = world.act_as(request, "alice", bring("#ops", "", &[half]));
+    let another = world.act_as(request, "alice", attach("#ops", "", &[half]));
     assert_eq!(another.outcome, Err(Rejection::RequestIdConflict));
     assert_eq!(
-        world.act("alice", bring("#ops", "", &[one])).outcome,
+        world.act("alice", attach("#ops", "", &[one])).outcome,
         Err(Rejection::FileSent),
         "it is already attached"
     );
@@ -245,7 +247,7 @@ fn only_complete_own_files_can_be_attached_and_only_once() {
     assert_eq!(world.act("alice", dropped).outcome, Err(Rejection::FileSent));
     world.act("alice", Action::File(FileAct::Drop { file: half })).outcome.unwrap();
     // An edit may empty the body only if the message has attachments.
-    let message = sent(world.act("bob", bring("#ops", "look", &[other])));
+    let message = sent(world.act("bob", attach("#ops", "look", &[other])));
     world.act("bob", Action::Edit { message, text: "".into() }).outcome.unwrap();
     let message = sent(world.act("bob", send("#ops", "hi")));
     let emptied = world.act("bob", Action::Edit { message, text: "".into() });
@@ -289,9 +291,10 @@ fn deleting_a_message_deletes_its_files_and_schedules_a_checkpoint() {
         }
         world.act("alice", create("ops")).outcome.unwrap();
         world.act("bob", join("ops")).outcome.unwrap();
-        let (file, upload) = (whole(&mut world, "bob", FULL + 1), whole(&mut world, "bob", 1));
+        let (file, upload) =
+            (upload_file(&mut world, "bob", FULL + 1), upload_file(&mut world, "bob", 1));
         upto(add(&mut world, "bob", file, (Place::Preview(Picture::Png), 9))).unwrap();
-        let message = sent(world.act("bob", bring("#ops", "", &[file])));
+        let message = sent(world.act("bob", attach("#ops", "", &[file])));
         assert_eq!(live(&world.state).len(), 5, "{what}");
         assert_eq!(world.state.checkpoint_due_us(), None, "{what}");
         end(&mut world, message);
@@ -309,8 +312,9 @@ fn deleting_a_message_deletes_its_files_and_schedules_a_checkpoint() {
 #[test]
 fn uploads_and_old_files_are_removed_in_time() {
     let mut world = people();
-    let (given_up, kept) = (whole(&mut world, "alice", 1), whole(&mut world, "alice", 2));
-    let message = sent(world.act("alice", bring("#ops", "look", &[kept])));
+    let (given_up, kept) =
+        (upload_file(&mut world, "alice", 1), upload_file(&mut world, "alice", 2));
+    let message = sent(world.act("alice", attach("#ops", "look", &[kept])));
     let tick = |world: &mut World| {
         let Some(tick) = world.state.files_due(world.clock_us) else { return false };
         let request = world.request();
@@ -349,7 +353,7 @@ fn one_account_cannot_exhaust_the_file_count_with_empty_files() {
     let (begun, _) = world.state.account_known(alice).requests.iter().last().unwrap();
     let (begun, fresh) = (*begun, world.request());
     let empty = world.state.files.get(first).unwrap().clone();
-    for number in 1..FILES_OF_ONE_MAX as u64 {
+    for number in 1..FILES_PER_ACCOUNT_MAX as u64 {
         assert_eq!(world.state.may_begin_file(alice, fresh), Ok(()));
         world.state.files.add(FileId(first.0 + number), empty.clone());
     }
@@ -409,9 +413,10 @@ fn files_are_limited() {
 #[test]
 fn sections_of_files_are_frozen() {
     let mut world = people();
-    let (file, gone) = (whole(&mut world, "alice", FULL + 3), whole(&mut world, "alice", 1));
+    let (file, gone) =
+        (upload_file(&mut world, "alice", FULL + 3), upload_file(&mut world, "alice", 1));
     upto(add(&mut world, "alice", file, (Place::Preview(Picture::Jpeg), 9))).unwrap();
-    sent(world.act("alice", bring("#ops", "look", &[gone, file])));
+    sent(world.act("alice", attach("#ops", "look", &[gone, file])));
     begin(&mut world, "bob", 7);
     world.state.files.remove(gone);
     world.state.files.limits.file_bytes = 1 << 20;
@@ -431,7 +436,7 @@ fn sections_of_files_are_frozen() {
 #[test]
 fn upload_metadata_is_private_survives_a_checkpoint_and_ends_with_sending() {
     let mut world = people();
-    let (file, alice) = (whole(&mut world, "alice", 5), world.id("alice"));
+    let (file, alice) = (upload_file(&mut world, "alice", 5), world.id("alice"));
     let set =
         |metadata: &str| Action::File(FileAct::SetMetadata { file, metadata: metadata.into() });
     let longest = "k".repeat(crate::limits::UPLOAD_METADATA_BYTES_MAX);
@@ -443,7 +448,7 @@ fn upload_metadata_is_private_survives_a_checkpoint_and_ends_with_sending() {
     assert_eq!(world.state.upload(alice, file).unwrap().metadata, longest);
     assert_eq!(world.state.upload(world.id("bob"), file), None);
     assert_eq!(read(&written(&world.state), 99).as_ref(), Ok(&world.state));
-    sent(world.act("alice", bring("#ops", "", &[file])));
+    sent(world.act("alice", attach("#ops", "", &[file])));
     assert_eq!(world.act("alice", set("a")).outcome, Err(Rejection::NoSuchFile));
     check_files(&world.state);
 }

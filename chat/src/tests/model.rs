@@ -83,7 +83,7 @@ impl Model {
                 if let (Action::Team(act), false) = (action, repeated) {
                     self.learn_team(*account, act, answer);
                 } else if !repeated {
-                    self.learn_act((*account, *session), action, answer);
+                    self.learn_act(*account, *session, action, answer);
                 }
             }
         }
@@ -91,7 +91,8 @@ impl Model {
 
     fn learn_act(
         &mut self,
-        (account, session): (AccountId, SessionId),
+        account: AccountId,
+        session: SessionId,
         action: &Action,
         answer: Answer,
     ) {
@@ -132,7 +133,7 @@ impl Model {
             }
             Answer::AccountDeleted { account: deleted } => {
                 assert_eq!(deleted, account);
-                self.leave_for_good(account, action);
+                self.delete_account(account, action);
             }
             Answer::Registered { .. }
             | Answer::LoggedIn { .. }
@@ -201,7 +202,7 @@ impl Model {
             let Target::User(name) = to else { panic!("{to}") };
             let other = self.accounts.iter().find(|(_, (known, _))| name == known);
             let other = *other.unwrap().0;
-            assert!(!self.accounts[&other].1, "nobody writes to a deleted account");
+            assert!(!self.accounts[&other].1, "the recipient is not deleted");
             self.members.insert((conversation, author), 0);
             self.members.insert((conversation, other), 0);
         }
@@ -215,7 +216,7 @@ impl Model {
         });
     }
 
-    fn leave_for_good(&mut self, account: AccountId, action: &Action) {
+    fn delete_account(&mut self, account: AccountId, action: &Action) {
         let Action::DeleteAccount { erase_messages, .. } = action else { panic!("{action:?}") };
         self.accounts.get_mut(&account).unwrap().1 = true;
         self.sessions.retain(|(who, _)| *who != account);
@@ -271,7 +272,7 @@ impl Model {
             for ((seq, post), message) in (1..).zip(&posts).zip(self.of(item.id)) {
                 assert_eq!((post.seq, post.id), (seq, message.id), "seq has no gaps");
                 let content = self.content(reader, message);
-                self.check_message(state, reader, post, (message.author, content.as_ref()));
+                self.check_message(state, reader, post, message);
                 let counts = seq > mark && message.author != reader && content.is_some();
                 unread += u64::from(counts);
                 visible.insert(post.id, *post);
@@ -301,18 +302,13 @@ impl Model {
         })
     }
 
-    fn check_message(
-        &self,
-        state: &State,
-        reader: AccountId,
-        post: &Posted,
-        (author, expected): (AccountId, Option<&Content>),
-    ) {
+    fn check_message(&self, state: &State, reader: AccountId, post: &Posted, message: &Message) {
+        let expected = self.content(reader, message);
         assert_eq!(state.message(reader, post.id).as_ref(), Ok(post));
         let body = post.body.map(|index| &self.bodies[&index]);
         let view = state.view(reader, post, body).unwrap();
-        assert_eq!(view.content.as_ref(), expected, "{post:?} for {reader}");
-        let (name, deleted) = &self.accounts[&author];
+        assert_eq!(view.content, expected, "{post:?} for {reader}");
+        let (name, deleted) = &self.accounts[&message.author];
         let name = if *deleted { DELETED_USER } else { name };
         assert_eq!((&*view.author, view.time_us), (name, post.time_us), "deleted or not");
     }

@@ -14,8 +14,8 @@ use crate::{
             add_member, assert_round_trip, delete_channel, leave, message_id, must, new_team,
             old_team, open_group, raise, restore,
         },
-        faces::{remove_emoji, set_emoji},
-        files::whole,
+        files::upload_file,
+        images::{remove_emoji, set_emoji},
         kit::{World, create, join},
         team::{change, create_private, invite},
     },
@@ -120,7 +120,7 @@ fn invitations_of_one_admin() {
 #[test]
 fn emoji_of_one_account() {
     let add = |world: &mut World, who, name: &str| {
-        let file = whole(world, who, 1);
+        let file = upload_file(world, who, 1);
         world.act(who, set_emoji(name, file)).outcome.map(drop)
     };
     for (who, beyond) in [("mia", Err(Rejection::EmojiQuota)), ("olga", Ok(()))] {

@@ -11,8 +11,8 @@ use crate::{
         },
         kit::{PHC, World, create},
         team::{
-            change, create_private, invite, open_reset, register_by, remove_member, reset,
-            set_role, set_runner, suspend,
+            change, change_moderator, create_private, invite, open_reset, register_by,
+            remove_member, reset, set_role, suspend,
         },
     },
 };
@@ -225,7 +225,7 @@ fn the_longest_standing_active_member_takes_over_from_suspended_moderators() {
             must(&mut world, "mia", add_member("ops", user));
         }
         if is_named {
-            must(&mut world, "mia", set_runner("ops", "max", true));
+            must(&mut world, "mia", change_moderator("ops", "max", true));
         }
         for user in ["mia", "max"] {
             must(&mut world, "olga", suspend(user, true));
@@ -236,15 +236,15 @@ fn the_longest_standing_active_member_takes_over_from_suspended_moderators() {
         assert!(world.state.channel(world.id("anna"), "ops").unwrap().runs);
         assert_eq!(world.act("otto", kick()).outcome, Err(Rejection::NotRunner));
         must(&mut world, "anna", kick());
-        let step_down = set_runner("ops", "anna", false);
+        let step_down = change_moderator("ops", "anna", false);
         assert_eq!(world.act("anna", step_down).outcome, Err(Rejection::LastRunner));
 
         let mut returned = world.clone();
         must(&mut returned, "olga", suspend("mia", false));
         assert!(!returned.state.channel(world.id("anna"), "ops").unwrap().runs);
 
-        must(&mut world, "anna", set_runner("ops", "otto", true));
-        must(&mut world, "anna", set_runner("ops", "max", false));
+        must(&mut world, "anna", change_moderator("ops", "otto", true));
+        must(&mut world, "anna", change_moderator("ops", "max", false));
         assert_eq!(moderators(&world), ["anna", "mia", "otto"]);
         assert_round_trip(&world.state);
     }

@@ -7,16 +7,16 @@ use crate::{
     Registration, Rejection, Reset, Role, SetChannel, SetFileLimits, SetProfile, Setting, Status,
     TeamAct, TokenHash, Window,
     limits::{
-        AUDIT_MAX, DAY_US, INVITE_CHANNELS_MAX, INVITE_USES_MAX, INVITES_MAX,
-        NEWCOMER_CHANNELS_MAX, RESET_LIFETIME_US,
+        AUDIT_MAX, DAY_US, DEFAULT_CHANNELS_MAX, INVITE_CHANNELS_MAX, INVITE_USES_MAX, INVITES_MAX,
+        RESET_LIFETIME_US,
     },
-    rights::{CHANNEL, ChannelRight, Reach, Right, TEAM, Who, reach},
+    permissions::{CHANNEL, ChannelPermission, Holders, Permission, Scope, TEAM, scope},
     tests::{
         checkpoint::{read, written},
-        faces::{remove_emoji, set_emoji},
-        files::whole,
+        files::upload_file,
+        images::{remove_emoji, set_emoji},
         kit::{OWNER_TOKEN, PHC, World, check_file, create, join, send, target},
-        people::keep,
+        profiles::keep,
     },
 };
 
@@ -71,7 +71,7 @@ pub(super) fn for_newcomers(channel: &str) -> Action {
     change(channel, SetChannel { for_newcomers: Some(true), ..SetChannel::default() })
 }
 
-pub(super) fn set_runner(channel: &str, user: &str, runs: bool) -> Action {
+pub(super) fn change_moderator(channel: &str, user: &str, runs: bool) -> Action {
     Action::Team(TeamAct::SetRunner { channel: channel.into(), user: user.into(), runs })
 }
 
@@ -88,28 +88,37 @@ pub(super) fn register_by(world: &mut World, name: &str, invite: u8) -> Outcome 
     world.register_as(request, name, Some([invite; 32]), token).outcome
 }
 
-fn try_right(world: &mut World, who: &str, right: Right, other: &str) -> Result<(), Rejection> {
-    let action = match right {
-        Right::Invite => invite(1, 1, &[]),
-        Right::Suspend => suspend(other, true),
-        Right::ResetPassword => open_reset(other, [2; 32]),
-        Right::SetRole => {
+fn try_permission(
+    world: &mut World,
+    who: &str,
+    permission: Permission,
+    other: &str,
+) -> Result<(), Rejection> {
+    let action = match permission {
+        Permission::Invite => invite(1, 1, &[]),
+        Permission::Suspend => suspend(other, true),
+        Permission::ResetPassword => open_reset(other, [2; 32]),
+        Permission::SetRole => {
             let now = world.state.account_named(other).unwrap().role;
             set_role(other, if now == Role::Admin { Role::Member } else { Role::Admin })
         }
-        Right::SetRegistration => Action::SetRegistration { registration: Registration::Invite },
-        Right::SetErasing => Action::SetEraseWithin { within_us: DAY_US },
-        Right::SetRetention => Action::Team(TeamAct::Set(Setting::KeepFor { within_us: DAY_US })),
-        Right::SetFileLimits => {
+        Permission::SetRegistration => {
+            Action::SetRegistration { registration: Registration::Invite }
+        }
+        Permission::SetErasureDeadline => Action::SetEraseWithin { within_us: DAY_US },
+        Permission::SetRetention => {
+            Action::Team(TeamAct::Set(Setting::KeepFor { within_us: DAY_US }))
+        }
+        Permission::SetFileLimits => {
             let change = SetFileLimits { file_bytes: Some(1 << 20), ..SetFileLimits::default() };
             Action::File(FileAct::SetLimits(change))
         }
-        Right::RemoveEmoji => {
-            let file = whole(world, other, 1);
+        Permission::RemoveEmoji => {
+            let file = upload_file(world, other, 1);
             world.act(other, set_emoji("ship", file)).outcome.unwrap();
             remove_emoji("ship")
         }
-        Right::SeeAudit => return world.state.audit_log(world.id(who), None, 1).map(drop),
+        Permission::ViewAuditLog => return world.state.audit_log(world.id(who), None, 1).map(drop),
     };
     world.act(who, action).outcome.map(drop)
 }
@@ -117,17 +126,17 @@ fn try_right(world: &mut World, who: &str, right: Right, other: &str) -> Result<
 #[test]
 fn team_permissions_follow_the_table() {
     let roles = [(Role::Member, MEMBERS), (Role::Admin, ADMINS), (Role::Owner, OWNERS)];
-    for (right, _) in TEAM {
+    for (permission, _) in TEAM {
         for (role, [who, _]) in roles {
             for (other_role, [_, other]) in roles {
-                let allowed = match reach(role, right) {
-                    Reach::Nobody => false,
-                    Reach::Members => other_role == Role::Member,
-                    Reach::Everybody => true,
+                let allowed = match scope(role, permission) {
+                    Scope::Nobody => false,
+                    Scope::Members => other_role == Role::Member,
+                    Scope::Everybody => true,
                 };
-                let done = try_right(&mut team(), who, right, other);
+                let done = try_permission(&mut team(), who, permission, other);
                 let expected = if allowed { Ok(()) } else { Err(Rejection::NotAllowed) };
-                assert_eq!(done, expected, "{who} {right:?} {other}");
+                assert_eq!(done, expected, "{who} {permission:?} {other}");
             }
         }
     }
@@ -149,23 +158,25 @@ pub(super) fn channel(is_private: bool) -> (World, MessageId) {
 fn try_in_channel(
     world: &mut World,
     who: &str,
-    right: ChannelRight,
+    permission: ChannelPermission,
     message: MessageId,
 ) -> Result<(), Rejection> {
     let topic = SetChannel { topic: Some("on call".into()), ..SetChannel::default() };
-    let action = match right {
-        ChannelRight::Read => {
+    let action = match permission {
+        ChannelPermission::Read => {
             let (reader, ops) = (world.id(who), target("#ops"));
             return world.state.history_with(reader, &ops, Window::Newest, 9).map(drop);
         }
-        ChannelRight::Write => send("#ops", "hello"),
-        ChannelRight::AddMember => Action::Invite { channel: "ops".into(), user: "otto".into() },
-        ChannelRight::Change => change("ops", topic),
-        ChannelRight::RemoveMember => remove_member("ops", "max"),
-        ChannelRight::ShareRunning => set_runner("ops", "max", true),
-        ChannelRight::RemoveMessage => Action::Team(TeamAct::RemoveMessage { message }),
-        ChannelRight::TakeNewcomers => for_newcomers("ops"),
-        ChannelRight::Delete => Action::Team(TeamAct::DeleteChannel { channel: "ops".into() }),
+        ChannelPermission::Write => send("#ops", "hello"),
+        ChannelPermission::AddMember => {
+            Action::Invite { channel: "ops".into(), user: "otto".into() }
+        }
+        ChannelPermission::Change => change("ops", topic),
+        ChannelPermission::RemoveMember => remove_member("ops", "max"),
+        ChannelPermission::ManageModerators => change_moderator("ops", "max", true),
+        ChannelPermission::RemoveMessage => Action::Team(TeamAct::RemoveMessage { message }),
+        ChannelPermission::SetDefaultChannel => for_newcomers("ops"),
+        ChannelPermission::Delete => Action::Team(TeamAct::DeleteChannel { channel: "ops".into() }),
     };
     world.act(who, action).outcome.map(drop)
 }
@@ -180,25 +191,29 @@ fn channel_permissions_follow_the_table() {
         ("adam", false, false, true),
         ("olga", false, false, true),
     ];
-    for (right, columns) in CHANNEL {
-        for (is_private, who_may) in [false, true].into_iter().zip(columns) {
+    for (permission, columns) in CHANNEL {
+        for (is_private, holders) in [false, true].into_iter().zip(columns) {
             for (who, is_member, runs, is_admin) in people {
-                let allowed = match who_may {
-                    Who::Nobody => false,
-                    Who::Everyone => true,
-                    Who::Members => is_member,
-                    Who::Runners => runs,
-                    Who::RunnersAndAdmins => runs || is_admin,
-                    Who::Admins => is_admin,
-                    Who::Owners => OWNERS.contains(&who),
-                    Who::OwnersWhoAreMembers => OWNERS.contains(&who) && is_member,
+                let allowed = match holders {
+                    Holders::Nobody => false,
+                    Holders::Everyone => true,
+                    Holders::Members => is_member,
+                    Holders::Moderators => runs,
+                    Holders::ModeratorsAndAdmins => runs || is_admin,
+                    Holders::Admins => is_admin,
+                    Holders::Owners => OWNERS.contains(&who),
+                    Holders::OwnersWhoAreMembers => OWNERS.contains(&who) && is_member,
                 };
                 let (mut world, message) = channel(is_private);
                 // Only members can look up a message to delete it.
-                let must_read = right == ChannelRight::RemoveMessage;
+                let must_read = permission == ChannelPermission::RemoveMessage;
                 let allowed = allowed && (is_member || !must_read);
-                let done = try_in_channel(&mut world, who, right, message);
-                assert_eq!(done.is_ok(), allowed, "{who} {right:?} private {is_private}: {done:?}");
+                let done = try_in_channel(&mut world, who, permission, message);
+                assert_eq!(
+                    done.is_ok(),
+                    allowed,
+                    "{who} {permission:?} private {is_private}: {done:?}"
+                );
             }
         }
     }
@@ -207,21 +222,23 @@ fn channel_permissions_follow_the_table() {
 /// The manual shows the tables as they are.
 #[test]
 fn the_manual_has_the_tables() {
-    let mut page = String::from("| | member | admin | owner |\n|---|---|---|---|\n");
-    for (right, reaches) in TEAM {
-        let cells = reaches.map(|reach| match reach {
-            Reach::Nobody => "no",
-            Reach::Members => "members only",
-            Reach::Everybody => "yes",
+    let mut page = String::from("| permission | member | admin | owner |\n|---|---|---|---|\n");
+    for (permission, scopes) in TEAM {
+        let cells = scopes.map(|scope| match scope {
+            Scope::Nobody => "no",
+            Scope::Members => "members only",
+            Scope::Everybody => "yes",
         });
-        page += &format!("| {} | {} |\n", words_of(&format!("{right:?}")), cells.join(" | "));
+        page += &format!("| {} | {} |\n", words_of(&format!("{permission:?}")), cells.join(" | "));
     }
-    let mut channels = String::from("| | public channel | private channel |\n|---|---|---|\n");
-    for (right, columns) in CHANNEL {
+    let mut channels =
+        String::from("| permission | public channel | private channel |\n|---|---|---|\n");
+    for (permission, columns) in CHANNEL {
         let cells = columns.map(|who| words_of(&format!("{who:?}")));
-        channels += &format!("| {} | {} |\n", words_of(&format!("{right:?}")), cells.join(" | "));
+        channels +=
+            &format!("| {} | {} |\n", words_of(&format!("{permission:?}")), cells.join(" | "));
     }
-    let path = format!("{}/../docs/rights.md", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/../docs/admin/permissions.md", env!("CARGO_MANIFEST_DIR"));
     let manual = std::fs::read_to_string(path).unwrap();
     for table in [page, channels] {
         assert!(manual.contains(&table), "docs/admin/permissions.md should contain:\n{table}");
@@ -391,12 +408,12 @@ fn the_creator_moderates_until_moderators_are_named() {
         ["mia", "max", "anna"].map(view)
     };
     assert_eq!(runs(&world), [true, false, false]);
-    world.act("mia", set_runner("ops", "anna", true)).outcome.unwrap();
+    world.act("mia", change_moderator("ops", "anna", true)).outcome.unwrap();
     assert_eq!(runs(&world), [true, false, true]);
-    world.act("anna", set_runner("ops", "mia", false)).outcome.unwrap();
+    world.act("anna", change_moderator("ops", "mia", false)).outcome.unwrap();
     assert_eq!(runs(&world), [false, false, true]);
     assert_eq!(
-        world.act("anna", set_runner("ops", "anna", false)).outcome,
+        world.act("anna", change_moderator("ops", "anna", false)).outcome,
         Err(Rejection::LastRunner)
     );
     // When the last moderator leaves, the longest-standing member takes over.
@@ -464,11 +481,11 @@ fn invites_default_channels_and_the_audit_log_are_limited() {
         let refused = world.act("adam", invite(9, uses, &vec!["general"; channels])).outcome;
         assert_eq!(refused, Err(Rejection::InviteInvalid));
     }
-    for at in 0..=NEWCOMER_CHANNELS_MAX {
-        let name = format!("room-{at}");
+    for at in 0..=DEFAULT_CHANNELS_MAX {
+        let name = format!("channel-{at}");
         world.act("adam", create(&name)).outcome.unwrap();
         let taken = world.act("adam", for_newcomers(&name)).outcome;
-        assert_eq!(taken.is_ok(), at < NEWCOMER_CHANNELS_MAX, "{taken:?}");
+        assert_eq!(taken.is_ok(), at < DEFAULT_CHANNELS_MAX, "{taken:?}");
     }
     for _ in 0..AUDIT_MAX {
         world.act("olga", open_reset("mia", [3; 32])).outcome.unwrap();
@@ -485,7 +502,7 @@ fn version_2_is_frozen() {
     let profile = SetProfile { display_name: Some("Max M.".into()), status };
     for (who, act) in [
         ("max", Action::Team(TeamAct::SetProfile(profile))),
-        ("mia", set_runner("ops", "anna", true)),
+        ("mia", change_moderator("ops", "anna", true)),
         ("mia", Action::Team(TeamAct::RemoveMessage { message })),
         ("adam", invite(1, 5, &["ops"])),
         ("adam", open_reset("max", [2; 32])),

@@ -123,21 +123,21 @@ impl Play {
                 };
                 let token = self.world.token();
                 let applied = self.world.register_as(request, words.at(1), invite, token);
-                self.tell(applied)
+                self.format_result(applied)
             }
             "login" => {
                 let request = self.request(&words);
                 let token = self.world.token();
                 let applied = self.world.login_as(request, words.at(1), token);
-                self.tell(applied)
+                self.format_result(applied)
             }
             who => match self.action(&words) {
                 Some(action) => {
                     let request = self.request(&words);
                     let applied = self.world.act_as(request, who, action);
-                    self.tell(applied)
+                    self.format_result(applied)
                 }
-                None => self.ask(who, &words).unwrap_or_else(refusal),
+                None => self.query(who, &words).unwrap_or_else(refusal),
             },
         }
     }
@@ -206,34 +206,36 @@ impl Play {
         })
     }
 
-    fn tell(&self, applied: Applied) -> String {
+    fn format_result(&self, applied: Applied) -> String {
         let told = match applied.outcome {
             Err(rejection) => refusal(rejection),
             Ok(Accepted { answer, repeated }) => {
                 let again = if repeated { " (repeated)" } else { "" };
-                format!("{}{again}\n", tell_answer(answer))
+                format!("{}{again}\n", format_response(answer))
             }
         };
-        applied.event.map_or_else(|| told.clone(), |event| told.clone() + &self.tell_event(&event))
+        applied
+            .event
+            .map_or_else(|| told.clone(), |event| told.clone() + &self.format_event(&event))
     }
 
-    fn tell_event(&self, event: &Event) -> String {
+    fn format_event(&self, event: &Event) -> String {
         let state = &self.world.state;
         let name = |account| state.name(account).unwrap();
         let what = match event {
             Event::Message { seq, .. } => format!("message {seq}"),
             Event::Read { account, upto, .. } => format!("{} read up to {upto}", name(*account)),
             Event::Member { account, change: Change::Joined, .. } => {
-                format!("{} came in", name(*account))
+                format!("{} joined", name(*account))
             }
             Event::Member { account, change: Change::Left, .. } => {
                 format!("{} left", name(*account))
             }
-            Event::Channel { .. } => "channel made".into(),
+            Event::Channel { .. } => "channel created".into(),
             Event::Edited { seq, .. } => format!("message {seq} edited"),
             Event::Deleted { seq, .. } => format!("message {seq} deleted"),
             Event::AccountDeleted { account, erased, .. } => {
-                let with = if *erased { " with all that it sent" } else { "" };
+                let with = if *erased { " with its messages" } else { "" };
                 format!("{} deleted{with}", name(*account))
             }
             Event::Expired { upto, .. } => format!("messages up to {upto} expired"),
@@ -245,17 +247,17 @@ impl Play {
             Event::ChannelDeleted { conversation, .. } => format!("channel {conversation} deleted"),
             Event::Emoji { .. } => "custom emoji changed".into(),
         };
-        let heard: Vec<_> = state
+        let recipients: Vec<_> = state
             .accounts
             .names()
             .iter()
             .filter(|(_, id)| state.sees(**id, event))
             .map(|(name, _)| name.as_str())
             .collect();
-        format!("  heard by {}: {what}\n", heard.join(" "))
+        format!("  delivered to {}: {what}\n", recipients.join(" "))
     }
 
-    fn ask(&self, who: &str, words: &Words<'_>) -> Result<String, Rejection> {
+    fn query(&self, who: &str, words: &Words<'_>) -> Result<String, Rejection> {
         let (world, state) = (&self.world, &self.world.state);
         let me = world.id(who);
         let limit = words.number("limit").map_or(50, |limit| usize::try_from(limit).unwrap());
@@ -283,7 +285,7 @@ impl Play {
             "members" => {
                 let page = state.members(me, words.at(2).trim_start_matches('#'), after, limit)?;
                 for (item, runs) in page.items {
-                    out += &format!("{}{}\n", item.name, if runs { ", runs it" } else { "" });
+                    out += &format!("{}{}\n", item.name, if runs { ", moderator" } else { "" });
                 }
                 out += &page.next.map_or_else(String::new, |next| format!("more after {next}\n"));
             }
@@ -343,7 +345,7 @@ impl Play {
             || format!("{}, deleted", view.author),
             |content| {
                 let reply =
-                    content.reply_to.map_or_else(String::new, |id| format!(" (answers {id})"));
+                    content.reply_to.map_or_else(String::new, |id| format!(" (replies to {id})"));
                 let edited = if content.edited { " (edited)" } else { "" };
                 format!("{}: {}{reply}{edited}", view.author, content.text)
             },
@@ -352,7 +354,7 @@ impl Play {
     }
 }
 
-fn tell_answer(answer: Answer) -> String {
+fn format_response(answer: Answer) -> String {
     match answer {
         Answer::Registered { account, role, session, .. } => {
             format!("account {account}, {}, session {session}", role.as_str())
@@ -389,7 +391,7 @@ fn tell_answer(answer: Answer) -> String {
 }
 
 fn refusal(rejection: Rejection) -> String {
-    format!("refused: {}\n", rejection.code())
+    format!("rejected: {}\n", rejection.code())
 }
 
 fn duration_us(text: &str) -> u64 {

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use crate::{
     AccountId, Rejection, State,
     limits::{ACCOUNTS_MAX, CHANNELS_MAX, INVITES_MAX},
-    rights::Right,
+    permissions::Permission,
 };
 
 /// Object counts.
@@ -36,7 +36,7 @@ impl State {
     /// # Errors
     /// [`Rejection::NotAllowed`].
     pub fn usage(&self, reader: AccountId) -> Result<Vec<Usage>, Rejection> {
-        self.may(reader, Right::SeeAudit)?;
+        self.check_permission(reader, Permission::ViewAuditLog)?;
         let of = |what, used, limit| Usage { what, used, limit };
         Ok(Vec::from([
             of("accounts", self.accounts.names().len(), ACCOUNTS_MAX),

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::{
     kit::{World, create, join, send, target},
-    laws::{everyone, fold, history, start},
+    properties::{everyone, fold, history, start},
 };
 use crate::{
     AccountId, Action, MessageId, Passed, Posted, Rejection, State, Wanted, Window,
@@ -32,7 +32,8 @@ fn walked(
     state: &State,
     reader: AccountId,
     wanted: &Wanted,
-    (entries, every): (u64, u64),
+    entries: u64,
+    every: u64,
 ) -> Result<Vec<Passed>, Rejection> {
     let (mut found, mut before) = (Vec::new(), None);
     loop {
@@ -69,7 +70,7 @@ proptest! {
             let time = |at: usize, else_us| shown.values().nth(at).map_or(else_us, |post| post.time_us);
             let (from_us, until_us) = (time(first, 0), time(last, u64::MAX));
             let wanted = Wanted { to: to.clone(), author: author.clone(), from_us, until_us };
-            let found = match walked(&state, reader, &wanted, (entries, every)) {
+            let found = match walked(&state, reader, &wanted, entries, every) {
                 Ok(found) => found,
                 Err(Rejection::NoSuchUser) => continue,
                 Err(refused) => {

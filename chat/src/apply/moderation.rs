@@ -1,31 +1,42 @@
-//! Channel moderation (settings, moderators, removing members and messages) and group DMs.
-
-use alloc::{format, string::String, sync::Arc, vec::Vec};
+//! Channel moderation: settings, moderators, and removing members and messages.
 
 use crate::{
-    apply::{Done, Entry},
+    apply::{Entry, ExecResult},
     command::SetChannel,
-    conversation::{Channel, Conversation, Kind},
+    conversation::{Channel, Kind},
     id::{AccountId, ConversationId, MessageId},
-    limits::{self, ACCESS_LEVEL, CHANNELS_MAX, GROUP_MAX, NEWCOMER_CHANNELS_MAX},
+    limits::{self, ACCESS_LEVEL, DEFAULT_CHANNELS_MAX},
     name::Name,
     outcome::{Answer, Event},
+    permissions::ChannelPermission,
     rejection::Rejection,
-    rights::ChannelRight,
     state::State,
     team::Deed,
 };
 
+/// A request to add or remove a channel moderator.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ModeratorChange<'a> {
+    pub(super) channel: &'a str,
+    pub(super) user: &'a str,
+    pub(super) is_added: bool,
+}
+
 impl State {
     /// Changes a channel's settings atomically.
-    pub(super) fn set_channel(&mut self, entry: Entry, by: AccountId, change: &SetChannel) -> Done {
+    pub(super) fn set_channel(
+        &mut self,
+        entry: Entry,
+        by: AccountId,
+        change: &SetChannel,
+    ) -> ExecResult {
         let id = self.channel_seen(by, &change.channel)?;
         let is_changed = change.name.is_some()
             || change.topic.is_some()
             || change.archived.is_some()
             || change.keep.is_some();
         if is_changed {
-            self.may_in(by, ChannelRight::Change, id)?;
+            self.check_channel_permission(by, ChannelPermission::Change, id)?;
         }
         if let Some(topic) = &change.topic {
             limits::topic(topic)?;
@@ -40,22 +51,22 @@ impl State {
             }
         }
         if let Some(takes) = change.for_newcomers {
-            self.may_in(by, ChannelRight::TakeNewcomers, id)?;
+            self.check_channel_permission(by, ChannelPermission::SetDefaultChannel, id)?;
             let taking = &self.team.for_newcomers;
-            if takes && !taking.contains_key(&id) && taking.len() >= NEWCOMER_CHANNELS_MAX {
+            if takes && !taking.contains_key(&id) && taking.len() >= DEFAULT_CHANNELS_MAX {
                 return Err(Rejection::TooManyForNewcomers);
             }
         }
         if let Some(keep) = change.keep {
-            self.set_keep(by, id, keep)?;
+            self.set_channel_retention(by, id, keep)?;
         }
-        self.carry_out(id, change, renamed.map(|name| &**name));
+        self.update_channel(id, change, renamed.map(|name| &**name));
         self.audit_in(entry, by, id, Deed::ChannelSet { conversation: id });
         let event = Event::Channel { index: entry.index, conversation: id };
         Ok((Answer::SettingChanged, Some(event)))
     }
 
-    fn carry_out(&mut self, id: ConversationId, change: &SetChannel, renamed: Option<&str>) {
+    fn update_channel(&mut self, id: ConversationId, change: &SetChannel, renamed: Option<&str>) {
         if let Some(name) = renamed {
             self.channels.remove(change.channel.as_bytes());
             self.channels.insert(Name::new(name), id);
@@ -77,60 +88,16 @@ impl State {
         channel.archived = change.archived.unwrap_or(channel.archived);
     }
 
-    /// Finds or creates the group DM of exactly `by` and these users.
-    pub(super) fn open_group(&mut self, entry: Entry, by: AccountId, users: &[String]) -> Done {
-        if users.len() > GROUP_MAX {
-            return Err(Rejection::GroupInvalid);
-        }
-        let others = users.iter().map(|user| self.living(user));
-        let mut people = others.collect::<Result<Vec<_>, _>>()?;
-        people.push(by);
-        people.sort_unstable();
-        people.dedup();
-        if !(3..=GROUP_MAX).contains(&people.len()) {
-            return Err(Rejection::GroupInvalid);
-        }
-        let known = self.account_known(by).conversations.keys().copied().find(|id| {
-            let talk = self.conversation_known(*id);
-            talk.is_group() && talk.members.keys().eq(people.iter())
-        });
-        if let Some(conversation) = known {
-            return Ok((Answer::ChannelCreated { conversation }, None));
-        }
-        if self.channels.len() >= CHANNELS_MAX {
-            return Err(Rejection::TooManyChannels);
-        }
-        self.check_channel_quota(by)?;
-        people.iter().try_for_each(|person| self.check_membership_quota(by, *person))?;
-        people.iter().try_for_each(|person| self.check_room(*person))?;
-        let mut name = format!("group-{}", entry.index);
-        while self.channels.contains_key(name.as_bytes()) {
-            name.push('-');
-        }
-        let id = ConversationId(entry.index);
-        self.channels.insert(Name::new(&name), id);
-        let channel = Channel::new(name, String::new(), true, entry.time_us);
-        let channel = Channel { is_group: true, ..channel };
-        self.conversations.insert(id, Arc::new(Conversation::new(Kind::Channel(channel))));
-        self.charge_channel(id, by);
-        for person in people {
-            self.enter(entry, person, id);
-            self.charge_membership(by, person, id);
-        }
-        let event = Event::Channel { index: entry.index, conversation: id };
-        Ok((Answer::ChannelCreated { conversation: id }, Some(event)))
-    }
-
     pub(super) fn remove_member(
         &mut self,
         entry: Entry,
         by: AccountId,
         channel: &str,
         user: &str,
-    ) -> Done {
+    ) -> ExecResult {
         let id = self.channel_seen(by, channel)?;
-        self.may_in(by, ChannelRight::RemoveMember, id)?;
-        let account = self.living(user)?;
+        self.check_channel_permission(by, ChannelPermission::RemoveMember, id)?;
+        let account = self.existing_user(user)?;
         let left = self.leave_channel(entry, account, id);
         if left.is_some() {
             self.audit_in(entry, by, id, Deed::MemberRemoved { conversation: id, account });
@@ -139,41 +106,40 @@ impl State {
     }
 
     /// When the first moderator is named, the implicit one (the longest-standing member) is named too.
-    pub(super) fn set_runner(
+    pub(super) fn change_moderator(
         &mut self,
         entry: Entry,
         by: AccountId,
-        (channel, user): (&str, &str),
-        runs: bool,
-    ) -> Done {
+        ModeratorChange { channel, user, is_added }: ModeratorChange<'_>,
+    ) -> ExecResult {
         let id = self.channel_seen(by, channel)?;
-        self.may_in(by, ChannelRight::ShareRunning, id)?;
-        let account = self.living(user)?;
+        self.check_channel_permission(by, ChannelPermission::ManageModerators, id)?;
+        let account = self.existing_user(user)?;
         let conversation = self.conversation_known(id);
         if !conversation.members.contains_key(&account) {
             return Err(Rejection::NotAMember);
         }
-        if self.is_moderator(conversation, account) == runs {
+        if self.is_moderator(conversation, account) == is_added {
             return Ok((Answer::SettingChanged, None));
         }
         if self.level >= ACCESS_LEVEL {
-            return self.set_moderator(entry, id, account, runs);
+            return self.set_moderator(entry, id, account, is_added);
         }
-        let first = conversation.run_by().first().copied();
+        let first = conversation.regular_moderators().first().copied();
         let Some(channel) = self.channel_known_mut(id) else {
             return Err(Rejection::NoSuchChannel);
         };
-        if channel.runners.len() == 0
+        if channel.moderators.len() == 0
             && let Some(first) = first
         {
-            channel.runners.insert(first, ());
+            channel.moderators.insert(first, ());
         }
-        if runs {
-            channel.runners.insert(account, ());
-        } else if channel.runners.len() == 1 {
+        if is_added {
+            channel.moderators.insert(account, ());
+        } else if channel.moderators.len() == 1 {
             return Err(Rejection::LastRunner);
         } else {
-            channel.runners.remove(&account);
+            channel.moderators.remove(&account);
         }
         let event = Event::Channel { index: entry.index, conversation: id };
         Ok((Answer::SettingChanged, Some(event)))
@@ -187,7 +153,7 @@ impl State {
         id: ConversationId,
         account: AccountId,
         is_added: bool,
-    ) -> Done {
+    ) -> ExecResult {
         let mut moderators = self.moderators(self.conversation_known(id));
         if is_added {
             moderators.push(account);
@@ -198,9 +164,9 @@ impl State {
             }
         }
         let channel = self.channel_known_mut(id).ok_or(Rejection::NoSuchChannel)?;
-        channel.runners.remove(&account);
+        channel.moderators.remove(&account);
         for moderator in moderators {
-            channel.runners.insert(moderator, ());
+            channel.moderators.insert(moderator, ());
         }
         let event = Event::Channel { index: entry.index, conversation: id };
         Ok((Answer::SettingChanged, Some(event)))
@@ -212,14 +178,14 @@ impl State {
         entry: Entry,
         by: AccountId,
         message: MessageId,
-    ) -> Done {
+    ) -> ExecResult {
         let (id, post) = self.find(by, message).ok_or(Rejection::NoSuchMessage)?;
-        self.may_in(by, ChannelRight::RemoveMessage, id)?;
+        self.check_channel_permission(by, ChannelPermission::RemoveMessage, id)?;
         let author = self.accounts.author(post.author).ok_or(Rejection::NoSuchMessage)?;
         self.remove_files_of(entry, id, post.seq);
         let changed = self.conversation_known_mut(id).delete_own(author, post);
         if changed {
-            self.erasure.died(entry.time_us);
+            self.erasure.record_deletion(entry.time_us);
             self.audit_in(entry, by, id, Deed::MessageRemoved { conversation: id, message });
         }
         let seq = post.seq;

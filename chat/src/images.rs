@@ -14,17 +14,17 @@ use crate::{
     files::File,
     id::{AccountId, FileId},
     limits::PIECE_BYTES_MAX,
-    map::Map,
     name::Name,
+    persistent_map::Map,
     query::file::{FileSource, FileView},
 };
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Faces {
-    people: Map<AccountId, Image>,
-    /// At most [`TEAM_EMOJI_MAX`](crate::limits::TEAM_EMOJI_MAX).
+pub(crate) struct Images {
+    avatars: Map<AccountId, Image>,
+    /// At most [`CUSTOM_EMOJI_MAX`](crate::limits::CUSTOM_EMOJI_MAX).
     emoji: Map<Name, Emoji>,
-    shown: Map<FileId, Shown>,
+    shown: Map<FileId, ImageOwner>,
 }
 
 /// An image that fits in one file chunk.
@@ -46,7 +46,7 @@ pub(crate) struct Emoji {
 
 /// The owner of an image.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Shown {
+enum ImageOwner {
     Person(AccountId),
     Emoji(Name),
 }
@@ -60,15 +60,15 @@ impl Image {
     }
 
     /// Whether the image is valid in a state at index `applied`.
-    pub(crate) fn is_fair(&self, applied: u64) -> bool {
+    pub(crate) fn is_valid(&self, applied: u64) -> bool {
         let bytes = usize::try_from(self.bytes).unwrap_or(usize::MAX);
         (1..=PIECE_BYTES_MAX).contains(&bytes) && self.file.0 < self.index && self.index <= applied
     }
 }
 
-impl Faces {
-    pub(crate) fn person(&self, account: AccountId) -> Option<&Image> {
-        self.people.get(&account)
+impl Images {
+    pub(crate) fn avatar(&self, account: AccountId) -> Option<&Image> {
+        self.avatars.get(&account)
     }
 
     pub(crate) fn emoji(&self, name: &str) -> Option<&Emoji> {
@@ -80,8 +80,8 @@ impl Faces {
     }
 
     /// All avatars.
-    pub(crate) fn people(&self) -> impl Iterator<Item = (AccountId, Image)> {
-        self.people.iter().map(|(account, image)| (*account, *image))
+    pub(crate) fn avatars(&self) -> impl Iterator<Item = (AccountId, Image)> {
+        self.avatars.iter().map(|(account, image)| (*account, *image))
     }
 
     /// All emoji, by name.
@@ -90,23 +90,23 @@ impl Faces {
     }
 
     /// Sets or removes an avatar. Returns whether there was one before.
-    pub(crate) fn show_person(&mut self, account: AccountId, image: Option<Image>) -> bool {
+    pub(crate) fn set_avatar(&mut self, account: AccountId, image: Option<Image>) -> bool {
         let before = match image {
             Some(image) => {
-                self.shown.insert(image.file, Shown::Person(account));
-                self.people.insert(account, image)
+                self.shown.insert(image.file, ImageOwner::Person(account));
+                self.avatars.insert(account, image)
             }
-            None => self.people.remove(&account),
+            None => self.avatars.remove(&account),
         };
         self.hide(before)
     }
 
     /// Sets or removes a custom emoji. Returns whether it existed before.
-    pub(crate) fn show_emoji(&mut self, name: &str, emoji: Option<Emoji>) -> bool {
+    pub(crate) fn set_emoji(&mut self, name: &str, emoji: Option<Emoji>) -> bool {
         let before = match emoji {
             Some(emoji) => {
                 let name = Name::new(name);
-                self.shown.insert(emoji.image.file, Shown::Emoji(name));
+                self.shown.insert(emoji.image.file, ImageOwner::Emoji(name));
                 self.emoji.insert(name, emoji)
             }
             None => self.emoji.remove(name.as_bytes()),
@@ -118,7 +118,7 @@ impl Faces {
         image.is_some_and(|image| self.shown.remove(&image.file).is_some())
     }
 
-    pub(crate) fn is_shown(&self, file: FileId) -> bool {
+    pub(crate) fn contains(&self, file: FileId) -> bool {
         self.shown.contains_key(&file)
     }
 
@@ -129,8 +129,8 @@ impl Faces {
         name_of: impl Fn(AccountId) -> Option<String>,
     ) -> Option<FileSource> {
         let (image, name) = match self.shown.get(&file)? {
-            Shown::Person(account) => (self.people.get(account)?, name_of(*account)?),
-            Shown::Emoji(name) => {
+            ImageOwner::Person(account) => (self.avatars.get(account)?, name_of(*account)?),
+            ImageOwner::Emoji(name) => {
                 let known = self.emoji.get(name.as_str().as_bytes())?;
                 (&known.image, String::from(name.as_str()))
             }
@@ -145,7 +145,7 @@ impl Faces {
 
     /// The log entries that hold images, with their uploaders.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (u64, AccountId)> {
-        let people = self.people().map(|(account, image)| (image.index, account));
-        people.chain(self.emoji.values().map(|emoji| (emoji.image.index, emoji.by)))
+        let avatars = self.avatars().map(|(account, image)| (image.index, account));
+        avatars.chain(self.emoji.values().map(|emoji| (emoji.image.index, emoji.by)))
     }
 }

@@ -14,7 +14,7 @@ use crate::{
 
 /// A team-level permission.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Right {
+pub enum Permission {
     /// Create, list and revoke invites.
     Invite,
     /// Suspend and unsuspend accounts.
@@ -26,7 +26,7 @@ pub enum Right {
     /// Set who may register.
     SetRegistration,
     /// Set the deadline for erasing deleted messages.
-    SetErasing,
+    SetErasureDeadline,
     /// Set the team's message retention.
     SetRetention,
     /// Set the file size limits and file retention.
@@ -34,12 +34,12 @@ pub enum Right {
     /// Remove custom emoji that others added.
     RemoveEmoji,
     /// Read the audit log.
-    SeeAudit,
+    ViewAuditLog,
 }
 
 /// The accounts that a permission can be used on.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Reach {
+pub enum Scope {
     /// None: the role lacks the permission.
     Nobody,
     /// Members, but not admins or owners.
@@ -50,7 +50,7 @@ pub enum Reach {
 
 /// A channel-level permission.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum ChannelRight {
+pub enum ChannelPermission {
     /// Read messages.
     Read,
     /// Send messages.
@@ -62,18 +62,18 @@ pub enum ChannelRight {
     /// Remove members.
     RemoveMember,
     /// Add and remove moderators.
-    ShareRunning,
+    ManageModerators,
     /// Delete other people's messages for everyone.
     RemoveMessage,
     /// Make it a default channel.
-    TakeNewcomers,
+    SetDefaultChannel,
     /// Delete it with its messages and files.
     Delete,
 }
 
 /// The holders of a channel permission.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Who {
+pub enum Holders {
     /// No one.
     Nobody,
     /// Everyone with an account.
@@ -81,9 +81,9 @@ pub enum Who {
     /// Its members.
     Members,
     /// Its moderators.
-    Runners,
+    Moderators,
     /// Its moderators, and admins and owners.
-    RunnersAndAdmins,
+    ModeratorsAndAdmins,
     /// Admins and owners.
     Admins,
     /// Owners.
@@ -93,38 +93,38 @@ pub enum Who {
 }
 
 /// The scope of each team permission for members, admins and owners.
-pub const TEAM: [(Right, [Reach; 3]); 10] = [
-    (Right::Invite, [Reach::Nobody, Reach::Everybody, Reach::Everybody]),
-    (Right::Suspend, [Reach::Nobody, Reach::Members, Reach::Everybody]),
-    (Right::ResetPassword, [Reach::Nobody, Reach::Members, Reach::Everybody]),
-    (Right::SetRole, [Reach::Nobody, Reach::Nobody, Reach::Everybody]),
-    (Right::SetRegistration, [Reach::Nobody, Reach::Everybody, Reach::Everybody]),
-    (Right::SetErasing, [Reach::Nobody, Reach::Nobody, Reach::Everybody]),
-    (Right::SetRetention, [Reach::Nobody, Reach::Nobody, Reach::Everybody]),
-    (Right::SetFileLimits, [Reach::Nobody, Reach::Everybody, Reach::Everybody]),
-    (Right::RemoveEmoji, [Reach::Nobody, Reach::Everybody, Reach::Everybody]),
-    (Right::SeeAudit, [Reach::Nobody, Reach::Everybody, Reach::Everybody]),
+pub const TEAM: [(Permission, [Scope; 3]); 10] = [
+    (Permission::Invite, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
+    (Permission::Suspend, [Scope::Nobody, Scope::Members, Scope::Everybody]),
+    (Permission::ResetPassword, [Scope::Nobody, Scope::Members, Scope::Everybody]),
+    (Permission::SetRole, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
+    (Permission::SetRegistration, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
+    (Permission::SetErasureDeadline, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
+    (Permission::SetRetention, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
+    (Permission::SetFileLimits, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
+    (Permission::RemoveEmoji, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
+    (Permission::ViewAuditLog, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
 ];
 
 /// The holders of each permission in a public and in a private channel. A private channel is invisible to
 /// non-members.
-pub const CHANNEL: [(ChannelRight, [Who; 2]); 9] = [
-    (ChannelRight::Read, [Who::Everyone, Who::Members]),
-    (ChannelRight::Write, [Who::Members, Who::Members]),
-    (ChannelRight::AddMember, [Who::Members, Who::Members]),
-    (ChannelRight::Change, [Who::RunnersAndAdmins, Who::Runners]),
-    (ChannelRight::RemoveMember, [Who::RunnersAndAdmins, Who::Runners]),
-    (ChannelRight::ShareRunning, [Who::RunnersAndAdmins, Who::Runners]),
-    (ChannelRight::RemoveMessage, [Who::RunnersAndAdmins, Who::Runners]),
-    (ChannelRight::TakeNewcomers, [Who::Admins, Who::Nobody]),
-    (ChannelRight::Delete, [Who::Owners, Who::OwnersWhoAreMembers]),
+pub const CHANNEL: [(ChannelPermission, [Holders; 2]); 9] = [
+    (ChannelPermission::Read, [Holders::Everyone, Holders::Members]),
+    (ChannelPermission::Write, [Holders::Members, Holders::Members]),
+    (ChannelPermission::AddMember, [Holders::Members, Holders::Members]),
+    (ChannelPermission::Change, [Holders::ModeratorsAndAdmins, Holders::Moderators]),
+    (ChannelPermission::RemoveMember, [Holders::ModeratorsAndAdmins, Holders::Moderators]),
+    (ChannelPermission::ManageModerators, [Holders::ModeratorsAndAdmins, Holders::Moderators]),
+    (ChannelPermission::RemoveMessage, [Holders::ModeratorsAndAdmins, Holders::Moderators]),
+    (ChannelPermission::SetDefaultChannel, [Holders::Admins, Holders::Nobody]),
+    (ChannelPermission::Delete, [Holders::Owners, Holders::OwnersWhoAreMembers]),
 ];
 
 /// The scope of a permission for a role.
 #[must_use]
-pub fn reach(role: Role, right: Right) -> Reach {
-    let row = TEAM.iter().find(|(known, _)| *known == right);
-    let [member, admin, owner] = row.map_or([Reach::Nobody; 3], |(_, row)| *row);
+pub fn scope(role: Role, permission: Permission) -> Scope {
+    let row = TEAM.iter().find(|(known, _)| *known == permission);
+    let [member, admin, owner] = row.map_or([Scope::Nobody; 3], |(_, row)| *row);
     match role {
         Role::Member => member,
         Role::Admin => admin,
@@ -137,23 +137,23 @@ impl State {
     ///
     /// # Errors
     /// [`Rejection::NotAllowed`].
-    pub fn may(&self, by: AccountId, right: Right) -> Result<(), Rejection> {
+    pub fn check_permission(&self, by: AccountId, permission: Permission) -> Result<(), Rejection> {
         let role = self.accounts.get(by).map_or(Role::Member, |account| account.role);
-        if reach(role, right) == Reach::Nobody { Err(Rejection::NotAllowed) } else { Ok(()) }
+        if scope(role, permission) == Scope::Nobody { Err(Rejection::NotAllowed) } else { Ok(()) }
     }
 
     /// Checks that `by` may use a permission on `other`.
-    pub(crate) fn may_to(
+    pub(crate) fn check_permission_on(
         &self,
         by: AccountId,
-        right: Right,
+        permission: Permission,
         other: AccountId,
     ) -> Result<(), Rejection> {
         let role_of = |id| self.accounts.get(id).map_or(Role::Owner, |account| account.role);
-        match reach(role_of(by), right) {
-            Reach::Everybody => Ok(()),
-            Reach::Members if role_of(other) == Role::Member => Ok(()),
-            Reach::Members | Reach::Nobody => Err(Rejection::NotAllowed),
+        match scope(role_of(by), permission) {
+            Scope::Everybody => Ok(()),
+            Scope::Members if role_of(other) == Role::Member => Ok(()),
+            Scope::Members | Scope::Nobody => Err(Rejection::NotAllowed),
         }
     }
 
@@ -161,27 +161,31 @@ impl State {
     ///
     /// # Errors
     /// [`Rejection::NotAMember`], [`Rejection::NotRunner`] or [`Rejection::NotAllowed`].
-    pub fn may_in(
+    pub fn check_channel_permission(
         &self,
         by: AccountId,
-        right: ChannelRight,
+        permission: ChannelPermission,
         channel: ConversationId,
     ) -> Result<(), Rejection> {
         let conversation = self.conversations.get(&channel).ok_or(Rejection::NoSuchChannel)?;
         let role = self.accounts.get(by).map_or(Role::Member, |account| account.role);
         let (is_admin, is_owner) = (role >= Role::Admin, role == Role::Owner);
         let allowed = |holds: bool, why| if holds { Ok(()) } else { Err(why) };
-        match conversation.who_may(right) {
-            Who::Everyone => Ok(()),
-            Who::Nobody => Err(Rejection::NotAllowed),
-            Who::Members => allowed(conversation.members.contains_key(&by), Rejection::NotAMember),
-            Who::Runners => allowed(self.is_moderator(conversation, by), Rejection::NotRunner),
-            Who::RunnersAndAdmins => {
+        match conversation.holders(permission) {
+            Holders::Everyone => Ok(()),
+            Holders::Nobody => Err(Rejection::NotAllowed),
+            Holders::Members => {
+                allowed(conversation.members.contains_key(&by), Rejection::NotAMember)
+            }
+            Holders::Moderators => {
+                allowed(self.is_moderator(conversation, by), Rejection::NotRunner)
+            }
+            Holders::ModeratorsAndAdmins => {
                 allowed(is_admin || self.is_moderator(conversation, by), Rejection::NotRunner)
             }
-            Who::Admins => allowed(is_admin, Rejection::NotAllowed),
-            Who::Owners => allowed(is_owner, Rejection::NotAllowed),
-            Who::OwnersWhoAreMembers => {
+            Holders::Admins => allowed(is_admin, Rejection::NotAllowed),
+            Holders::Owners => allowed(is_owner, Rejection::NotAllowed),
+            Holders::OwnersWhoAreMembers => {
                 allowed(is_owner && conversation.members.contains_key(&by), Rejection::NotAllowed)
             }
         }
@@ -189,13 +193,13 @@ impl State {
 
     /// A channel's moderators, including the member who has taken over from suspended ones.
     pub(crate) fn moderators(&self, conversation: &Conversation) -> Vec<AccountId> {
-        let mut moderators = conversation.run_by();
+        let mut moderators = conversation.regular_moderators();
         moderators.extend(self.acting_moderator(conversation));
         moderators
     }
 
     pub(crate) fn is_moderator(&self, conversation: &Conversation, account: AccountId) -> bool {
-        conversation.is_run_by(account)
+        conversation.is_regular_moderator(account)
             || (conversation.members.contains_key(&account)
                 && self.acting_moderator(conversation) == Some(account))
     }
@@ -205,7 +209,7 @@ impl State {
         if self.level < ACCESS_LEVEL {
             return None;
         }
-        let regular = conversation.run_by();
+        let regular = conversation.regular_moderators();
         if regular.is_empty() || regular.iter().any(|id| self.is_active(*id)) {
             return None;
         }
@@ -215,36 +219,36 @@ impl State {
 }
 
 impl Conversation {
-    fn who_may(&self, right: ChannelRight) -> Who {
-        let row = CHANNEL.iter().find(|(known, _)| *known == right);
-        let [public, private] = row.map_or([Who::Nobody; 2], |(_, row)| *row);
+    fn holders(&self, permission: ChannelPermission) -> Holders {
+        let row = CHANNEL.iter().find(|(known, _)| *known == permission);
+        let [public, private] = row.map_or([Holders::Nobody; 2], |(_, row)| *row);
         match &self.kind {
             Kind::Channel(channel) if !channel.private => public,
             Kind::Channel(_) => private,
-            Kind::Direct(..) => Who::Nobody,
+            Kind::Direct(..) => Holders::Nobody,
         }
     }
 
     /// A channel's regular moderators: those who were named, or else its longest-standing member.
-    pub(crate) fn run_by(&self) -> Vec<AccountId> {
+    pub(crate) fn regular_moderators(&self) -> Vec<AccountId> {
         let Kind::Channel(channel) = &self.kind else { return Vec::new() };
-        if channel.runners.len() > 0 {
-            return channel.runners.keys().copied().collect();
+        if channel.moderators.len() > 0 {
+            return channel.moderators.keys().copied().collect();
         }
-        self.eldest().into_iter().collect()
+        self.longest_standing_member().into_iter().collect()
     }
 
     /// Whether the account is a regular moderator. Does not allocate, because channel listings call it for every
     /// channel.
-    pub(crate) fn is_run_by(&self, account: AccountId) -> bool {
+    pub(crate) fn is_regular_moderator(&self, account: AccountId) -> bool {
         let Kind::Channel(channel) = &self.kind else { return false };
-        if channel.runners.len() > 0 {
-            return channel.runners.contains_key(&account);
+        if channel.moderators.len() > 0 {
+            return channel.moderators.contains_key(&account);
         }
-        self.members.contains_key(&account) && self.eldest() == Some(account)
+        self.members.contains_key(&account) && self.longest_standing_member() == Some(account)
     }
 
-    fn eldest(&self) -> Option<AccountId> {
+    fn longest_standing_member(&self) -> Option<AccountId> {
         let first = self.members.iter().min_by_key(|(id, member)| (member.joined, **id));
         first.map(|(id, _)| *id)
     }

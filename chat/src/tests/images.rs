@@ -7,17 +7,17 @@ use proptest::prelude::*;
 use crate::{
     Action, Event, FaceAct, FileAct, FileId, MessageId, NewFile, Outcome, Picture, Place,
     Rejection, State, TalkAct,
-    limits::{DAY_US, FILES_LEVEL, PIECE_BYTES_MAX, TEAM_EMOJI_MAX},
+    limits::{CUSTOM_EMOJI_MAX, DAY_US, FILES_LEVEL, PIECE_BYTES_MAX},
     tests::{
         checkpoint::{read, written},
-        files::{add, begin, bring, whole},
+        files::{add, attach, begin, upload_file},
         kit::{World, check_file, create, join},
         team::team,
     },
 };
 
 /// Actions for the property tests.
-pub(super) fn acts_on_faces() -> impl Strategy<Value = Action> {
+pub(super) fn image_actions() -> impl Strategy<Value = Action> {
     let file = || (9..60_u64).prop_map(FileId);
     let name = || prop_oneof![Just("party"), Just("ship"), Just(":no")].prop_map(String::from);
     let acts = prop_oneof![
@@ -29,23 +29,23 @@ pub(super) fn acts_on_faces() -> impl Strategy<Value = Action> {
 }
 
 /// Checks that every image has exactly one owner, and is no longer a file.
-pub(super) fn check_faces(state: &State) {
-    let people = state.faces.people().map(|(account, image)| {
+pub(super) fn check_images(state: &State) {
+    let people = state.images.avatars().map(|(account, image)| {
         assert!(!state.is_deleted(account));
         image.file
     });
     let emoji = state.emoji();
     let mut all: Vec<FileId> = people.chain(emoji.iter().map(|emoji| emoji.file)).collect();
     for file in &all {
-        assert!(state.files.get(*file).is_none() && state.faces.is_shown(*file));
+        assert!(state.files.get(*file).is_none() && state.images.contains(*file));
     }
     let count = all.len();
     all.sort_unstable();
     all.dedup();
-    assert_eq!((all.len(), state.faces.entries().count()), (count, count));
+    assert_eq!((all.len(), state.images.entries().count()), (count, count));
 }
 
-fn set_picture(file: Option<FileId>) -> Action {
+fn set_avatar(file: Option<FileId>) -> Action {
     Action::Face(FaceAct::SetPicture { file })
 }
 
@@ -57,7 +57,7 @@ pub(super) fn remove_emoji(name: &str) -> Action {
     Action::Face(FaceAct::RemoveEmoji { name: name.into() })
 }
 
-fn picture_of(world: &World, who: &str) -> Option<FileId> {
+fn avatar_of(world: &World, who: &str) -> Option<FileId> {
     world.state.account(world.id(who)).unwrap().picture
 }
 
@@ -69,48 +69,54 @@ fn check_checkpoint(world: &World) {
 #[test]
 fn an_avatar_is_public_until_it_is_replaced() {
     let mut world = World::with(&["alice", "bob"]);
-    let (first, second) = (whole(&mut world, "alice", 9), whole(&mut world, "alice", 9));
+    let (first, second) =
+        (upload_file(&mut world, "alice", 9), upload_file(&mut world, "alice", 9));
     assert_eq!(world.state.file(world.id("bob"), first).unwrap_err(), Rejection::NoSuchFile);
-    let set = world.act("alice", set_picture(Some(first)));
+    let set = world.act("alice", set_avatar(Some(first)));
     assert!(
         matches!(set.event, Some(Event::Person { account, .. }) if account == world.id("alice"))
     );
-    assert_eq!(picture_of(&world, "alice"), Some(first));
+    assert_eq!(avatar_of(&world, "alice"), Some(first));
     let seen = world.state.file(world.id("bob"), first).unwrap();
     assert_eq!((&*seen.view.name, &*seen.view.kind), ("alice.png", "image/png"));
     assert_eq!((seen.received, seen.pieces.len()), (9, 1));
     assert!(world.state.live().any(|index| index == seen.pieces[0]));
     check_checkpoint(&world);
-    assert_eq!(world.act("alice", set_picture(Some(first))).event, None, "the avatar is unchanged");
+    assert_eq!(world.act("alice", set_avatar(Some(first))).event, None, "the avatar is unchanged");
     // An avatar is no longer a file: it cannot be attached, uses no quota, and never expires.
-    assert_eq!(world.act("alice", bring("@bob", "", &[first])).outcome, Err(Rejection::NoSuchFile));
+    assert_eq!(
+        world.act("alice", attach("@bob", "", &[first])).outcome,
+        Err(Rejection::NoSuchFile)
+    );
     assert_eq!(world.state.file_usage().files, 1);
     world.clock_us += 2 * DAY_US;
     assert_eq!(world.state.files_due(world.clock_us).map(|tick| tick.upto), Some(second));
 
-    world.act("alice", set_picture(Some(second))).outcome.unwrap();
+    world.act("alice", set_avatar(Some(second))).outcome.unwrap();
     assert_eq!(world.state.file(world.id("bob"), first).unwrap_err(), Rejection::NoSuchFile);
     assert!(!world.state.live().any(|index| index == seen.pieces[0]), "the old avatar is dead");
     assert!(world.state.checkpoint_due_us().is_some());
-    assert!(world.act("alice", set_picture(None)).event.is_some());
-    assert_eq!((picture_of(&world, "alice"), world.state.live().count()), (None, 0));
+    assert!(world.act("alice", set_avatar(None)).event.is_some());
+    assert_eq!((avatar_of(&world, "alice"), world.state.live().count()), (None, 0));
 }
 
 #[test]
 fn an_image_must_be_small_complete_and_the_callers_own() {
     let mut world = World::with(&["alice", "bob"]);
-    let of_bob = whole(&mut world, "bob", 1);
+    let of_bob = upload_file(&mut world, "bob", 1);
     let half = begin(&mut world, "alice", 2);
-    let (empty, large) =
-        (whole(&mut world, "alice", 0), whole(&mut world, "alice", PIECE_BYTES_MAX as u64 + 1));
+    let (empty, large) = (
+        upload_file(&mut world, "alice", 0),
+        upload_file(&mut world, "alice", PIECE_BYTES_MAX as u64 + 1),
+    );
     let text = NewFile { name: "a.svg".into(), kind: "image/svg+xml".into(), bytes: 1, size: None };
     world.act("alice", Action::File(FileAct::Begin(text))).outcome.unwrap();
     let text = FileId(world.state.applied());
     add(&mut world, "alice", text, (Place::At(0), 1)).outcome.unwrap();
-    let sent = whole(&mut world, "alice", 1);
-    world.act("alice", bring("@bob", "", &[sent])).outcome.unwrap();
-    let shown = whole(&mut world, "alice", 1);
-    world.act("alice", set_picture(Some(shown))).outcome.unwrap();
+    let sent = upload_file(&mut world, "alice", 1);
+    world.act("alice", attach("@bob", "", &[sent])).outcome.unwrap();
+    let shown = upload_file(&mut world, "alice", 1);
+    world.act("alice", set_avatar(Some(shown))).outcome.unwrap();
     let before = world.state.clone();
     for (file, rejection) in [
         (of_bob, Rejection::NoSuchFile),
@@ -121,11 +127,11 @@ fn an_image_must_be_small_complete_and_the_callers_own() {
         (text, Rejection::NotAPicture),
         (sent, Rejection::FileSent),
     ] {
-        assert_eq!(world.act("alice", set_picture(Some(file))).outcome, Err(rejection));
+        assert_eq!(world.act("alice", set_avatar(Some(file))).outcome, Err(rejection));
         assert_eq!(world.act("alice", set_emoji("ship", file)).outcome, Err(rejection));
     }
     assert_eq!(world.act("alice", set_emoji("ship", shown)).outcome, Err(Rejection::FileSent));
-    assert!(world.state.faces == before.faces && world.state.files == before.files);
+    assert!(world.state.images == before.images && world.state.files == before.files);
 }
 
 #[test]
@@ -143,7 +149,7 @@ fn custom_emoji_are_shared_and_usable_as_reactions() {
     world.state.level = FILES_LEVEL;
     assert_eq!(react(&mut world, ":ship:"), Err(Rejection::NoSuchEmoji));
 
-    let (file, other) = (whole(&mut world, "mia", 9), whole(&mut world, "max", 9));
+    let (file, other) = (upload_file(&mut world, "mia", 9), upload_file(&mut world, "max", 9));
     assert_eq!(world.act("mia", set_emoji("Ship", file)).outcome, Err(Rejection::NameInvalid));
     let added = world.act("mia", set_emoji("ship", file)).event.unwrap();
     assert!(world.state.sees(world.id("otto"), &added));
@@ -170,7 +176,7 @@ fn custom_emoji_are_shared_and_usable_as_reactions() {
 fn a_reaction_outlives_its_emoji_and_can_be_removed() {
     let mut world = World::with(&["alice", "bob"]);
     world.state.level = FILES_LEVEL;
-    let file = whole(&mut world, "alice", 9);
+    let file = upload_file(&mut world, "alice", 9);
     world.act("alice", set_emoji("ship", file)).outcome.unwrap();
     world.send("alice", "@bob", "done").unwrap();
     let message = MessageId(world.state.applied());
@@ -185,36 +191,36 @@ fn a_reaction_outlives_its_emoji_and_can_be_removed() {
 #[test]
 fn custom_emoji_are_limited() {
     let mut world = World::with(&["alice"]);
-    for at in 0..TEAM_EMOJI_MAX {
-        let file = whole(&mut world, "alice", 1);
+    for at in 0..CUSTOM_EMOJI_MAX {
+        let file = upload_file(&mut world, "alice", 1);
         world.act("alice", set_emoji(&format!("e{at}"), file)).outcome.unwrap();
     }
-    let file = whole(&mut world, "alice", 1);
+    let file = upload_file(&mut world, "alice", 1);
     assert_eq!(world.act("alice", set_emoji("more", file)).outcome, Err(Rejection::TooManyEmoji));
     world.act("alice", set_emoji("e7", file)).outcome.unwrap();
-    assert_eq!(world.state.emoji().len(), TEAM_EMOJI_MAX);
+    assert_eq!(world.state.emoji().len(), CUSTOM_EMOJI_MAX);
 }
 
 #[test]
 fn an_avatar_is_deleted_with_its_account() {
     let mut world = World::with(&["alice", "bob"]);
-    let file = whole(&mut world, "alice", 9);
-    world.act("alice", set_picture(Some(file))).outcome.unwrap();
+    let file = upload_file(&mut world, "alice", 9);
+    world.act("alice", set_avatar(Some(file))).outcome.unwrap();
     let gone = Action::DeleteAccount { password_generation: 0, erase_messages: false };
     world.act("alice", gone).outcome.unwrap();
     assert_eq!(world.state.file(world.id("bob"), file).unwrap_err(), Rejection::NoSuchFile);
     assert_eq!(world.state.live().count(), 0);
-    check_faces(&world.state);
+    check_images(&world.state);
 }
 
 /// A state without files also keeps its images.
 #[test]
 fn avatar_and_emoji_sections_are_frozen() {
     let mut world = World::with(&["alice", "bob"]);
-    let (mine, ship) = (whole(&mut world, "alice", 9), begin(&mut world, "bob", 300));
+    let (mine, ship) = (upload_file(&mut world, "alice", 9), begin(&mut world, "bob", 300));
     add(&mut world, "bob", ship, (Place::At(0), 300)).outcome.unwrap();
     add(&mut world, "bob", ship, (Place::Preview(Picture::Gif), 3)).outcome.unwrap();
-    world.act("alice", set_picture(Some(mine))).outcome.unwrap();
+    world.act("alice", set_avatar(Some(mine))).outcome.unwrap();
     world.act("bob", set_emoji("ship", ship)).outcome.unwrap();
     let bytes = written(&world.state);
     let lines = bytes.chunks(40).map(|line| {

@@ -7,15 +7,15 @@ use alloc::sync::Arc;
 use crate::{
     account::Account,
     checkpoint::{
-        AccountPart, Head, KindPart, MemberPart, SessionPart, TalkPart, authors::Authors,
+        AccountPart, ConversationPart, Head, KindPart, MemberPart, SessionPart, authors::Authors,
     },
     conversation::{Channel, Conversation, Kind, Member},
     erasure::Erasure,
     id::{AccountId, ConversationId, SessionId},
     limits::{self, ACCESS_TOKENS_MAX, STAMP_US_MAX, TOKENS_PER_SESSION_MAX},
-    map::Map,
-    message::{Post, Wrote},
+    message::{Authorship, Post},
     name::Name,
+    persistent_map::Map,
     request::Requests,
     session::Session,
     state::State,
@@ -50,12 +50,13 @@ impl State {
     pub(super) fn account_of(&self, part: &AccountPart<'_>) -> Option<Account> {
         let AccountPart { id, name, password_hash, deleted, .. } = *part;
         let is_next = id.0 <= self.applied() && self.accounts.last().is_none_or(|last| last < id);
-        let is_whole = if deleted {
+        let is_complete = if deleted {
             password_hash.is_empty() && part.sessions == 0 && part.hidden == 0
         } else {
             limits::is_password_hash(password_hash)
         };
-        if !is_next || !is_whole || !limits::is_name(name) || self.accounts.id_of(name).is_some() {
+        if !is_next || !is_complete || !limits::is_name(name) || self.accounts.id_of(name).is_some()
+        {
             return None;
         }
         Some(Account {
@@ -75,9 +76,10 @@ impl State {
     }
 
     /// Validates a session and adds it to its account.
-    pub(super) fn open_again(
+    pub(super) fn restore_session(
         &mut self,
-        (id, account): (AccountId, &mut Account),
+        id: AccountId,
+        account: &mut Account,
         session_id: SessionId,
         session: Session,
     ) -> Option<()> {
@@ -95,7 +97,7 @@ impl State {
     }
 
     /// The kind of the next conversation.
-    pub(super) fn kind_of(&self, part: &TalkPart<'_>) -> Option<Kind> {
+    pub(super) fn kind_of(&self, part: &ConversationPart<'_>) -> Option<Kind> {
         if part.id.0 > self.applied() {
             return None;
         }
@@ -121,7 +123,10 @@ impl State {
         if joined > self.applied() || read_upto > messages {
             return None;
         }
-        Some((account.ordinal, Member { joined, read_upto, own_after: 0, wrote: Wrote::default() }))
+        Some((
+            account.ordinal,
+            Member { joined, read_upto, own_after: 0, wrote: Authorship::default() },
+        ))
     }
 
     /// Whether the message is valid in conversation `id`.
@@ -132,19 +137,19 @@ impl State {
     }
 
     /// Adds a loaded conversation to the state and to its members' accounts.
-    pub(super) fn take_up(
+    pub(super) fn add_conversation(
         &mut self,
         id: ConversationId,
-        mut talk: Conversation,
+        mut conversation: Conversation,
         authors: &mut Authors,
     ) -> Option<()> {
-        authors.settle(&mut talk)?;
-        for member in talk.members.keys() {
+        authors.settle(&mut conversation)?;
+        for member in conversation.members.keys() {
             self.accounts.get_mut(*member)?.conversations.push(id, ()).ok()?;
         }
         for (ordinal, wrote) in authors.take_others() {
             let author = self.accounts.author(ordinal)?;
-            if let Kind::Direct(low, high) = talk.kind
+            if let Kind::Direct(low, high) = conversation.kind
                 && ![low, high].contains(&author)
             {
                 return None;
@@ -153,32 +158,34 @@ impl State {
             // A deleted account keeps no record of its messages.
             (account.deleted || account.wrote.push(id, wrote).is_ok()).then_some(())?;
         }
-        match &talk.kind {
+        match &conversation.kind {
             Kind::Direct(low, high) => {
                 let people = if low == high { &[*low][..] } else { &[*low, *high] };
                 let alive = people.iter().copied().filter(|id| !self.is_deleted(*id));
-                talk.members.keys().copied().eq(alive).then_some(())?;
+                conversation.members.keys().copied().eq(alive).then_some(())?;
                 self.directs.insert((*low, *high), id);
             }
             Kind::Channel(channel) => drop(self.channels.insert(Name::new(&channel.name), id)),
         }
-        self.conversations.push(id, Arc::new(talk)).ok()
+        self.conversations.push(id, Arc::new(conversation)).ok()
     }
 
     /// Whether every hidden message exists and was written by someone else. Markers that point into a deleted
     /// channel are allowed.
-    pub(super) fn has_hidden_others(&self) -> bool {
+    pub(super) fn has_valid_hidden_messages(&self) -> bool {
         self.accounts.iter().all(|(_, account)| {
             account.hidden.keys().all(|(id, seq)| {
-                let Some(talk) = self.conversations.get(id) else { return id.0 < self.applied() };
-                talk.posts.get(*seq).is_some_and(|post| post.author != account.ordinal)
+                let Some(conversation) = self.conversations.get(id) else {
+                    return id.0 < self.applied();
+                };
+                conversation.posts.get(*seq).is_some_and(|post| post.author != account.ordinal)
             })
         })
     }
 }
 
 impl SessionPart {
-    pub(super) const fn has_fair_counts(&self) -> bool {
+    pub(super) const fn has_valid_counts(&self) -> bool {
         self.tokens > 0
             && self.tokens <= TOKENS_PER_SESSION_MAX as u64
             && self.access <= ACCESS_TOKENS_MAX as u64

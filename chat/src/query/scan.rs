@@ -14,8 +14,8 @@ use crate::{
     command::Target,
     conversation::Conversation,
     id::{AccountId, ConversationId, MessageId},
-    map::Map,
     message::Post,
+    persistent_map::Map,
     query::history::Posted,
     rejection::Rejection,
     state::State,
@@ -55,7 +55,7 @@ pub struct Walk {
     /// The walk begins before this entry and this log time.
     before: (u64, u64),
     /// Conversations with messages remaining, ordered by their newest one.
-    left: BinaryHeap<Left>,
+    left: BinaryHeap<Cursor>,
     /// The messages that the reader has hidden.
     hidden: Map<(ConversationId, u64), ()>,
     /// The ordinal of the author to filter by.
@@ -66,7 +66,7 @@ pub struct Walk {
 
 /// A conversation and its newest unvisited message.
 #[derive(Debug)]
-struct Left {
+struct Cursor {
     newest: u64,
     seq: u64,
     id: ConversationId,
@@ -159,7 +159,7 @@ impl Walk {
         let first = self.left.peek()?.newest.saturating_sub(entries.max(1));
         let mut found = Vec::new();
         while let Some(left) = self.pop_after(first) {
-            let Left { seq: last, id, ref conversation, .. } = left;
+            let Cursor { seq: last, id, ref conversation, .. } = left;
             let posts = &conversation.posts;
             let before = posts.first_after(first).map_or(last, |post| post.seq) - 1;
             self.passed += usize::try_from(last - before).unwrap_or(usize::MAX);
@@ -182,7 +182,7 @@ impl Walk {
             }
             let next = posts.get(before).filter(|post| post.time_us >= self.from_us);
             if let Some(next) = next {
-                self.left.push(Left { newest: next.index, seq: next.seq, ..left });
+                self.left.push(Cursor { newest: next.index, seq: next.seq, ..left });
             }
         }
         found.sort_unstable_by_key(|passed| Reverse(passed.id));
@@ -197,13 +197,13 @@ impl Walk {
             let is_before = |post: &Post| post.index < index && post.time_us < time_us;
             let newest = conversation.posts.last_where(is_before)?;
             let (newest, seq, sent_us) = (newest.index, newest.seq, newest.time_us);
-            (sent_us >= from_us).then_some(Left { newest, seq, id, conversation })
+            (sent_us >= from_us).then_some(Cursor { newest, seq, id, conversation })
         });
         self.left.extend(left);
     }
 
     /// Pops the conversation with the newest message, if that is after `index`.
-    fn pop_after(&mut self, index: u64) -> Option<Left> {
+    fn pop_after(&mut self, index: u64) -> Option<Cursor> {
         if self.left.peek()?.newest > index { self.left.pop() } else { None }
     }
 
@@ -220,22 +220,22 @@ impl Walk {
     }
 }
 
-impl Ord for Left {
+impl Ord for Cursor {
     fn cmp(&self, other: &Self) -> Ordering {
         self.newest.cmp(&other.newest)
     }
 }
 
-impl PartialOrd for Left {
+impl PartialOrd for Cursor {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl PartialEq for Left {
+impl PartialEq for Cursor {
     fn eq(&self, other: &Self) -> bool {
         self.newest == other.newest
     }
 }
 
-impl Eq for Left {}
+impl Eq for Cursor {}

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, ops::Bound, vec, vec::Vec};
 
 use proptest::prelude::*;
 
-use crate::map::Map;
+use crate::persistent_map::Map;
 
 #[derive(Clone, Copy, Debug)]
 enum Step {

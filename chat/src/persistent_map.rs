@@ -98,7 +98,7 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
         K: Borrow<Q>,
     {
         let leaf = self.leaf(self.leaf_of(key));
-        leaf.get(place_in(leaf, key).ok()?).map(|(_, value)| value)
+        leaf.get(position_in(leaf, key).ok()?).map(|(_, value)| value)
     }
 
     pub(crate) fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
@@ -113,7 +113,7 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
         K: Borrow<Q>,
     {
         let at = self.leaf_of(key);
-        let place = place_in(self.leaf(at), key).ok()?;
+        let place = position_in(self.leaf(at), key).ok()?;
         self.leaf_mut(at).get_mut(place).map(|(_, value)| value)
     }
 
@@ -126,7 +126,7 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
             Bound::Unbounded => (0, 0),
             Bound::Included(key) | Bound::Excluded(key) => {
                 let at = self.leaf_of(key);
-                let found = place_in(self.leaf(at), key);
+                let found = position_in(self.leaf(at), key);
                 let is_skipped = matches!(start, Bound::Excluded(_)) && found.is_ok();
                 let (Ok(place) | Err(place)) = found;
                 (at, place + usize::from(is_skipped))
@@ -142,7 +142,7 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
         let Err((key, value)) = self.push(key, value) else { return None };
         let at = self.leaf_of(&key);
         let leaf = self.leaf_mut(at);
-        let place = match place_in(leaf, &key) {
+        let place = match position_in(leaf, &key) {
             Ok(place) => return Some(mem::replace(&mut leaf[place].1, value)),
             Err(place) => place,
         };
@@ -176,7 +176,7 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
         K: Borrow<Q>,
     {
         let at = self.leaf_of(key);
-        let place = place_in(self.leaf(at), key).ok()?;
+        let place = position_in(self.leaf(at), key).ok()?;
         let (_, value) = self.leaf_mut(at).remove(place);
         self.len -= 1;
         self.join(at);
@@ -266,7 +266,7 @@ impl<K, V> DoubleEndedIterator for Iter<'_, K, V> {
 }
 
 /// The position of `key` in a leaf, or its insertion point.
-fn place_in<K: Borrow<Q>, V, Q: Ord + ?Sized>(leaf: &[(K, V)], key: &Q) -> Result<usize, usize> {
+fn position_in<K: Borrow<Q>, V, Q: Ord + ?Sized>(leaf: &[(K, V)], key: &Q) -> Result<usize, usize> {
     // Two passes of independent loads. A binary search would wait for five dependent loads.
     let mut place = 0;
     for some in leaf.chunks_exact(STRIDE) {

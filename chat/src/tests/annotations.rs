@@ -51,34 +51,42 @@ fn posting() -> impl Strategy<Value = Posting> {
 }
 
 /// Checks that deleted and missing messages have no reactions, mentions or pins, and that threads are consistent.
-pub(super) fn check_extras(state: &State) {
-    for talk in state.conversations.values() {
-        let is_there = |seq| talk.posts.get(seq).is_some_and(|post| post.text.is_some());
-        assert!(talk.extras.reactions.iter().all(|(seq, ..)| is_there(seq)));
-        assert!(talk.extras.mentions.from(0).all(|(seq, _)| is_there(seq)));
-        for (seq, first) in talk.extras.threads.iter() {
-            let is_listed = talk.extras.threads.answers(first).any(|(known, _)| known == seq);
+pub(super) fn check_annotations(state: &State) {
+    for conversation in state.conversations.values() {
+        let is_there = |seq| conversation.posts.get(seq).is_some_and(|post| post.text.is_some());
+        assert!(conversation.annotations.reactions.iter().all(|(seq, ..)| is_there(seq)));
+        assert!(conversation.annotations.mentions.from(0).all(|(seq, _)| is_there(seq)));
+        for (seq, first) in conversation.annotations.threads.iter() {
+            let is_listed =
+                conversation.annotations.threads.replies(first).any(|(known, _)| known == seq);
             assert_eq!(is_listed, is_there(seq), "{seq} in the thread of {first}");
-            assert_eq!(talk.extras.threads.first_of(first), None, "a thread root is not a reply");
+            assert_eq!(
+                conversation.annotations.threads.root_of(first),
+                None,
+                "a thread root is not a reply"
+            );
         }
-        assert!(talk.extras.pins.keys().all(|seq| is_there(*seq)));
-        let used: Vec<u32> = talk.extras.reactions.iter().map(|(_, emoji, _)| emoji).collect();
-        assert!(talk.extras.reactions.emoji().all(|(number, _)| used.contains(&number)));
+        assert!(conversation.annotations.pins.keys().all(|seq| is_there(*seq)));
+        let used: Vec<u32> =
+            conversation.annotations.reactions.iter().map(|(_, emoji, _)| emoji).collect();
+        assert!(
+            conversation.annotations.reactions.emoji().all(|(number, _)| used.contains(&number))
+        );
     }
 }
 
 /// People in `#ops`, and the first message there, by the first of them.
-fn room(people: &[&str]) -> (World, MessageId) {
+fn channel_with(people: &[&str]) -> (World, MessageId) {
     let mut world = World::with(people);
     world.act(people[0], create("ops")).outcome.unwrap();
     for who in &people[1..] {
         world.act(who, join("ops")).outcome.unwrap();
     }
-    let message = said(&mut world, people[0], "hello");
+    let message = send_to_ops(&mut world, people[0], "hello");
     (world, message)
 }
 
-fn said(world: &mut World, who: &str, text: &str) -> MessageId {
+fn send_to_ops(world: &mut World, who: &str, text: &str) -> MessageId {
     let sent = world.send(who, "#ops", text).unwrap();
     let Answer::Sent { id, .. } = sent.answer else { panic!("{sent:?}") };
     id
@@ -99,7 +107,7 @@ fn reactions(world: &World, message: MessageId) -> Vec<(String, String)> {
 
 #[test]
 fn reactions_can_be_added_and_removed() {
-    let (mut world, message) = room(&["alice", "bob", "carol"]);
+    let (mut world, message) = channel_with(&["alice", "bob", "carol"]);
     for (who, emoji) in [("bob", THUMB), ("carol", HEART), ("carol", THUMB)] {
         let applied = world.act(who, react(message, emoji, true));
         assert!(matches!(applied.event, Some(Event::Reaction { seq: 1, .. })), "{applied:?}");
@@ -117,7 +125,7 @@ fn reactions_can_be_added_and_removed() {
     world.act("carol", gone).outcome.unwrap();
     assert_eq!(reactions(&world, message), []);
     world.act("alice", Action::Delete { message }).outcome.unwrap();
-    check_extras(&world.state);
+    check_annotations(&world.state);
     assert_eq!(
         world.act("bob", react(message, THUMB, true)).outcome,
         Err(Rejection::MessageDeleted)
@@ -126,7 +134,7 @@ fn reactions_can_be_added_and_removed() {
 
 #[test]
 fn reacting_needs_write_access_and_an_emoji() {
-    let (mut world, message) = room(&["alice", "bob"]);
+    let (mut world, message) = channel_with(&["alice", "bob"]);
     world.register("eve").outcome.unwrap();
     assert_eq!(
         world.act("eve", react(message, THUMB, true)).outcome,
@@ -149,7 +157,7 @@ fn reacting_needs_write_access_and_an_emoji() {
 fn reactions_per_message_are_limited() {
     let people: Vec<String> = (0..=REACTIONS_MAX).map(|at| format!("p{at}")).collect();
     let names: Vec<&str> = people.iter().map(String::as_str).collect();
-    let (mut world, message) = room(&names);
+    let (mut world, message) = channel_with(&names);
     let emoji =
         |at: usize| String::from(char::from_u32(0x1f600 + u32::try_from(at).unwrap()).unwrap());
     for at in 0..=REACTION_KINDS_MAX {
@@ -186,12 +194,12 @@ fn counts(world: &World, who: &str) -> (u64, u64) {
 
 #[test]
 fn mentions_are_counted_until_read() {
-    let (mut world, _) = room(&["alice", "bob", "carol"]);
+    let (mut world, _) = channel_with(&["alice", "bob", "carol"]);
     let (alice, bob, carol) = (world.id("alice"), world.id("bob"), world.id("carol"));
     let first = posted(&mut world, "alice", post("#ops", "@bob, @alice", None, &[bob, alice]));
     let second = posted(&mut world, "alice", post("#ops", "@all @bob", None, &[bob]));
     world.send("alice", "#ops", "nobody").unwrap();
-    assert_eq!(details(&world, "carol", first).mentions, ["bob"], "nobody mentions themselves");
+    assert_eq!(details(&world, "carol", first).mentions, ["bob"], "self-mentions are ignored");
     assert_eq!(details(&world, "carol", second).mentions, ["bob", "all"]);
     assert_eq!((counts(&world, "bob"), counts(&world, "carol")), ((4, 2), (4, 1)));
     assert_eq!(counts(&world, "alice"), (0, 0));
@@ -217,7 +225,7 @@ fn mentions_are_counted_until_read() {
 fn mentions_per_message_are_limited() {
     let people: Vec<String> = (0..=MENTIONS_MAX + 1).map(|at| format!("p{at}")).collect();
     let names: Vec<&str> = people.iter().map(String::as_str).collect();
-    let (mut world, _) = room(&names);
+    let (mut world, _) = channel_with(&names);
     let all: Vec<AccountId> = names[1..].iter().map(|name| world.id(name)).collect();
     let message = posted(&mut world, "p0", post("#ops", "all of you", None, &all));
     assert_eq!(details(&world, "p0", message).mentions.len(), MENTIONS_MAX);
@@ -227,7 +235,7 @@ fn mentions_per_message_are_limited() {
 
 #[test]
 fn a_reply_mentions_all_thread_participants() {
-    let (mut world, first) = room(&["alice", "bob", "carol", "dave"]);
+    let (mut world, first) = channel_with(&["alice", "bob", "carol", "dave"]);
     let answer = posted(&mut world, "bob", post("#ops", "one", Some(first), &[]));
     let deeper = posted(&mut world, "carol", post("#ops", "two", Some(answer), &[]));
     assert_eq!(details(&world, "dave", answer).mentions, ["alice"]);
@@ -245,7 +253,7 @@ fn a_reply_mentions_all_thread_participants() {
 /// A retry may cross a level change, and another build may parse different mentions.
 #[test]
 fn a_retry_may_have_different_mentions() {
-    let (mut world, _) = room(&["alice", "bob"]);
+    let (mut world, _) = channel_with(&["alice", "bob"]);
     let (request, bob) = (world.request(), world.id("bob"));
     let first = world.act_as(request, "alice", send("#ops", "@bob")).outcome.unwrap();
     let again = world.act_as(request, "alice", post("#ops", "@bob", None, &[bob])).outcome.unwrap();
@@ -270,7 +278,7 @@ fn names_that_mention_everyone_are_reserved() {
 
 #[test]
 fn old_replies_join_threads_when_the_level_rises() {
-    let (mut world, first) = room(&["alice", "bob"]);
+    let (mut world, first) = channel_with(&["alice", "bob"]);
     let answer = |world: &mut World, who: &str, reply_to| {
         let action = Action::Send {
             to: target("#ops"),
@@ -289,8 +297,12 @@ fn old_replies_join_threads_when_the_level_rises() {
     world.state.pass_level(next, TALK_LEVEL);
     let three = answer(&mut world, "alice", two);
     assert_eq!(details(&world, "bob", three).mentions, ["bob"]);
-    let threads: Vec<_> =
-        world.state.conversations.values().flat_map(|talk| talk.extras.threads.iter()).collect();
+    let threads: Vec<_> = world
+        .state
+        .conversations
+        .values()
+        .flat_map(|conversation| conversation.annotations.threads.iter())
+        .collect();
     assert_eq!(threads, [(2, 1), (3, 1), (4, 1)]);
     let again = read(&written(&world.state), 99).unwrap().at_level(TALK_LEVEL);
     assert_eq!(again, world.state);
@@ -298,7 +310,7 @@ fn old_replies_join_threads_when_the_level_rises() {
 
 #[test]
 fn a_thread_includes_nested_replies_and_is_paginated() {
-    let (mut world, first) = room(&["alice", "bob"]);
+    let (mut world, first) = channel_with(&["alice", "bob"]);
     let mut last = first;
     for _ in 0..6 {
         world.send("alice", "#ops", "beside").unwrap();
@@ -334,7 +346,7 @@ fn a_thread_includes_nested_replies_and_is_paginated() {
 
 #[test]
 fn marking_unread_restores_the_counts() {
-    let (mut world, _) = room(&["alice", "bob"]);
+    let (mut world, _) = channel_with(&["alice", "bob"]);
     let bob = world.id("bob");
     let second = posted(&mut world, "alice", post("#ops", "@bob", None, &[bob]));
     world.send("bob", "#ops", "yes?").unwrap();
@@ -356,17 +368,17 @@ fn marking_unread_restores_the_counts() {
 
 #[test]
 fn pins_per_conversation_are_limited() {
-    let (mut world, first) = room(&["alice", "bob"]);
+    let (mut world, first) = channel_with(&["alice", "bob"]);
     let pin = |message, pinned| Action::Talk(TalkAct::Pin { message, pinned });
     let applied = world.act("bob", pin(first, true));
     assert!(matches!(applied.event, Some(Event::Pins { .. })), "{applied:?}");
     assert_eq!(world.act("alice", pin(first, true)).event, None, "it is pinned");
     assert!(details(&world, "alice", first).pinned);
     for _ in 1..PINS_MAX {
-        let message = said(&mut world, "alice", "more");
+        let message = send_to_ops(&mut world, "alice", "more");
         world.act("bob", pin(message, true)).outcome.unwrap();
     }
-    let last = said(&mut world, "alice", "too much");
+    let last = send_to_ops(&mut world, "alice", "too much");
     assert_eq!(world.act("bob", pin(last, true)).outcome, Err(Rejection::TooManyPins));
     world.act("alice", Action::Delete { message: first }).outcome.unwrap();
     world.act("bob", pin(last, true)).outcome.unwrap();
@@ -382,7 +394,7 @@ fn pins_per_conversation_are_limited() {
 
 #[test]
 fn saved_messages_are_private_and_limited() {
-    let (mut world, first) = room(&["alice", "bob"]);
+    let (mut world, first) = channel_with(&["alice", "bob"]);
     let save = |message, saved| Action::Talk(TalkAct::Save { message, saved });
     let applied = world.act("bob", save(first, true));
     let (alice, bob) = (world.id("alice"), world.id("bob"));
@@ -391,10 +403,10 @@ fn saved_messages_are_private_and_limited() {
     assert_eq!(world.act("bob", save(first, true)).event, None);
     let mut all = vec![first];
     for _ in 1..SAVED_MAX {
-        all.push(said(&mut world, "alice", "more"));
+        all.push(send_to_ops(&mut world, "alice", "more"));
         world.act("bob", save(all[all.len() - 1], true)).outcome.unwrap();
     }
-    let last = said(&mut world, "alice", "too much");
+    let last = send_to_ops(&mut world, "alice", "too much");
     assert_eq!(world.act("bob", save(last, true)).outcome, Err(Rejection::TooManySaved));
     let ids = |world: &World, who, before, limit| -> Vec<MessageId> {
         world.state.saved(who, before, limit).unwrap().iter().map(|place| place.id).collect()
@@ -418,7 +430,7 @@ fn saved_messages_are_private_and_limited() {
 /// Uses every section of feature level 5.
 #[test]
 fn level_5_sections_are_frozen() {
-    let (mut world, message) = room(&["alice", "bob"]);
+    let (mut world, message) = channel_with(&["alice", "bob"]);
     for (who, act) in [
         ("alice", react(message, HEART, true)),
         ("bob", react(message, THUMB, true)),

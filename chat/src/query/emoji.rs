@@ -2,7 +2,7 @@
 
 use alloc::{string::String, vec::Vec};
 
-use crate::{faces::Emoji, id::FileId, state::State};
+use crate::{id::FileId, images::Emoji, state::State};
 
 /// A custom emoji.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -19,13 +19,13 @@ impl State {
     /// All custom emoji, sorted by name.
     #[must_use]
     pub fn emoji(&self) -> Vec<EmojiView> {
-        self.faces.all_emoji().map(|(name, emoji)| self.emoji_view(name, &emoji)).collect()
+        self.images.all_emoji().map(|(name, emoji)| self.emoji_view(name, &emoji)).collect()
     }
 
     /// The custom emoji with this name.
     #[must_use]
     pub fn emoji_named(&self, name: &str) -> Option<EmojiView> {
-        self.faces.emoji(name).map(|emoji| self.emoji_view(name, emoji))
+        self.images.emoji(name).map(|emoji| self.emoji_view(name, emoji))
     }
 
     fn emoji_view(&self, name: &str, emoji: &Emoji) -> EmojiView {

@@ -8,7 +8,7 @@ use crate::{
     AccountId, MessageId,
     apply::Entry,
     conversation::{Conversation, Kind},
-    message::{CHUNK_MESSAGES, Post, Posts, Unpacked, Wrote, pack},
+    message::{Authorship, CHUNK_MESSAGES, Post, Posts, Unpacked, pack},
 };
 
 /// Messages by three authors in turn, with ids 3, 6, 9 .., each answering the one before.
@@ -113,7 +113,7 @@ proptest! {
                     let own = model.iter_mut().filter(|post| post.author == author);
                     let own: Vec<_> = own.filter(|post| post.seq >= first).collect();
                     let count = u64::try_from(own.len()).unwrap();
-                    posts.delete_by(author, Wrote { first, count });
+                    posts.delete_by(author, Authorship { first, count });
                     own.into_iter().for_each(delete);
                 }
             }
@@ -169,15 +169,15 @@ proptest! {
     fn unread_is_what_others_wrote_after_the_mark(steps in prop::collection::vec(0..40_u64, 0..200)) {
         let (reader, other) = (AccountId(1), AccountId(2));
         let mut conversation = Conversation::new(Kind::Direct(reader, other));
-        conversation.join(reader, 1, Wrote::default());
-        conversation.join(other, 1, Wrote::default());
+        conversation.join(reader, 1, Authorship::default());
+        conversation.join(other, 1, Authorship::default());
         let (mut authors, mut mark) = (vec![], 0);
         for step in steps {
             let last = u64::try_from(authors.len()).unwrap();
             if step < 20 {
                 let author = u32::try_from(step % 2).unwrap();
                 let entry = Entry { index: last + 2, time_us: last + 2, clock_us: last + 2 };
-                conversation.post(entry, (if author == 0 { reader } else { other }, author), None);
+                conversation.post(entry, if author == 0 { reader } else { other }, author, None);
                 authors.push(author);
             } else {
                 let upto = mark + (step - 20) / 2;

@@ -11,12 +11,12 @@ use crate::{
     State, Status, Target, TeamAct,
     limits::DAY_US,
     tests::{
+        annotations::{acts, check_annotations},
         checkpoint::{read, written},
-        faces::{acts_on_faces, check_faces},
-        files::{acts_on_files, check_files, pieces},
+        files::{check_files, file_actions, pieces},
+        images::{check_images, image_actions},
         kit::{OWNER_TOKEN, PHC, START_US, create, join},
         model::Model,
-        talk::{acts, check_extras},
     },
 };
 
@@ -162,8 +162,8 @@ fn action() -> impl Strategy<Value = Action> {
         14 => change(),
         6 => team().prop_map(Action::Team),
         8 => acts(),
-        6 => acts_on_files(),
-        3 => acts_on_faces(),
+        6 => file_actions(),
+        3 => image_actions(),
     ]
 }
 
@@ -265,9 +265,9 @@ proptest! {
             }
         }
         model.check(&state);
-        check_extras(&state);
+        check_annotations(&state);
         check_files(&state);
-        check_faces(&state);
+        check_images(&state);
         prop_assert_eq!(state.applied(), u64::try_from(log.len()).unwrap());
     }
 
@@ -309,7 +309,7 @@ proptest! {
             let now: BTreeSet<_> = state.live().collect();
             prop_assert_eq!(state.live().count(), now.len(), "each once");
             let risen: Vec<_> = now.difference(&live).collect();
-            let is_read = command.has_content() && applied.is_kept();
+            let is_read = command.has_content() && applied.is_retained();
             prop_assert!(risen.is_empty() || (is_read && risen == [&index]), "{risen:?}");
             live = now;
             if let Some(Event::Edited { conversation, seq, .. }
@@ -368,13 +368,13 @@ proptest! {
             let before = state.clone();
             let applied = state.apply(state.applied() + 1, *stamp_us, command);
             let concern = state.concern(command, applied.event.as_ref());
-            let is_left_out = |reader: &AccountId| match concern {
+            let is_unaffected = |reader: &AccountId| match concern {
                 Concern::Nobody => true,
                 Concern::Only(two) => !two.contains(reader),
                 Concern::Everyone => false,
             };
             let now_us = state.time_us();
-            for reader in everyone(&before).into_iter().filter(is_left_out) {
+            for reader in everyone(&before).into_iter().filter(is_unaffected) {
                 prop_assert!(applied.event.is_none_or(|event| !state.sees(reader, &event)));
                 prop_assert_eq!(before.sessions(reader, now_us), state.sessions(reader, now_us));
                 prop_assert_eq!(before.unread(reader), state.unread(reader));
@@ -392,21 +392,21 @@ proptest! {
             let Some(event) = applied.event else { continue };
             prop_assert_eq!(event.index(), index);
             for reader in everyone(&state) {
-                let heard = state.sees(reader, &event);
+                let receives = state.sees(reader, &event);
                 let sent = matches!(event, Event::Message { .. });
                 let place = state.message(reader, MessageId(index));
                 let readable =
                     place.is_ok_and(|place| state.view(reader, &place, Some(command)).is_some());
-                prop_assert_eq!(heard && sent, readable, "{}", format!("{event:?} for {reader}"));
+                prop_assert_eq!(receives && sent, readable, "{}", format!("{event:?} for {reader}"));
                 if let Event::Edited { conversation, seq, .. }
                 | Event::Deleted { conversation, seq, .. } = event
                 {
                     let place = state.posted(reader, conversation, seq).unwrap();
                     let is_member = state.is_member(reader, conversation);
                     if matches!(event, Event::Deleted { .. }) {
-                        prop_assert!(!heard || place.body.is_none());
+                        prop_assert!(!receives || place.body.is_none());
                     } else {
-                        prop_assert_eq!(heard, is_member && place.body == Some(index));
+                        prop_assert_eq!(receives, is_member && place.body == Some(index));
                     }
                 }
             }
