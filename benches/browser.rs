@@ -1,6 +1,8 @@
-//! From the key press in one browser to the text in another, on another node, and how soon the page shows something to
-//! who is in very many conversations: three real nodes, headless Chromium, shipped defaults. Both pages run in one
-//! browser and so share a clock.
+//! Latency from a key press in one browser tab to the message in another tab on another node, and time to first
+//! paint for a user with very many conversations.
+//!
+//! Uses three real nodes, headless Chromium and default settings. Both tabs run in one browser and so share a
+//! clock.
 
 use anyhow::{Context, Result};
 use benches::{Bound, answered_list, is_full_run, percentile, say, say_against};
@@ -14,7 +16,7 @@ const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
 const NODES: usize = 3;
 const MESSAGES: usize = 200;
 const CONVERSATIONS: usize = 10_000;
-/// The first messages, which find cold pages, are not counted.
+/// Initial messages that are not measured, because the clients are still cold.
 const WARM_UP: usize = 20;
 
 #[tokio::main]
@@ -39,7 +41,7 @@ async fn main() -> Result<()> {
     let conversations = if is_full_run() { CONVERSATIONS } else { 3 };
     let mut cluster = Cluster::start(PROGRAMS, NODES).await;
     let found = play(&mut cluster, "many", json!({"conversations": conversations})).await;
-    let first = found["first"].as_f64().context("the page was shown")?;
+    let first = found["first"].as_f64().context("the web client was rendered")?;
     let what = format!("first paint with {conversations} conversations, ms");
     say_against(&what, first, Bound::AtMost(500.0), "the best of five");
     Ok(())

@@ -1,8 +1,6 @@
-//! The fold over a hundred days of a town's talk: how fast it goes, what it keeps in memory, and what its
-//! checkpoints cost.
+//! The fold over a hundred days of synthetic chat: throughput, memory use and checkpoint cost.
 //!
-//! Times are those on the processor, so that other programs count little. The commands are made
-//! beforehand, a batch at a time.
+//! Measures CPU time, to reduce the influence of other processes. Commands are generated in batches beforehand.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -15,7 +13,7 @@ use benches::{
 use chat::{Command, Genesis, State};
 use rustix::time::{ClockId, clock_gettime};
 
-/// 100,000 commands a day: so many requests are remembered.
+/// Gives 100,000 commands a day, which determines how many request ids are remembered.
 const INTERVAL_US: u64 = 864_000;
 const BATCH: usize = 10_000;
 const PIECE_BYTES: usize = 1 << 20;
@@ -49,7 +47,7 @@ fn main() -> Result<()> {
     measure_first_changes(&mut chatter, &mut state)
 }
 
-/// Go on until the town has sent so many messages.
+/// Applies commands until `messages` messages have been sent.
 fn fold(chatter: &mut Chatter, state: &mut State, messages: u64) -> Result<()> {
     while chatter.messages() < messages {
         let batch: Vec<_> = chatter.take(BATCH).collect();
@@ -96,7 +94,7 @@ fn measure_checkpoint(state: &State, rounds: usize) -> Result<()> {
         written.push(millis(span));
         let pieces = bytes.chunks(PIECE_BYTES).map(Ok::<_, Infallible>);
         let (span, again) = on_processor(|| State::read_checkpoint(pieces));
-        ensure!(again? == copy, "what is read is not what was written");
+        ensure!(again? == copy, "the checkpoint does not round-trip");
         read.push(millis(span));
         lived.push(millis(on_processor(|| copy.live().count()).0));
     }
@@ -104,11 +102,11 @@ fn measure_checkpoint(state: &State, rounds: usize) -> Result<()> {
     say_against("copy, ms", median(&copied), Bound::AtMost(10.0), "");
     say_against("write a checkpoint, ms", median(&written), Bound::AtMost(1_500.0), &size);
     say_against("read a checkpoint, ms", median(&read), Bound::AtMost(1_500.0), &size);
-    say_against("what is live, ms", median(&lived), Bound::AtMost(1_500.0), "");
+    say_against("list live entries, ms", median(&lived), Bound::AtMost(1_500.0), "");
     Ok(())
 }
 
-/// While a copy is held, whoever changes something copies that first.
+/// Measures copy-on-write stalls while a copy of the state is held.
 fn measure_first_changes(chatter: &mut Chatter, state: &mut State) -> Result<()> {
     let copy = state.clone();
     let mut worst = Duration::ZERO;

@@ -1,8 +1,7 @@
-//! What messages take on the disk once they are history: small ones, and a gibibyte of large ones of which every
-//! other is deleted.
+//! Disk usage of messages in history files: small messages, and 1 GiB of large ones of which half are deleted.
 //!
-//! What lies beside it is as large as ever: the log's spares and what came after the last but one checkpoint,
-//! and two checkpoints, which hold no texts.
+//! Not counted, because they do not depend on this: spare segments, the log after the previous checkpoint, and two
+//! checkpoints, which contain no message bodies.
 
 use std::time::Duration;
 
@@ -14,12 +13,12 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tests::cluster::{Cluster, Programs};
 
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
-/// Of deleted texts.
+/// The erasure period for deleted messages.
 const ERASE_WITHIN: Duration = Duration::from_secs(16);
 const SMALL_BYTES: usize = 256;
 /// Author 8, time 8, message 8, request 16.
 const IDS_BYTES: f64 = 40.0;
-/// Requests under way.
+/// Concurrent requests.
 const IN_FLIGHT: usize = 64;
 
 #[tokio::main]
@@ -29,7 +28,7 @@ async fn main() -> Result<()> {
     }
     let (small, large) =
         if is_full_run() { (200_000, (1 << 30) / TEXT_BYTES_MAX) } else { (40, 20) };
-    // One is deleted, so that the rest becomes history within the deadline.
+    // Deleting one message forces the rest into history files within the erasure period.
     let each = share_left(small, SMALL_BYTES, small).await? * SMALL_BYTES as f64;
     let bound = 1.2 * SMALL_BYTES as f64 + IDS_BYTES;
     let more = format!("1.2 times the text, and {IDS_BYTES} for author, time and ids");
@@ -39,8 +38,8 @@ async fn main() -> Result<()> {
     Ok(())
 }
 
-/// Send so many texts of `bytes`, delete every `nth`, and let the deadline pass. Gives what the history
-/// takes then, as a share of the texts that are left.
+/// Sends `messages` messages of `bytes`, deletes every `nth` and waits for erasure. Returns the size of the history
+/// relative to the remaining bodies.
 async fn share_left(messages: usize, bytes: usize, nth: usize) -> Result<f64> {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let owner = cluster.owner().await;

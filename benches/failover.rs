@@ -1,12 +1,12 @@
-//! How long clients wait when nodes fail: real processes, shipped defaults.
+//! Client-visible downtime during failover, with real processes and default settings.
 //!
-//! - kill -9 of the leader of 3 and of 5, to the next acknowledged send of a client of every node, the
-//!   killed one included, each sent in the instant of the kill;
-//! - SIGTERM to the leader under clients that send without a pause: the longest gap of each;
-//! - every pair of five killed in one instant.
+//! - kill -9 of the leader of 3 and of 5 nodes: the time until a message sent at that instant is acknowledged, for
+//!   a client of every node including the killed one;
+//! - SIGTERM to the leader under continuous load: each client's longest gap;
+//! - every pair of five nodes killed simultaneously.
 //!
-//! `cargo bench -p benches --bench failover` does all of it; `-- leader`, `-- stop` or `-- pairs` one
-//! part, and a number behind it the repetitions.
+//! `cargo bench -p benches --bench failover` runs all three. `-- leader`, `-- stop` or `-- pairs` selects one,
+//! optionally followed by the number of repetitions.
 
 use anyhow::Result;
 use benches::{Bound, answered_list, is_full_run, millis, percentile, say, say_against};
@@ -42,7 +42,7 @@ async fn main() -> Result<()> {
     Ok(())
 }
 
-/// Is this part asked for, or none?
+/// Whether this part is selected. Without a selection, all are.
 fn is_asked(part: &str) -> bool {
     let parts = ["leader", "stop", "pairs"];
     let asked: Vec<String> =
@@ -59,7 +59,7 @@ fn repetitions(full: usize) -> usize {
     if is_full_run() { asked.unwrap_or(full) } else { 1 }
 }
 
-/// What clients waited for, apart by whether their node was hit.
+/// Client wait times, split by whether the client's node failed.
 #[derive(Default)]
 struct Waits {
     hit: Vec<f64>,
@@ -78,7 +78,7 @@ impl Waits {
         self.hit.iter().chain(&self.spared).copied().collect()
     }
 
-    /// One line for all clients, with the rest behind it.
+    /// Prints the percentile over all clients, followed by the breakdown.
     fn say(&self, name: &str, per_mille: usize, mark: f64) {
         let of = |waits: &[f64]| percentile(waits, per_mille);
         let more = format!(

@@ -1,10 +1,8 @@
-//! One channel, many listeners: from the acknowledgement of a message to its last delivery.
+//! Fan-out latency in one channel with many subscribers: from a message's acknowledgement to its last delivery.
 //!
-//! A cluster of 3 nodes as `node init` makes it, TLS included. The subscribers are WebSockets spread
-//! over the nodes, several per account as people have devices; each holds every frame to the promise:
-//! `seq` without gap or repeat. One sender says a steady number of messages per second on a WebSocket
-//! of its own. Everything runs on one machine: nodes, subscribers and the sender share its cores, so
-//! the subscribers look for a frame's `seq` and parse nothing else.
+//! Uses a 3-node cluster as created by `node init`, including TLS. Subscribers are WebSockets spread over the
+//! nodes, several per account, and each checks that `seq` has no gaps or duplicates. One sender sends at a fixed
+//! rate on its own WebSocket. Everything shares one machine, so subscribers parse only a frame's `seq`.
 //!
 //! `cargo bench -p benches --bench fan_out -- [--subscribers N] [--rate R] [--seconds S] [--accounts A]`
 
@@ -50,34 +48,34 @@ const CPU_TICKS_PER_S: f64 = 100.0;
 
 type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
-/// What is measured.
+/// The benchmark's parameters.
 #[derive(Clone, Copy)]
 struct Plan {
     subscribers: usize,
-    /// Accounts that the subscribers are devices of.
+    /// The number of accounts that the subscribers belong to.
     accounts: usize,
     rate_per_s: usize,
     messages: usize,
 }
 
-/// What the subscribers have heard, all together.
+/// Delivery statistics of all subscribers.
 struct Heard {
     start: Instant,
-    /// By `seq` - 1: when the last subscriber had it, in nanoseconds since `start`.
+    /// Indexed by `seq` - 1: the time of the last delivery, in nanoseconds since `start`.
     last_ns: Vec<AtomicU64>,
     deliveries: AtomicUsize,
-    /// Frames with another `seq` than the next one.
+    /// Frames with an unexpected `seq`.
     broken: AtomicUsize,
 }
 
-/// What the sender knows of a message.
+/// The sender's timestamps for a message.
 #[derive(Clone, Copy)]
 struct Told {
     sent: Instant,
     acknowledged: Instant,
 }
 
-/// A node's process.
+/// The resource usage of a node's process.
 #[derive(Clone, Copy, Default)]
 struct Usage {
     anon_bytes: f64,
@@ -110,7 +108,7 @@ async fn measure(plan: Plan) -> Result<()> {
         .collect();
     let idle = usage(&cluster)?;
     let begun = Instant::now();
-    // On a thread of its own, so that no subscriber keeps it waiting.
+    // Use a separate thread, so that subscribers do not delay the sender.
     let told = spawn_blocking(move || speak(&door, &owner, plan)).await??;
     wait_for(&heard, plan).await;
     let spoken = begun.elapsed();
@@ -124,7 +122,7 @@ async fn measure(plan: Plan) -> Result<()> {
     let missing = plan.subscribers * plan.messages - heard.deliveries.load(Ordering::Relaxed);
     let broken = heard.broken.load(Ordering::Relaxed);
     say(&format!("{missing} lost, {broken} repeated or out of order"));
-    ensure!(missing == 0 && broken == 0, "deliveries broke the promise");
+    ensure!(missing == 0 && broken == 0, "messages were lost, repeated or reordered");
     Ok(())
 }
 
@@ -148,7 +146,8 @@ fn number_after(name: &str, default: usize) -> Result<usize> {
     value.parse().with_context(|| format!("{name} needs a number, not `{value}`"))
 }
 
-/// Each subscriber has a socket, and later both ends of a plain one. The nodes, started from here, have this bound too.
+/// Raises the open file limit, which the nodes inherit. Each subscriber needs one socket, and later both ends of a
+/// baseline socket.
 fn allow_files(subscribers: usize) -> Result<()> {
     let wanted = 3 * subscribers as u64 + FILES_ELSE;
     let mut limit = getrlimit(Resource::Nofile);
@@ -173,7 +172,7 @@ async fn tokens(cluster: &Cluster, count: usize) -> Result<Vec<String>> {
     Ok(tokens)
 }
 
-/// How to get in.
+/// The nodes' addresses and the TLS configuration.
 #[derive(Clone)]
 struct Door {
     nodes: Vec<SocketAddr>,
@@ -194,7 +193,7 @@ impl Door {
         Ok(Self { nodes, tls: Arc::new(tls) })
     }
 
-    /// A socket that hears what happens from now on.
+    /// Opens a WebSocket that subscribes from now on.
     async fn enter(&self, node: usize, token: &str) -> Result<Socket> {
         let address = self.nodes[node % self.nodes.len()];
         let stream = TcpStream::connect(address).await?;
@@ -206,7 +205,7 @@ impl Door {
             client_async_tls_with_config(url, stream, Some(config), Some(connector)).await?;
         let hello = json!({"type": "hello", "token": token}).to_string();
         socket.send(Frame::text(hello)).await?;
-        let ready = socket.next().await.context("the node says it is ready")??;
+        let ready = socket.next().await.context("the node sends a ready frame")??;
         ensure!(ready.to_text()?.starts_with(r#"{"type":"ready""#), "not ready: {ready}");
         Ok(socket)
     }
@@ -233,7 +232,7 @@ impl Heard {
     }
 }
 
-/// Listens until it is stopped, or the node ends it.
+/// Receives frames until aborted or disconnected.
 async fn listen(mut socket: Socket, heard: Arc<Heard>) {
     let mut next = 1;
     while let Some(Ok(frame)) = socket.next().await {
@@ -248,14 +247,14 @@ async fn listen(mut socket: Socket, heard: Arc<Heard>) {
     }
 }
 
-/// `seq` stands before the text, so the first one is not the author's.
+/// `seq` precedes the body, so the first occurrence is never user content.
 fn seq_of(frame: &str) -> Option<usize> {
     let (_, rest) = frame.strip_prefix(r#"{"type":"message""#)?.split_once(r#""seq":"#)?;
     let (digits, _) = rest.split_once(',')?;
     digits.parse().ok()
 }
 
-/// Sends in steady time, whether answered or not; gives what became of each, by `seq` - 1.
+/// Sends at a fixed rate without waiting for responses. Returns each message's timestamps, indexed by `seq` - 1.
 fn speak(door: &Door, owner: &Client, plan: Plan) -> Result<Vec<Told>> {
     runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let token = owner.token().context("the owner has a token")?;
@@ -281,7 +280,7 @@ fn speak(door: &Door, owner: &Client, plan: Plan) -> Result<Vec<Told>> {
                     let now = Instant::now();
                     let frame = frame.context("the sender's socket lives")??;
                     let Some((key, seq)) = answer(&frame)? else { continue };
-                    let sent = under_way.remove(&key).context("an answer to what was sent")?;
+                    let sent = under_way.remove(&key).context("a response matches a request")?;
                     *told.get_mut(seq - 1).context("a `seq` of what was sent")? =
                         Some(Told { sent, acknowledged: now });
                     answers += 1;
@@ -307,7 +306,7 @@ fn answer(frame: &Frame) -> Result<Option<(String, usize)>> {
     }
     let frame: Value = serde_json::from_str(text)?;
     ensure!(frame["type"] == "sent", "a send went wrong: {frame}");
-    let key = frame["request_id"].as_str().context("an answer has its key")?;
+    let key = frame["request_id"].as_str().context("a response has a request id")?;
     let seq = frame["message"]["seq"].as_u64().context("a message has a `seq`")?;
     Ok(Some((key.to_owned(), usize::try_from(seq)?)))
 }
@@ -374,7 +373,7 @@ fn report_nodes(plan: Plan, [before, idle, after]: [&[Usage]; 3], spoken: Durati
     say(&format!("CPU of the nodes, of one core: {}", cpu.join(" ")));
 }
 
-/// How much more of the processor a delivery takes than a write of as many bytes in clear.
+/// Compares the CPU time of a delivery with that of a plaintext write of the same size.
 fn report_writes(plan: Plan, idle: &[Usage], after: &[Usage]) -> Result<()> {
     let ticks: u64 =
         idle.iter().zip(after).map(|(idle, after)| after.cpu_ticks - idle.cpu_ticks).sum();
@@ -384,7 +383,7 @@ fn report_writes(plan: Plan, idle: &[Usage], after: &[Usage]) -> Result<()> {
     let plain_us = plain::write_us(plan.subscribers, 2 * TEXT_BYTES)?;
     let more = format!("{each_us:.1} us against {plain_us:.1} us");
     say_against(
-        "processor time per delivery, plain writes",
+        "CPU time per delivery / plain write",
         each_us / plain_us,
         Bound::AtMost(2.0),
         &more,
@@ -392,8 +391,8 @@ fn report_writes(plan: Plan, idle: &[Usage], after: &[Usage]) -> Result<()> {
     Ok(())
 }
 
-/// What every node's process uses. Memory is its anonymous pages: those of the log are the page
-/// cache's.
+/// Samples every node's resource usage. Memory counts anonymous pages only, since the log's pages belong to the
+/// page cache.
 fn usage(cluster: &Cluster) -> Result<Vec<Usage>> {
     cluster.ids().into_iter().map(|id| usage_of(cluster.pid(id))).collect()
 }

@@ -1,7 +1,7 @@
-//! Files on three nodes: how long one takes, what messages wait for meanwhile, and what the nodes hold in memory.
+//! Uploads on three nodes: their duration, their effect on message latency, and the nodes' memory use.
 //!
-//! `-- MIB NODES` says how much comes in all at the end, 1,024 when nothing is said, and on how many nodes: all share
-//! the disk, which needs room for twice as much on each.
+//! `-- MIB NODES` sets the total size of the final uploads (default 1,024) and the number of nodes. All nodes share
+//! one disk, which needs twice that size free per node.
 
 use std::{
     pin::pin,
@@ -26,9 +26,9 @@ use tokio::{
 
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
 const ROUNDS: usize = 5;
-/// Between two messages.
+/// The interval between messages.
 const SEND_EVERY: Duration = Duration::from_millis(10);
-/// Between two looks at the nodes' memory.
+/// The interval between memory samples.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 const LONG_TEXT_BYTES: usize = 4_000;
 const SETTLE: Duration = Duration::from_secs(3);
@@ -90,7 +90,7 @@ async fn main() -> Result<()> {
                 break id;
             }
         };
-        // Only so many files may wait for their messages.
+        // The number of unattached files is limited.
         courier.post("#general", "", &[&id]).await;
     }
     let more = format!("after {} MiB of files; {before:.0} with texts alone", all / MIB);
@@ -107,7 +107,7 @@ async fn main() -> Result<()> {
     Ok(())
 }
 
-/// Texts fill the log's cache as files do: that memory is not the cost of files.
+/// Fills the log's cache with messages first, so that its memory is not attributed to files.
 async fn fill_caches(sender: &Client) -> Result<()> {
     let cache_bytes = if is_full_run() { wal::Options::default().tail_cache_bytes } else { 0 };
     let count = 1 + cache_bytes / LONG_TEXT_BYTES;
@@ -116,12 +116,12 @@ async fn fill_caches(sender: &Client) -> Result<()> {
     drop(lines);
     let sent = sender.stream_send(&"#general".parse()?, rest, |_| {}).await;
     ensure!(sent.acknowledged == count as u64, "{sent:?}");
-    // What the allocator holds for a moment is given back meanwhile.
+    // Let the allocator release temporary memory.
     sleep(if is_full_run() { SETTLE } else { Duration::ZERO }).await;
     Ok(())
 }
 
-/// A file comes while the leader is killed, and another one while it is dead.
+/// Uploads one file while the leader is killed, and another while it is down.
 async fn through_a_failover(
     cluster: &mut Cluster,
     owner: &Client,
@@ -151,7 +151,7 @@ async fn through_a_failover(
     Ok(())
 }
 
-/// Send messages until told to stop; gives how long each took, in milliseconds.
+/// Sends messages until stopped, and returns their latencies in milliseconds.
 async fn talk(client: Client, stopped: watch::Receiver<bool>) -> Result<Vec<f64>> {
     let (mut waits, mut ticks) = (Vec::new(), interval(SEND_EVERY));
     let (to, text) = ("#general".parse()?, "hello".to_owned());
@@ -165,7 +165,7 @@ async fn talk(client: Client, stopped: watch::Receiver<bool>) -> Result<Vec<f64>
     Ok(waits)
 }
 
-/// What the largest node holds, in MiB.
+/// Returns the highest memory use of any node, in MiB.
 fn most_memory(cluster: &Cluster) -> Result<f64> {
     let held =
         cluster.ids().into_iter().map(|id| memory_bytes(&cluster.pid(id).to_string(), "RssAnon"));

@@ -1,11 +1,11 @@
-//! What a long history costs: real processes, shipped defaults, messages of 256 bytes.
+//! The cost of a long history, with real processes, default settings and 256-byte messages.
 //!
-//! - a disk is lost while 50 clients offer 1,000 sends/s: how long until the node is whole again, and how the
-//!   others do meanwhile;
-//! - a node comes back that is 200,000 messages behind;
-//! - pages of 50 from anywhere in the channel, asked of one node.
+//! - a disk is lost while 50 clients send 1,000 messages/s: the time until the node has recovered, and the
+//!   throughput meanwhile;
+//! - a node restarts 200,000 messages behind;
+//! - one node serves pages of 50 messages from anywhere in the channel.
 //!
-//! `cargo bench -p benches --bench history` does it at 200,000 messages; `-- 1000000` at a million.
+//! `cargo bench -p benches --bench history` uses 200,000 messages, and `-- 1000000` a million.
 
 use std::{
     sync::{
@@ -27,11 +27,11 @@ use tokio::{
 
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
 const TEXT_BYTES: usize = 256;
-/// Of each.
+/// Per client.
 const SENDS_PER_S: u32 = 20;
 const BEHIND: u64 = 200_000;
 const PAGES: u64 = 2_000;
-/// Throughput is looked at over as long as this.
+/// The throughput sampling window.
 const WINDOW: Duration = Duration::from_millis(500);
 
 #[tokio::main]
@@ -52,7 +52,7 @@ async fn main() -> Result<()> {
     come_back(&mut cluster, &owner, BEHIND.min(messages)).await
 }
 
-/// Few in a build for tests, which takes long for the TLS of each.
+/// Test builds use few clients, because their TLS setup is slow.
 fn client_count() -> u32 {
     if is_full_run() { 50 } else { 4 }
 }
@@ -61,7 +61,7 @@ fn general() -> Target {
     "#general".parse().expect("a channel")
 }
 
-/// Say so much, as fast as it goes.
+/// Sends `messages` messages as fast as possible.
 async fn fill(owner: &Client, messages: u64) -> Result<Duration> {
     let begun = Instant::now();
     let (enough, stop) = watch::channel(false);
@@ -98,11 +98,11 @@ async fn pages(cluster: &Cluster, owner: &Client, messages: u64) -> Result<()> {
     Ok(())
 }
 
-/// Clients that offer so many sends a second through the nodes that are not touched.
+/// Clients that send at a fixed rate through the unaffected nodes.
 struct Offering {
     ends: Arc<AtomicBool>,
     clients: JoinSet<()>,
-    /// How many were acknowledged in each window, and when it ended.
+    /// The end time and acknowledgement count of each window.
     windows: JoinHandle<Vec<(Instant, u64)>>,
 }
 
@@ -146,7 +146,7 @@ async fn count_windows(count: Arc<AtomicU64>, ends: Arc<AtomicBool>) -> Vec<(Ins
         pace.tick().await;
         windows.push((Instant::now(), count.load(Ordering::Relaxed) - before));
     }
-    // In the last one the clients were told to end.
+    // The clients were stopped during the last window.
     windows.pop();
     windows
 }
@@ -159,7 +159,7 @@ async fn lose_a_disk(cluster: &mut Cluster, owner: &Client, messages: u64) -> Re
     cluster.wipe(3);
     owner.replace_node(3, None).await?;
     let offering = Offering::start(cluster, owner);
-    // The rate that stands before the node returns.
+    // Measure the baseline rate before the node returns.
     tokio::time::sleep(4 * WINDOW).await;
     let begun = Instant::now();
     cluster.spawn(3);

@@ -1,8 +1,7 @@
-//! A node with a hundred days of a town's talk dies: how long until it serves again, and what it holds in
-//! memory then.
+//! Restart time and memory use of a node that is killed with a hundred days of synthetic chat.
 //!
-//! The log is written by itself, with a checkpoint entry as often as a leader puts one, and ends where the
-//! next one is almost due: most is left to read. A first life of the node makes checkpoints and history of it.
+//! The log is written directly, with checkpoint entries at a leader's usual spacing. It ends just before the next
+//! checkpoint, the worst case for replay. A first run of the node creates the checkpoints and history.
 
 use std::{
     path::Path,
@@ -16,10 +15,10 @@ use benches::{
 use tests::cluster::{Cluster, Programs};
 
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
-/// As far apart as a leader puts checkpoint entries when the checkpoint is as large as this.
+/// A leader's checkpoint spacing for a state of this size.
 const SPACING_BYTES: u64 = 96 << 20;
 const ROUNDS: usize = 5;
-/// For what happens before anything is measured.
+/// The timeout for setup steps.
 const PATIENCE: Duration = Duration::from_secs(300);
 
 #[tokio::main]
@@ -31,7 +30,7 @@ async fn main() -> Result<()> {
     let messages = if is_full_run() { asked.unwrap_or(10_000_000) } else { 2_000 };
     let spacing = if is_full_run() { SPACING_BYTES } else { 64 << 10 };
     let mut cluster = Cluster::start(PROGRAMS, 1).await;
-    ensure!(cluster.terminate(1).await == Some(0), "the node stops in order");
+    ensure!(cluster.terminate(1).await == Some(0), "the node shuts down cleanly");
     let data = cluster.node_dir(1).join("data");
     let goes_on = |said, since| said < messages || since < spacing / 10 * 9;
     town_log::write(&data, spacing, goes_on, |_, command| command)?;
@@ -55,7 +54,7 @@ async fn main() -> Result<()> {
     Ok(())
 }
 
-/// Start the node; gives how long it takes till it serves.
+/// Starts the node and returns the time until it is ready.
 async fn serving_again(cluster: &mut Cluster) -> Result<Duration> {
     let ready = format!("{}/readyz", cluster.url(1));
     let http = cluster.http();
@@ -68,7 +67,7 @@ async fn serving_again(cluster: &mut Cluster) -> Result<Duration> {
     Ok(begun.elapsed())
 }
 
-/// Wait until the log has moved behind the checkpoints, all but `bytes_max`.
+/// Waits until the log is purged to at most `bytes_max`.
 async fn purged(dir: &Path, bytes_max: u64) -> Result<()> {
     let begun = Instant::now();
     while files_bytes(dir, &["seg-"])? > bytes_max {

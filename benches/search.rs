@@ -1,10 +1,8 @@
-//! Search in a million messages, of which one reader can see all that stand in channels: words that are rare and
-//! common, phrases, without an index, while it is made and with it; and what the index takes. All three must find
-//! the same messages.
+//! Search in a million messages, by a user who can read all channels. Measures rare words, common words and phrases
+//! without an index, while it builds and with it, and the index's size. All three must return the same messages.
 //!
-//! The log is written by itself, in the words of a made-up language: the nth is said as often as in a human one, one
-//! nth of the time that the first one is. `-- FILE` has the lines of a file instead, each once: how much of a text the
-//! index takes depends on the language, and people's words can only be had from people.
+//! The log is written directly, in a synthetic language with Zipf-distributed words. `-- FILE` uses each line of a
+//! file once instead, because the index's size depends on the language.
 
 use std::{
     fs,
@@ -24,27 +22,27 @@ use tests::cluster::{Cluster, Programs};
 use tokio::sync::mpsc;
 
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
-/// As far apart as a leader puts checkpoint entries.
+/// A leader's checkpoint spacing.
 const SPACING_BYTES: u64 = 64 << 20;
-/// Results that somebody looks at first.
+/// The size of the first result page.
 const PAGE: u64 = 20;
 /// Searches of each kind.
 const ROUNDS: usize = 100;
 const ROUNDS_WITHOUT: usize = 5;
-/// Times that appends are measured without an index and while it is made, in turn.
+/// Interleaved rounds of appends without an index and while it builds.
 const ROUNDS_APPENDS: usize = 7;
 
-/// Words from so many classes, each of which has twice as many words as the one before and is said as often.
+/// The number of word frequency classes. Each has twice the words of the previous one and the same total frequency.
 const CLASSES: u64 = 16;
-/// From this one on a word is rare: about 200 of a million messages have it, or fewer.
+/// The rank from which a word is rare: at most about 200 in a million messages contain it.
 const RARE: usize = 1 << 12;
 
-/// What people say.
+/// The source of message bodies.
 #[derive(Clone)]
 enum Language {
-    /// Its words are numbers: 1 is said most.
+    /// Synthetic words, identified by frequency rank.
     Made,
-    /// That of a file.
+    /// The lines of a file.
     Lines(Arc<Vec<String>>),
 }
 
@@ -73,7 +71,7 @@ fn word(number: usize) -> String {
     word
 }
 
-/// The words of the message at an index: always the same.
+/// Returns the word ranks of the message at `index`, deterministically.
 fn numbers(index: u64) -> impl Iterator<Item = usize> {
     let mut state = index.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
     let mut draw = move || {
@@ -84,7 +82,7 @@ fn numbers(index: u64) -> impl Iterator<Item = usize> {
     };
     let count = 4 + draw() % 20;
     (0..count).map(move |_| {
-        // As many are drawn from the second half of the words as from the second half of the first half.
+        // Each doubling of the rank is equally likely.
         let first = 1 << (draw() % CLASSES);
         usize::try_from(first + draw() % first).unwrap_or(1)
     })
@@ -106,7 +104,7 @@ async fn main() -> Result<()> {
     };
     let mut cluster = Cluster::start(PROGRAMS, 1).await;
     let owner = cluster.owner().await;
-    ensure!(cluster.terminate(1).await == Some(0), "the node stops in order");
+    ensure!(cluster.terminate(1).await == Some(0), "the node shuts down cleanly");
     let data = cluster.node_dir(1).join("data");
     let mut text_bytes = 0;
     let last = town_log::write(
@@ -124,7 +122,7 @@ async fn main() -> Result<()> {
 
     start(&mut cluster, &folder, Index::Missing).await?;
     let scanned = look_slowly(&owner, &kinds, "no index").await?;
-    // All else that a first start does is done by now.
+    // All other work of the first start is done by now.
     restart(&mut cluster, &folder, Index::Missing).await?;
     let without = most_memory(&cluster, &folder).await?;
     restart(&mut cluster, &folder, Index::Anew).await?;
@@ -151,7 +149,7 @@ async fn main() -> Result<()> {
         ratios.push(appends_per_s(&owner).await? / without);
     }
     let is_building = (files_bytes(&folder, &[""])? as f64) < share * text_bytes as f64;
-    let more = if is_building { "of without" } else { "but the index was whole before their end" };
+    let more = if is_building { "of without" } else { "but the index was complete before they ended" };
     say_against("appends while it builds", median(&ratios), Bound::AtLeast(0.95), more);
     Ok(())
 }
@@ -164,14 +162,14 @@ fn rounds(full: usize) -> usize {
 /// The index with which a node starts.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Index {
-    /// It has none and can make none: a file stands in the folder's place.
+    /// No index, and none can be built, because a file has the directory's name.
     Missing,
-    /// It has none, and makes it.
+    /// No index, so the node builds it.
     Anew,
 }
 
 async fn restart(cluster: &mut Cluster, folder: &Path, index: Index) -> Result<()> {
-    ensure!(cluster.terminate(1).await == Some(0), "the node stops in order");
+    ensure!(cluster.terminate(1).await == Some(0), "the node shuts down cleanly");
     start(cluster, folder, index).await
 }
 
@@ -185,7 +183,7 @@ async fn start(cluster: &mut Cluster, folder: &Path, index: Index) -> Result<()>
     Ok(())
 }
 
-/// Search a few times for each kind, without the help of a whole index.
+/// Runs a few searches of each kind without a complete index.
 async fn look_slowly(reader: &Client, kinds: &[(&str, Asked)], when: &str) -> Result<Vec<Found>> {
     let mut found = Vec::new();
     for (name, query) in kinds {
@@ -195,7 +193,7 @@ async fn look_slowly(reader: &Client, kinds: &[(&str, Asked)], when: &str) -> Re
     Ok(found)
 }
 
-/// The most bytes of memory that the node holds until nothing is added to the index any more.
+/// Returns the node's peak memory use until the index stops growing.
 async fn most_memory(cluster: &Cluster, folder: &Path) -> Result<f64> {
     let (mut bytes, mut quiet, mut most) = (0, Instant::now(), 0.0_f64);
     while quiet.elapsed() < Duration::from_millis(if is_full_run() { 6_000 } else { 200 }) {
@@ -209,7 +207,7 @@ async fn most_memory(cluster: &Cluster, folder: &Path) -> Result<f64> {
     Ok(most)
 }
 
-/// Messages that one client sends in a second, many in flight; in the middle of a few tries.
+/// Returns the median throughput of one pipelined client over a few runs.
 async fn appends_per_s(sender: &Client) -> Result<f64> {
     let count = if is_full_run() { 10_000 } else { 100 };
     let (to, mut rates) = ("#appends".parse::<Target>()?, Vec::new());
@@ -227,7 +225,7 @@ async fn appends_per_s(sender: &Client) -> Result<f64> {
     Ok(median(&rates))
 }
 
-/// What is looked for in a round: each time something else.
+/// Generates a different query for each round.
 type Asked = Box<dyn Fn(usize) -> String>;
 
 /// The ids of the first results of each round.
@@ -243,7 +241,7 @@ fn kinds(language: &Language, last: u64) -> Vec<(&'static str, Asked)> {
         let piece = |length: usize| {
             let language = language.clone();
             let piece = move |round| {
-                // One that somebody may type: from the middle of a text, without a gap.
+                // A plausible query: consecutive letters from the middle of a message.
                 let texts = (at(round)..last).map(|index| language.text(index).chars().collect());
                 let mut pieces = texts.filter_map(|letters: Vec<char>| {
                     let pieces = letters.windows(length).filter(|piece| piece.iter().all(is_typed));
@@ -278,7 +276,7 @@ fn kinds(language: &Language, last: u64) -> Vec<(&'static str, Asked)> {
     ]
 }
 
-/// Search so often, each time up to the first results or the end.
+/// Runs `rounds` searches, each until the first page is full or the results end.
 async fn look(
     reader: &Client,
     name: &str,
@@ -307,7 +305,7 @@ async fn look(
     Ok(results)
 }
 
-/// A command with another text, if it has one; and the bytes of that.
+/// Replaces a command's message body, if it has one, and returns the body's size.
 fn saying(command: Command, said: &str) -> (Command, u64) {
     let Body::Act { account, session, action } = command.body().clone() else {
         return (command, 0);

@@ -1,13 +1,13 @@
-//! Down to the last survivor and back, one kill -9 after the other: real processes.
+//! Successive kill -9 of real processes down to one node, and recovery to full size.
 //!
-//! - three nodes on one machine, as under `node dev`: the leader is killed, a second later the new leader or the
-//!   other one; both are started again;
-//! - three nodes that know nothing of each other's locks, ten seconds apart, and the survivor is left alive;
+//! - three nodes on one host, as with `node dev`: the leader is killed, and one second later the new leader or the
+//!   other node; then both are restarted;
+//! - three nodes that cannot see each other's locks, killed ten seconds apart, sparing the designated survivor;
 //! - five nodes down to one.
 //!
-//! What is told is how long the clients of every node waited, and how long until all vote again.
-//! `cargo bench -p benches --bench survivors` does all of it; `-- together`, `-- apart` or `-- five` one part,
-//! and a number behind it the repetitions.
+//! Reports the wait times of every node's clients, and the time until all nodes are voters again.
+//! `cargo bench -p benches --bench survivors` runs all three. `-- together`, `-- apart` or `-- five` selects one,
+//! optionally followed by the number of repetitions.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ use tests::{cluster::Programs, failover::Talk};
 use tokio::time::sleep;
 
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
-/// Each of the two second victims.
+/// Repetitions for each choice of the second victim.
 const TOGETHER: usize = 25;
 const APART: usize = 5;
 const FIVE: usize = 20;
@@ -35,7 +35,7 @@ async fn main() -> Result<()> {
         walk(talk, "3 on one machine", (2 * repetitions(TOGETHER), second), |nth| nth % 2).await;
     }
     if is_asked("apart") {
-        // The leader: the follower is the survivor.
+        // Always kill the leader, because the follower is the designated survivor.
         let talk = Talk::start(PROGRAMS, 3).await;
         walk(talk, "3 apart", (repetitions(APART), 10 * second), |_| 0).await;
     }
@@ -61,8 +61,8 @@ fn repetitions(full: usize) -> usize {
     if is_full_run() { asked.unwrap_or(full) } else { 1 }
 }
 
-/// Kill the leader, then, each after this pause, of those left the one that `victim` says, counted from the
-/// leader; start all again.
+/// Kills the leader and then all but one of the other nodes, pausing after each, and restarts them all. `victim`
+/// picks the next node, counted from the leader.
 async fn walk(
     mut talk: Talk,
     name: &str,

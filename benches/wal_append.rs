@@ -1,9 +1,9 @@
-//! Log appends beside a raw loop of `pwrite` + `fdatasync` into a zeroed file, measured in turn.
+//! Compares log appends with a raw loop of `pwrite` and `fdatasync` on a zeroed file, interleaved.
 //!
-//! Every append is durable when it counts, and the raw loops write as many bytes: one through the page
-//! cache, and one past it, as the log does where the file system can. The ratios say what the log costs
-//! above the disk. `writers` are threads that block until their entry is durable; `tasks`
-//! are as many in one thread, told by one callback, as in the node.
+//! An append counts once it is durable. The raw loops write the same number of bytes, one through the page cache
+//! and one with direct I/O, which the log uses where supported. The ratios show the log's overhead. `writers` are
+//! threads that block until their entry is durable. `tasks` are as many concurrent appends from one thread with a
+//! completion callback, as in the node.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ use benches::{
     wal::{Counts, Figures, Limit, Shape, WORKLOADS, Workload, run_log, run_raw, run_raw_direct},
 };
 
-/// Pairs per workload: the median of so many is quoted.
+/// Rounds per workload. The median is reported.
 const PAIRS: usize = 9;
 
 fn main() -> Result<()> {
@@ -42,7 +42,7 @@ fn compare(dir: &Path, workload: Workload, shape: Shape, limit: Limit, pairs: us
     let (mut logs, mut raws, mut direct) = (Vec::new(), Vec::new(), Vec::new());
     let mut counts = Counts::default();
     for pair in 0..pairs {
-        // None is always the first.
+        // Rotate the order between rounds.
         for turn in (pair..pair + 3).map(|turn| turn % 3) {
             let bytes = workload.append_bytes();
             match turn {

@@ -1,7 +1,7 @@
-//! Reading entries back with their checksums, all of them and one at a time, beside a plain `pread` loop.
+//! Compares checksummed sequential and point reads with a raw `pread` loop.
 //!
-//! The figures of the log count payload, those of the plain loop every byte of the files. `new` is a log
-//! that was just opened: its maps are made on the way.
+//! The log's figures count payload bytes, and the raw loop's count all file bytes. `new` means a freshly opened
+//! log, which maps its segments while reading.
 
 use std::{fs::File, os::unix::fs::FileExt, path::Path, time::Instant};
 
@@ -15,9 +15,9 @@ use benches::{
 };
 use wal::Reader;
 
-/// Pairs per workload: the median of so many is quoted.
+/// Rounds per workload. The median is reported.
 const PAIRS: usize = 9;
-/// What the log adds to an entry.
+/// The log's per-entry overhead.
 const FRAME_BYTES: usize = 32;
 const ENTRY_BYTES: [usize; 2] = [1_024, 128];
 const FULL: Sizes = Sizes { batches: 8_192, points: 20_000, pairs: PAIRS };
@@ -53,11 +53,11 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// What a read finds.
+/// The cache state before a read.
 #[derive(Clone, Copy)]
 struct State {
     cache: Cache,
-    /// The log has been read before by the process, so its maps stand.
+    /// Whether the process has read the log before, so that its segments are mapped.
     is_mapped: bool,
 }
 
@@ -73,7 +73,7 @@ fn read_all(
         set_cache(dir, cache)?;
         let (span, bytes) = time(|| raw_scan(&files));
         let raw = bytes? as f64 / span.as_secs_f64() / 1e6;
-        // Opened first: what is mapped could not be dropped from the cache.
+        // Open first, because mapped pages cannot be evicted from the cache.
         let (log, _) = open(dir)?;
         set_cache(dir, cache)?;
         if is_mapped {

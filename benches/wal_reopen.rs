@@ -1,7 +1,7 @@
-//! Opening a log of 512 MiB after a clean stop and after kill -9, beside a plain read of its files.
+//! Time to open a 512 MiB log after a clean stop and after kill -9, compared with a raw read of its files.
 //!
-//! After kill -9 the newest batch is written but not synced, and the last segment is nearly full: the most
-//! there can be to look at. The log syncs that segment and reads it from the disk, not from the cache.
+//! After kill -9 the newest batch is written but not synced, and the last segment is nearly full, which is the
+//! worst case. The log syncs that segment and reads it from the disk, not the cache.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use benches::{
 use bytes::Bytes;
 use wal::{Op, TailVerdict};
 
-/// Rounds per case: the median of so many is quoted.
+/// Rounds per case. The median is reported.
 const ROUNDS: usize = 9;
 const MIB: usize = 1024 * 1024;
 /// Eight segments of 64 MiB with what the log adds, the last one nearly full.
@@ -75,7 +75,7 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// Milliseconds to open the log, and bytes it looked at.
+/// Returns the milliseconds to open the log and the bytes scanned.
 fn reopen(dir: &Path, fill: Fill, case: &Case) -> Result<(f64, u64)> {
     if case.stop == Stop::Killed {
         let (mut log, recovery) = open(dir)?;

@@ -21,7 +21,7 @@ struct Case {
     bound: Option<f64>,
 }
 
-/// Only the first has a bound; the others show what small batches cost.
+/// Only the first case has a target. The others show the cost of small batches.
 const CASES: [Case; 4] = [
     Case { entry_bytes: 1_024, batch: 64, bound: Some(1.05) },
     Case { entry_bytes: 128, batch: 64, bound: None },

@@ -1,6 +1,6 @@
-//! etcd: three members, each client puts its own key.
+//! etcd with three members. Each client puts its own key.
 //!
-//! A put is one gRPC call. Its frames are always the same but for the number of the stream, so no library is needed.
+//! A put is one gRPC call whose frames differ only in the stream id, so no library is needed.
 
 use std::{
     io::{Read as _, Write as _},
@@ -19,12 +19,12 @@ use crate::{
     peers::{Peer, Server, post, program, until},
 };
 
-/// What a client of HTTP/2 says first.
+/// The HTTP/2 client connection preface.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// How much the other side may send before it is told that this was read: more than a run brings.
+/// The flow control window, larger than a run ever needs.
 const WINDOW_BYTES: u32 = 1 << 30;
 
-/// Kinds of frames, and their flags.
+/// Frame types and flags.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const RESET: u8 = 3;
@@ -36,7 +36,7 @@ const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
 const FRAME_HEAD_BYTES: usize = 9;
 
-/// A cluster that serves.
+/// A running cluster.
 pub(crate) struct Etcd {
     /// The leader first.
     nodes: Vec<SocketAddr>,
@@ -81,9 +81,9 @@ impl Etcd {
             Ok(value("leader").context("there is no leader")?
                 == value("member_id").unwrap_or_default())
         };
-        let leader = until("etcd elects nobody", || {
+        let leader = until("etcd elects no leader", || {
             let led = nodes.iter().map(leads).collect::<Result<Vec<_>>>()?;
-            led.iter().position(|leads| *leads).context("nobody leads")
+            led.iter().position(|leads| *leads).context("there is no leader")
         })?;
         nodes.swap(0, leader);
         Ok(Self { nodes, servers, _dir: dir })
@@ -109,10 +109,10 @@ fn open(node: SocketAddr, client: usize, text: &str) -> Result<Sender<Puts>> {
     let hello =
         [PREFACE, &frame(SETTINGS, 0, &[]), &frame(WINDOW_UPDATE, 0, &WINDOW_BYTES.to_be_bytes())];
     stream.write_all(&hello.concat())?;
-    // Its settings change nothing here; they are acknowledged, as they must be.
+    // The server's settings are irrelevant here, but must be acknowledged.
     let mut settings = [0; FRAME_HEAD_BYTES];
     stream.read_exact(&mut settings)?;
-    ensure!(settings[3] == SETTINGS, "this is no HTTP/2");
+    ensure!(settings[3] == SETTINGS, "the server does not speak HTTP/2");
     let length = usize::from(u16::from_be_bytes([settings[1], settings[2]]));
     stream.read_exact(&mut vec![0; length])?;
     stream.write_all(&frame(SETTINGS, ACK, &[]))?;
@@ -121,18 +121,19 @@ fn open(node: SocketAddr, client: usize, text: &str) -> Result<Sender<Puts>> {
 
 /// The puts of one client.
 struct Puts {
-    /// The frames of the next one.
+    /// The frames of the next put.
     call: Vec<u8>,
-    /// Where the number of the stream stands in them.
+    /// The offsets of the stream id in those frames.
     streams: [usize; 2],
     stream: u32,
-    /// The answer has begun with one: an error has none.
+    /// Whether the response has a DATA frame. An error response has none.
     has_data: bool,
 }
 
 impl Puts {
     fn new(node: SocketAddr, client: usize, text: &str) -> Result<Self> {
-        // `:method: POST` and `:scheme: http` have numbers for the pair, the others for the name at most.
+        // HPACK: `:method: POST` and `:scheme: http` are fully indexed. The other headers have at most an indexed
+        // name.
         let mut head = vec![0x83, 0x86];
         let node = node.to_string();
         for (name, value) in [

@@ -1,4 +1,4 @@
-//! What no system can do without: one sync of the disk, and one round trip between two nodes.
+//! The hardware baseline: one fsync and one round trip between two nodes.
 
 use std::{net::UdpSocket, thread, time::Instant};
 
@@ -20,7 +20,7 @@ pub(crate) fn tell() -> Result<()> {
     Ok(())
 }
 
-/// A datagram to another thread and back, in the middle.
+/// Returns the median round-trip time of a datagram to another thread.
 fn round_trip_us() -> Result<f64> {
     let [here, there] = [0, 1].map(|_| UdpSocket::bind("127.0.0.1:0"));
     let (here, there) = (here?, there?);

@@ -1,13 +1,13 @@
-//! Sends to a local cluster of 3 nodes, 256 bytes each, acknowledged after fsync on a majority; beside etcd and
-//! NATS if asked for.
+//! Throughput and latency of 256-byte messages on a local 3-node cluster, acknowledged after fsync on a majority.
+//! Optionally compares with etcd and NATS.
 //!
-//! A client is an account with one WebSocket and one send in flight, in a direct conversation of its
-//! own; clients are spread over the nodes, and one thread drives them all. Everything runs on one
-//! machine: nodes, clients and disks share its cores. The clients' links are in clear, as those of the
-//! peers that we are measured against; those between nodes are not.
+//! Each client is an account with one WebSocket, one message in flight and its own DM. Clients are spread over the
+//! nodes and driven by one thread. Nodes and clients share one machine. Client connections are plaintext, as are
+//! those of the compared systems. Links between nodes are encrypted.
 //!
-//! `cargo bench -p benches --bench end_to_end -- [--clients 64,512] [--seconds S] [--node PROGRAM]`,
-//! and with `--peers` the table that compares, `[--rounds N]` of each in turn.
+//! `cargo bench -p benches --bench end_to_end -- [--clients 64,512] [--seconds S] [--node PROGRAM]`
+//!
+//! `--peers` adds the comparison, with `[--rounds N]` interleaved rounds.
 
 mod etcd;
 mod floor;
@@ -30,9 +30,9 @@ use self::ours::Ours;
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
 const NODES: usize = 3;
 const TEXT_BYTES: usize = 256;
-/// What one client waits for at most, in the middle, in milliseconds.
+/// Target median latency for a single client, in milliseconds.
 const ONE_MARK_MS: f64 = 0.6;
-/// So many clients send at least so much in a second.
+/// Target messages per second, by number of clients.
 const MARKS_PER_S: [(usize, f64); 2] = [(64, 15_000.0), (512, 40_000.0)];
 /// Microseconds in a tick of a process's clock in `/proc/PID/stat`.
 const TICK_US: f64 = 10_000.0;
@@ -61,13 +61,13 @@ async fn main() -> Result<()> {
     let ours = Ours::start(Programs { node }, most).await?;
     if beside {
         let rounds = asked("--rounds").map_or(Ok(3), |text| text.parse())?;
-        // The peers end with the thread that starts them.
+        // The compared servers exit with the thread that starts them.
         return peers::compare(ours, &counts, span, rounds);
     }
     spawn_blocking(move || measure(&ours, &counts, span)).await?
 }
 
-/// The value after an argument.
+/// Returns the value of a command-line option.
 fn asked(name: &str) -> Option<String> {
     std::env::args().skip_while(|argument| argument != name).nth(1)
 }
@@ -87,7 +87,7 @@ fn measure(ours: &Ours, counts: &[usize], span: Duration) -> Result<()> {
     Ok(())
 }
 
-/// What stands above the lines of the report.
+/// The report's header line.
 const HEAD: &str =
     "clients                sends/s   p50 ms   p99 ms   CPU us per send: nodes, clients";
 
@@ -97,14 +97,14 @@ struct Row {
     per_s: f64,
     p50: f64,
     p99: f64,
-    /// Processor time of all nodes for one send, in microseconds.
+    /// CPU time of all nodes per message, in microseconds.
     nodes_us: f64,
-    /// And that of its client.
+    /// CPU time of the clients per message, in microseconds.
     clients_us: f64,
 }
 
 impl Row {
-    /// Has the clients send for so long to the nodes with these process ids.
+    /// Measures the clients sending for `span` to the nodes with these process ids.
     fn measured<W: Wire>(
         mut senders: Vec<Sender<W>>,
         pids: &[u32],
@@ -134,7 +134,7 @@ fn told(name: &str, row: Row) -> Row {
     row
 }
 
-/// What a process has used, in user mode and in the kernel.
+/// Returns a process's user and system CPU time.
 fn cpu_ticks(process: &str) -> Result<u64> {
     let stat = fs::read_to_string(format!("/proc/{process}/stat"))?;
     let (_, fields) = stat.rsplit_once(") ").context("a process has a name")?;

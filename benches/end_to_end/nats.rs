@@ -1,4 +1,5 @@
-//! NATS `JetStream`: three servers, one stream of three copies on disk, each client publishes to a subject of its own.
+//! NATS `JetStream` with three servers and one file-backed stream of three replicas. Each client publishes to its
+//! own subject.
 
 use std::{
     fs,
@@ -18,11 +19,11 @@ use crate::{
     peers::{Peer, Server, program, until},
 };
 
-/// An answer that has not come by then will not.
+/// The response timeout.
 const PATIENCE: Duration = Duration::from_secs(5);
 const STREAM: &str = r#"{"name":"chat","subjects":["chat.*"],"storage":"file","retention":"limits","num_replicas":3}"#;
 
-/// A cluster that serves.
+/// A running cluster.
 pub(crate) struct Nats {
     /// The leader first.
     nodes: Vec<SocketAddr>,
@@ -55,8 +56,8 @@ impl Nats {
         let servers = (0..NODES).map(start).collect::<Result<Vec<_>>>()?;
         let mut nodes: Vec<SocketAddr> =
             clients.iter().map(|port| SocketAddr::from(([127, 0, 0, 1], *port))).collect();
-        until("NATS makes no stream", || asked(nodes[0], "$JS.API.STREAM.CREATE.chat", STREAM))?;
-        let leader = until("nobody leads the stream", || {
+        until("NATS does not create the stream", || asked(nodes[0], "$JS.API.STREAM.CREATE.chat", STREAM))?;
+        let leader = until("the stream has no leader", || {
             let info = asked(nodes[0], "$JS.API.STREAM.INFO.chat", "")?;
             let (_, name) = info.split_once("\"leader\":\"n").context("no leader yet")?;
             Ok(name.split('"').next().context("a name ends")?.parse::<usize>()?)
@@ -83,7 +84,7 @@ impl Peer for Nats {
     }
 }
 
-/// A connection, and the name under which it hears answers.
+/// Opens a connection and returns it with its reply subject.
 fn connected(node: SocketAddr) -> Result<(TcpStream, String)> {
     let mut stream = TcpStream::connect(node)?;
     stream.set_read_timeout(Some(PATIENCE))?;
@@ -105,7 +106,7 @@ fn publish(subject: &str, inbox: &str, text: &str) -> Vec<u8> {
     format!("PUB {subject} {inbox} {}\r\n{text}\r\n", text.len()).into_bytes()
 }
 
-/// The answer to a question about streams.
+/// Sends a `JetStream` API request and returns the response.
 fn asked(node: SocketAddr, subject: &str, question: &str) -> Result<String> {
     let (mut stream, inbox) = connected(node)?;
     stream.write_all(&publish(subject, &inbox, question))?;
@@ -121,7 +122,7 @@ fn asked(node: SocketAddr, subject: &str, question: &str) -> Result<String> {
     }
 }
 
-/// What one client says each time.
+/// The message that one client publishes repeatedly.
 struct Publishes(Vec<u8>);
 
 impl Wire for Publishes {
@@ -135,7 +136,7 @@ impl Wire for Publishes {
     }
 }
 
-/// The first whole answer, and how many bytes have been read up to its end. Everything else is a line of its own.
+/// Returns the first complete response and the bytes consumed. All other protocol messages are single lines.
 fn answer(bytes: &[u8]) -> Result<(Option<&[u8]>, usize)> {
     let mut at = 0;
     while let Some(length) = bytes[at..].windows(2).position(|end| end == b"\r\n") {

@@ -1,4 +1,4 @@
-//! Our own cluster, with an account for each client.
+//! A Holdfast cluster with one account per client.
 
 use std::{net::SocketAddr, ops::Range, time::Duration};
 
@@ -9,23 +9,23 @@ use tests::cluster::{Cluster, PASSWORD, Programs};
 
 use crate::{NODES, Row, TEXT_BYTES};
 
-/// Accounts that are made at once; each costs a node a password hash.
+/// Concurrent registrations. Each costs a node one password hash.
 const SIGN_UPS_AT_ONCE: usize = 8;
 
-/// Where a client goes in, and its token.
+/// A client's node address and token.
 type Door = (SocketAddr, String);
 
-/// A cluster that serves.
+/// A running cluster.
 pub(crate) struct Ours {
     /// The first is at the leader, the second at a follower.
     doors: Vec<Door>,
     pids: Vec<u32>,
-    /// It ends with this.
+    /// Stops the nodes when dropped.
     _cluster: Cluster,
 }
 
 impl Ours {
-    /// Start it, with accounts for so many clients.
+    /// Starts the cluster and registers `clients` accounts.
     pub(crate) async fn start(programs: Programs, clients: usize) -> Result<Self> {
         let mut cluster = Cluster::init(programs, NODES);
         cluster.serve_in_clear();
@@ -44,7 +44,7 @@ impl Ours {
         Ok(Self { doors, pids, _cluster: cluster })
     }
 
-    /// What those of the clients bring about that are asked to send.
+    /// Measures the clients in this range.
     pub(crate) fn row(&self, clients: Range<usize>, span: Duration) -> Result<Row> {
         let text = text();
         let open = |(node, token): &Door| Sender::open(*node, token, "@owner", &text);
@@ -53,12 +53,12 @@ impl Ours {
     }
 }
 
-/// What every client says, to every system.
+/// Returns the message body that all clients send to all systems.
 pub(crate) fn text() -> String {
     payload(7, TEXT_BYTES).into_iter().map(|byte| char::from(b'a' + byte % 26)).collect()
 }
 
-/// Those of so many clients.
+/// Registers `count` clients, spread over the nodes.
 async fn doors(cluster: &Cluster, order: &[u64], count: usize) -> Result<Vec<Door>> {
     let make = |number: usize| async move {
         let id = order[number % order.len()];

@@ -1,8 +1,9 @@
-//! etcd and NATS under our work, in turn with us.
+//! Runs the same workload on etcd, NATS and Holdfast, interleaved.
 //!
-//! What always holds: three processes each, on loopback and on one disk; the same number of clients with the same text
-//! and one send in flight, at equally cheap clients. etcd syncs on a majority before it answers; NATS `JetStream` does
-//! not sync. Both run as Debian packages them, unpacked and not installed: what is missing is said, and left out.
+//! Each system has three processes on loopback and one disk, and the same number of equally cheap clients with the
+//! same message and one request in flight. etcd syncs on a majority before responding; NATS `JetStream` does not
+//! sync. Both run from Debian's packages, unpacked but not installed. An unavailable system is reported and
+//! skipped.
 
 use std::{
     env, fs,
@@ -19,17 +20,17 @@ use benches::{Bound, median, say, say_against};
 
 use crate::{HEAD, Row, etcd::Etcd, floor, nats::Nats, ours::Ours, told};
 
-/// A cluster that does not serve by then never will.
+/// The startup timeout.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Between two looks whether it does.
+/// The polling interval during startup.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
-/// What so many clients of ours should reach of etcd's and of NATS's sends.
+/// Target throughput relative to etcd and NATS, by number of clients.
 const MARKS: [(usize, [f64; 2]); 3] = [(1, [2.5, 1.0]), (64, [5.0, 1.1]), (512, [5.5, 1.0])];
 
-/// A system under the same work.
+/// A system under test.
 pub(crate) trait Peer {
     fn name(&self) -> &'static str;
-    /// What so many clients bring about; the first is at the leader.
+    /// Measures this many clients. The first connects to the leader.
     fn row(&self, clients: usize, span: Duration) -> Result<Row>;
 }
 
@@ -53,20 +54,20 @@ pub(crate) fn compare(ours: Ours, counts: &[usize], span: Duration, rounds: usiz
             systems.push(Box::new(etcd));
             marks.push(0);
         }
-        Err(error) => say(&format!("etcd is left out: {error:#}")),
+        Err(error) => say(&format!("skipping etcd: {error:#}")),
     }
     match Nats::start() {
         Ok(nats) => {
             systems.push(Box::new(nats));
             marks.push(1);
         }
-        Err(error) => say(&format!("NATS is left out: {error:#}")),
+        Err(error) => say(&format!("skipping NATS: {error:#}")),
     }
     say(HEAD);
     for &count in counts {
         let mut rows: Vec<Vec<Row>> = vec![Vec::new(); systems.len()];
         for round in 0..rounds {
-            // Nobody is always the first.
+            // Rotate the order between rounds.
             for turn in 0..systems.len() {
                 let at = (turn + round) % systems.len();
                 let name = format!("{count}, {}", systems[at].name());
@@ -88,7 +89,7 @@ pub(crate) fn compare(ours: Ours, counts: &[usize], span: Duration, rounds: usiz
     Ok(())
 }
 
-/// A process that ends with this, or with the thread that started it.
+/// A process that is killed on drop, or when the thread that started it exits.
 #[derive(Debug)]
 pub(crate) struct Server(Child);
 
@@ -114,7 +115,7 @@ impl Drop for Server {
     }
 }
 
-/// The program of a Debian package: the installed one, or that of the package, which is unpacked for it.
+/// Finds a binary on the `PATH`, or downloads and unpacks its Debian package.
 pub(crate) fn program(package: &str, name: &str) -> Result<PathBuf> {
     let installed = env::var_os("PATH").into_iter().flat_map(|path| {
         env::split_paths(&path).map(|folder| folder.join(name)).collect::<Vec<_>>()
@@ -129,13 +130,13 @@ pub(crate) fn program(package: &str, name: &str) -> Result<PathBuf> {
         let script = format!("apt-get download {package} && dpkg-deb -x {package}_*.deb .");
         let output = Command::new("sh").args(["-c", &script]).current_dir(&folder).output()?;
         let said = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "the package {package} cannot be had: {}", said.trim());
+        ensure!(output.status.success(), "cannot download the package {package}: {}", said.trim());
     }
     let found = inside.into_iter().find(|path| path.is_file());
     found.with_context(|| format!("the package {package} has no {name}"))
 }
 
-/// Asks until there is an answer.
+/// Retries until success or timeout.
 pub(crate) fn until<T>(what: &str, mut ask: impl FnMut() -> Result<T>) -> Result<T> {
     let begun = Instant::now();
     loop {
@@ -147,7 +148,7 @@ pub(crate) fn until<T>(what: &str, mut ask: impl FnMut() -> Result<T>) -> Result
     }
 }
 
-/// The answer to a small HTTP request.
+/// Sends a small HTTP POST request and returns the response.
 pub(crate) fn post(node: SocketAddr, path: &str, body: &str) -> Result<String> {
     let mut stream = TcpStream::connect(node)?;
     stream.set_read_timeout(Some(PATIENCE))?;

@@ -1,8 +1,8 @@
-//! Our log beside okaywal, raft-engine and a plain loop: the same work, in turn, in one run.
+//! Compares the WAL with okaywal, raft-engine and a raw write loop, on the same workloads, interleaved in one run.
 //!
-//! What always holds: an append counts when it is durable; every log starts on a zeroed file that is large
-//! enough; the payloads of a batch differ, so that nothing is gained by compressing them. `writers` are
-//! threads that block; `tasks` are as many appends under way from one thread, which only ours offers.
+//! An append counts once it is durable. Every log starts on a large enough zeroed file. The payloads of a batch
+//! differ, so that compression gains nothing. `writers` are blocking threads. `tasks` are as many concurrent
+//! appends from one thread, which only this WAL supports.
 //!
 //! `cargo bench --manifest-path benches/peers/Cargo.toml`, with `-- append` or `-- stored` for one half.
 
@@ -32,20 +32,20 @@ use crate::{
     raft::Raft,
 };
 
-/// Rounds of each workload: the median of so many is quoted.
+/// Rounds per workload. The median is reported.
 const ROUNDS: usize = 9;
-/// In memory: what is left there of an append is its processor time.
+/// An in-memory file system, on which an append costs only CPU time.
 const TMPFS: &str = "/dev/shm";
 
 /// A log under test.
 trait System {
     fn name(&self) -> &'static str;
-    /// Put a fresh log in `dir` through a workload.
+    /// Runs a workload on a new log in `dir`.
     fn run(&self, dir: &Path, workload: Workload, limit: Limit) -> Result<Figures>;
-    /// Make a log in `dir`, fill it, stop it in order.
+    /// Creates a log in `dir`, fills it and closes it cleanly.
     fn fill(&self, dir: &Path, fill: Fill) -> Result<()>;
     fn open(&self, dir: &Path) -> Result<Box<dyn Stored>>;
-    /// Can it read everything back once it is open?
+    /// Whether an open log can read back all entries.
     fn reads_all(&self) -> bool {
         true
     }
@@ -53,9 +53,9 @@ trait System {
 
 /// A log that was filled and is open.
 trait Stored {
-    /// Bytes of payload, every checksum checked.
+    /// Reads all entries, verifying checksums, and returns the payload bytes.
     fn read_all(&self, fill: Fill) -> Result<usize>;
-    /// Bytes of payload of one entry.
+    /// Reads one entry and returns its payload bytes.
     fn read_one(&self, index: u64) -> Result<usize>;
     fn close(self: Box<Self>) -> Result<()>;
 }
@@ -81,7 +81,7 @@ impl System for Raw {
     }
 }
 
-/// What ours should reach of the raw loop, okaywal and raft-engine, by workload.
+/// Target throughput relative to the raw loop, okaywal and raft-engine, by workload.
 const BOUNDS: [[Option<f64>; 3]; WORKLOADS.len()] = [
     [Some(0.95), None, None],
     [Some(0.95), None, None],
@@ -90,7 +90,7 @@ const BOUNDS: [[Option<f64>; 3]; WORKLOADS.len()] = [
     [None, None, Some(1.3)],
     [None, None, Some(1.3)],
 ];
-/// Processor time of an entry of one of 64 writers, in microseconds.
+/// Target CPU time per entry with 64 writers, in microseconds.
 const CPU_US_MAX: f64 = 7.0;
 
 fn main() -> Result<()> {
@@ -126,7 +126,7 @@ fn appends(
     }
     let mut figures: Vec<Vec<Figures>> = vec![Vec::new(); systems.len()];
     for round in 0..rounds {
-        // Nobody is always the first.
+        // Rotate the order between rounds.
         for turn in 0..systems.len() {
             let at = (turn + round) % systems.len();
             let fresh = tempfile::tempdir_in(dir)?;
@@ -166,7 +166,7 @@ fn appends(
     Ok(())
 }
 
-/// What was prepared is on the disk before the clock runs.
+/// Syncs the prepared files before timing starts.
 fn sync_files(dir: &Path) -> io::Result<()> {
     for file in fs::read_dir(dir)? {
         File::open(file?.path())?.sync_all()?;

@@ -1,7 +1,7 @@
-//! okaywal: an entry per append, a chunk per payload.
+//! okaywal adapter: one entry per append, one chunk per payload.
 //!
-//! What always holds: it starts on a file of full size, as every log here; no checkpoint comes due, because
-//! it would throw away what is to be read back.
+//! Like every log here it starts on a preallocated file. Checkpoints are disabled, because they would discard the
+//! data that is read back.
 
 use std::{
     io::{self, Read},
@@ -59,7 +59,7 @@ impl System for Okay {
         Ok(Box::new(Opened { log, positions }))
     }
 
-    /// Nothing but its opening can do it.
+    /// okaywal reads all entries only while opening.
     fn reads_all(&self) -> bool {
         false
     }
@@ -83,7 +83,7 @@ impl Append for Appender {
     }
 }
 
-/// Reads every chunk of every entry, with its checksum, and remembers where it lies.
+/// Reads and verifies every chunk of every entry, and records its position.
 #[derive(Debug, Default)]
 struct Replay {
     positions: Arc<Mutex<Vec<LogPosition>>>,

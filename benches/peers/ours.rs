@@ -1,4 +1,4 @@
-//! Our log, as a peer of the others.
+//! Adapter for Holdfast's WAL.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use crate::{Stored, System};
 /// With threads that block.
 pub struct Ours;
 
-/// With appends under way from one thread.
+/// With concurrent appends from one thread.
 pub struct Tasks;
 
 impl System for Ours {

@@ -1,7 +1,6 @@
-//! raft-engine: a raft group per writer, a `LogBatch` of raft entries per append, written with sync.
+//! raft-engine adapter: one Raft group per writer, and one synced `LogBatch` per append.
 //!
-//! What always holds: its defaults, and files prefilled with zeros, on which it starts; where it starts on
-//! its first file, that one grows.
+//! It uses default settings and starts on zero-filled files, except where it uses its first file, which grows.
 
 use std::{
     path::Path,
@@ -20,7 +19,7 @@ use raft_proto::eraftpb::Entry;
 
 use crate::{Stored, System, sync_files};
 
-/// Read at a time, as the others do.
+/// Bytes per read, the same as for the other logs.
 const READ_BYTES: usize = 1 << 20;
 const GROUP: u64 = 1;
 
@@ -49,7 +48,7 @@ impl System for Raft {
             prefill_for_recycle: true,
             ..config(dir)
         })?;
-        // On to a prefilled file.
+        // Rotate to a prefilled file.
         engine.purge_manager().must_rewrite_append_queue(None, Some(1));
         sync_files(dir)?;
         let indexes = (0..workload.writers).map(|_| AtomicU64::new(0)).collect();

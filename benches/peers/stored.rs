@@ -1,4 +1,4 @@
-//! What was written, found again: reopening, reading all, reading one, and the room it takes.
+//! Read-side comparison: reopening, sequential reads, point reads and disk usage.
 
 use std::{fs, path::Path, time::Instant};
 
@@ -16,7 +16,7 @@ const SMOKE: Fill = Fill { payload_bytes: 3 * MIB, entry_bytes: 1_024, batch: 64
 const POINTS: usize = 5_000;
 const POINTS_SMOKE: usize = 50;
 
-/// Of one log, a value for each round.
+/// One log's measurements, one value per round.
 #[derive(Default)]
 struct Samples {
     reopen_warm_ms: Vec<f64>,
@@ -27,7 +27,7 @@ struct Samples {
     point_p99_us: Vec<f64>,
 }
 
-/// All logs, in turn, on the same contents.
+/// Compares all logs on the same contents, interleaved.
 pub fn compare(dir: &Path, systems: &[&dyn System], rounds: usize) -> Result<()> {
     let fill = if is_full_run() { FULL } else { SMOKE };
     let mut dirs = Vec::new();

@@ -1,7 +1,7 @@
-//! A town that chats: every command that its people give, made from a seed.
+//! Deterministic generator of a synthetic team's chat commands.
 //!
-//! What always holds: the same town and seed give the same commands; applied in order to an empty chat, every
-//! one is accepted. So ids are known beforehand: what an entry makes bears its index.
+//! Invariants: the same parameters and seed give the same commands, and an empty chat accepts all of them in order.
+//! Ids are therefore known in advance: an object's id is the index of the entry that creates it.
 
 use chat::{
     AccountId, Action, Body, Command, Login, MessageId, Register, RequestId, SessionId, Target,
@@ -14,29 +14,29 @@ use crate::filled::Random;
 const START_US: u64 = 1_767_225_600_000_000;
 const PHC: &str = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$\
     AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
-/// A session is opened anew before it ends by itself, which it does after 30 days.
+/// Sessions are replaced after this time, before they expire at 30 days.
 const SESSION_US: u64 = 29 * DAY_US;
-/// People whom one writes to directly.
+/// The number of users that each user sends DMs to.
 const FRIENDS: u64 = 10;
 const TEXT: &str = "Shall we meet at the harbour at half past seven, or is that too early for you?";
 
-/// How large a town is, and how fast it talks.
+/// The size and message rate of the synthetic team.
 #[derive(Clone, Copy, Debug)]
 pub struct Town {
-    /// People.
+    /// The number of accounts.
     pub accounts: u64,
     /// Channels; each person is in a tenth of them.
     pub channels: u64,
-    /// Between one command and the next, on average.
+    /// The mean interval between commands.
     pub interval_us: u64,
 }
 
-/// The commands of a town, without end, each with its stamp.
+/// An endless iterator of timestamped commands.
 #[derive(Debug)]
 pub struct Chatter {
     town: Town,
     random: Random,
-    /// Of the entry that has the last command.
+    /// The log index of the last command.
     index: u64,
     founded: u64,
     clock_us: u64,
@@ -54,7 +54,7 @@ struct Person {
     opened_us: u64,
     /// Its last message, unless it is deleted.
     last: Option<MessageId>,
-    /// Where it talked last.
+    /// The conversation of its last message.
     at: Option<Place>,
 }
 
@@ -65,7 +65,7 @@ enum Place {
 }
 
 impl Chatter {
-    /// What is said in a town, in the entries after `index`.
+    /// Creates a generator for the entries after `index`.
     #[must_use]
     pub fn after(index: u64, town: Town) -> Self {
         let last = (0..town.channels).map(|_| None).collect();
@@ -93,12 +93,12 @@ impl Chatter {
         self.index
     }
 
-    /// The next entry is none of the town's.
+    /// Skips a log index, for an entry that is not generated here.
     pub const fn pass(&mut self) {
         self.index += 1;
     }
 
-    /// The town as it is founded: accounts, then channels, then who is where.
+    /// Returns the next setup command: accounts, then channels, then memberships.
     fn founding(&mut self) -> Option<Body> {
         let Town { accounts, channels, .. } = self.town;
         let at = self.founded;
@@ -169,7 +169,7 @@ impl Chatter {
         Action::Send { to: place.target(), text, reply_to, after_request: None }
     }
 
-    /// Where `who` talks next: in a channel mostly.
+    /// Picks the conversation of the next message of `who`, usually a channel.
     fn place(&mut self, who: u64) -> Place {
         let Town { accounts, channels, .. } = self.town;
         if self.random.below(10) < 4 {
@@ -212,7 +212,7 @@ impl Iterator for Chatter {
             }
         };
         let random = u128::from(self.index) << 32 | u128::from(self.random.below(1 << 32));
-        // Made a moment ago, and under way since.
+        // The request was created shortly before it reached the log.
         let made_us = self.clock_us - self.random.below(SECOND_US);
         Some((self.clock_us, Command::new(RequestId::new(made_us / 1_000, random), body)))
     }

@@ -1,8 +1,9 @@
-//! A log of a given size on disk, and its files read without the log.
+//! Creates logs of a given size on disk, and reads their files directly as a baseline.
 //!
-//! What always holds: a spare segment is always ready while it is filled, so that the same contents make
-//! the same files on every machine; it is stopped in order; what is read cold comes from the disk, not
-//! from the cache.
+//! Invariants:
+//! - a spare segment is always ready while filling, so the same contents give the same files on every machine;
+//! - the log is closed cleanly;
+//! - cold reads come from the disk, not the page cache.
 
 use std::{
     fs::{self, File},
@@ -23,16 +24,16 @@ use wal::{Entry, EntryKind, Identity, Io, Log, Op, Options, Reader, RealIo};
 use crate::{is_full_run, payload};
 
 const MIB: usize = 1024 * 1024;
-/// Asked for at a time.
+/// Bytes per read.
 const READ_BYTES: usize = MIB;
 const SECTOR_BYTES: usize = 512;
-/// Batches written before one sync for all, so that filling does not take all day.
+/// Batches per sync, to speed up filling.
 const SYNC_EVERY: u64 = 64;
-/// Where the first batch of a segment lies, and what it begins with.
+/// The offset of a segment's first batch.
 const DATA_OFFSET: u64 = 4096;
 const BATCH_MAGIC: [u8; 4] = *b"WBAT";
 
-/// What to fill a log with.
+/// The contents of a benchmark log.
 #[derive(Clone, Copy, Debug)]
 pub struct Fill {
     /// Bytes of all payloads together.
@@ -44,7 +45,7 @@ pub struct Fill {
 }
 
 impl Fill {
-    /// How many entries there will be.
+    /// Returns the number of entries.
     #[must_use]
     pub const fn entries(&self) -> u64 {
         (self.payload_bytes / self.entry_bytes / self.batch * self.batch) as u64
@@ -67,26 +68,26 @@ pub fn options() -> Options {
     Options { segment_bytes, spare_segments: 2, ..Options::default() }
 }
 
-/// Open the log in `dir`.
+/// Opens the log in `dir`.
 ///
 /// # Errors
-/// As [`Log::open`].
+/// See [`Log::open`].
 pub fn open(dir: &Path) -> Result<(Log, wal::Recovery)> {
     let io: Arc<dyn Io> = Arc::new(RealIo::new(dir)?);
     Ok(Log::open(io, options())?)
 }
 
-/// Entry `index` and those after it, one batch of `fill`.
+/// Returns one batch of entries, starting at `first`.
 #[must_use]
 pub fn batch(first: u64, fill: Fill, data: &Bytes) -> Vec<Entry> {
     let entry = |index| Entry::new(index, 1, EntryKind::Command, data.clone());
     (first..).take(fill.batch).map(entry).collect()
 }
 
-/// Make a log in `dir`, append to it batch by batch, stop it in order.
+/// Creates a log in `dir`, fills it and closes it cleanly.
 ///
 /// # Errors
-/// When the log fails.
+/// The log fails.
 pub fn fill_log(dir: &Path, fill: Fill) -> Result<()> {
     let io: Arc<dyn Io> = Arc::new(RealIo::new(dir)?);
     Log::create(&io, Identity { cluster: 1, node: 1, store: 1 }, &options())?;
@@ -103,10 +104,10 @@ pub fn fill_log(dir: &Path, fill: Fill) -> Result<()> {
     Ok(log.close()?)
 }
 
-/// The segments in use, each with how many of its bytes hold something, in the order of their numbers.
+/// Returns the segments in use, in order, each with its used bytes.
 ///
 /// # Errors
-/// When a file cannot be read.
+/// A file cannot be read.
 pub fn used_segments(dir: &Path) -> Result<Vec<(PathBuf, u64)>> {
     let mut used = Vec::new();
     for path in segment_paths(dir)? {
@@ -153,10 +154,10 @@ fn segment_paths(dir: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
-/// Read what is used of each file with large `pread`s, as a loop without a log would.
+/// Reads the used part of each file with large `pread` calls, as a baseline.
 ///
 /// # Errors
-/// When a file cannot be read.
+/// A file cannot be read.
 pub fn raw_scan(files: &[(PathBuf, u64)]) -> io::Result<u64> {
     let mut buffer = vec![0; MIB];
     let mut total = 0;
@@ -175,10 +176,10 @@ pub fn raw_scan(files: &[(PathBuf, u64)]) -> io::Result<u64> {
     Ok(total)
 }
 
-/// Bring every file in `dir` into the cache, or out of it.
+/// Loads every file in `dir` into the page cache, or evicts it.
 ///
 /// # Errors
-/// When a file cannot be read, or the cache not be dropped.
+/// A file cannot be read, or the cache cannot be dropped.
 pub fn set_cache(dir: &Path, cache: Cache) -> io::Result<()> {
     let paths = fs::read_dir(dir)?.map(|file| Ok(file?.path())).collect::<io::Result<Vec<_>>>()?;
     for path in &paths {
@@ -191,17 +192,17 @@ pub fn set_cache(dir: &Path, cache: Cache) -> io::Result<()> {
             }
         }
     }
-    // Names and inodes too, where that is allowed; a smoke run leaves the machine alone.
+    // Also drop dentries and inodes if permitted, except in a smoke run.
     if cache == Cache::Cold && is_full_run() && geteuid().is_root() {
         fs::write("/proc/sys/vm/drop_caches", "3")?;
     }
     Ok(())
 }
 
-/// Read every entry; returns the bytes of their payloads.
+/// Reads every entry and returns the payload bytes.
 ///
 /// # Errors
-/// When an entry is missing or damaged.
+/// An entry is missing or corrupt.
 pub fn read_through(reader: &Reader, fill: Fill) -> Result<usize> {
     let (mut next, mut bytes) = (1, 0);
     while next <= fill.entries() {
@@ -213,7 +214,7 @@ pub fn read_through(reader: &Reader, fill: Fill) -> Result<usize> {
     Ok(bytes)
 }
 
-/// Places at random, the same in every run.
+/// A pseudorandom generator with a fixed seed.
 #[derive(Debug)]
 pub struct Random(u64);
 
@@ -224,7 +225,7 @@ impl Default for Random {
 }
 
 impl Random {
-    /// The next one, below `bound`.
+    /// Returns the next number below `bound`.
     pub fn below(&mut self, bound: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;

@@ -1,8 +1,8 @@
-//! Shared parts of the benchmarks: seeded workloads, percentiles, the report.
+//! Shared benchmark code: seeded workloads, percentiles and reporting.
 //!
-//! What always holds:
-//! - the same seed makes the same bytes;
-//! - figures that are compared are measured in turn, in one run, on one machine: quote ratios.
+//! Invariants:
+//! - the same seed produces the same bytes;
+//! - compared figures are measured interleaved, in one run on one machine, so quote their ratios.
 
 pub mod chatter;
 pub mod filled;
@@ -19,13 +19,13 @@ use std::{
 
 use anyhow::{Context, Result};
 
-/// Whether this is `cargo bench`; `cargo test` runs every benchmark once, tiny, so that none rots.
+/// Whether this is `cargo bench`. `cargo test` runs a tiny version of every benchmark to keep it working.
 #[must_use]
 pub fn is_full_run() -> bool {
     std::env::args().any(|argument| argument == "--bench")
 }
 
-/// Answer a test runner that asks for the list of tests. Says whether it did.
+/// Handles a test runner's `--list` request. Returns whether there was one.
 #[must_use]
 pub fn answered_list() -> bool {
     let has = |wanted: &str| std::env::args().any(|argument| argument == wanted);
@@ -35,7 +35,7 @@ pub fn answered_list() -> bool {
     has("--list")
 }
 
-/// Print a line of the report.
+/// Prints a line of the report.
 #[expect(clippy::print_stdout, reason = "a benchmark's report is its output")]
 pub fn say(line: &str) {
     println!("{line}");
@@ -55,18 +55,18 @@ pub fn payload(seed: u64, bytes: usize) -> Vec<u8> {
         .collect()
 }
 
-/// How long `work` takes.
+/// Runs `work` and returns its duration and result.
 pub fn time<T>(work: impl FnOnce() -> T) -> (Duration, T) {
     let start = Instant::now();
     let result = work();
     (start.elapsed(), result)
 }
 
-/// What a process holds in memory, by a field of its status in `/proc`: `VmRSS` is all, `RssAnon` what is not a
-/// file's.
+/// Reads a memory field from `/proc/PID/status`, such as `VmRSS` (all resident memory) or `RssAnon` (excluding file
+/// pages).
 ///
 /// # Errors
-/// When there is no such process or field.
+/// The process or field does not exist.
 pub fn memory_bytes(process: &str, field: &str) -> Result<f64> {
     let status = fs::read_to_string(format!("/proc/{process}/status"))?;
     let line = status.lines().find_map(|line| line.strip_prefix(field));
@@ -113,7 +113,7 @@ pub fn millis(span: Duration) -> f64 {
     span.as_secs_f64() * 1_000.0
 }
 
-/// What a figure should reach.
+/// The target for a measurement.
 #[derive(Clone, Copy, Debug)]
 pub enum Bound {
     /// This or more.
@@ -122,7 +122,7 @@ pub enum Bound {
     AtMost(f64),
 }
 
-/// Print a figure beside its bound, which a smoke run does not judge.
+/// Prints a measurement with its target. A smoke run does not check the target.
 pub fn say_against(name: &str, value: f64, bound: Bound, more: &str) {
     let (sign, limit, holds) = match bound {
         Bound::AtLeast(limit) => (">=", limit, value >= limit),

@@ -1,4 +1,4 @@
-//! What a delivery costs at least: a write to a socket that somebody reads.
+//! The baseline cost of a delivery: a plaintext write to a socket.
 
 use std::{
     fs,
@@ -11,10 +11,10 @@ use anyhow::{Context as _, Result};
 
 const ROUNDS: usize = 200;
 
-/// Processor time of a write of so many bytes, in microseconds, to each of so many sockets in turn.
+/// Returns the CPU time in microseconds of writing `bytes` to a socket, round-robin over `sockets`.
 ///
 /// # Errors
-/// There are not so many sockets, or the system does not tell what a thread has used.
+/// The sockets cannot be opened, or the thread's CPU time is unavailable.
 pub fn write_us(sockets: usize, bytes: usize) -> Result<f64> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let (mut near, mut far) = (Vec::new(), Vec::new());
@@ -24,7 +24,7 @@ pub fn write_us(sockets: usize, bytes: usize) -> Result<f64> {
         near.push(socket);
         far.push(listener.accept()?.0);
     }
-    // One thread reads them all, as one client program does in the other measurement.
+    // One thread reads all sockets, as in the fan-out measurement.
     let reader = thread::spawn(move || {
         let mut buffer = vec![0; bytes];
         for _ in 0..ROUNDS {
@@ -47,7 +47,7 @@ pub fn write_us(sockets: usize, bytes: usize) -> Result<f64> {
     Ok(used as f64 / 1e3 / (ROUNDS * sockets) as f64)
 }
 
-/// What this thread has used of a processor.
+/// Returns this thread's CPU time.
 fn used_ns() -> Result<u64> {
     let stat = fs::read_to_string("/proc/thread-self/schedstat")?;
     Ok(stat.split(' ').next().context("it begins with the time")?.parse()?)

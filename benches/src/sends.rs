@@ -1,8 +1,8 @@
-//! Clients that cost as little as they can: one thread for all, a connection each, one send in flight on it, every
-//! message made beforehand but for its number.
+//! Minimal-overhead load clients: one thread for all, one connection and one message in flight each, and
+//! pre-encoded messages in which only a counter changes.
 //!
-//! What always holds: a client sends its next message when it has read the acknowledgement of the one
-//! before; a message that is refused, or a connection that ends, ends the run.
+//! Invariants: a client sends its next message only after the previous one is acknowledged, and a rejected message
+//! or closed connection ends the run.
 
 use std::{
     io::{ErrorKind, Read as _, Write as _},
@@ -17,22 +17,22 @@ use crate::millis;
 
 /// Bytes read at once.
 const READ_BYTES: usize = 16 << 10;
-/// Whatever takes longer is not going to happen.
+/// The response timeout.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Where a request id stands in a frame before it has one.
+/// The placeholder for the request id in a frame.
 const NO_ID: &str = "00000000-0000-7000-8000-000000000000";
-/// Digits of an id that count.
+/// The digits of the id that hold the counter.
 const COUNT_DIGITS: usize = 12;
 
-/// What a client says on its connection, and how it takes the answers: this is all in which systems differ.
+/// A client's wire protocol, which is the only difference between the compared systems.
 pub trait Wire {
     /// The bytes of the next send.
     fn next(&mut self) -> Result<&[u8]>;
 
-    /// Goes through what came: was a send acknowledged, and how many bytes have been read for good?
+    /// Parses received bytes. Returns whether a message was acknowledged, and the bytes consumed.
     ///
     /// # Errors
-    /// A send was refused.
+    /// A message was rejected.
     fn hear(&mut self, bytes: &[u8]) -> Result<(bool, usize)>;
 }
 
@@ -41,7 +41,7 @@ pub trait Wire {
 pub struct Sender<W> {
     stream: TcpStream,
     wire: W,
-    /// The beginning of an answer whose end is still to come.
+    /// An incomplete response.
     rest: Vec<u8>,
     sent: Instant,
 }
@@ -55,20 +55,20 @@ pub struct Socket {
     count: u64,
 }
 
-/// What came of a run.
+/// The results of a run.
 #[derive(Debug)]
 pub struct Sends {
     /// From each send to its acknowledgement, in milliseconds.
     pub samples: Vec<f64>,
-    /// How long it took.
+    /// The run's duration.
     pub span: Duration,
 }
 
 impl<W: Wire> Sender<W> {
-    /// A client on an open connection, whose greetings are over.
+    /// Creates a client on a connection that has completed its handshake.
     ///
     /// # Errors
-    /// The connection cannot be set up.
+    /// The socket cannot be configured.
     pub fn new(stream: TcpStream, wire: W) -> Result<Self> {
         stream.set_nodelay(true)?;
         stream.set_nonblocking(true)?;
@@ -82,7 +82,7 @@ impl<W: Wire> Sender<W> {
         self.stream.write_all(message).context("a socket takes one message")
     }
 
-    /// Reads what came. Says whether the send was acknowledged.
+    /// Reads from the socket. Returns whether the message was acknowledged.
     fn hear(&mut self, buffer: &mut [u8]) -> Result<bool> {
         let count = match self.stream.read(buffer) {
             Ok(0) => bail!("the node hung up"),
@@ -103,10 +103,10 @@ impl<W: Wire> Sender<W> {
 }
 
 impl Sender<Socket> {
-    /// Open a WebSocket, in clear, for whoever has this token.
+    /// Opens a plaintext WebSocket with this token.
     ///
     /// # Errors
-    /// The node does not let it in.
+    /// The node rejects the connection.
     pub fn open(node: SocketAddr, token: &str, to: &str, text: &str) -> Result<Self> {
         let mut stream = TcpStream::connect(node)?;
         stream.set_read_timeout(Some(PATIENCE))?;
@@ -121,7 +121,7 @@ impl Sender<Socket> {
     }
 }
 
-/// Reads the answer to the upgrade, and the first frame.
+/// Reads the upgrade response and the first frame.
 fn greeted(stream: &mut TcpStream) -> Result<()> {
     let mut heard = Vec::new();
     let mut buffer = [0; 1024];
@@ -138,7 +138,7 @@ fn greeted(stream: &mut TcpStream) -> Result<()> {
 }
 
 impl Socket {
-    /// All its request ids begin with the time of now.
+    /// All request ids of this socket start with the current time.
     fn new(to: &str, text: &str) -> Result<Self> {
         let time = SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis();
         let time = format!("{time:012x}");
@@ -146,7 +146,7 @@ impl Socket {
         let id = NO_ID.replacen("00000000-0000", &format!("{high}-{low}"), 1);
         let payload =
             format!(r#"{{"type":"send","request_id":"{id}","to":"{to}","text":"{text}"}}"#);
-        let id = payload.find(&id).context("an id stands in the frame")?;
+        let id = payload.find(&id).context("the frame contains the id")?;
         let frame = masked(payload.as_bytes())?;
         let id_at = frame.len() - payload.len() + id;
         Ok(Self { frame, id_at, count: 0 })
@@ -170,10 +170,10 @@ impl Wire for Socket {
     }
 }
 
-/// Have all of them send for so long.
+/// Runs all senders for `span`.
 ///
 /// # Errors
-/// A send was refused, or a socket ended.
+/// A message was rejected, or a socket closed.
 pub fn send_for<W: Wire>(senders: &mut [Sender<W>], span: Duration) -> Result<Sends> {
     let ready = epoll::create(CreateFlags::CLOEXEC)?;
     let start = Instant::now();
@@ -210,7 +210,7 @@ pub fn send_for<W: Wire>(senders: &mut [Sender<W>], span: Duration) -> Result<Se
     Ok(Sends { samples, span })
 }
 
-/// A text frame as a client sends it. Masked with zeros it can be changed in place.
+/// Encodes a client text frame. The all-zero mask allows editing it in place.
 fn masked(payload: &[u8]) -> Result<Vec<u8>> {
     let mut frame = vec![0x81];
     match payload.len() {
@@ -225,7 +225,7 @@ fn masked(payload: &[u8]) -> Result<Vec<u8>> {
     Ok(frame)
 }
 
-/// Goes through whole frames: was a send acknowledged, and how many bytes are they?
+/// Parses complete frames. Returns whether a message was acknowledged, and the bytes consumed.
 fn read_frames(bytes: &[u8]) -> Result<(bool, usize)> {
     let (mut acknowledged, mut at) = (false, 0);
     while let Some([_, length]) = bytes[at..].first_chunk() {

@@ -1,6 +1,6 @@
-//! A log with what a town says, written without a node.
+//! Writes a log of synthetic chat without running a node.
 //!
-//! What always holds: it goes on behind what a node left there, with a checkpoint entry as often as asked.
+//! The entries follow those that a node left in the log, with checkpoint entries at the requested spacing.
 
 use std::{path::Path, sync::Arc};
 
@@ -15,16 +15,17 @@ use crate::chatter::{Chatter, Town};
 const TOWN: Town = Town { accounts: 1_000, channels: 100, interval_us: 864_000 };
 /// Entries in a batch.
 const BATCH: usize = 4_096;
-/// For the distance of checkpoints a small entry counts as much.
+/// The minimum weight of an entry toward the checkpoint spacing.
 const ENTRY_BYTES_MIN: u64 = 256;
 
-/// Append what a town says to the log of a stopped node, with a checkpoint entry after every `spacing` bytes.
+/// Appends synthetic chat to a stopped node's log, with a checkpoint entry every `spacing` bytes. Returns the last
+/// index.
 ///
-/// `goes_on` is asked with the number of messages and the bytes since the last checkpoint entry; `put` may change
-/// the command at an index. Gives the last index.
+/// `goes_on` receives the number of messages and the bytes since the last checkpoint entry, and returns whether to
+/// continue. `put` may modify the command at an index.
 ///
 /// # Errors
-/// When the log cannot be opened or written.
+/// The log cannot be opened or written.
 pub fn write(
     dir: &Path,
     spacing: u64,
@@ -45,7 +46,7 @@ pub fn write(
                 batch.push(Entry::new(chatter.index(), term, EntryKind::Checkpoint, Bytes::new()));
                 continue;
             }
-            let (stamp_us, command) = chatter.next().context("a town never ends")?;
+            let (stamp_us, command) = chatter.next().context("the generator never ends")?;
             let command = put(chatter.index(), command);
             let payload = [&stamp_us.to_le_bytes()[..], &command.encode()].concat();
             since += (payload.len() as u64).max(ENTRY_BYTES_MIN);

@@ -1,8 +1,10 @@
-//! The append workloads, the same for every log, and how a log is measured on them.
+//! The append workloads shared by all logs, and their measurement.
 //!
-//! What always holds: an append counts when it is durable; all writers start together and the clock runs
-//! until the last one is done; processor time is that of the whole process, user and system, in that
-//! span; everything is inside one prepared file, so that nobody's preparation is measured.
+//! Invariants:
+//! - an append counts once it is durable;
+//! - all writers start together, and timing ends when the last one finishes;
+//! - CPU time is that of the whole process, user and system;
+//! - all writes go to one preallocated file, so preallocation is never measured.
 
 mod counted;
 mod ours;
@@ -32,7 +34,7 @@ pub use self::{
 };
 use crate::{payload, percentile};
 
-/// How many writers append what.
+/// An append workload.
 #[derive(Clone, Copy, Debug)]
 pub struct Workload {
     /// For the report.
@@ -45,7 +47,7 @@ pub struct Workload {
     pub entry_bytes: usize,
 }
 
-/// All of them.
+/// All workloads.
 pub const WORKLOADS: [Workload; 6] = [
     Workload { name: "1 writer x 1, 128 B", writers: 1, batch: 1, entry_bytes: 128 },
     Workload { name: "1 writer x 1, 1 KiB", writers: 1, batch: 1, entry_bytes: 1_024 },
@@ -56,7 +58,7 @@ pub const WORKLOADS: [Workload; 6] = [
 ];
 
 impl Workload {
-    /// What our log writes for one full group; the raw loop writes the same.
+    /// Returns the bytes that the WAL writes for one full group commit. The raw loop writes the same.
     #[must_use]
     pub const fn append_bytes(self) -> usize {
         const BATCH_BYTES: usize = 80;
@@ -66,10 +68,10 @@ impl Workload {
     }
 }
 
-/// How long a run is: whichever is over first.
+/// The limits of a run, which ends at whichever is reached first.
 #[derive(Clone, Copy, Debug)]
 pub struct Limit {
-    /// The clock.
+    /// The time limit.
     pub span: Duration,
     /// Size of the prepared file; three quarters of it are written.
     pub file_bytes: u64,
@@ -86,7 +88,7 @@ impl Limit {
         }
     }
 
-    /// Appends of this workload that fit, whatever a log adds to an entry, within reason.
+    /// Returns the number of appends that fit the file, allowing for any log's per-entry overhead.
     #[must_use]
     pub const fn appends_max(self, workload: Workload) -> u64 {
         const OVERHEAD_BYTES: usize = 64;
@@ -100,30 +102,30 @@ const SECTOR_BYTES: usize = 512;
 
 /// A log as the workloads see it.
 pub trait Append: Sync {
-    /// Append `payloads` together; they are durable when this returns. `writer` counts from 0.
+    /// Durably appends `payloads` as one batch. `writer` counts from 0.
     ///
     /// # Errors
-    /// When the log fails, which ends the run.
+    /// The log fails, which ends the run.
     fn append(&self, writer: usize, payloads: &[Bytes]) -> Result<()>;
 }
 
-/// What a run gave.
+/// The results of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Figures {
     /// Entries per second.
     pub per_second: f64,
     /// Median time of one append in microseconds.
     pub p50_us: f64,
-    /// 99 of 100 appends took no longer, in microseconds.
+    /// The 99th percentile of append latency in microseconds.
     pub p99_us: f64,
-    /// Processor time per entry in microseconds.
+    /// CPU time per entry in microseconds.
     pub cpu_us: f64,
-    /// How many appends there were.
+    /// The number of appends.
     pub appends: u64,
 }
 
 impl Figures {
-    /// From the time of each append in microseconds, the wall time and the processor time.
+    /// Computes the results from append latencies in microseconds, wall time and CPU time.
     #[must_use]
     pub fn new(workload: Workload, samples: &[f64], took: Duration, cpu: Duration) -> Self {
         let entries = (samples.len() * workload.batch) as f64;
@@ -137,12 +139,12 @@ impl Figures {
     }
 }
 
-/// Put a log through a workload.
+/// Runs a workload on a log.
 ///
 /// # Errors
-/// When the log fails.
+/// The log fails.
 pub fn run(workload: Workload, limit: Limit, log: &impl Append) -> Result<Figures> {
-    // Different ones: a log that compresses a batch must not find the same bytes in it 64 times.
+    // The payloads differ, so that a log gains nothing by compressing a batch.
     let payloads: Vec<_> =
         (2..).take(workload.batch).map(|n| Bytes::from(payload(n, workload.entry_bytes))).collect();
     let left = AtomicU64::new(limit.appends_max(workload));
@@ -180,7 +182,7 @@ fn take_one(left: &AtomicU64) -> bool {
     left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
 }
 
-/// Processor time of this process so far, user and system.
+/// Returns this process's user and system CPU time.
 #[must_use]
 pub fn cpu_time() -> Duration {
     clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
@@ -202,10 +204,10 @@ pub fn run_raw(
     write_raw(&file, workload, limit, &payload(1, append_bytes))
 }
 
-/// The raw loop past the page cache. None where the file system cannot.
+/// Runs the raw loop with direct I/O. Returns `None` if the file system does not support it.
 ///
 /// # Errors
-/// When the file cannot be made or written.
+/// The file cannot be created or written.
 pub fn run_raw_direct(
     dir: &Path,
     workload: Workload,
@@ -235,7 +237,7 @@ fn write_raw(file: &File, workload: Workload, limit: Limit, data: &[u8]) -> Resu
     let append_bytes = data.len() as u64;
     let (mut at, mut samples) = (4_096, Vec::with_capacity(1 << 14));
     let (start, cpu) = (Instant::now(), cpu_time());
-    // Once in any case: on a busy machine a short span may be over before it begins.
+    // Run at least once: on a busy machine a short span may end before the first write.
     while samples.is_empty()
         || (start.elapsed() < limit.span && at + 2 * append_bytes <= limit.file_bytes)
     {

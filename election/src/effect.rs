@@ -1,4 +1,4 @@
-//! What the election wants done.
+//! The outputs of the election state machine.
 
 use alloc::vec::Vec;
 
@@ -7,39 +7,39 @@ use crate::{HardState, Message, NodeId, Term};
 /// Effects in the order in which they were decided.
 pub type Effects = Vec<Effect>;
 
-/// The part a node plays.
+/// A node's Raft role.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Role {
     /// Follows a leader, or waits for one.
     Follower,
-    /// Asks whether an election could be won.
+    /// Runs a pre-vote to check whether it could win an election.
     PreCandidate,
-    /// Asks for votes.
+    /// Requests votes.
     Candidate,
     /// Leads its term.
     Leader,
 }
 
-/// One effect.
+/// An action for the caller to perform.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Effect {
-    /// Write term and vote; whatever follows waits until they are durable.
+    /// Persists the term and vote. Later effects wait until they are durable.
     Persist(HardState),
-    /// Send `message` once everything persisted so far is durable; a [`Message::Vote`] may go while the vote
-    /// persisted just before it is being written.
+    /// Sends `message` once all earlier writes are durable. A [`Message::Vote`] may be sent while the candidate's
+    /// own vote is still being written.
     Send {
-        /// To whom.
+        /// The recipient.
         to: NodeId,
-        /// What.
+        /// The message.
         message: Message,
     },
     /// Role, term or known leader changed.
     Role {
-        /// The part played now.
+        /// The new role.
         role: Role,
-        /// In this term.
+        /// The current term.
         term: Term,
-        /// Under this leader, if one is known (itself, when leading).
+        /// The leader, if known. A leader reports itself.
         leader: Option<NodeId>,
     },
 }

@@ -1,4 +1,4 @@
-//! The machine: every input in every role, and what follows from it.
+//! The election state machine: the handling of every input in every role.
 
 use alloc::collections::BTreeSet;
 
@@ -11,10 +11,10 @@ use crate::{
 
 const NEVER: Micros = Micros(u64::MAX);
 
-/// Lost rounds draw the next one out by this many election timeouts at most.
+/// Maximum extension of an election round after failed ones, in election timeouts.
 const GRACE_MAX: u64 = 3;
 
-/// One voter's part in elections.
+/// One node's election state.
 #[derive(Clone, Debug)]
 pub struct Election {
     me: VoterId,
@@ -27,13 +27,14 @@ pub struct Election {
     patient: bool,
     state: State,
     timer: Timer,
-    /// The term of the newest leader known.
+    /// The term of the most recent known leader.
     led: Term,
     announced: (Role, Term, Option<NodeId>),
 }
 
 impl Election {
-    /// A follower of nobody, that may not stand yet: [`Input::Last`] and [`Input::Electable`] follow.
+    /// Creates a follower without a leader. It cannot campaign until it receives [`Input::Last`] and
+    /// [`Input::Electable`].
     #[must_use]
     pub fn new(
         me: VoterId,
@@ -64,7 +65,7 @@ impl Election {
         }
     }
 
-    /// Take one input and append what is to be done about it.
+    /// Handles one input and appends the resulting effects.
     pub fn handle(&mut self, now: Micros, input: Input, effects: &mut Effects) {
         match input {
             Input::Wake => self.wake(now, effects),
@@ -87,7 +88,7 @@ impl Election {
         self.announce(effects);
     }
 
-    /// When to wake the election at the latest.
+    /// Returns the time by which the caller must send [`Input::Wake`].
     #[must_use]
     pub fn deadline(&self) -> Micros {
         match &self.state {
@@ -99,7 +100,7 @@ impl Election {
         }
     }
 
-    /// The part played now.
+    /// Returns the current role.
     #[must_use]
     pub const fn role(&self) -> Role {
         self.state.role()
@@ -111,7 +112,7 @@ impl Election {
         self.hard_state.term
     }
 
-    /// The spans in force: those configured, drawn out to the pace of the world.
+    /// Returns the effective timeouts: the configured ones, adapted to measured latency.
     #[must_use]
     pub const fn timing(&self) -> &Timing {
         self.timer.timing()
@@ -127,7 +128,7 @@ impl Election {
         }
     }
 
-    /// Does this node hear a leader, and so help nobody to depose it?
+    /// Whether this node has a live leader, and so rejects attempts to depose it.
     #[must_use]
     pub fn hears_leader(&self, now: Micros) -> bool {
         match &self.state {
@@ -147,7 +148,7 @@ impl Election {
         }
         match &mut self.state {
             State::Follower(_) => self.campaign(now, effects),
-            // This node may go on alone, has asked, and got no answer.
+            // This node is an election quorum by itself, and its pre-vote got no response.
             State::PreCandidate(asking)
                 if self.electorate.elects(|n| asking.granted.contains(&n)) =>
             {
@@ -186,8 +187,8 @@ impl Election {
         }
     }
 
-    /// Would this node vote so? Nothing changes, not even the timer. But a node that has no vote by its own log
-    /// and is asked for one may hold the newest log of all: if so, no voter can win before this node has led.
+    /// Responds to a pre-vote without changing any state or timer, with one exception. A node that its own log
+    /// lists as a non-voter may hold the newest log. No voter can then win until it has led, so it campaigns.
     fn pre_vote(
         &mut self,
         now: Micros,
@@ -217,7 +218,8 @@ impl Election {
         }
     }
 
-    /// A voter that may go on alone bears with a leader that still answers, for as long as with a silent one.
+    /// Handles a rejected pre-vote. A voter that could elect itself first waits a full election timeout, because
+    /// the leader may still be alive.
     fn refused(&mut self, now: Micros) {
         let patience = self.timer.patience(0);
         if let State::PreCandidate(asking) = &mut self.state
@@ -236,7 +238,7 @@ impl Election {
         (term, last, transfer): (Term, EntryId, bool),
         effects: &mut Effects,
     ) {
-        // A hand-over counts only if the leader of this node's own term handed over.
+        // A leadership transfer counts only if it comes from the leader of this node's current term.
         let handed_over = transfer && term <= self.term().next();
         let refused = self.hears_leader(now) && !handed_over;
         let granted = !refused && self.is_free(from, term) && last >= self.floor;
@@ -260,7 +262,7 @@ impl Election {
         }
     }
 
-    /// The votes of this term, while this node may win it: until it stands in the next one.
+    /// Returns the votes of the current term. The node can win with them until it campaigns in the next term.
     fn votes(&mut self) -> Option<&mut BTreeSet<NodeId>> {
         match &mut self.state {
             State::Candidate(asking) => Some(&mut asking.granted),
@@ -276,7 +278,7 @@ impl Election {
             return;
         }
         let State::Candidate(asking) = &mut self.state else { return self.count_votes(now) };
-        // Without this vote there was nothing to win, so the round is measured from here.
+        // The election could not be won without this vote, so the round's timeout starts now.
         let count = u64::try_from(self.electorate.voters().len()).unwrap_or(u64::MAX);
         let rank = self.timer.random_rank(count);
         let patience = self.timer.patience(rank);
@@ -284,8 +286,8 @@ impl Election {
         self.count_votes(now);
     }
 
-    /// How much longer a round may take after some that elected nobody: where a disk takes longer for a vote than
-    /// a round lasts, no vote would ever come in time.
+    /// Returns the extra time for a round after several failed ones. Without it, a disk that needs longer than a
+    /// round to persist a vote would block every election.
     fn grace(&self) -> Micros {
         let lost = self.term().0.saturating_sub(self.led.0).saturating_sub(1);
         let more = match lost {
@@ -298,7 +300,7 @@ impl Election {
 
     fn count_votes(&mut self, now: Micros) {
         let votes = self.votes().cloned().unwrap_or_default();
-        // Until the candidate's own vote is durable, its disk knows nothing of the term that it would lead.
+        // Until its own vote is durable, the candidate has no record of the term that it would lead.
         let durable = votes.contains(&self.me.node);
         if durable && self.electorate.elects(|node| votes.contains(&node)) {
             assert_eq!(self.hard_state.voted_for, Some(self.me), "a leader voted for itself");
@@ -342,8 +344,8 @@ impl Election {
         }
     }
 
-    /// Adopt a higher term, without a vote in it (trap 29). Timers of a follower run on: a
-    /// term is no sign of a leader.
+    /// Adopts a higher term without voting in it (trap 29). A follower's timer keeps running, because a new term
+    /// does not imply a leader.
     fn term_seen(&mut self, now: Micros, term: Term, effects: &mut Effects) {
         if term <= self.term() {
             return;
@@ -358,8 +360,8 @@ impl Election {
         self.follow_nobody(now, campaign_at);
     }
 
-    /// The link to the leader is gone, and with `stepped_down` the leader too. The voters' ranks follow one
-    /// another, beginning now.
+    /// Handles a lost link to the leader or, with `stepped_down`, its resignation. Voters campaign in rank order,
+    /// starting now.
     fn leader_gone(
         &mut self,
         now: Micros,
@@ -394,8 +396,8 @@ impl Election {
         }
     }
 
-    /// A leader that hears no election quorum leads nobody and must fall silent, or its heartbeats keep the others
-    /// from electing (trap 28).
+    /// Raft's check-quorum. A leader without an election quorum steps down, or its heartbeats would keep the others
+    /// from electing a new one (trap 28).
     fn check_quorum(&mut self, now: Micros) {
         let silence = self.timer.timing().quorum_silence;
         let slot = self.timer.timing().slot;
@@ -449,7 +451,7 @@ impl Election {
         }
     }
 
-    /// A follower that waits for a silent leader goes by the new spans at once.
+    /// Adapts the timeouts. A follower applies them to its current wait immediately.
     fn set_pace(&mut self, rtt: Micros, fsync: Micros) {
         if !self.timer.set_pace(rtt, fsync) {
             return;
@@ -477,9 +479,9 @@ impl Election {
         self.ask(effects);
     }
 
-    /// Stand for election in the next term.
+    /// Becomes a candidate in the next term.
     fn stand(&mut self, now: Micros, transfer: bool, effects: &mut Effects) {
-        assert!(self.electable, "only who may lead stands for election");
+        assert!(self.electable, "only an electable node becomes a candidate");
         self.persist(HardState { term: self.term().next(), voted_for: Some(self.me) }, effects);
         let ask_again_at = again(now, &mut self.timer);
         let give_up_at = now.plus(self.timer.patience(0)).plus(self.timer.timing().quorum_silence);
@@ -488,7 +490,7 @@ impl Election {
         self.ask(effects);
     }
 
-    /// Ask the voters that have not said yes yet.
+    /// Sends a pre-vote or vote request to the voters that have not granted it yet.
     fn ask(&self, effects: &mut Effects) {
         let last = self.last;
         let (granted, message) = match &self.state {
@@ -521,7 +523,7 @@ impl Election {
         let newer = hard_state.term > self.hard_state.term;
         let first_vote =
             hard_state.term == self.hard_state.term && self.hard_state.voted_for.is_none();
-        assert!(newer || first_vote, "a term never goes back, and a vote never changes within one");
+        assert!(newer || first_vote, "the term never decreases, and a vote never changes within a term");
         self.hard_state = hard_state;
         effects.push(Effect::Persist(hard_state));
     }
@@ -534,24 +536,23 @@ impl Election {
         }
     }
 
-    /// Is this node's vote of this term still free, or already the candidate's?
+    /// Whether this node's vote in `term` is unused or already belongs to `candidate`.
     fn is_free(&self, candidate: VoterId, term: Term) -> bool {
         let vote = self.hard_state.voted_for;
         term > self.term() || (term == self.term() && vote.is_none_or(|voted| voted == candidate))
     }
 
-    /// The only voter has nobody to wait for.
+    /// Whether this node is the sole voter.
     fn is_alone(&self) -> bool {
         self.electorate.voters() == [self.me.node]
     }
 
-    /// May this node stand for election without being asked to?
+    /// Whether this node may campaign on its own initiative.
     fn may_stand(&self) -> bool {
         self.electable && self.electorate.contains(self.me.node)
     }
 
-    /// This node's place among the voters, counted from the one that is gone if one is known: the
-    /// next one has rank 0.
+    /// Returns this node's position among the voters. If `gone` is known, the voter after it has rank 0.
     fn rank(&self, gone: Option<NodeId>) -> u64 {
         let voters = self.electorate.voters();
         let place = |node| voters.iter().position(|voter| *voter == node);
@@ -564,7 +565,7 @@ impl Election {
     }
 }
 
-/// When to repeat a question.
+/// Returns the time at which to repeat a request.
 fn again(now: Micros, timer: &mut Timer) -> Micros {
     now.plus(timer.timing().slot).plus(timer.jitter())
 }

@@ -1,60 +1,60 @@
-//! What the election is told.
+//! The inputs of the election state machine.
 
 use crate::{Electorate, EntryId, Message, Micros, NodeId, Term, VoterId};
 
-/// One input; every one of them is fine in every state.
+/// An input. Every input is valid in every state.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Input {
     /// The deadline may have passed.
     Wake,
-    /// A voter said something.
+    /// A message arrived from a voter.
     Message {
-        /// The voter that said it.
+        /// The sender.
         from: VoterId,
-        /// What the voter said.
+        /// The message.
         message: Message,
     },
-    /// A heartbeat or an append of the leader of `term` came.
+    /// A heartbeat or append arrived from the leader of `term`.
     LeaderHeard {
         /// The leader.
         leader: VoterId,
-        /// In which term.
+        /// The leader's term.
         term: Term,
     },
-    /// A voter answered the leader that this node is, in its term.
+    /// A voter responded to this node as leader of the current term.
     Answered {
         /// The voter.
         from: NodeId,
     },
-    /// Some answer carried this term.
+    /// A response carried this term.
     TermSeen(Term),
-    /// The newest hard state that was handed out is durable.
+    /// The last [`HardState`](crate::HardState) passed to the caller is durable.
     HardStateDurable,
-    /// The link to a peer broke: a suspicion, no proof.
+    /// The link to a peer broke. This suggests but does not prove that it is down.
     LinkLost(NodeId),
-    /// The peer said, authenticated, that it leads no longer.
+    /// The authenticated peer announced that it is no longer the leader.
     SteppedDown(NodeId),
-    /// The leader hands over to this node.
+    /// The leader transfers leadership to this node.
     HandedOver,
-    /// Lead no longer.
+    /// Gives up leadership.
     StepDown,
     /// The last entry of the log.
     Last(EntryId),
-    /// The last entry that the log may have held and that can matter, what it cannot read included: no vote goes to
-    /// a log that ends before it (trap 13).
+    /// The last relevant entry that the log may have held, including unreadable ones. A candidate whose log ends
+    /// before it gets no vote (trap 13).
     Floor(EntryId),
     /// The voters from now on.
     Electorate(Electorate),
-    /// How quick the world is: the 99th percentiles of a round trip and of an fsync.
+    /// Measured latencies, as 99th percentiles.
     Pace {
-        /// To the other voters and back.
+        /// The round-trip time to the other voters.
         rtt: Micros,
-        /// Of the log.
+        /// The log's fsync latency.
         fsync: Micros,
     },
-    /// Whether this node leads on while it hears nobody: as one of two voters, when nobody else can be elected
-    /// meanwhile and it may come to go on alone.
+    /// Whether this node stays leader without a quorum. This applies to one of two voters, when no other can be
+    /// elected meanwhile and it may become sole voter.
     Patient(bool),
-    /// Whether this node may stand for election at all.
+    /// Whether this node may campaign at all.
     Electable(bool),
 }

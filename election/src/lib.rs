@@ -1,22 +1,22 @@
-//! Terms, votes, roles, quorum modes and timers: a sans-IO state machine.
+//! Raft leader election as a sans-IO state machine: terms, votes, roles, quorum modes and timers.
 //!
 //! ```text
-//!             leader silent                 a quorum would            a quorum did
+//!             election timeout              pre-vote quorum           vote quorum
 //!  Follower ────────────────► PreCandidate ────────────────► Candidate ───────────► Leader
 //!     ▲                             │                            │                     │
-//!     └── leader heard, higher term ┴── also: round lost ────────┘   quorum silent,    │
+//!     └── leader found, higher term ┴── also: round lost ────────┘   quorum lost,      │
 //!     └────────────────────────────────────────────────────────────  higher term  ─────┘
 //! ```
 //!
-//! What always holds:
-//! - a term never goes back, and in one term a node votes at most once (Raft §5.2);
-//! - term and vote are handed out to be written before any message that rests on them;
-//! - a candidate counts its own vote only when that is durable;
-//! - a node that hears a leader helps nobody to depose it, unless that leader hands over;
-//! - whoever answers says its term, so that nobody waits for ever behind an old one.
+//! Invariants:
+//! - the term never decreases, and a node votes at most once per term (Raft §5.2);
+//! - term and vote are emitted for persistence before any message that depends on them;
+//! - a candidate counts its own vote only once it is durable;
+//! - a node with a live leader rejects votes, except during a leadership transfer;
+//! - every response carries the sender's term, so that no node stays stuck in an old one.
 //!
-//! No clock, randomness, file, socket, thread or hash order can get in: the crate is `no_std` and
-//! depends on nothing.
+//! The crate is `no_std` and has no dependencies, so clocks, randomness, I/O, threads and hash order cannot affect
+//! it.
 
 #![no_std]
 

@@ -1,44 +1,44 @@
-//! What voters say to each other about elections.
+//! Election messages between voters.
 
 use crate::{EntryId, Term};
 
-/// A message about an election. Who sent it is the transport's to say.
+/// An election message. The transport identifies the sender.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Message {
-    /// Would you vote for me in `term`? Changes nothing at either side (Raft thesis §9.6).
+    /// A pre-vote request for `term`. It changes no state on either side (Raft thesis §9.6).
     PreVote {
         /// The term that the election would have.
         term: Term,
-        /// The asker's last entry.
+        /// The sender's last log entry.
         last: EntryId,
     },
-    /// The answer to [`Message::PreVote`].
+    /// The response to [`Message::PreVote`].
     PreVoteAnswer {
-        /// The asked term when granted, else the refuser's own.
+        /// The requested term if granted, otherwise the responder's own.
         term: Term,
-        /// Would the answerer vote so?
+        /// Whether the responder would grant the vote.
         granted: bool,
     },
-    /// Vote for me in `term`.
+    /// A vote request for `term`.
     Vote {
         /// The candidate's term.
         term: Term,
         /// The candidate's last entry.
         last: EntryId,
-        /// The leader of `term - 1` handed over to this candidate.
+        /// Whether the leader of `term - 1` transferred leadership to this candidate.
         transfer: bool,
     },
-    /// The answer to [`Message::Vote`].
+    /// The response to [`Message::Vote`].
     VoteAnswer {
         /// The voter's term.
         term: Term,
-        /// Did the voter grant its vote?
+        /// Whether the vote is granted.
         granted: bool,
     },
 }
 
 impl Message {
-    /// The term that the message speaks of.
+    /// Returns the message's term.
     #[must_use]
     pub const fn term(&self) -> Term {
         match *self {
@@ -49,7 +49,7 @@ impl Message {
         }
     }
 
-    /// Does the message answer a candidate?
+    /// Whether the message is a response to a candidate.
     #[must_use]
     pub const fn is_answer(&self) -> bool {
         matches!(self, Self::PreVoteAnswer { .. } | Self::VoteAnswer { .. })

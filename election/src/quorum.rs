@@ -1,28 +1,29 @@
-//! Quorum modes: who must agree to elect and to commit, and which mode may follow which.
+//! Quorum modes: the voters needed to elect and to commit, and the legal transitions between modes.
 //!
 //! | mode | election quorum | commit quorum |
 //! |---|---|---|
-//! | majority (3 voters and more) | majority | majority |
+//! | majority (3 or more voters) | majority | majority |
 //! | pair {x, y} | both | both |
 //! | armed {t, f} | any set with t | both |
-//! | fenced {x, y} | both, or one with proof that the other is off | both |
+//! | fenced {x, y} | both, or one with proof that the other is down | both |
 //! | solo {t} | t | t |
 //!
-//! What always holds: within a mode and across every legal step, any two election quorums meet, and any election
-//! quorum meets any commit quorum. That is not argued case by case but tried on all subsets, each time a step is
-//! asked for. Subsets say nothing of proofs: a voter that uses one goes on alone under rules of its own, and a
-//! fenced pair may follow or precede only a pair, a fenced pair or a single voter.
+//! Invariant: within a mode and across every legal transition, any two election quorums intersect, and so do any
+//! election quorum and any commit quorum. Each requested transition is checked by enumerating all subsets.
+//!
+//! Enumeration does not cover fencing: a voter that fences its peer becomes sole voter under separate rules. A
+//! fenced pair may therefore only follow or precede a pair, a fenced pair or a sole voter.
 
 use alloc::vec::Vec;
 use core::fmt;
 
 use crate::NodeId;
 
-/// How many voters a cluster may have. All subsets of the voters of two successive configurations
-/// are tried, at most 2^8 of them.
+/// The maximum number of voters. A transition check enumerates all subsets of both configurations' voters, at most
+/// 2^8.
 pub const VOTERS_MAX: usize = 7;
 
-/// How many voters an election and a commit need.
+/// The quorum rule for elections and commits.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Mode {
     /// A majority elects and commits; three voters or more.
@@ -31,36 +32,36 @@ pub enum Mode {
     Pair,
     /// Two voters; any set with the survivor elects, both commit.
     Armed {
-        /// The one that may go on alone.
+        /// The voter that may continue as sole voter.
         survivor: NodeId,
     },
     /// One voter.
     Solo,
-    /// Two voters; both elect, both commit, and whoever has proof that the other is off goes on alone.
+    /// Two voters; both elect, both commit, and one with proof that the other is down continues as sole voter.
     Fenced,
 }
 
-/// Voters under a mode that fits them.
+/// A set of voters with a matching quorum mode.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Electorate {
     mode: Mode,
     voters: Vec<NodeId>,
 }
 
-/// Voters and mode do not fit.
+/// The error for voters that do not match the quorum mode.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NotAnElectorate {
     /// The mode.
     pub mode: Mode,
-    /// How many voters were given with it.
+    /// The number of voters given.
     pub voters: usize,
 }
 
 impl Electorate {
-    /// Voters, distinct and ascending, under a mode.
+    /// Creates an electorate from distinct voters in ascending order.
     ///
     /// # Errors
-    /// When the mode is not for these voters, or they are out of order, doubled or too many.
+    /// The voters do not match the mode, or are unsorted, duplicated or too many.
     pub fn new(mode: Mode, voters: Vec<NodeId>) -> Result<Self, NotAnElectorate> {
         let fits = match mode {
             Mode::Majority => (3..=VOTERS_MAX).contains(&voters.len()),
@@ -88,13 +89,13 @@ impl Electorate {
         &self.voters
     }
 
-    /// Does this node vote?
+    /// Whether `node` is a voter.
     #[must_use]
     pub fn contains(&self, node: NodeId) -> bool {
         self.voters.binary_search(&node).is_ok()
     }
 
-    /// Do those who agree elect a leader?
+    /// Whether the nodes for which `agrees` is true form an election quorum.
     pub fn elects(&self, agrees: impl Fn(NodeId) -> bool) -> bool {
         match self.mode {
             Mode::Majority => self.majority(agrees),
@@ -105,7 +106,7 @@ impl Electorate {
         }
     }
 
-    /// Do those who hold an entry commit it?
+    /// Whether the nodes for which `holds` is true form a commit quorum.
     pub fn commits(&self, holds: impl Fn(NodeId) -> bool) -> bool {
         match self.mode {
             Mode::Majority => self.majority(holds),
@@ -115,8 +116,8 @@ impl Electorate {
         }
     }
 
-    /// May `next` be appended while this is in force? Changes one voter at most, and every quorum of
-    /// the one that decides meets every electing quorum of the other (traps 20, 21).
+    /// Whether the configuration `next` may follow this one. At most one voter may change, and each quorum of one
+    /// must intersect each election quorum of the other (traps 20, 21).
     #[must_use]
     pub fn may_become(&self, next: &Self) -> bool {
         let gone = self.voters.iter().filter(|voter| !next.contains(**voter)).count();
@@ -124,7 +125,7 @@ impl Electorate {
         gone + come <= 1 && self.proofs_meet(next) && quorums_meet(self, next)
     }
 
-    /// Where a proof may elect one of a fenced pair alone, do both configurations allow for that? Neither a
+    /// Whether both configurations allow for one voter of a fenced pair electing itself after fencing. Neither a
     /// majority without that voter nor the survivor of an armed pair would know of it.
     fn proofs_meet(&self, next: &Self) -> bool {
         let is_safe = |other: Mode| match other {
@@ -140,9 +141,8 @@ impl Electorate {
     }
 }
 
-/// Do all election quorums of both meet each other, and all commit quorums of the other one? Tried
-/// on every subset. Two disjoint quorums exist exactly if some set is one quorum and its complement
-/// holds the other, because a set that contains a quorum is one.
+/// Whether each election quorum of one configuration intersects all election and commit quorums of the other.
+/// Supersets of quorums are quorums, so it is enough to test every subset against its complement.
 fn quorums_meet(old: &Electorate, new: &Electorate) -> bool {
     let mut everyone = old.voters.clone();
     everyone.extend(new.voters.iter().filter(|voter| !old.contains(**voter)));

@@ -1,4 +1,4 @@
-//! The four roles, each owning what only it needs: nothing of one role can be read in another.
+//! Per-role state. Each role owns its data, so no role can read another's.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -12,48 +12,49 @@ pub(crate) enum State {
     Leader(Leader),
 }
 
-/// The part of a follower, or of a node that waits for a leader.
+/// The state of a follower, with or without a leader.
 #[derive(Clone, Debug)]
 pub(crate) struct Follower {
-    /// The leader of the current term, once heard.
+    /// The leader of the current term, once known.
     pub(crate) leader: Option<VoterId>,
-    /// When it was heard last.
+    /// The time of the leader's last message.
     pub(crate) heard: Micros,
-    /// How long this node bears its silence.
+    /// This node's election timeout, including rank and jitter.
     pub(crate) patience: Micros,
-    /// The link to the leader broke: no loyalty until the leader is heard again.
+    /// The link to the leader broke. Votes are no longer rejected for its sake until its next message.
     pub(crate) suspected: bool,
-    /// When to stand for election.
+    /// The time at which to campaign.
     pub(crate) campaign_at: Micros,
 }
 
-/// The part of a node that asks whether it could win. Such a node believes in no leader any more (trap 30).
+/// The state of a node that runs a pre-vote. It no longer recognises any leader (trap 30).
 #[derive(Clone, Debug)]
 pub(crate) struct PreCandidate {
     pub(crate) granted: BTreeSet<NodeId>,
     pub(crate) ask_again_at: Micros,
-    /// A voter said no: that voter may lead, and be heard again soon.
+    /// A voter rejected the pre-vote. It may be the leader, and resume its heartbeats soon.
     pub(crate) refused: bool,
-    /// The votes of this term, if this process stood in it and gave the round up: the last one may yet come.
+    /// The votes of the current term, if this process was a candidate in it and timed out. The deciding vote may
+    /// still arrive.
     pub(crate) votes: Option<BTreeSet<NodeId>>,
 }
 
-/// The part of a node that asks for votes.
+/// The state of a node that requests votes.
 #[derive(Clone, Debug)]
 pub(crate) struct Candidate {
     /// The voters that granted their vote; this node only once its own vote is durable.
     pub(crate) granted: BTreeSet<NodeId>,
-    /// The previous leader handed over to this candidate.
+    /// The previous leader transferred leadership to this candidate.
     pub(crate) transfer: bool,
     pub(crate) ask_again_at: Micros,
-    /// When the round is lost.
+    /// The time at which the round times out.
     pub(crate) give_up_at: Micros,
 }
 
-/// The part of a node that leads, for as long as an election quorum answers.
+/// The state of a leader, which lasts while an election quorum responds.
 #[derive(Clone, Debug)]
 pub(crate) struct Leader {
-    /// When each voter answered last.
+    /// The time of each voter's last response.
     pub(crate) heard: BTreeMap<NodeId, Micros>,
     pub(crate) check_at: Micros,
 }

@@ -1,4 +1,4 @@
-//! Ordered effects of the election, by equality, and the quorums, by trying them all.
+//! Election tests, which compare exact effect sequences, and exhaustive quorum tests.
 
 mod ballots;
 mod quorums;
@@ -61,7 +61,7 @@ struct Node {
 }
 
 impl Node {
-    /// Of `voters` in the mode of their number, in `term`, its last entry `last`.
+    /// Creates node 1 of `voters`, in the default mode for that count, with this term and last entry.
     fn new(voters: u64, term: u64, last: EntryId) -> Self {
         let mode = match voters {
             1 => Mode::Solo,
@@ -95,9 +95,9 @@ impl Node {
         self.input(Input::LeaderHeard { leader: voter(leader), term: Term(term) })
     }
 
-    /// Sleep until the deadline, and wake.
+    /// Advances the clock to the deadline and wakes the node.
     fn wake(&mut self) -> Vec<Effect> {
-        assert!(self.election.deadline() < Micros(u64::MAX), "something is due some day");
+        assert!(self.election.deadline() < Micros(u64::MAX), "a deadline is set");
         self.now = self.now.max(self.election.deadline());
         self.input(Input::Wake)
     }

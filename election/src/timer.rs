@@ -1,24 +1,25 @@
-//! How long things take, and the one source of randomness: a generator with an injected seed.
+//! Election timeouts, and the seeded generator that is the crate's only source of randomness.
 
 use crate::Micros;
 
-/// A leader's silence is borne for as long as this many round trips and fsyncs take at their slowest:
-/// an election itself needs a few of each.
+/// The election timeout as a multiple of round-trip time plus fsync latency. An election itself needs a few of
+/// each.
 const PACES: u64 = 10;
 
-/// No measurement draws the election timeout out further: what is slower than this fails over late.
+/// Upper limit of the adaptive election timeout, however high the measured latency.
 const TIMEOUT_MAX: Micros = Micros::from_millis(500);
 
-/// The spans that elections run on.
+/// The election timing parameters.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Timing {
-    /// A follower of rank 0 bears a silent leader so long; so long a voter stays loyal to one.
+    /// The time without a leader's message after which a follower of rank 0 campaigns. Until then, voters reject
+    /// other candidates.
     pub election_timeout: Micros,
-    /// Ranks stand this much apart; questions are repeated at this interval.
+    /// The delay between ranks, and the retry interval of vote requests.
     pub slot: Micros,
-    /// At most this much is added at random.
+    /// The maximum random delay added.
     pub jitter: Micros,
-    /// A leader that has not heard an election quorum for so long steps down.
+    /// A leader steps down after this long without responses from an election quorum.
     pub quorum_silence: Micros,
 }
 
@@ -27,7 +28,7 @@ pub struct Timing {
 pub struct Random(u64);
 
 impl Random {
-    /// Start from a seed; every seed is fine.
+    /// Creates a generator. Any seed is valid.
     #[must_use]
     pub const fn new(seed: u64) -> Self {
         Self(seed)
@@ -41,7 +42,7 @@ impl Random {
         z ^ (z >> 31)
     }
 
-    /// A number from 0 to `max`, both included. The bias of the remainder does not matter here.
+    /// Returns a number in `0..=max`. The modulo bias does not matter here.
     pub const fn up_to(&mut self, max: u64) -> u64 {
         match max.checked_add(1) {
             Some(count) => self.next() % count,
@@ -54,7 +55,7 @@ impl Random {
 #[derive(Clone, Debug)]
 pub(crate) struct Timer {
     configured: Timing,
-    /// The configured spans, drawn out to the pace of the world.
+    /// The configured timeouts, adapted to measured latency.
     timing: Timing,
     random: Random,
 }
@@ -68,8 +69,8 @@ impl Timer {
         &self.timing
     }
 
-    /// Follow the pace of the world: at once when it slows down, a little further than needed, and
-    /// back only when it is much quicker. Says whether the spans are other ones now.
+    /// Adapts the timeouts with hysteresis: raises them immediately and with headroom, and lowers them only after a
+    /// large drop in latency. Returns whether they changed.
     pub(crate) fn set_pace(&mut self, rtt: Micros, fsync: Micros) -> bool {
         let configured = self.configured.election_timeout;
         let max = TIMEOUT_MAX.max(configured);
@@ -89,17 +90,17 @@ impl Timer {
         true
     }
 
-    /// How long a node of this rank waits for a leader before it stands.
+    /// Returns the time that a node of this rank waits for a leader before it campaigns.
     pub(crate) fn patience(&mut self, rank: u64) -> Micros {
         self.timing.election_timeout.plus(self.stagger(rank))
     }
 
-    /// How long to wait when the leader is known to be gone: only the rank's slot and the jitter.
+    /// Returns the rank's delay plus jitter.
     pub(crate) fn stagger(&mut self, rank: u64) -> Micros {
         self.slots(rank).plus(self.jitter())
     }
 
-    /// The rank's slot alone.
+    /// Returns the rank's delay without jitter.
     pub(crate) const fn slots(&self, rank: u64) -> Micros {
         Micros(self.timing.slot.0.saturating_mul(rank))
     }
@@ -108,7 +109,7 @@ impl Timer {
         Micros(self.random.up_to(self.timing.jitter.0))
     }
 
-    /// After a lost round ranks have proved useless: draw one of `count`.
+    /// Draws one of `count` ranks, for use after fixed ranks failed to elect a leader.
     pub(crate) const fn random_rank(&mut self, count: u64) -> u64 {
         self.random.up_to(count.saturating_sub(1))
     }

@@ -1,22 +1,22 @@
-//! The words of consensus as types, so that a term is never taken for an index.
+//! Newtypes for consensus values, so that a term cannot be confused with an index.
 
 use core::fmt;
 
-/// A node's number in its cluster, from 1. It says where a node is, not which disk it has.
+/// A node's id in its cluster, starting at 1. It does not identify the node's data directory.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct NodeId(pub u64);
 
-/// Which disk: drawn at random when a data directory is first started, and never reused.
+/// The id of a data directory, drawn at random on first start and never reused.
 #[derive(Clone, Copy, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct StoreId(pub u128);
 
-/// The identity of a voter. A node that comes back with another disk is another voter
-/// (KIP-853; trap 18).
+/// The identity of a voter. A node that returns with another data directory is a different voter (KIP-853; trap
+/// 18).
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct VoterId {
-    /// Where it is.
+    /// The node.
     pub node: NodeId,
-    /// Which disk it has.
+    /// Its data directory.
     pub store: StoreId,
 }
 
@@ -46,12 +46,12 @@ pub struct Ticket(pub u64);
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Micros(pub u64);
 
-/// What a node must never forget: one record, fsynced before any answer that rests on it.
+/// A node's persistent Raft state: one record, fsynced before any response that depends on it.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct HardState {
     /// The newest term seen.
     pub term: Term,
-    /// The whole identity voted for in that term.
+    /// The candidate voted for in that term.
     pub voted_for: Option<VoterId>,
 }
 
@@ -84,7 +84,7 @@ impl Micros {
         Self(self.0.saturating_add(span.0))
     }
 
-    /// The span since `earlier`; zero when that lies ahead.
+    /// The duration since `earlier`, or zero if that is in the future.
     #[must_use]
     pub const fn since(self, earlier: Self) -> Self {
         Self(self.0.saturating_sub(earlier.0))

@@ -1,4 +1,4 @@
-//! A real directory that counts: how often something is flushed to the device, and how much is written.
+//! An I/O layer that counts syncs and bytes written.
 
 use std::{
     io,
@@ -12,7 +12,7 @@ use std::{
 
 use wal::{File, FileLayer, Io, IoLayer, RealIo};
 
-/// So many flushes, so many bytes.
+/// I/O counters.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counts {
     /// Flushes of a file.
@@ -43,7 +43,7 @@ struct Counters {
     bytes: AtomicU64,
 }
 
-/// The directory.
+/// A directory whose I/O is counted.
 #[derive(Debug)]
 pub struct Counted {
     inner: RealIo,
@@ -59,7 +59,7 @@ impl Counted {
         Ok(Self { inner: RealIo::new(dir)?, counters: Arc::default() })
     }
 
-    /// What there was so far.
+    /// Returns the current counters.
     #[must_use]
     pub fn counts(&self) -> Counts {
         Counts {

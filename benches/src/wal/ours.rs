@@ -1,4 +1,4 @@
-//! Our log under the append workloads: threads that block, or tasks that one callback tells.
+//! Runs the append workloads on the WAL, with blocking threads or with a completion callback.
 
 use std::{
     path::Path,
@@ -13,19 +13,19 @@ use wal::{Entry, EntryKind, Identity, Io, Log, Op, Options, Writer};
 use super::{Append, Counted, Counts, Figures, Limit, Workload, cpu_time, run};
 use crate::payload;
 
-/// How appends come to the log.
+/// The way in which appends are submitted.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Shape {
     /// Threads that block until their entry is durable.
     Writers,
-    /// As many appends under way in one thread, told by one callback, as in the node.
+    /// Concurrent appends from one thread with a completion callback, as in the node.
     Tasks,
 }
 
-/// Put a fresh log in `dir` through a workload.
+/// Runs a workload on a new log in `dir`.
 ///
 /// # Errors
-/// When the log fails.
+/// The log fails.
 pub fn run_log(
     dir: &Path,
     workload: Workload,
@@ -71,15 +71,15 @@ impl Append for Threads {
     }
 }
 
-/// One thread that owns the order of the log, as the node's driver does: as many appends are under way
-/// as there are writers, and one message tells which are done.
+/// Submits appends from one thread, like the node's driver, keeping as many in flight as there are writers. One
+/// callback reports completions.
 fn run_tasks(log: Log, workload: Workload, limit: Limit) -> Result<Figures> {
     let (tell, told) = sync_channel(1_024);
     let writer = Writer::spawn(
         log,
         Box::new(move |durable| {
             if let Ok(durable) = durable {
-                // The other side has gone when nobody wants to know any more.
+                // The receiver is dropped once the results are no longer needed.
                 tell.send(durable).unwrap_or_default();
             }
         }),
@@ -96,7 +96,7 @@ fn run_tasks(log: Log, workload: Workload, limit: Limit) -> Result<Figures> {
             begun.push(Instant::now());
             let number = begun.len() as u64 + 1;
             let entry = Entry::new(number, 1, EntryKind::Command, data.clone());
-            writer.submit(number, Op::Append(vec![entry])).ok().context("no room in line")?;
+            writer.submit(number, Op::Append(vec![entry])).ok().context("the writer's queue is full")?;
         }
         let durable = told.recv().context("the log failed")?;
         let now = Instant::now();

@@ -1,15 +1,15 @@
-//! The driver: feeds one [`Replica`] its inputs and does what it says, literally.
+//! The driver: feeds inputs to a [`Replica`] and executes its effects.
 //!
-//! What always holds (the driver's contract):
+//! Invariants:
 //! - persist operations go to the log in ticket order;
-//! - an effect with `after = n` leaves only when everything up to ticket `n` is fsynced;
-//! - a message leaves at once otherwise, but for a notice of the commit index (`driver/notice.rs`);
-//! - an I/O error ends the process: nothing is retried, nothing more is sent.
+//! - an effect with `after = n` is released only once everything up to ticket `n` is fsynced;
+//! - other messages are sent immediately, except commit notifications (`driver/commit_notify.rs`);
+//! - an I/O error ends the process: nothing is retried and nothing more is sent.
 //!
 //! ```text
 //!  transport ──events──►┐                      ┌──► wal writer thread ──durable──┐
 //!  services ──requests─►│ driver: one task,    │──► transport (lanes)            │
-//!  deadline ───────────►│ owns the Replica     │──► fold thread ──► answers      │
+//!  deadline ───────────►│ owns the Replica     │──► fold thread ──► responses    │
 //!           ┌──────────►┘                      └──► status (watch)               │
 //!           └────────────────────────────────────────────────────────────────────┘
 //! ```
@@ -61,56 +61,56 @@ use crate::{
     peers::{CoreStatus, Reports},
 };
 
-/// Events of the transport that wait for the driver; a full queue slows the peers' streams.
+/// Capacity of the transport event queue. A full queue applies backpressure to the peers' streams.
 pub(crate) const PEER_EVENTS_MAX: usize = quic::EVENTS_MAX;
-/// Inputs handled between two looks at the deadline.
+/// Maximum inputs handled between two deadline checks.
 const INPUTS_PER_TURN_MAX: usize = 256;
-/// How often the peers hear how this node does, when that changes.
+/// Interval between status reports to peers while the status changes.
 const REPORT_INTERVAL: Duration = Duration::from_millis(50);
 
-/// What a gateway asks of the driver.
+/// A request from a gateway to the driver.
 #[derive(Debug)]
 pub(crate) enum Request {
-    /// Put a command into the log; answered once it is folded, or with why not.
+    /// Appends a command to the log. Responds once it is applied or refused.
     Propose { body: Bytes, answer: Answer },
-    /// Tell the index that a linearizable read must wait for; none: no leader confirmed itself.
+    /// Requests the read index for a linearizable read. Responds with `None` if no leader could be confirmed.
     Read { answer: oneshot::Sender<Option<u64>> },
-    /// Change the cluster; answered once that is committed, or with why not.
+    /// Changes the cluster configuration. Responds once the change is committed or refused.
     Reconfigure { change: Change, answer: oneshot::Sender<Outcome> },
-    /// Have this node or another lead no more, or undo that.
+    /// Drains a node so that it no longer leads, or undoes that.
     Drain { node: NodeId, undo: bool },
-    /// Hand leadership over and take no more proposals.
+    /// Transfers leadership and stops accepting proposals.
     Leave,
-    /// End the loop.
+    /// Stops the event loop.
     Stop,
 }
 
-/// The newest ticket that the log has fsynced, or the error that ended it.
+/// The WAL's fsync progress, or the error that stopped it.
 #[derive(Clone, Debug)]
 pub(crate) enum Durability {
-    /// Everything up to this ticket.
+    /// Everything up to this ticket is fsynced.
     Upto(u64),
     /// The log is poisoned.
     Failed(String),
 }
 
-/// The parts that a driver is made of.
+/// The dependencies of a [`Driver`].
 pub(crate) struct Parts {
     pub(crate) me: VoterId,
     pub(crate) replica: Replica,
-    /// What this node knows of the others' disks.
+    /// The persisted watermarks of the peers' stores.
     pub(crate) remembered: Remembered,
-    /// How this node proves that another one is off.
+    /// Obtains proof that another node is down.
     pub(crate) proofs: Proofs,
     pub(crate) line: Line,
     pub(crate) reader: wal::Reader,
     pub(crate) fetches: Fetches,
     pub(crate) fetched: mpsc::Receiver<Fetched>,
     pub(crate) durability: watch::Receiver<Durability>,
-    /// How much room the disk has for more entries.
+    /// The free disk space level.
     pub(crate) space: watch::Receiver<Room>,
     pub(crate) transport: Arc<Transport>,
-    /// The nodes to ask for admission while no configuration names this one.
+    /// Seed nodes to contact for admission while this node is not in the configuration.
     pub(crate) seeds: Vec<(NodeId, String)>,
     /// The genesis of the cluster, for nodes that join.
     pub(crate) genesis: Bytes,
@@ -119,11 +119,11 @@ pub(crate) struct Parts {
     pub(crate) fold: Arc<Fold>,
     pub(crate) turn: Turn,
     pub(crate) history: History,
-    /// Answers peers that take a checkpoint.
+    /// Serves state transfers to peers.
     pub(crate) answers: Answers,
-    /// A checkpoint is due after so many bytes of the log.
+    /// Log bytes between checkpoints.
     pub(crate) checkpoint_bytes: u64,
-    /// Free space that is not for writes.
+    /// Disk space that writes may not use.
     pub(crate) reserve_bytes: u64,
     pub(crate) view: watch::Sender<CoreStatus>,
     pub(crate) reports: Arc<Reports>,
@@ -131,10 +131,10 @@ pub(crate) struct Parts {
     pub(crate) metrics: Metrics,
 }
 
-/// The loop around one replica.
+/// The event loop that runs a replica.
 pub(crate) struct Driver {
     parts: Parts,
-    /// What has come in during this turn.
+    /// Inputs collected during this iteration.
     inputs: Vec<Input>,
     effects: Effects,
     view: CoreStatus,
@@ -143,9 +143,9 @@ pub(crate) struct Driver {
     held: BTreeMap<Ticket, Vec<(VoterId, Lane, Message)>>,
     proposals: BTreeMap<ProposalId, Answer>,
     changes: BTreeMap<ProposalId, oneshot::Sender<Outcome>>,
-    /// Proposals that were committed in this turn, for the fold to answer.
+    /// Proposals committed in this iteration. The fold responds to them.
     committed: Vec<(u64, Answer)>,
-    /// The commit index that the fold was told.
+    /// The commit index last passed to the fold.
     told: Index,
     reads: BTreeMap<ReadId, oneshot::Sender<Option<u64>>>,
     goal_read: Option<ReadId>,
@@ -155,7 +155,7 @@ pub(crate) struct Driver {
     /// Report intervals since the last report.
     unreported: u32,
     round_trips: Recent,
-    /// Report intervals since the core was last told how quick the world is.
+    /// Report intervals since the core last received RTT and fsync latencies.
     unpaced: u32,
     known: damage::Known,
     past: history::Past,
@@ -163,7 +163,6 @@ pub(crate) struct Driver {
 }
 
 impl Driver {
-    /// A driver that has not run yet.
     pub(crate) fn new(parts: Parts) -> Self {
         let view = parts.view.borrow().clone();
         let known = damage::Known::new(parts.reader.faulty());
@@ -194,10 +193,10 @@ impl Driver {
         }
     }
 
-    /// Run until asked to stop.
+    /// Runs until [`Request::Stop`].
     ///
     /// # Errors
-    /// The log failed, or the core halted: in both cases nothing more may leave this process.
+    /// The log failed or the core halted. In both cases the process must send nothing more.
     pub(crate) async fn run(mut self) -> Result<(), CoreError> {
         if let Err(error) = self.turns().await {
             return Err(last_words(error).await);
@@ -215,8 +214,8 @@ impl Driver {
         self.perform()?;
         let mut report = tokio::time::interval(REPORT_INTERVAL);
         report.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        // The deadline moves with every message, mostly to later. The alarm is set anew only after it went off, or
-        // when it would be late: that costs less than setting it each time, though it wakes in vain now and then.
+        // The deadline moves with every message, usually forward. Resetting the timer only after it fires, or when
+        // it would fire late, is cheaper than resetting it every time, despite occasional spurious wakeups.
         let mut alarm = pin!(sleep(Duration::ZERO));
         loop {
             let deadline = self.parts.replica.deadline().min(self.notices.deadline());
@@ -256,14 +255,15 @@ impl Driver {
                 }
             }
             if self.load.is_high() {
-                // Other tasks that are ready go first: a turn costs much the same for one input and for many.
+                // Yield to other tasks to batch more inputs: an iteration costs about the same for one input or
+                // many.
                 yield_now().await;
             }
             if self.drain()? {
                 return Ok(());
             }
-            // The deadline is looked at last, so that a node that was held up does not take unread messages for
-            // silence.
+            // Check the deadline last, so that a stalled node does not time out on peers whose messages are still
+            // queued.
             let now = self.parts.clock.now().monotonic;
             if now >= self.parts.replica.deadline() {
                 self.give(Input::Wake);
@@ -275,7 +275,7 @@ impl Driver {
         }
     }
 
-    /// Handle what has come in meanwhile, without waiting. Says whether to stop.
+    /// Handles queued events without blocking. Returns whether to stop.
     fn drain(&mut self) -> Result<bool, CoreError> {
         for _ in 0..INPUTS_PER_TURN_MAX {
             if self.parts.durability.has_changed().unwrap_or(false) {
@@ -298,7 +298,7 @@ impl Driver {
         Ok(false)
     }
 
-    /// Keep an input for the core, which gets all of this turn's together.
+    /// Queues an input. The core receives all inputs of an iteration as one batch.
     fn give(&mut self, input: Input) {
         self.inputs.push(input);
     }
@@ -327,7 +327,7 @@ impl Driver {
 
     fn on_fetched(&mut self, (fetch, read): Fetched) -> Result<(), CoreError> {
         let entries = match read {
-            // The core hears of the damage at the next look.
+            // The next corruption check reports this to the core.
             Err(wal::Error::Faulty { .. } | wal::Error::Purged { .. }) => Vec::new(),
             read => read?,
         };
@@ -352,7 +352,7 @@ impl Driver {
             }
             quic::Event::Report { from, .. } | quic::Event::Given { from, .. }
                 if !self.trusts(from) => {}
-            // A node that has lost its checkpoints asks without comparing; it checks what it receives.
+            // A node that has lost its checkpoints skips the history comparison and verifies what it receives.
             quic::Event::Want { from, .. } if self.is_forked(from) => {}
             quic::Event::Report { from, bytes } => self.on_report(from, &bytes),
             quic::Event::OldProtocol { from } => self.give(Input::OldProtocol(from)),
@@ -361,14 +361,14 @@ impl Driver {
                 let genesis = Packet::Genesis(self.parts.genesis.clone());
                 self.parts.transport.send(from, Lane::Bulk, genesis);
             }
-            // This node has a genesis of its own.
+            // This node already has a genesis.
             quic::Event::Genesis { .. } => {}
             quic::Event::Want { from, want } => self.parts.answers.ask(from, want),
             quic::Event::Given { from: _, given } => self.parts.history.given(given),
             quic::Event::Link { peer, event } => {
                 match event {
                     LinkEvent::Up(voter) => {
-                        // The greeting goes before any message that asks the peer for a vote.
+                        // The greeting must precede any vote request to this peer.
                         if let Some(greeting) = self.parts.remembered.greeting(voter) {
                             self.send(voter, Lane::Control, greeting);
                         }
@@ -384,7 +384,7 @@ impl Driver {
         }
     }
 
-    /// Do what a gateway asks. Says whether to stop.
+    /// Handles a gateway's request. Returns whether to stop.
     fn on_request(&mut self, request: Request) -> bool {
         match request {
             Request::Propose { body, answer } => {
@@ -415,7 +415,7 @@ impl Driver {
         id
     }
 
-    /// Have the core take what has come in, and do what it decided, in order.
+    /// Passes the queued inputs to the core and executes its effects in order.
     fn perform(&mut self) -> Result<(), CoreError> {
         self.parts.line.advance();
         while !self.inputs.is_empty() {
@@ -425,7 +425,7 @@ impl Driver {
                 self.perform_one(now.monotonic, effect)?;
             }
         }
-        // While operations wait behind the line, readers of the log may lack an entry there, or find one that was
+        // While operations are in the overflow queue, log readers may miss an entry or see one that was
         // overwritten.
         let seen = if self.parts.line.is_seen() { self.view.commit } else { self.told };
         if seen > self.told || !self.committed.is_empty() {
@@ -468,7 +468,7 @@ impl Driver {
             Effect::Fetch { fetch, first, last, bytes_max } => {
                 let asked = Fetch { name: fetch, first, last, bytes_max };
                 if !self.parts.fetches.ask(asked) {
-                    // An empty answer has the core look again after a while.
+                    // An empty result makes the core retry later.
                     self.give(Input::Fetched { fetch, entries: Vec::new() });
                 }
             }
@@ -488,7 +488,8 @@ impl Driver {
         Ok(())
     }
 
-    /// Before a node is ready it must have applied everything that was committed when it first knew a leader.
+    /// Requests the index that this node must apply before it is ready: the commit index when it first knew a
+    /// leader.
     fn ask_for_goal(&mut self) {
         if self.view.goal.is_none() && self.view.leader.is_some() && self.goal_read.is_none() {
             let id = ReadId(self.fresh_id());
@@ -503,14 +504,12 @@ impl Driver {
             self.view.goal = index.map(Index);
         }
         if let Some(answer) = self.reads.remove(&id) {
-            // A reader that has given up needs no answer.
             deliver(answer, index);
         }
     }
 
     fn answer_proposal(&mut self, id: ProposalId, outcome: Outcome) {
         if let Some(answer) = self.changes.remove(&id) {
-            // An operator who has given up needs no answer.
             return deliver(answer, outcome);
         }
         let Some(answer) = self.proposals.remove(&id) else { return };
@@ -523,13 +522,12 @@ impl Driver {
             Outcome::NotAccepted(refusal) => Refused::NotAccepted(refusal),
             Outcome::Unknown => Refused::Unknown,
         };
-        // A client that has given up needs no answer.
         deliver(answer, Err(refusal));
     }
 
     fn connect(&self, config: &ClusterConfig) {
         let me = self.parts.me.node;
-        // The voters that a newcomer's configuration names may have left long ago.
+        // The voters in a joining node's configuration may have been removed long ago.
         let unknown = |seed: &&(NodeId, String)| config.member(seed.0).is_none();
         let is_member = config.member(me).is_some();
         let seeds = self.parts.seeds.iter().filter(unknown).filter(|_| !is_member).cloned();
@@ -545,7 +543,7 @@ impl Driver {
         self.parts.transport.set_peers(peers);
     }
 
-    /// Publish the core's status, if anything changed.
+    /// Publishes the core's status if it changed.
     fn publish(&self) {
         self.parts.view.send_if_modified(|published| {
             let changed = *published != self.view;

@@ -1,15 +1,14 @@
-//! The fold: applies committed entries in order, answers those who wait, and tells the subscribers.
+//! The fold (the state machine's apply loop): applies committed entries in order, responds to proposers and
+//! notifies subscribers.
 //!
-//! The entries of a usual turn are applied by the very task that says that they are committed, as long as nobody
-//! else applies: it would cost more to wake another thread, and a lone client would wait for that. Everything else
-//! is left to the fold's own thread.
+//! Small batches are applied inline by the task that reports the commit, unless another thread is already applying.
+//! Waking a thread would cost more and add latency for a single client. Everything else runs on the fold thread.
 //!
-//! What always holds:
-//! - the state is written by whoever has the [`Turn`], one at a time; everybody else reads it under a
-//!   short read lock;
-//! - nothing is applied before it is committed, and everything in index order, once, from the entry
-//!   after the checkpoint with which the fold began;
-//! - an answer or an event leaves only after the state shows it.
+//! Invariants:
+//! - only the holder of the [`Turn`] writes the state; all others read it under a short read lock;
+//! - entries are applied only after they are committed, exactly once and in index order, starting after the initial
+//!   checkpoint;
+//! - a response or event is sent only after the state reflects it.
 
 mod ears;
 pub(crate) mod kept;
@@ -40,32 +39,32 @@ use crate::{
     peers::MARKS_MAX,
 };
 
-/// Applied entries that are remembered: their outcomes for proposals whose index becomes known only later, and
-/// their hashes for the comparison of nodes.
+/// Number of applied entries whose outcome and hash are kept. Outcomes serve proposals whose index is learned late.
+/// Hashes serve divergence checks.
 const RECENT_OUTCOMES_MAX: usize = 16_384;
-/// Bytes of entries read from the log for one turn of the fold.
+/// Maximum bytes read from the log per batch.
 const READ_BYTES_MAX: usize = 1 << 20;
-/// Up to this many entries are applied at once: waking another thread would cost more.
+/// Largest batch that is applied inline rather than on the fold thread.
 const AT_ONCE_ENTRIES_MAX: u64 = 256;
 /// Entries applied under one write lock, so that readers never wait long.
 const APPLY_ENTRIES_MAX: usize = 256;
-/// An entry counts at least this many bytes toward the next checkpoint: a restart folds everything after the
-/// newest one, and a small entry takes as long as a large one.
+/// Minimum weight of an entry toward the next checkpoint. A restart replays everything after the newest checkpoint,
+/// and small entries take as long as large ones.
 const ENTRY_BYTES_MIN: usize = 256;
-/// A piece of a file counts for one part of so many: else two large files would send every node that was away for ten
-/// seconds into taking a checkpoint from the others.
+/// Divisor for the weight of file chunks. Without it, two large uploads would force a state transfer on any node
+/// that was down for ten seconds.
 const PIECE_SHARE: usize = 4;
-/// How often the sleeping thread looks whether it should stop.
+/// Interval at which the idle thread checks for a stop request.
 const STOP_CHECK: Duration = Duration::from_millis(200);
 
-/// How often the thread looks whether a damaged entry was repaired.
+/// Interval at which the thread checks whether a corrupt entry was repaired.
 const REPAIR_CHECK: Duration = Duration::from_millis(20);
-/// Hashes are compared at every so many entries.
+/// Number of entries between state hash comparisons.
 const MARK_EVERY: u64 = 1_024;
-/// The way to a proposer; dropped, it says "unknown".
+/// The response channel of a proposal. Dropping it means that the outcome is unknown.
 pub(crate) type Answer = oneshot::Sender<Result<Submitted, Refused>>;
 
-/// Why a proposal has no outcome.
+/// The reason why a proposal has no outcome.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Refused {
     /// The command is provably not in the log.
@@ -74,16 +73,16 @@ pub(crate) enum Refused {
     Unknown,
 }
 
-/// The fold's decision about one entry.
+/// The result of applying a proposal.
 #[derive(Clone, Debug)]
 pub(crate) struct Submitted {
-    /// Where the command stands in the log.
+    /// The command's log index.
     pub(crate) index: u64,
-    /// What the fold decided.
+    /// The state machine's outcome.
     pub(crate) outcome: chat::Outcome,
 }
 
-/// The shared face of the fold.
+/// The shared handle to the fold.
 #[derive(Debug)]
 pub(crate) struct Fold {
     state: RwLock<chat::State>,
@@ -95,27 +94,27 @@ pub(crate) struct Fold {
     metrics: Folding,
 }
 
-/// The right to apply entries: only the task or thread that has locked it applies.
+/// The apply lock: only its holder may apply entries.
 pub(crate) type Turn = Arc<Mutex<Source>>;
 
-/// What applying needs beside the fold's shared face.
+/// Resources that only the holder of the apply lock uses.
 #[derive(Debug)]
 pub(crate) struct Source {
     pub(crate) reader: Reader,
-    /// Where checkpoints go.
+    /// Receives checkpoints.
     pub(crate) history: History,
     /// The configurations and the lineage up to the last applied entry.
     pub(crate) head: CheckpointHead,
 }
 
-/// How urgent the next checkpoint is.
+/// Inputs for scheduling the next checkpoint.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Urgency {
     /// The last checkpoint entry that was applied.
     pub(crate) last: u64,
     /// Bytes of the log since that checkpoint; a small entry counts as [`ENTRY_BYTES_MIN`].
     pub(crate) log_bytes: u64,
-    /// When the next checkpoint is due by the clients' clock, because texts wait to be erased.
+    /// Deadline for the next checkpoint, in client time, if deleted messages are waiting to be erased.
     pub(crate) due_us: Option<u64>,
 }
 
@@ -131,21 +130,21 @@ struct Progress {
     answers: BTreeMap<u64, Answer>,
     /// The running hash of the state at `applied`.
     hash: u64,
-    /// The newest indexes at which nodes compare their hashes, ascending, and the hashes.
+    /// The most recent indexes at which nodes compare state, ascending, with their hashes.
     marks: VecDeque<(u64, u64)>,
     urgency: Urgency,
 }
 
-/// What is remembered of an applied entry.
+/// The outcome and hash of a recently applied entry.
 #[derive(Clone, Copy, Debug)]
 struct Past {
-    /// The fold's decision; none when the entry is no command.
+    /// `None` if the entry is not a command.
     outcome: Option<chat::Outcome>,
-    /// The running hash of the state behind the entry.
+    /// The running state hash after the entry.
     hash: u64,
 }
 
-/// One applied entry, on its way to those who wait for it.
+/// An applied entry that is not yet published.
 struct Applied {
     outcome: Option<chat::Outcome>,
     hash: u64,
@@ -154,7 +153,7 @@ struct Applied {
 }
 
 impl Fold {
-    /// A fold that goes on from a checkpoint.
+    /// Creates a fold that resumes from a checkpoint.
     pub(crate) fn new(start: &Start, clock: Arc<Clock>, metrics: Folding) -> Self {
         let state = start.state.clone();
         let index = state.applied();
@@ -178,12 +177,11 @@ impl Fold {
         }
     }
 
-    /// Everything up to `index` is committed and can be read from the log. Each of `answers` gets the fold's
-    /// decision about its entry, now or when the fold gets there; an answer is dropped when its decision is no
-    /// longer remembered.
+    /// Marks everything up to `index` as committed and readable. Each of `answers` receives its entry's outcome
+    /// once that is applied, or is dropped if the outcome is no longer kept.
     ///
     /// # Errors
-    /// Those of [`Fold::run`].
+    /// See [`Fold::run`].
     pub(crate) fn commit(
         &self,
         index: u64,
@@ -213,7 +211,7 @@ impl Fold {
         Ok(())
     }
 
-    /// The newest applied index, for those who wait for one to come.
+    /// Returns a watch on the applied index.
     pub(crate) fn applied_watch(&self) -> watch::Receiver<u64> {
         self.applied.subscribe()
     }
@@ -223,14 +221,13 @@ impl Fold {
         self.progress().applied
     }
 
-    /// The newest applied index, and the running hash of the state there. This waits for no reader of the state.
+    /// Returns the applied index and its state hash, without waiting for the state lock.
     pub(crate) fn applied_and_hash(&self) -> (u64, u64) {
         let progress = self.progress();
         (progress.applied, progress.hash)
     }
 
-    /// The running hash of the state behind the entry at `index`: none when it is not applied yet,
-    /// or no longer remembered.
+    /// Returns the state hash after entry `index`, or `None` if it is not yet applied or no longer kept.
     pub(crate) fn hash_at(&self, index: u64) -> Option<u64> {
         self.progress().recent(index).map(|past| past.hash)
     }
@@ -240,36 +237,36 @@ impl Fold {
         self.progress().marks.iter().copied().collect()
     }
 
-    /// The newest index at which nodes compare their states, and its hash; (0, 0) when there is none.
+    /// Returns the newest comparison index and its hash, or `(0, 0)` if there is none.
     pub(crate) fn newest_mark(&self) -> (u64, u64) {
         self.progress().marks.back().copied().unwrap_or_default()
     }
 
-    /// How urgent the next checkpoint is.
+    /// Returns the inputs for scheduling the next checkpoint.
     pub(crate) fn urgency(&self) -> Urgency {
         self.progress().urgency
     }
 
-    /// Look at the state.
+    /// Locks the state for reading.
     pub(crate) fn state(&self) -> RwLockReadGuard<'_, chat::State> {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// From now on `account` listens to events above `cursor`.
+    /// Subscribes `account` to events after `cursor`.
     pub(crate) fn listen(&self, account: AccountId, cursor: u64) -> Ear {
         self.progress().ears.open(account, cursor)
     }
 
-    /// This listener listens no more.
+    /// Removes a subscription.
     pub(crate) fn hush(&self, ear: &Ear) {
         self.progress().ears.close(ear);
     }
 
-    /// The first events above `cursor` that the listener's account may hear of, at most `count_max`; `cursor`
-    /// moves behind them. None when nothing concerned the account since the last call.
+    /// Returns up to `count_max` events after `cursor` that may be visible to the subscriber, and advances `cursor`
+    /// past them. Returns `None` if nothing has concerned the account since the last call.
     ///
     /// # Errors
-    /// They are no longer all kept.
+    /// Some of the events are no longer buffered.
     pub(crate) fn hear(
         &self,
         ear: &Ear,
@@ -288,22 +285,22 @@ impl Fold {
         Ok(Some(events))
     }
 
-    /// The index up to which the listener has been given everything; none when events wait for it.
+    /// Returns the index up to which the subscriber has received everything, or `None` if events are pending.
     pub(crate) fn quiet_upto(&self, ear: &Ear) -> Option<u64> {
         let progress = self.progress();
         ear.first().is_none().then_some(progress.applied)
     }
 
-    /// End [`Fold::run`].
+    /// Stops [`Fold::run`].
     pub(crate) fn stop(&self) {
         self.progress().stop = true;
         self.committed.notify_one();
     }
 
-    /// The fold's thread: applies until stopped.
+    /// Runs the fold thread until it is stopped.
     ///
     /// # Errors
-    /// The log could not be read, or holds a command that this version does not understand.
+    /// The log cannot be read, or contains a command that this version does not support.
     pub(crate) fn run(&self, turn: &Turn) -> Result<(), StateError> {
         while self.has_work() {
             let is_readable =
@@ -315,8 +312,7 @@ impl Fold {
         Ok(())
     }
 
-    /// Applies the next entries, as many as are read at once. Says whether they could be read: lost entries are
-    /// repaired by the driver, which watches the log.
+    /// Applies the next batch. Returns false if it is unreadable; the driver detects and repairs such entries.
     fn advance(&self, source: &mut Source) -> Result<bool, StateError> {
         let (applied, commit) = {
             let progress = self.progress();
@@ -336,7 +332,7 @@ impl Fold {
         Ok(true)
     }
 
-    /// Waits until something is committed that is not applied. Says whether to go on.
+    /// Blocks until there are committed entries to apply. Returns false when stopped.
     fn has_work(&self) -> bool {
         let mut progress = self.progress();
         loop {
@@ -375,8 +371,7 @@ impl Fold {
                     EntryKind::NoOp | EntryKind::Config => source.head.record(entry),
                     EntryKind::Checkpoint => {
                         urgency = Urgency { last: entry.index, ..Urgency::default() };
-                        // The checkpoint's copy of the state shares its memory with the state, but for what
-                        // changes from now on.
+                        // The clone is cheap: it shares all unchanged data with the live state.
                         let (state, head) = (state.clone(), source.head.clone());
                         let at = EntryId { index: Index(entry.index), term: Term(entry.term) };
                         source.history.keep(Start { at, state, head });
@@ -426,7 +421,7 @@ impl Fold {
             }
         }
         let applied = progress.applied;
-        // The listeners woken below take this lock, so it is let go first.
+        // Release the lock first, because the subscribers woken below take it.
         drop(progress);
         for (answer, submitted) in answers {
             deliver(answer, Ok(submitted));
@@ -450,12 +445,12 @@ impl Progress {
     }
 }
 
-/// The receiver may have given up waiting: then there is nobody to tell.
+/// Sends a value, ignoring a receiver that was dropped.
 pub(crate) fn deliver<T>(sender: oneshot::Sender<T>, value: T) {
     drop(sender.send(value));
 }
 
-/// Apply further entries to a state that nobody waits for.
+/// Applies entries to a standalone state, without responses or events.
 pub(crate) fn fold_into(state: &mut chat::State, entries: &[Entry]) -> Result<(), StateError> {
     entries.iter().try_for_each(|entry| {
         apply_one(state, entry, decode(entry)?);
@@ -463,7 +458,7 @@ pub(crate) fn fold_into(state: &mut chat::State, entries: &[Entry]) -> Result<()
     })
 }
 
-/// The command in an entry, with the leader's stamp; none when the entry is no command.
+/// Decodes an entry's timestamp and command. Returns `None` for other kinds of entry.
 fn decode(entry: &Entry) -> Result<Option<(u64, chat::Command)>, StateError> {
     match entry.kind {
         EntryKind::NoOp | EntryKind::Config | EntryKind::Checkpoint => Ok(None),
@@ -471,19 +466,19 @@ fn decode(entry: &Entry) -> Result<Option<(u64, chat::Command)>, StateError> {
     }
 }
 
-/// The stamp and the command of a command entry.
+/// Decodes the timestamp and command of a command entry.
 ///
 /// # Errors
-/// The payload is not a command that this version understands.
+/// The payload is not a command that this version supports.
 pub(crate) fn command_of(entry: &Entry) -> Result<(u64, chat::Command), StateError> {
     let unreadable = |reason: String| StateError::UnreadableCommand { index: entry.index, reason };
     let (stamp_us, body) =
-        split_stamp(&entry.payload).ok_or_else(|| unreadable("no time stamp".to_owned()))?;
+        split_stamp(&entry.payload).ok_or_else(|| unreadable("no timestamp".to_owned()))?;
     let command = chat::Command::decode(&body).map_err(|error| unreadable(error.to_string()))?;
     Ok((stamp_us, command))
 }
 
-/// What an entry counts toward the next checkpoint.
+/// Returns an entry's weight toward the next checkpoint.
 fn weight(entry: &Entry, command: Option<&(u64, chat::Command)>) -> usize {
     let bytes = entry.payload.len() + ENTRY_OVERHEAD_BYTES;
     let is_piece = command.is_some_and(|(_, it)| matches!(it.body(), chat::Body::Piece(_)));
@@ -519,7 +514,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_piece_of_a_file_counts_a_quarter_toward_the_next_checkpoint() {
+    fn file_chunk_counts_a_quarter_toward_the_next_checkpoint() {
         let (account, session, file) = (AccountId(1), SessionId(1), FileId(1));
         let bytes = Bytes(vec![7; chat::limits::PIECE_BYTES_MAX]);
         let piece = Piece { account, session, file, place: Place::At(0), bytes };

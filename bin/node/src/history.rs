@@ -1,15 +1,16 @@
-//! History: a thread that keeps checkpoints, moves what is live from the log behind them, and takes
-//! a checkpoint from other nodes when the log no longer brings this one on.
+//! The history worker: writes checkpoints (Raft snapshots), moves live entries from the log to history files, and
+//! runs a state transfer when the log is too far behind.
 //!
 //! ```text
 //!  fold ──state at a checkpoint entry──►┐
-//!  driver ──the leader's log begins ───►│ this thread ──► archive, then the log is purged
-//!           later, answers of peers     │             └─► asks peers; at the end the node starts anew
-//!                                       └
+//!  driver ──transfer requests, ────────►│ this thread ──► archive, then purge the log
+//!           peer responses              │             └─► state transfer, then restart the node
 //! ```
 //!
-//! What always holds: the log is purged only up to the older of two checkpoints, and only when what is live
-//! of it is in the history; nobody waits for this thread; compaction uses at most half of the time.
+//! Invariants:
+//! - the log is purged only up to the older of two checkpoints, and only once its live entries are in the history;
+//! - nothing blocks on this thread;
+//! - compaction runs at most half of the time.
 
 pub(crate) mod answers;
 mod compaction;
@@ -41,21 +42,21 @@ pub(crate) use self::{
 };
 use crate::peers::Reports;
 
-/// States that wait to be kept, at most. After a deletion two of them matter, however long there is no room for
-/// them.
+/// Maximum states queued for checkpointing. Erasing a deleted message needs two of them, however long the disk
+/// stays full.
 const STATES_MAX: usize = 4;
-/// Damaged parts that wait to be put back.
+/// Maximum corrupt parts queued for repair.
 const ROTTEN_MAX: usize = 64;
-/// The pause after the disk had no room.
+/// Pause after a disk-full error.
 const ROOM_PAUSE: Duration = Duration::from_secs(1);
-/// The pause before a large checkpoint is tried again after the disk had no room.
+/// Delay before retrying a checkpoint after a disk-full error.
 const CHECKPOINT_PAUSE: Duration = Duration::from_secs(5);
-/// The pause after something damaged could not be had from any connected node: longer each time,
+/// Initial backoff after no connected node could repair a part.
 const LOST_PAUSE_MIN: Duration = Duration::from_secs(10);
-/// up to this.
+/// Maximum repair backoff.
 const LOST_PAUSE_MAX: Duration = Duration::from_secs(5 * 60);
 
-/// The history, as other parts of the node see it.
+/// Handle to the history worker.
 #[derive(Clone, Debug)]
 pub(crate) struct History {
     shared: Arc<Shared>,
@@ -64,32 +65,32 @@ pub(crate) struct History {
 #[derive(Debug)]
 struct Shared {
     desk: Mutex<Desk>,
-    /// Something new lies on the desk.
+    /// Signalled when the job queue changes.
     changed: Condvar,
     renewed: Notify,
     checkpoint_bytes: AtomicU64,
 }
 
-/// The tasks that wait for the thread.
+/// Pending jobs of the worker.
 #[derive(Debug, Default)]
 struct Desk {
     stops: bool,
-    /// States that are to be kept as checkpoints, oldest first. Each stays here until it is kept.
+    /// States to checkpoint, oldest first. Each stays queued until it is written.
     states: VecDeque<Arc<Start>>,
-    /// Take a checkpoint from this node or another one that is newer than what is committed. The task stays here
-    /// until it is done.
+    /// A pending state transfer: the preferred peer, and the committed position that the checkpoint must be newer
+    /// than. Stays set until the transfer ends.
     transfer: Option<(VoterId, Committed)>,
-    /// A peer whose checkpoint belongs to another history, until the driver takes note.
+    /// A peer whose checkpoint belongs to a forked history, until the driver collects it.
     fork: Option<(VoterId, Fork)>,
     rotten: VecDeque<RottenPart>,
-    /// Damaged parts that no node could put back when it was asked.
+    /// Corrupt parts that no node could repair at the last attempt.
     lacking: VecDeque<RottenPart>,
-    /// The question that is under way, and its answer.
+    /// The request in flight. `given` receives its response.
     asked: Option<Want>,
     given: Option<Given>,
 }
 
-/// What the thread does next.
+/// The worker's next job.
 #[derive(Debug)]
 enum Job {
     Keep(Arc<Start>),
@@ -98,7 +99,7 @@ enum Job {
     Mend(RottenPart),
 }
 
-/// What the thread works with.
+/// The worker's dependencies.
 #[derive(Debug)]
 pub(crate) struct Parts {
     pub(crate) store: Store,
@@ -107,24 +108,24 @@ pub(crate) struct Parts {
     pub(crate) reports: Arc<Reports>,
 }
 
-/// The thread.
+/// The thread that writes checkpoints, compacts and repairs.
 #[derive(Debug)]
 pub(crate) struct Keeper {
     parts: Parts,
     shared: Arc<Shared>,
-    /// How the history was sifted last.
+    /// The most recent compaction plan.
     sifting: Option<Sifting>,
     /// Before this time no checkpoint is written.
     keep_at: Instant,
-    /// Before this time, parts that no node could put back are not asked for again.
+    /// Earliest time at which failed repairs are retried.
     mend_at: Instant,
-    /// How long the next pause will be when no node can help.
+    /// The next repair backoff.
     pause: Duration,
 }
 
 impl History {
-    /// The way to a thread that is yet to [run](Keeper::run). `start` is where the fold begins: if an earlier run
-    /// did not finish the work for that checkpoint, it is done first.
+    /// Creates the handle and a worker that has yet to [run](Keeper::run). The fold begins at `start`. Unfinished
+    /// work for that checkpoint is completed first.
     pub(crate) fn new(parts: Parts, start: Start) -> (Self, Keeper) {
         let bytes = parts.store.archive.checkpoints().first().map_or(0, |kept| kept.bytes);
         let history = Self::with([Arc::new(start)].into(), bytes);
@@ -146,21 +147,21 @@ impl History {
         Self::with(VecDeque::new(), 0)
     }
 
-    /// Keep this state, which is newer than those before.
+    /// Queues a state for checkpointing. It must be newer than all earlier ones.
     pub(crate) fn keep(&self, state: Start) {
         let mut desk = self.shared.desk();
         if desk.states.len() == STATES_MAX
-            // The first state may be in work. Of the others the newest matter: by them texts are erased.
+            // The first state may be in progress. Of the rest, keep the newest, which drive erasure.
             && let Some(older) = desk.states.remove(1)
         {
             let index = older.at.index;
-            tracing::warn!(%index, "the disk is too slow for a checkpoint here: left out");
+            tracing::warn!(%index, "skipping a checkpoint because the disk is too slow");
         }
         desk.states.push_back(Arc::new(state));
         self.shared.changed.notify_all();
     }
 
-    /// Take a checkpoint from `from` or another node, unless that is under way.
+    /// Starts a state transfer, preferably from `from`, unless one is in progress.
     pub(crate) fn transfer(&self, from: VoterId, committed: impl FnOnce() -> Committed) {
         self.shared.desk().transfer.get_or_insert_with(|| (from, committed()));
         self.shared.changed.notify_all();
@@ -171,7 +172,7 @@ impl History {
         self.shared.desk().fork.take()
     }
 
-    /// Take a peer's answer. One to a question that is no longer open is dropped.
+    /// Delivers a peer's response. Stale responses are dropped.
     pub(crate) fn given(&self, given: Given) {
         let mut desk = self.shared.desk();
         if desk.asked.take_if(|want| want.is_answered_by(&given)).is_some() {
@@ -180,7 +181,7 @@ impl History {
         }
     }
 
-    /// Have a damaged part put back. When too many wait, the part is left out, and the scrub finds it again.
+    /// Queues a corrupt part for repair. If the queue is full the part is dropped, and the scrub finds it again.
     pub(crate) fn mend(&self, part: RottenPart) {
         let mut desk = self.shared.desk();
         let has_room = desk.rotten.len() + desk.lacking.len() < ROTTEN_MAX;
@@ -190,22 +191,22 @@ impl History {
         }
     }
 
-    /// Is this node taking a checkpoint from others?
+    /// Whether a state transfer is in progress.
     pub(crate) fn is_transferring(&self) -> bool {
         self.shared.desk().transfer.is_some()
     }
 
-    /// Wait until the node has a newer checkpoint than its log: then it must start anew.
+    /// Waits until a transferred checkpoint is ahead of the log. The node must then restart.
     pub(crate) async fn renewed(&self) {
         self.shared.renewed.notified().await;
     }
 
-    /// How many bytes the newest checkpoint has.
+    /// Returns the size of the newest checkpoint.
     pub(crate) fn checkpoint_bytes(&self) -> u64 {
         self.shared.checkpoint_bytes.load(Ordering::Relaxed)
     }
 
-    /// End the thread after its present step.
+    /// Stops the worker after its current step.
     pub(crate) fn stop(&self) {
         self.shared.desk().stops = true;
         self.shared.changed.notify_all();
@@ -213,7 +214,7 @@ impl History {
 }
 
 impl Keeper {
-    /// Work until stopped, or until there is a newer checkpoint than the log.
+    /// Runs until stopped, or until a state transfer completes.
     ///
     /// # Errors
     /// The disk cannot be read or written.
@@ -235,11 +236,11 @@ impl Keeper {
                 // The log was closed, so the thread ends too.
                 Err(StateError::Log(wal::Error::Poisoned)) if self.stops() => {}
                 Err(StateError::Log(error)) if error.is_full() => {
-                    // The failure loses nothing: the log keeps everything that was not moved out of it.
+                    // Nothing is lost: the log keeps every entry that was not moved to the history.
                     let error = &error as &dyn std::error::Error;
                     tracing::warn!(
                         error,
-                        "no room for checkpoints and history: trying again later"
+                        "no disk space for checkpoints and history; retrying later"
                     );
                     self.keep_at = Instant::now() + CHECKPOINT_PAUSE;
                     self.rest(ROOM_PAUSE);
@@ -250,7 +251,7 @@ impl Keeper {
         Ok(())
     }
 
-    /// Wait for something to do; none when stopped.
+    /// Blocks until a job is due. Returns `None` when stopped.
     fn next_job(&self) -> Option<Job> {
         let mut desk = self.shared.desk();
         while !desk.stops {
@@ -277,7 +278,7 @@ impl Keeper {
         None
     }
 
-    /// Take a newer checkpoint from other nodes. Says whether the node is to start anew.
+    /// Runs a state transfer. Returns whether the node must restart.
     fn renew(&mut self, from: VoterId, committed: Committed) -> Result<bool, StateError> {
         let is_renewed = !self.do_without_lost()? && self.pull(from, committed)?;
         if is_renewed {
@@ -286,7 +287,7 @@ impl Keeper {
         Ok(is_renewed)
     }
 
-    /// Write a checkpoint, unless there is one by now, then let the log and the history follow.
+    /// Writes a checkpoint unless it already exists, then compacts the log and history.
     fn keep(&mut self, start: &Start) -> Result<(), StateError> {
         let newest = self.parts.store.archive.checkpoints().first().map_or(0, |kept| kept.index);
         if start.at.index.0 > newest {
@@ -300,8 +301,8 @@ impl Keeper {
     }
 
     fn write_checkpoint(&self, Start { at, state, head }: &Start) -> Result<(), StateError> {
-        // The log is made durable first: one that ended before the checkpoint would be given up for it, with
-        // entries that are in no history yet.
+        // Sync the log first. After a crash, a log that ends before the checkpoint is discarded, including entries
+        // that are not yet in the history.
         self.parts.purger.settle()?;
         let begun = Instant::now();
         let index = at.index.0;
@@ -319,14 +320,14 @@ impl Keeper {
         self.shared.desk().stops
     }
 
-    /// When to try again what no node could help with.
+    /// Returns the next retry time and doubles the backoff.
     fn later(&mut self) -> Instant {
         let pause = self.pause;
         self.pause = LOST_PAUSE_MAX.min(pause * 2);
         Instant::now() + pause
     }
 
-    /// Do nothing for so long, or until stopped.
+    /// Sleeps for `span` or until stopped.
     fn rest(&self, span: Duration) {
         let until = Instant::now() + span;
         let mut desk = self.shared.desk();
@@ -336,7 +337,7 @@ impl Keeper {
     }
 }
 
-/// The feature level of a configuration entry: a build that cannot read it has stopped before.
+/// Returns the feature level of a configuration entry. A version that cannot decode it has already halted.
 pub(crate) fn level_of(entry: &Entry) -> u16 {
     ClusterConfig::decode(&entry.payload).map_or(0, |config| config.level)
 }
@@ -346,7 +347,7 @@ impl Shared {
         self.desk.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Wait for something new, for so long.
+    /// Waits up to `span` for the queue to change.
     fn wait<'a>(&self, desk: MutexGuard<'a, Desk>, span: Duration) -> MutexGuard<'a, Desk> {
         self.changed.wait_timeout(desk, span).unwrap_or_else(PoisonError::into_inner).0
     }
@@ -356,9 +357,9 @@ impl Shared {
 mod tests {
     use super::*;
 
-    /// The first state may be in work, and by the newest two a text is erased.
+    /// The first state may be in progress, and erasure needs the newest two.
     #[test]
-    fn when_states_have_to_wait_the_first_and_the_newest_do() {
+    fn full_queue_keeps_the_first_and_the_newest_states() {
         let history = History::ended();
         for index in 1..=9 {
             let mut state = Start::before_all(chat::Genesis::default());

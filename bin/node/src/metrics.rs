@@ -1,14 +1,13 @@
-//! What a node measures of itself, and its text for a Prometheus server.
+//! Prometheus metrics.
 //!
-//! One [`Metrics`] is made when the node starts; each part is handed its own share of it. Counters and histograms
-//! are written where things happen. Gauges of values that another part holds anyway are read when the text is
-//! asked for, or with the driver's report.
+//! A node creates one [`Metrics`] at startup and gives each component its part. Counters and histograms are updated
+//! where the events occur. Gauges that mirror other state are sampled on scrape or with the driver's report.
 //!
-//! What always holds:
-//! - every name begins with `holdfast_`, every unit is a base unit and ends the name;
-//! - a label has few values, known beforehand: a route's pattern, never a path; a peer's number;
-//!   no name, text, token or address of anybody;
-//! - measuring takes no lock that is held while something waits, and fails nothing.
+//! Invariants:
+//! - every name starts with `holdfast_` and ends with its base unit, if any;
+//! - labels have low cardinality, such as route patterns and peer ids, and never contain paths, names, message
+//!   bodies, tokens or addresses;
+//! - recording a metric never fails, and takes no lock that is held across a wait.
 
 mod certificates;
 mod clients;
@@ -41,7 +40,7 @@ pub(crate) use self::{
 /// The media type of [`Metrics::text`].
 pub(crate) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// Everything that a node measures. Cheap to clone; all clones are one.
+/// All metrics of a node. Clones are cheap and share their values.
 #[derive(Clone, Debug)]
 pub(crate) struct Metrics {
     registry: Arc<Registry>,
@@ -61,7 +60,7 @@ pub(crate) struct Metrics {
 }
 
 impl Metrics {
-    /// Nothing measured yet.
+    /// Registers all metrics.
     pub(crate) fn new() -> Self {
         let mut registry = Registry::with_prefix("holdfast");
         let process = Process::register(&mut registry);
@@ -83,22 +82,22 @@ impl Metrics {
         }
     }
 
-    /// All figures, in the text form of `OpenMetrics`.
+    /// Encodes all metrics in the `OpenMetrics` text format.
     pub(crate) fn text(&self) -> String {
         self.process.sample();
         self.disk.sample();
         let mut text = String::new();
         match text::encode(&mut text, &self.registry) {
             Ok(()) => text,
-            // Writing to a string does not fail; and half a text would be taken for the whole.
+            // Writing to a string cannot fail, and partial output would be mistaken for a full scrape.
             Err(std::fmt::Error) => String::new(),
         }
     }
 }
 
-/// A number that goes up and down.
+/// An integer gauge.
 type Level = Gauge<u64, std::sync::atomic::AtomicU64>;
-/// A number of seconds that goes up and down.
+/// A gauge in seconds.
 type Seconds = Gauge<f64, std::sync::atomic::AtomicU64>;
 
 fn counter(registry: &mut Registry, name: &str, help: &str) -> Counter {
@@ -125,19 +124,19 @@ fn seconds(registry: &mut Registry, name: &str, help: &str, bounds: &[f64]) -> H
     histogram
 }
 
-/// The bounds of histograms in seconds, from a tenth of a millisecond to longer than anybody waits.
+/// Histogram buckets in seconds.
 const SECONDS: [f64; 15] = [
     0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5,
     10.0,
 ];
 
-/// A count as a histogram takes it. Above 2^53 the last digits are lost, which no one would see.
-#[expect(clippy::cast_precision_loss, reason = "a histogram takes nothing else")]
+/// Converts a count for a histogram. The precision loss above 2^53 does not matter.
+#[expect(clippy::cast_precision_loss, reason = "histograms only accept f64")]
 const fn float(number: u64) -> f64 {
     number as f64
 }
 
-/// A count as a gauge shows it.
+/// Converts a count for a gauge.
 fn count(number: usize) -> u64 {
     u64::try_from(number).unwrap_or(u64::MAX)
 }

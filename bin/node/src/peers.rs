@@ -1,7 +1,7 @@
-//! What each node tells the others about itself, and the picture of the cluster made of it.
+//! Status reports exchanged between nodes, and the cluster status built from them.
 //!
-//! Reports are for people: nothing that is written or committed rests on them. Each report ends with what the
-//! sender's disk durably holds, which the other nodes remember (`driver/memory.rs`).
+//! Reports are informational: no write or commit depends on them. Each also carries the sender's durable watermark,
+//! which the other nodes persist (`driver/watermarks.rs`).
 
 pub(crate) mod certificate;
 mod core_status;
@@ -38,19 +38,19 @@ use crate::{
     level,
 };
 
-/// How many of the newest marked indexes a node keeps, to compare states with the others.
+/// Number of recent state hashes that a node keeps for comparison with its peers.
 pub(crate) const MARKS_MAX: usize = 32;
 
-/// The free space of a disk is told in steps of so many bytes, so that it is seldom news.
+/// Granularity of reported free space, so that it rarely triggers a report.
 const SPARE_BYTES: u64 = 16 << 20;
-/// While a file is moved from the log to the history it takes its size so many times.
+/// Peak disk usage of a file while it moves from the log to the history, as a multiple of its size.
 const COPIES_OF_FILE: u64 = 3;
 /// A node counts as reachable for this long after its last report.
 const REACHABLE_FOR: Duration = Duration::from_millis(1_000);
-/// A node that is no member waits to be admitted for this long after it last knocked.
+/// A non-member is listed as joining for this long after its last admission request.
 const KNOCKED_FOR: Duration = Duration::from_secs(5);
 
-/// One node's report of itself.
+/// A node's status report.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub(crate) struct Report {
     role: ReportedRole,
@@ -63,37 +63,36 @@ pub(crate) struct Report {
     version: String,
     draining: bool,
     level: u16,
-    /// Entries of its log that it cannot read.
+    /// The number of unreadable entries in its log.
     faulty: u64,
     /// The newest index at which nodes compare their states, and the running hash there.
     mark: (u64, u64),
-    /// Fields added since the first release. They follow the rest on the wire, so that each build reads as far as
-    /// it knows.
+    /// Fields added since the first release. They are encoded last, so that each version can read the prefix it
+    /// knows.
     #[serde(skip)]
     later: Later,
 }
 
-/// The end of a report, which older nodes do not send.
+/// The tail of a report, which older nodes do not send.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 struct Later {
     room: Option<ReportedRoom>,
     votes: Option<Votes>,
-    /// The voters from which it hears nothing. They stand at the end of all, behind what releases before them
-    /// send.
+    /// The voters that the node receives nothing from. Encoded after all fields of earlier releases.
     #[serde(skip)]
     apart: Vec<u64>,
-    /// How much its disk has beyond the reserve, in units of [`SPARE_BYTES`]. It follows what is apart.
+    /// Free space above the reserve, in units of [`SPARE_BYTES`]. Encoded after `apart`.
     #[serde(skip)]
     spare: Option<u64>,
     /// Sent since release 0.3.0, after `spare`.
     #[serde(skip)]
     failover: Option<FailoverReport>,
-    /// The disks that it found to hold another history. They are sent last.
+    /// The stores that the node found to have a forked history. Encoded last.
     #[serde(skip)]
     forks: Vec<ReportedFork>,
 }
 
-/// How much room its disk has for the log.
+/// The node's free disk space level.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
 enum ReportedRoom {
     Enough,
@@ -101,12 +100,12 @@ enum ReportedRoom {
     None,
 }
 
-/// Values that travel with a report and change all the time.
+/// Values that are sent with a report but change too often to trigger one.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Aside {
-    /// From a leader: what the median of the cluster's clocks shows, in microseconds since 1970.
+    /// Leader only: the median of the cluster's clocks, in microseconds since 1970.
     pub(crate) clock_us: Option<u64>,
-    /// What the sender's disk durably holds.
+    /// The sender's durable watermark.
     pub(crate) disk: Option<Seen>,
     /// The sender's clock, even if it has an unconfirmed gap, in microseconds since 1970.
     pub(crate) own_clock_us: Option<u64>,
@@ -126,7 +125,7 @@ pub(crate) struct Reports {
     me: NodeId,
     began: Instant,
     nodes: Mutex<BTreeMap<NodeId, Heard>>,
-    /// The nodes that asked to be bound, with their disks, and when each last asked.
+    /// The nodes that requested admission, with their stores and the time of their last request.
     knocked: Mutex<BTreeMap<NodeId, (StoreId, Instant)>>,
 }
 
@@ -142,31 +141,31 @@ struct Heard {
     marks: VecDeque<(u64, u64)>,
 }
 
-/// The cluster as one node sees it: the object of `GET /v1/cluster`.
+/// The cluster status as one node sees it: the response of `GET /v1/cluster`.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub struct ClusterView {
     /// The cluster's name.
     pub cluster: String,
-    /// The leader's number, if one is known.
+    /// The leader's node id, if known.
     pub leader: Option<u64>,
     /// The newest term known.
     pub term: u64,
-    /// How many voters elect and commit: `majority`; `pair`, `armed` (one of two may go on alone) or
-    /// `fenced` (either may, with proof that the other one is off); or `solo`.
+    /// The quorum mode: `majority`; `pair`; `armed` (a designated one of two voters may continue alone); `fenced`
+    /// (either may, with proof that the other is down); or `solo`.
     pub mode: &'static str,
-    /// The feature level: what every node is known to understand.
+    /// The feature level that every node is known to support.
     pub level: u16,
-    /// The maximal sets of voters whose loss at once is survived now.
+    /// The maximal sets of voters whose simultaneous failure is currently tolerated.
     pub survives: Vec<Vec<u64>>,
-    /// In so many seconds the next loss is survived, while none is now: silent nodes are left out then.
-    /// Absent otherwise.
+    /// Seconds until unresponsive voters are removed and another failure is tolerated. Present only while none is
+    /// tolerated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready_in_s: Option<u64>,
-    /// Is chat served now? A leader is known, and as many voters answer it as have to.
+    /// Whether chat is available: there is a leader with a responsive quorum.
     pub serves: bool,
-    /// The smallest sets of nodes that bring chat back when they are started. Empty while it is served, and
-    /// while those who are there can go on by themselves.
+    /// The minimal sets of nodes that restore chat when started. Empty while chat is available, or while the
+    /// running nodes can recover by themselves.
     pub needs: Vec<Vec<u64>>,
     /// Voters that run with an empty or foreign data directory. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -174,33 +173,32 @@ pub struct ClusterView {
     /// Chat is down and a lost disk is needed to elect a leader: see `node recover`. Absent otherwise.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_recovery: bool,
-    /// On so many disks an acknowledged write is, at least.
+    /// The minimum number of disks that hold an acknowledged write.
     pub copies: usize,
-    /// Which losses are survived, or what to do while nothing is served, in one sentence.
+    /// One sentence on the failures that are tolerated, or on how to restore chat while it is down.
     pub summary: String,
     /// Every node of the configuration.
     pub nodes: Vec<NodeView>,
     /// Nodes that have the cluster's certificate and wait to be admitted.
     pub joiners: Vec<u64>,
-    /// Members whose disks hold another history than the node that answers. Absent when there are none.
+    /// Members whose history has forked from that of the responding node. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub forks: Vec<ForkView>,
-    /// Clocks were wrong, and the times of new messages stand until they have caught up with log time.
-    /// Absent while times go on.
+    /// Present while message timestamps are frozen: clocks were wrong, and real time has yet to catch up with log
+    /// time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub times_stand: Option<TimesStand>,
-    /// The one address of the team, whose name leads to all nodes: links begin with it. Absent when there is
-    /// none.
+    /// The team's public URL, which resolves to all nodes and is the base of links. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub public: Option<String>,
-    /// What is wrong with the certificates that the node that answers was given. New ones that cannot be used
-    /// leave those before in use. Absent when all is well.
+    /// A problem with the responding node's certificate files. If new files are unusable, the previous certificates
+    /// stay in use. Absent if there is no problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub certificate_fault: Option<String>,
-    /// The public certificate of the node that answers. Absent when it has none.
+    /// The responding node's public certificate. Absent if it has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub public_certificate: Option<certificate::PublicCertificate>,
-    /// The build of the web page that the node that answers has: an open page of another build is outdated.
+    /// The build id of the responding node's web client. An open client with another build id is outdated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub page: Option<&'static str>,
 }
@@ -209,42 +207,41 @@ pub struct ClusterView {
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub struct NodeView {
-    /// Its number.
+    /// The node id.
     pub id: u64,
     /// `leader`, `follower`, `candidate`, `learner` or `absent`.
     pub role: &'static str,
-    /// Its part in the configuration: `voter`, `learner`, or `known` (rejoins when it returns).
+    /// Its membership: `voter`, `learner`, or `known` (rejoins when it returns).
     pub part: &'static str,
-    /// Was it asked to lead no more?
+    /// Whether it is drained and so does not lead.
     pub draining: bool,
-    /// Has it reported within the last second?
+    /// Whether it has reported within the last second.
     pub reachable: bool,
     /// The newest term it knows.
     pub term: u64,
     /// Its commit index.
     pub commit: u64,
-    /// The newest index that its fold has applied.
+    /// Its applied index.
     pub applied: u64,
     /// The newest index of its log that is fsynced.
     pub durable: u64,
-    /// Entries of its log that it cannot read, and repairs from the others.
+    /// The number of unreadable entries in its log, which it repairs from other nodes.
     pub faulty: u64,
-    /// The room that its disk has for the log, beside `storage.reserve_bytes`: `enough`; `low` (it leads
-    /// no more, and takes what a leader with room took); `none` (it takes nothing). Null while that is
-    /// not known.
+    /// Its free disk space relative to `storage.reserve_bytes`: `enough`; `low` (it does not lead, but accepts
+    /// entries from a leader); or `none` (it accepts no entries). Null if unknown.
     pub room: Option<&'static str>,
-    /// Entries between the cluster's commit index and its fold.
+    /// The difference between the cluster's commit index and its applied index.
     pub lag: u64,
     /// Its version.
     pub version: String,
-    /// The newest feature level that its version understands; 0 while it is absent.
+    /// The highest feature level that its version supports; 0 while it is absent.
     pub level: u16,
     /// The running hash of its state, in hex, at `hash_index`.
     pub hash: String,
-    /// Where the hash was taken.
+    /// The log index of `hash`.
     pub hash_index: u64,
-    /// Its disk, by the number drawn when it was first started, in hex; none while that is not known.
-    /// With another disk it is another node: what the old one had promised counts no more.
+    /// The random id of its data directory, in hex; null if unknown. With another id it counts as a different
+    /// voter, and the old one's votes and acknowledgements no longer apply.
     pub disk: Option<String>,
     /// Its public address.
     pub client: String,
@@ -257,8 +254,8 @@ pub struct NodeView {
 }
 
 impl Report {
-    /// This node's report; `folded` is the newest applied index with the running hash there, and `mark` the
-    /// newest at which nodes compare.
+    /// Builds this node's report. `folded` is the applied index with its state hash, and `mark` is the newest
+    /// comparison index with its hash.
     pub(crate) fn of(
         view: &CoreStatus,
         (durable, draining): (Index, bool),
@@ -295,24 +292,24 @@ impl Report {
         }
     }
 
-    /// This report, in a node that knows who votes, and hears nothing from some of them.
+    /// Adds the voter information and the voters that this node receives nothing from.
     pub(crate) fn knowing(mut self, votes: Votes, apart: Vec<u64>) -> Self {
         (self.later.votes, self.later.apart) = (Some(votes), apart);
         self
     }
 
-    /// This report, in a node whose disk has so much beyond its reserve.
+    /// Adds the free space above the reserve.
     pub(crate) const fn sparing(mut self, bytes: u64) -> Self {
         self.later.spare = Some(bytes / SPARE_BYTES);
         self
     }
 
-    /// This report, in a node that cannot read this many entries of its log.
+    /// Adds the number of unreadable log entries.
     pub(crate) fn lacking(self, faulty: u64) -> Self {
         Self { faulty, ..self }
     }
 
-    /// The report as bytes, followed by the values that are no news by themselves.
+    /// Encodes the report together with the volatile values.
     pub(crate) fn encode(&self, aside: Aside) -> Bytes {
         let whole = postcard::to_allocvec(&(self, &self.later, aside.clock_us)).and_then(|bytes| {
             let bytes = aside.disk.unwrap_or_default().append_to(bytes);
@@ -326,7 +323,7 @@ impl Report {
         whole.unwrap_or_default().into()
     }
 
-    /// Read what a peer sent. An older node says less, and a newer one may say more.
+    /// Decodes a peer's report. Older versions send fewer fields, and newer ones may send more.
     fn decode(bytes: &[u8]) -> Option<(Self, Aside)> {
         let (report, rest) = postcard::take_from_bytes::<Self>(bytes).ok()?;
         let Ok(((later, clock_us), rest)) = postcard::take_from_bytes::<(Later, _)>(rest) else {
@@ -344,18 +341,17 @@ impl Report {
 }
 
 impl Reports {
-    /// No reports yet.
     pub(crate) fn new(me: NodeId) -> Self {
         let began = Instant::now();
         Self { me, began, nodes: Mutex::default(), knocked: Mutex::default() }
     }
 
-    /// This node's own report.
+    /// Stores this node's own report.
     pub(crate) fn own(&self, report: Report) {
         self.nodes().entry(self.me).or_default().report = Some((report, Instant::now()));
     }
 
-    /// Does this node's own report say anything new?
+    /// Whether `report` differs from this node's last report.
     pub(crate) fn is_news(&self, report: &Report) -> bool {
         let nodes = self.nodes();
         let told = nodes.get(&self.me).and_then(|heard| heard.report.as_ref());
@@ -376,8 +372,8 @@ impl Reports {
         }
     }
 
-    /// A peer reported. A report that cannot be read is ignored: a newer version may have sent it. Gives the
-    /// values beside the report; an older version sends none.
+    /// Stores a peer's report and returns its volatile values. An undecodable report is ignored, since it may come
+    /// from a newer version.
     pub(crate) fn heard(&self, node: NodeId, bytes: &[u8]) -> Option<Aside> {
         let (report, aside) = Report::decode(bytes)?;
         let mut nodes = self.nodes();
@@ -393,7 +389,7 @@ impl Reports {
         Some(aside)
     }
 
-    /// Compare this node's states with those that these voters reported.
+    /// Compares this node's state hashes with those that `voters` reported.
     pub(crate) fn judge(&self, own: &[(u64, u64)], voters: &[NodeId]) -> Judgement {
         let nodes = self.nodes();
         let at = |node: NodeId, index: u64| {
@@ -410,21 +406,21 @@ impl Reports {
         judgements.max_by_key(Judgement::severity).unwrap_or(Judgement::Agrees)
     }
 
-    /// A node asked to be bound; it may be none of the cluster yet.
+    /// Records a request to bind a store. The sender may not be a member yet.
     pub(crate) fn knocked(&self, id: VoterId) {
         let mut knocked = self.knocked.lock().unwrap_or_else(PoisonError::into_inner);
         knocked.retain(|_, (_, when)| when.elapsed() < KNOCKED_FOR);
         knocked.insert(id.node, (id.store, Instant::now()));
     }
 
-    /// Does the node say that it leads no more? None when it was not heard.
+    /// Whether the node reports that it is draining. `None` if it has not reported.
     pub(crate) fn is_draining(&self, node: NodeId) -> Option<bool> {
         let nodes = self.nodes();
         let heard = nodes.get(&node).and_then(|heard| heard.report.as_ref());
         heard.map(|(report, _)| report.draining)
     }
 
-    /// A node that is there and has no room for a file of so many bytes, if there is one.
+    /// Returns a reachable node that lacks the disk space for a file of this size, if any.
     pub(crate) fn lacks_room_for(&self, bytes: u64, config: &ClusterConfig) -> Option<NodeId> {
         let nodes = self.nodes();
         let is_short = |member: &&Member| {
@@ -441,12 +437,12 @@ impl Reports {
         self.nodes().values().filter_map(|heard| heard.voter).collect()
     }
 
-    /// The picture of the cluster.
+    /// Builds the cluster status.
     pub(crate) fn picture(&self, cluster: &str, view: &CoreStatus) -> ClusterView {
         let nodes = self.nodes();
         let recent = |member: &Member| {
             let heard = nodes.get(&member.node)?;
-            // An empty disk that waits to take the place of a lost one is not that one.
+            // An empty store that is waiting to replace a lost one is not that member.
             let is_other = heard.voter.is_some_and(|voter| is_other(member, voter.store));
             let (report, when) = heard.report.as_ref().filter(|_| !is_other)?;
             (member.node == self.me || when.elapsed() < REACHABLE_FOR).then_some(report)
@@ -489,7 +485,7 @@ impl Reports {
         }
     }
 
-    /// How the cluster stands, as far as this node knows.
+    /// Returns the cluster's health as far as this node knows.
     pub(super) fn standing(&self, view: &CoreStatus) -> Standing {
         self.scene(&self.nodes(), view).standing()
     }
@@ -509,16 +505,16 @@ impl Reports {
     }
 }
 
-/// Does the configuration name another disk than this one?
+/// Whether the configuration names a different store for this member.
 fn is_other(member: &Member, store: StoreId) -> bool {
     member.store.is_some_and(|named| named != store)
 }
 
-/// How a member does, beside the newest term and commit index known.
+/// Builds a member's status, relative to the newest known term and commit index.
 fn node_view(member: &Member, report: Option<&Report>, (term, commit): (Term, u64)) -> NodeView {
     let role = match report.map(|report| report.role) {
         None => "absent",
-        // A node that led an older term leads no more, though it may not know yet.
+        // A leader of an older term is deposed, though it may not know yet.
         Some(ReportedRole::Leader) if report.is_some_and(|report| report.term == term.0) => {
             "leader"
         }
@@ -556,7 +552,7 @@ fn node_view(member: &Member, report: Option<&Report>, (term, commit): (Term, u6
     }
 }
 
-/// The member's part in the configuration, by those who vote in the newest one.
+/// Returns the member's kind of membership, given the voters of the newest configuration.
 fn part(config: &ClusterConfig, voters: &[u64], member: &Member) -> &'static str {
     if voters.contains(&member.node.0) {
         "voter"
@@ -567,7 +563,7 @@ fn part(config: &ClusterConfig, voters: &[u64], member: &Member) -> &'static str
     }
 }
 
-/// The nodes whose last report is such.
+/// Returns the nodes whose last report matches the predicate.
 fn reported(nodes: &BTreeMap<NodeId, Heard>, is_such: impl Fn(&Report) -> bool) -> Vec<u64> {
     let told = |heard: &Heard| heard.report.as_ref().is_some_and(|(report, _)| is_such(report));
     nodes.iter().filter(|(_, heard)| told(heard)).map(|(node, _)| node.0).collect()

@@ -1,13 +1,13 @@
-//! Search in the texts: what somebody looks for, and whether a text has it.
+//! Full-text search: query parsing, matching and the index.
 //!
 //! ```text
-//! Größe from:ann ──► Query: what must be in the text, where, by whom, when
-//! a text         ──► Folded: small letters without accents ──► matches, and where
-//! many texts     ──► terms ──► parts of the index: which texts are worth a look
+//! Größe from:ann ──► Query: words, and filters on conversation, author and time
+//! message body   ──► Normalized: lowercase, no accents ──► matches and their positions
+//! many bodies    ──► terms ──► index segments: candidate messages
 //! ```
 //!
-//! What always holds: whether a text is found depends on the text and the query alone. The index is only a shortcut:
-//! without it, or without parts of it, the same is found, later.
+//! Invariant: whether a message matches depends only on its body and the query. The index is an optimisation:
+//! without it, or parts of it, a search returns the same results more slowly.
 
 mod builder;
 mod excerpt;

@@ -1,17 +1,17 @@
-//! What people and operators may do, whatever protocol they speak.
+//! The service layer: all user and operator actions, independent of the client protocol.
 //!
 //! ```text
-//! gateway ──Call──► register, log in, send, read, follow, change the cluster … ──► driver, fold, history
-//!         ◄─Refusal─
+//! gateway ──RequestContext──► register, log in, send, read, subscribe, change the cluster … ──► driver, fold, history
+//!         ◄──ServiceError───
 //! ```
 //!
-//! What always holds:
-//! - a gateway only translates: it sees no state of the chat, and makes no command;
-//! - any node answers any call the same way;
-//! - a write is answered after it is committed and folded here; a read is linearizable unless asked
-//!   otherwise;
-//! - a password or a token leaves this room only as a hash;
-//! - what clients may take of a node is bounded once, for all gateways.
+//! Invariants:
+//! - a gateway only translates: it never sees chat state or builds commands;
+//! - every node responds to a request in the same way;
+//! - a write is acknowledged after it is committed and applied on this node;
+//! - reads are linearizable unless the client requests otherwise;
+//! - passwords and tokens leave this module only as hashes;
+//! - resource limits are enforced here, once for all gateways.
 
 mod account;
 mod age;
@@ -89,23 +89,23 @@ pub use crate::{
     },
 };
 
-/// The pause before a refused command is offered again, unless leadership changes earlier.
+/// Delay before a refused proposal is retried, unless the leader changes first.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
-/// Backups that are made at once.
+/// Maximum concurrent backups.
 const BACKUPS_MAX: usize = 1;
-/// Files that come at once: each holds some pieces in memory.
+/// Maximum concurrent uploads. Each buffers several chunks in memory.
 const UPLOADS_MAX: usize = 64;
-/// Files of one account that come at once: more than a message brings, and too few to keep others out.
+/// Maximum concurrent uploads per account: more than a message can attach, but too few to starve other accounts.
 pub(crate) const UPLOADS_OF_ONE_MAX: usize = 16;
 
-/// The node, as its gateways see it.
+/// The node's interface for gateways.
 #[derive(Clone, Debug)]
 pub struct Service {
     inner: Arc<Parts>,
     shared: Arc<Shared>,
 }
 
-/// The parts that a service is made of.
+/// The dependencies of a [`Service`].
 #[derive(Debug)]
 pub(crate) struct Parts {
     pub(crate) requests: mpsc::Sender<Request>,
@@ -121,7 +121,7 @@ pub(crate) struct Parts {
     /// The command that admits this node to the cluster.
     pub(crate) admission: String,
     pub(crate) cluster_name: String,
-    /// The one address of the team, if it has one.
+    /// The team's public URL, if any.
     pub(crate) public: Option<String>,
     pub(crate) draining: watch::Receiver<bool>,
     pub(crate) metrics: Metrics,
@@ -129,7 +129,7 @@ pub(crate) struct Parts {
     pub(crate) limits: Limits,
 }
 
-/// What all calls share, whatever gateway they come by.
+/// State shared by all requests of all gateways.
 #[derive(Debug)]
 struct Shared {
     age: Age,
@@ -144,9 +144,9 @@ struct Shared {
     pace: pace::Pace,
     searches: search::Searches,
     index: TextIndex,
-    /// The right to look at an earlier state: one call at a time has it.
+    /// Allows one point-in-time read at a time.
     past_turn: shares::FairLock,
-    /// Held while the log is told that a session is in use.
+    /// Held while a session renewal is in flight.
     keep_turn: Arc<Semaphore>,
     certificate_fault: Mutex<Option<String>>,
 }
@@ -174,23 +174,23 @@ impl Service {
         Self { inner: Arc::new(parts), shared: Arc::new(shared) }
     }
 
-    /// Room for a request of so many bytes, held until it is answered.
+    /// Reserves in-flight capacity for a request of this size, until the permit is dropped.
     ///
     /// # Errors
-    /// The node answers too many.
+    /// The node is at its limit of in-flight bytes.
     pub fn room(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Refusal> {
         self.shared.room.take(bytes)
     }
 
-    /// Counts a request of an account.
+    /// Counts a request against the account's rate limit.
     ///
     /// # Errors
-    /// It asks too fast.
+    /// The rate limit is exceeded.
     pub fn count(&self, caller: Caller) -> Result<(), Refusal> {
         self.shared.rates.count(caller.account.0)
     }
 
-    /// Look at the state, past what a gateway may see.
+    /// Reads the state directly, which gateways cannot do.
     #[cfg(test)]
     pub(crate) fn query<T>(&self, look: impl FnOnce(&chat::State) -> T) -> T {
         look(&self.inner.fold.state())
@@ -215,12 +215,12 @@ impl Service {
         self.inner.draining.clone()
     }
 
-    /// What this node measures.
+    /// Returns this node's metrics.
     pub(crate) fn metrics(&self) -> &Metrics {
         &self.inner.metrics
     }
 
-    /// What this node measures, as the text of `OpenMetrics`. It needs no leader.
+    /// Returns this node's metrics in the `OpenMetrics` text format. Works without a leader.
     pub(crate) fn metrics_text(&self) -> String {
         let metrics = self.metrics();
         let Shared { room, passwords, .. } = &*self.shared;

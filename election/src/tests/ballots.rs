@@ -1,10 +1,10 @@
-//! Votes: which node votes for which, and what is on disk before it is said.
+//! Tests of voting rules and of persisting votes before responding.
 
 use super::*;
 
 #[test]
-fn a_vote_is_written_before_it_is_given() {
-    // Traps 1 and 2: one record with term and vote, then the answer.
+fn vote_is_persisted_before_it_is_granted() {
+    // Traps 1 and 2: one record with term and vote, then the response.
     let mut node = Node::new(3, 1, at(1, 3));
     let effects = node.hear(2, vote(2, at(1, 3)));
     assert_eq!(
@@ -20,7 +20,7 @@ fn a_vote_is_given_once_per_term_and_repeated_to_the_same_candidate() {
     node.hear(2, vote(2, at(1, 3)));
     assert_eq!(node.hear(3, vote(2, at(1, 9))), [to(3, vote_answer(2, false))]);
     assert_eq!(node.hear(2, vote(2, at(1, 3))), [to(2, vote_answer(2, true))]);
-    // It hears a leader, loses it, is asked again in the same term: the vote is still given.
+    // The vote stays used after the node follows a leader and loses it within the same term.
     node.follow(2, 2);
     node.wait(1_000);
     assert_eq!(node.hear(3, vote(2, at(1, 9))), [to(3, vote_answer(2, false))]);
@@ -51,13 +51,13 @@ fn a_shorter_log_gets_no_vote_but_its_term_is_adopted() {
             ]
         );
     }
-    // An older last term loses against a longer log of it, an equal log wins.
+    // In the same term, a candidate with an equal log gets the vote.
     assert_eq!(node.hear(3, vote(4, at(2, 3)))[1], to(3, vote_answer(4, true)));
 }
 
 #[test]
-fn an_older_term_is_answered_with_the_newer() {
-    // Trap 29: nothing of an older term is dropped, all of it is answered.
+fn request_from_an_older_term_gets_the_newer_term() {
+    // Trap 29: requests from an older term get a response and are never dropped.
     let mut node = Node::new(3, 5, at(1, 3));
     assert_eq!(node.hear(2, vote(4, at(4, 9))), [to(2, vote_answer(5, false))]);
     assert_eq!(node.hear(2, pre_vote(4, at(4, 9))), [to(2, pre_vote_answer(5, false))]);
@@ -65,13 +65,13 @@ fn an_older_term_is_answered_with_the_newer() {
 
 #[test]
 fn a_refused_pre_candidate_adopts_the_higher_term() {
-    // Trap 29: a longer log in an older term must get to stand in the newer one.
+    // Trap 29: a node with a longer log in an older term must be able to campaign in the newer one.
     let mut node = Node::new(3, 2, at(2, 9));
     node.wake();
     let effects = node.hear(3, pre_vote_answer(7, false));
     assert_eq!(effects, [hard_state(7, None), role(Role::Follower, 7, None)]);
     let waited = node.election.deadline().since(node.now);
-    assert!(waited <= TIMING.jitter, "it stands again soon");
+    assert!(waited <= TIMING.jitter, "it campaigns again soon");
     assert_eq!(
         node.wake(),
         [
@@ -83,7 +83,7 @@ fn a_refused_pre_candidate_adopts_the_higher_term() {
 }
 
 #[test]
-fn asking_before_an_election_changes_nothing() {
+fn pre_vote_changes_no_state() {
     let mut node = Node::new(3, 1, at(1, 3));
     let deadline = node.election.deadline();
     assert_eq!(node.hear(2, pre_vote(2, at(1, 3))), [to(2, pre_vote_answer(2, true))]);
@@ -111,7 +111,7 @@ fn a_candidate_counts_its_own_vote_when_it_is_durable() {
 }
 
 #[test]
-fn answers_to_another_term_elect_nobody() {
+fn responses_for_another_term_do_not_count() {
     let mut node = Node::new(3, 1, at(1, 3));
     node.wake();
     assert_eq!(node.hear(2, pre_vote_answer(3, true)), []);
@@ -123,8 +123,8 @@ fn answers_to_another_term_elect_nobody() {
 }
 
 #[test]
-fn who_hears_a_leader_deposes_it_for_nobody() {
-    // Trap 27, and 23: a removed node cannot disturb.
+fn follower_with_a_live_leader_rejects_votes() {
+    // Traps 27 and 23: a removed node cannot disrupt the cluster.
     let mut node = Node::new(3, 1, at(1, 3));
     node.follow(2, 1);
     node.wait(149);
@@ -136,7 +136,7 @@ fn who_hears_a_leader_deposes_it_for_nobody() {
 }
 
 #[test]
-fn a_leader_helps_nobody_else_either() {
+fn leader_rejects_votes() {
     let mut node = Node::lead(3);
     assert_eq!(node.hear(3, pre_vote(3, at(1, 9))), [to(3, pre_vote_answer(2, false))]);
     assert_eq!(node.hear(3, vote(3, at(1, 9))), [to(3, vote_answer(2, false))]);
@@ -144,7 +144,7 @@ fn a_leader_helps_nobody_else_either() {
 }
 
 #[test]
-fn a_hand_over_overrides_loyalty_for_one_term() {
+fn leadership_transfer_overrides_a_live_leader_for_one_term() {
     // Trap 34: the flag counts for the leader's own term and no other.
     let mut node = Node::new(3, 4, at(1, 3));
     node.follow(2, 4);
@@ -157,7 +157,7 @@ fn a_hand_over_overrides_loyalty_for_one_term() {
 }
 
 #[test]
-fn who_is_handed_to_stands_at_once() {
+fn transfer_target_campaigns_immediately() {
     let mut node = Node::new(3, 4, at(1, 3));
     node.follow(2, 4);
     let message = Message::Vote { term: Term(5), last: at(1, 3), transfer: true };
@@ -168,16 +168,16 @@ fn who_is_handed_to_stands_at_once() {
 }
 
 #[test]
-fn a_leader_of_a_newer_term_is_followed_and_of_the_same_term_ends_the_race() {
+fn candidate_follows_a_leader_of_the_same_or_a_newer_term() {
     let mut node = Node::new(3, 1, at(1, 3));
     node.wake();
     assert_eq!(node.follow(2, 1), [role(Role::Follower, 1, Some(2))]);
     assert_eq!(node.follow(3, 4), [hard_state(4, None), role(Role::Follower, 4, Some(3))]);
-    assert_eq!(node.follow(2, 1), [], "an old leader is nobody's");
+    assert_eq!(node.follow(2, 1), [], "a leader of an old term is ignored");
 }
 
 #[test]
-fn a_leader_steps_down_for_a_higher_term_in_any_answer() {
+fn leader_steps_down_on_a_higher_term_in_any_response() {
     let mut node = Node::lead(3);
     let effects = node.input(Input::TermSeen(Term(8)));
     assert_eq!(effects, [hard_state(8, None), role(Role::Follower, 8, None)]);
@@ -196,8 +196,8 @@ fn in_a_pair_both_must_vote() {
 fn the_armed_survivor_elects_itself_and_the_other_cannot() {
     let survivor = |node| Mode::Armed { survivor: NodeId(node) };
     let mut node = Node::with(survivor(1), 2, 1, at(1, 3));
-    assert_eq!(node.wake()[0], to(2, pre_vote(2, at(1, 3))), "the other one may lead and be late");
-    assert_eq!(node.wake()[0], hard_state(2, Some(1)), "it does not answer");
+    assert_eq!(node.wake()[0], to(2, pre_vote(2, at(1, 3))), "the other node may be a slow leader");
+    assert_eq!(node.wake()[0], hard_state(2, Some(1)), "it does not respond");
     assert_eq!(node.input(Input::HardStateDurable), [role(Role::Leader, 2, Some(1))]);
 
     let mut node = Node::with(survivor(1), 2, 1, at(1, 3));
@@ -205,17 +205,17 @@ fn the_armed_survivor_elects_itself_and_the_other_cannot() {
     let asked = node.now;
     node.hear(2, pre_vote_answer(1, false));
     let patience = node.election.deadline().since(asked);
-    assert!(patience >= node.election.timing().election_timeout, "one that answers is borne with");
-    assert_eq!(node.wake()[0], hard_state(2, Some(1)), "but not for ever");
+    assert!(patience >= node.election.timing().election_timeout, "a responsive peer gets a full timeout");
+    assert_eq!(node.wake()[0], hard_state(2, Some(1)), "but no longer");
 
     let mut node = Node::with(survivor(2), 2, 1, at(1, 3));
     assert_eq!(node.wake()[0], to(2, pre_vote(2, at(1, 3))));
-    assert_eq!(node.wake()[0], to(2, pre_vote(2, at(1, 3))), "and again, for ever");
+    assert_eq!(node.wake()[0], to(2, pre_vote(2, at(1, 3))), "it repeats the pre-vote forever");
 }
 
-/// Trap 26: what counts is the newest configuration in its log.
+/// Trap 26: the newest configuration in the node's log applies.
 #[test]
-fn a_node_without_a_vote_never_stands() {
+fn non_voter_never_campaigns() {
     let mut node = Node::new(3, 1, at(1, 3));
     let others = Electorate::new(Mode::Pair, vec![NodeId(2), NodeId(3)]).unwrap();
     node.input(Input::Electorate(others));
@@ -226,7 +226,7 @@ fn a_node_without_a_vote_never_stands() {
 }
 
 #[test]
-fn a_candidate_that_loses_its_vote_stops_asking() {
+fn candidate_removed_from_the_voters_stops_campaigning() {
     let mut node = Node::new(3, 1, at(1, 3));
     node.wake();
     let others = Electorate::new(Mode::Pair, vec![NodeId(2), NodeId(3)]).unwrap();
@@ -234,10 +234,10 @@ fn a_candidate_that_loses_its_vote_stops_asking() {
     assert_eq!(node.hear(2, pre_vote_answer(2, true)), []);
 }
 
-/// Traps 26 and 29: who has no vote stands for nobody's sake but that of a voter which asked for
-/// its vote, with an older log, while nobody leads.
+/// Traps 26 and 29: a non-voter campaigns only if there is no leader and a voter with an older log requests its
+/// vote.
 #[test]
-fn who_has_no_vote_stands_when_its_log_is_in_the_way() {
+fn non_voter_campaigns_when_its_log_blocks_the_election() {
     let learner = || {
         let mut node = Node::new(3, 1, at(1, 3));
         let voters = [2, 3, 4].map(NodeId).to_vec();
@@ -263,6 +263,6 @@ fn who_has_no_vote_stands_when_its_log_is_in_the_way() {
     assert_eq!(
         node.hear(2, pre_vote(2, at(1, 2))),
         [to(2, pre_vote_answer(1, false))],
-        "it hears 3"
+        "it has a live leader"
     );
 }

@@ -1,4 +1,4 @@
-//! The quorum table and its legal steps, by enumeration.
+//! Exhaustive tests of the quorum table and the legal transitions.
 
 use super::*;
 use crate::{NotAnElectorate, VOTERS_MAX};
@@ -69,9 +69,9 @@ fn quorums_are_those_of_the_table() {
     }
 }
 
-/// The one thing that all of it rests on, tried on every pair of subsets of four nodes (trap 21).
+/// The core safety property, checked on every pair of subsets of four nodes (trap 21).
 #[test]
-fn across_a_legal_step_every_two_quorums_meet() {
+fn quorums_intersect_across_every_legal_transition() {
     let all = every_electorate(4);
     let sets: Vec<Vec<u64>> = subsets(4).collect();
     let mut legal = 0;
@@ -106,7 +106,7 @@ fn every_electorate(count: u64) -> Vec<Electorate> {
 }
 
 #[test]
-fn the_legal_steps_are_these() {
+fn legal_transitions_are_accepted() {
     let legal = [
         (majority(&[1, 2, 3, 4, 5]), majority(&[1, 2, 3, 4])),
         (majority(&[1, 2, 3, 4]), majority(&[1, 2, 3])),
@@ -122,14 +122,14 @@ fn the_legal_steps_are_these() {
 }
 
 #[test]
-fn the_illegal_steps_are_refused() {
+fn illegal_transitions_are_rejected() {
     let illegal = [
         // The survivor elects itself while the majority elects another.
         (majority(&[1, 2, 3]), armed(1, 2)),
         (armed(1, 2), majority(&[1, 2, 3])),
         // Both survivors elect themselves.
         (armed(1, 2), armed(2, 1)),
-        // One goes on alone, and so does the survivor.
+        // Both the sole voter and the armed survivor could elect themselves.
         (armed(1, 2), solo(2)),
         (solo(1), armed(2, 1)),
         (majority(&[1, 2, 3]), solo(1)),

@@ -1,4 +1,4 @@
-//! When it is time to stand, to ask again, and to give up.
+//! Tests of election timeouts and retries.
 
 use super::*;
 
@@ -14,14 +14,14 @@ fn an_early_wake_does_nothing() {
 #[test]
 fn the_only_voter_elects_itself_at_once() {
     let mut node = Node::new(1, 0, at(0, 0));
-    assert_eq!(node.election.deadline(), node.now, "nobody to wait for");
+    assert_eq!(node.election.deadline(), node.now, "a sole voter does not wait");
     assert_eq!(node.wake(), [hard_state(1, Some(1)), role(Role::Candidate, 1, None)]);
     assert_eq!(node.input(Input::HardStateDurable), [role(Role::Leader, 1, Some(1))]);
 }
 
 #[test]
 fn ranks_count_from_the_leader_that_is_gone() {
-    // Of 1, 2, 3 behind leader 3, node 1 is the next; behind leader 2 it is the one after.
+    // Of voters 1, 2 and 3, node 1 has rank 0 after leader 3, and rank 1 after leader 2.
     for (leader, rank) in [(3, 0), (2, 1)] {
         let mut node = Node::new(3, 1, at(1, 3));
         node.follow(leader, 1);
@@ -32,7 +32,7 @@ fn ranks_count_from_the_leader_that_is_gone() {
 }
 
 #[test]
-fn a_heard_leader_puts_the_campaign_off() {
+fn heartbeat_postpones_the_campaign() {
     let mut node = Node::new(3, 1, at(1, 3));
     node.follow(3, 1);
     let first = node.election.deadline();
@@ -42,7 +42,7 @@ fn a_heard_leader_puts_the_campaign_off() {
 }
 
 #[test]
-fn a_lost_link_only_starts_the_question_early() {
+fn lost_link_only_starts_the_pre_vote_early() {
     let mut node = Node::new(3, 1, at(1, 3));
     node.follow(3, 1);
     assert_eq!(node.input(Input::LinkLost(NodeId(2))), [], "that is not the leader");
@@ -54,13 +54,13 @@ fn a_lost_link_only_starts_the_question_early() {
             role(Role::PreCandidate, 1, None)
         ]
     );
-    // Others still hear the leader and refuse; it goes on following.
+    // The others still have the leader and reject the pre-vote, so the node keeps following.
     assert_eq!(node.hear(2, pre_vote_answer(1, false)), []);
     assert_eq!(node.follow(3, 1), [role(Role::Follower, 1, Some(3))]);
 }
 
 #[test]
-fn a_leader_that_steps_down_is_forgotten_and_ranks_stand_in_turn() {
+fn voters_campaign_in_rank_order_after_the_leader_steps_down() {
     // Rank 0 now, rank 1 a slot later.
     let mut node = Node::new(3, 1, at(1, 3));
     node.follow(3, 1);
@@ -73,12 +73,12 @@ fn a_leader_that_steps_down_is_forgotten_and_ranks_stand_in_turn() {
     assert_eq!(
         node.hear(3, pre_vote(2, at(1, 3))),
         [to(3, pre_vote_answer(2, true))],
-        "loyal to nobody"
+        "it has no live leader"
     );
 }
 
 #[test]
-fn a_pre_candidate_believes_in_no_leader() {
+fn pre_candidate_has_no_leader() {
     // Trap 30.
     let mut node = Node::new(3, 1, at(1, 3));
     node.follow(2, 1);
@@ -88,7 +88,7 @@ fn a_pre_candidate_believes_in_no_leader() {
 }
 
 #[test]
-fn questions_are_repeated_to_those_who_did_not_say_yes() {
+fn pre_votes_are_repeated_to_voters_that_have_not_granted() {
     let mut node = Node::new(5, 1, at(1, 3));
     node.wake();
     node.hear(2, pre_vote_answer(2, true));
@@ -98,7 +98,7 @@ fn questions_are_repeated_to_those_who_did_not_say_yes() {
 }
 
 #[test]
-fn a_lost_round_ends_in_asking_again_not_in_a_higher_term() {
+fn lost_round_returns_to_pre_vote_without_raising_the_term() {
     let mut node = Node::new(3, 1, at(1, 3));
     node.wake();
     node.hear(2, pre_vote_answer(2, true));
@@ -112,8 +112,8 @@ fn a_lost_round_ends_in_asking_again_not_in_a_higher_term() {
 }
 
 #[test]
-fn a_leader_that_hears_no_quorum_steps_down() {
-    // Trap 28: it must be silent, not only useless.
+fn leader_without_a_quorum_steps_down() {
+    // Trap 28: it must stop sending heartbeats too.
     let mut node = Node::lead(3);
     let elected = node.now;
     while node.now.since(elected) < Micros::from_millis(260) {
@@ -133,7 +133,7 @@ fn a_leader_that_hears_no_quorum_steps_down() {
 }
 
 #[test]
-fn who_may_not_be_elected_waits_without_a_deadline() {
+fn unelectable_node_has_no_deadline() {
     let mut node = Node::new(3, 1, at(1, 3));
     node.wake();
     assert_eq!(node.input(Input::Electable(false)), [role(Role::Follower, 1, None)]);
@@ -142,7 +142,7 @@ fn who_may_not_be_elected_waits_without_a_deadline() {
 }
 
 #[test]
-fn one_seed_one_history() {
+fn same_seed_gives_the_same_deadlines() {
     let run = |seed| {
         let electorate = Electorate::new(Mode::Majority, (1..=3).map(NodeId).collect()).unwrap();
         let mut election = Election::new(voter(1), HardState::default(), electorate, TIMING, seed);
@@ -159,30 +159,30 @@ fn one_seed_one_history() {
     assert_ne!(run(5), run(6));
 }
 
-/// The patience of rank 0 behind leader 3, jitter aside, when the world goes at this pace.
+/// Returns the election timeout, without rank and jitter, after reporting these latencies.
 fn patience(node: &mut Node, rtt: u64, fsync: u64) -> u64 {
     assert_eq!(node.input(Input::Pace { rtt: Micros(rtt), fsync: Micros(fsync) }), []);
     node.election.timing().election_timeout.0
 }
 
 #[test]
-fn timeouts_follow_the_pace_of_the_world_within_their_bounds() {
+fn timeouts_adapt_to_latency_within_limits() {
     let mut node = Node::new(3, 1, at(1, 3));
     assert_eq!(patience(&mut node, 500, 2_000), 150_000, "never below the configured one");
-    assert_eq!(patience(&mut node, 5_000, 10_000), 150_000, "ten of both");
+    assert_eq!(patience(&mut node, 5_000, 10_000), 150_000, "ten times their sum");
     assert_eq!(patience(&mut node, 10_000, 10_000), 225_000, "and an eighth more");
     assert_eq!(node.election.timing().quorum_silence, Micros(450_000), "all in proportion");
     assert_eq!(patience(&mut node, 12_000, 10_500), 225_000, "which is enough for this");
-    assert_eq!(patience(&mut node, 10_000, 6_000), 225_000, "a little quicker changes nothing");
-    assert_eq!(patience(&mut node, 9_000, 5_000), 150_000, "much quicker does");
-    assert_eq!(patience(&mut node, 40_000, 40_000), 500_000, "the world may be slower than that");
+    assert_eq!(patience(&mut node, 10_000, 6_000), 225_000, "a small drop in latency changes nothing");
+    assert_eq!(patience(&mut node, 9_000, 5_000), 150_000, "a large drop does");
+    assert_eq!(patience(&mut node, 40_000, 40_000), 500_000, "the timeout is capped");
     assert_eq!(patience(&mut node, u64::MAX, u64::MAX), 500_000);
     assert_eq!(patience(&mut node, 0, 0), 150_000);
     assert_eq!(node.election.timing().quorum_silence, Micros(300_000));
 }
 
 #[test]
-fn who_waits_for_a_leader_waits_at_the_new_pace() {
+fn follower_applies_a_new_timeout_immediately() {
     let mut node = Node::new(3, 1, at(1, 3));
     node.follow(3, 1);
     let heard = node.now;
@@ -190,7 +190,7 @@ fn who_waits_for_a_leader_waits_at_the_new_pace() {
     patience(&mut node, 20_000, 10_000);
     let waits = node.election.deadline().since(heard).0;
     assert!((337_500..=367_500).contains(&waits), "{waits}");
-    // And stays loyal for as long.
+    // It also rejects pre-votes for that long.
     node.wait(200);
     assert_eq!(node.hear(2, pre_vote(2, at(1, 3))), [to(2, pre_vote_answer(1, false))]);
     node.wait(37);
@@ -210,7 +210,7 @@ fn who_waits_for_a_leader_waits_at_the_new_pace() {
 fn after_a_lost_round_every_candidate_draws_another_wait() {
     let mut waits = std::collections::BTreeSet::new();
     let mut node = Node::new(5, 1, at(1, 3));
-    // Rounds that elect nobody are drawn out, for slow disks, and not for ever.
+    // Rounds get longer after failed ones, to allow for slow disks, up to a limit.
     for grace in [0, 0, 150_000, 450_000, 450_000, 450_000, 450_000, 450_000] {
         let term = node.election.term().0 + 1;
         while node.election.role() != Role::PreCandidate {
@@ -231,14 +231,14 @@ fn after_a_lost_round_every_candidate_draws_another_wait() {
     assert!(waits.len() >= 3, "the ranks differ: {waits:?}");
 }
 
-/// Two are left of three, and the other one's disk takes almost a second for a vote.
+/// Two of three voters are left, and the other one's disk is very slow to persist a vote.
 #[test]
-fn a_vote_that_takes_longer_than_a_round_comes_in_time_at_last() {
+fn vote_slower_than_a_round_eventually_elects() {
     let mut node = Node::new(3, 1, at(1, 3));
     let slow = Micros::from_millis(500);
     let mut answers = std::collections::VecDeque::new();
     while node.election.role() != Role::Leader {
-        assert!(node.election.term() < Term(8), "somebody leads at last");
+        assert!(node.election.term() < Term(8), "a leader is elected eventually");
         let due = answers.front().map_or(Micros(u64::MAX), |(at, _): &(Micros, u64)| *at);
         let effects = if due <= node.election.deadline() {
             node.now = node.now.max(due);
@@ -259,7 +259,7 @@ fn a_vote_that_takes_longer_than_a_round_comes_in_time_at_last() {
     }
 }
 
-/// A voter whose disk is slow says yes when the round is over: the term can still be won with that.
+/// A voter with a slow disk grants its vote after the round has timed out. It still wins the term.
 #[test]
 fn a_vote_that_comes_late_still_elects() {
     let mut node = Node::new(3, 1, at(1, 3));
@@ -272,7 +272,7 @@ fn a_vote_that_comes_late_still_elects() {
     assert_eq!((node.election.role(), node.election.term()), (Role::PreCandidate, Term(2)));
     assert_eq!(node.hear(2, vote_answer(2, true)), vec![role(Role::Leader, 2, Some(1))]);
 
-    // Not with votes that an earlier process of this node asked for: its log may be shorter now.
+    // Votes requested before a restart do not count, because the log may be shorter now.
     let hard_state = HardState { term: Term(2), voted_for: Some(voter(1)) };
     let electorate = Electorate::new(Mode::Majority, (1..=3).map(NodeId).collect()).unwrap();
     let election = Election::new(voter(1), hard_state, electorate, TIMING, 1);

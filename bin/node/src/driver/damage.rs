@@ -1,8 +1,8 @@
-//! Damage of two kinds: entries that the log cannot read, and a state that differs from that of the other nodes.
+//! Corruption handling: unreadable log entries, and state that diverges from the other nodes.
 //!
-//! What always holds: the core hears of damage that a reader or the scrub found before anything relies on those
-//! entries; a node that has nobody to repair it stops, and so does one whose state at some index is not that of a
-//! majority.
+//! Invariants:
+//! - the core learns of corruption found by a reader or the scrub before anything relies on those entries;
+//! - a node stops if it has no peer to repair from, or if its state at some index differs from the majority's.
 
 use std::time::{Duration, Instant};
 
@@ -13,18 +13,18 @@ use wal::{FaultyKind, FaultyRange};
 use super::{CoreError, Driver};
 use crate::peers::Judgement;
 
-/// How long nodes may disagree, with no majority for any state, before none of them serves.
+/// Time that nodes may disagree without a majority for any state before they all stop.
 const SPLIT_MAX: Duration = Duration::from_secs(5);
 
-/// What was said in the log so far, so that it is said once.
+/// Problems that were already logged, so that each is logged once.
 #[derive(Debug, Default)]
 pub(super) struct Known {
     faulty: Vec<FaultyRange>,
-    /// Entries that no node could give.
+    /// Entries that no node could provide.
     unread: Vec<Unread>,
-    /// The first entry that was given up.
+    /// The first entry that was abandoned.
     given_up: Option<Index>,
-    /// Since when there has been no majority for any state.
+    /// Start of the period without a majority for any state.
     split: Option<Instant>,
 }
 
@@ -34,7 +34,7 @@ impl Known {
     }
 }
 
-/// Entries that cannot be read; a doubt about the end counts as one.
+/// Counts unreadable entries. An uncertain log tail counts as one.
 pub(crate) fn count(ranges: &[FaultyRange]) -> u64 {
     let entries = ranges.iter().map(|range| match range.kind {
         FaultyKind::EndUnknown => 1,
@@ -44,10 +44,9 @@ pub(crate) fn count(ranges: &[FaultyRange]) -> u64 {
 }
 
 impl Driver {
-    /// Tell the core what was found since the last look.
+    /// Reports newly found corruption to the core.
     pub(super) fn look_for_damage(&mut self) -> Result<(), CoreError> {
-        // Operations may wait behind the line: then the core knows more than the log shows, and the two cannot be
-        // compared.
+        // With operations in the overflow queue the core is ahead of the log, so the two cannot be compared.
         if !self.parts.line.is_seen() {
             return Ok(());
         }
@@ -60,16 +59,16 @@ impl Driver {
         }
         let (before, now) = (count(&self.known.faulty), count(&ranges));
         if now == 0 {
-            tracing::info!("the log is whole again");
+            tracing::info!("the log is repaired");
         } else if now > before {
-            tracing::error!(entries = now, "a part of the log cannot be read: asking the others");
+            tracing::error!(entries = now, "part of the log is unreadable; requesting it from other nodes");
         }
         self.known.faulty.clone_from(&ranges);
         self.give(Input::Damaged { ranges });
         Ok(())
     }
 
-    /// Say once which entries no node can read, and which were given up for that.
+    /// Logs, once, the entries that no node can read and those that were abandoned.
     pub(super) fn tell_of_loss(&mut self, status: &Status) {
         if status.unread != self.known.unread {
             let is_alone = status.config.voters.len() == 1;
@@ -82,14 +81,14 @@ impl Driver {
             self.known.given_up = status.given_up;
             if let Some(first) = status.given_up {
                 tracing::warn!(
-                    "entries from {first} on may have been lost here, and no voter has them: none \
-                     was ever acknowledged, and they are given up"
+                    "discarding entries from {first} on: they may have been lost here, no voter has them, \
+                     and none was ever acknowledged"
                 );
             }
         }
     }
 
-    /// Is this node's state that of the others?
+    /// Checks this node's state hashes against those of its peers.
     pub(super) fn compare_hashes(&mut self) -> Result<(), CoreError> {
         let voters: Vec<_> = self.view.config.voters.iter().map(|member| member.node).collect();
         match self.parts.reports.judge(&self.parts.fold.marks(), &voters) {
@@ -106,8 +105,7 @@ impl Driver {
     }
 }
 
-/// The words for entries that no node can read, and what helps. The only voter leads once its log is whole, and
-/// not before.
+/// Describes entries that no node can read, and the fix. A sole voter cannot lead until its log is repaired.
 fn said_of(Unread { first, last, asked }: &Unread, is_alone: bool) -> String {
     let what = match last {
         Some(last) if last == first => format!("entry {first}"),
@@ -118,14 +116,14 @@ fn said_of(Unread { first, last, asked }: &Unread, is_alone: bool) -> String {
     let (others, or) = if is_alone {
         (
             "any node",
-            ". Chat is down until then; `node recover` makes a new cluster of what is left",
+            ". Chat is down until then; `node recover` creates a new cluster from the remaining data",
         )
     } else {
         ("any voter", "")
     };
     format!(
-        "{what} cannot be read here, nor by {others} that answers (asked: {}): start the nodes that \
-         are down, or restore the disk of one that held them{or}",
+        "{what} cannot be read here, nor by {others} that responds (asked: {}): start the nodes that are \
+         down, or restore the disk of a node that had them{or}",
         nodes.join(", ")
     )
 }
@@ -135,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_no_voter_can_read_is_named() {
+    fn message_names_entries_that_no_voter_can_read() {
         let lost = |first, last| Unread {
             first: Index(first),
             last,
@@ -149,8 +147,8 @@ mod tests {
             let said = said_of(&lost, false);
             assert!(said.starts_with(start) && said.contains("(asked: 2, 3)"), "{said}");
             let said = said_of(&lost, true);
-            assert!(said.contains("nor by any node that answers (asked: 2, 3)"), "{said}");
-            assert!(said.ends_with("`node recover` makes a new cluster of what is left"), "{said}");
+            assert!(said.contains("nor by any node that responds (asked: 2, 3)"), "{said}");
+            assert!(said.ends_with("`node recover` creates a new cluster from the remaining data"), "{said}");
         }
     }
 }

@@ -1,49 +1,48 @@
-//! What ends the core of a node. Nothing may be answered after any of these.
+//! Fatal errors of the core. The node must not respond to anything after one.
 
 use election::NodeId;
 use replication::{Fork, Halt};
 
 use crate::{history::StateError, level};
 
-/// Why the core of the node cannot go on.
+/// A fatal error of the node's core.
 #[derive(Debug, thiserror::Error)]
 pub enum CoreError {
     /// The state cannot be brought up to date.
     #[error(transparent)]
     State(#[from] StateError),
-    /// A write or fsync of the log failed: what reached the disk is unknown, so nothing more may be
-    /// said. A restart finds out.
+    /// A log write or fsync failed. The state of the disk is unknown until a restart, so nothing more may be sent.
     #[error("the log failed ({0}): check the disk, then start the node again")]
     LogFailed(String),
-    /// A majority has another state at the same index.
+    /// This node's state differs from the majority's at the same index.
     #[error(
-        "the state of this node behind entry {index} is not that of a majority of the voters: it \
-         serves no more. Its log is kept and read anew at the next start; if this comes again, keep a \
-         copy of its data directory and admit it anew with `chatctl cluster replace N`"
+        "state diverged from the majority of voters at index {index}; this node has stopped. Its log is kept \
+         and replayed at the next start. If this happens again, keep a copy of its data directory and \
+         re-admit it with `chatctl cluster replace N`"
     )]
     OddState {
-        /// Where.
+        /// The index at which the states differ.
         index: u64,
     },
-    /// Nodes have different states at the same index, and none of these has a majority.
+    /// Nodes have different states at the same index, and no state has a majority.
     #[error(
-        "the nodes have different states behind entry {index}, and no majority has the same: nobody \
-         serves. Their logs are kept and read anew at the next start; if this comes again, keep a copy \
-         of every data directory"
+        "the nodes have different states at index {index} and none has a majority; all nodes stop serving. \
+         Their logs are kept and replayed at the next start. If this happens again, keep a copy of every data \
+         directory"
     )]
     SplitState {
-        /// Where.
+        /// The index at which the states differ.
         index: u64,
     },
-    /// Consensus refuses to go on.
+    /// Consensus halted.
     #[error("{}", describe(*.node, .halt))]
     Halted {
         /// This node.
         node: NodeId,
-        /// Why.
+        /// The reason.
         halt: Halt,
     },
-    /// A part ended without a word.
+    /// A component exited without reporting an error.
     #[error("the {0} ended unexpectedly")]
     Ended(&'static str),
 }
@@ -54,22 +53,22 @@ impl From<wal::Error> for CoreError {
     }
 }
 
-/// Why the core halted, and what to do.
+/// Describes the cause of a halt and the fix.
 fn describe(node: NodeId, halt: &Halt) -> String {
     match halt {
         Halt::BoundElsewhere { by, bound } => format!(
-            "node {by} knows this node with another disk ({bound}): this one was started before \
-             elsewhere, or was wiped. Nothing was changed. If the other disk is lost or to go, admit this \
-             one with `chatctl cluster replace {node}` and start it again"
+            "node {by} knows this node with another disk ({bound}): this node was started elsewhere before, \
+             or its data directory was wiped. Nothing was changed. If the other disk is lost or no longer \
+             needed, admit this one with `chatctl cluster replace {node}` and start it again"
         ),
         Halt::Removed => format!(
-            "this node was removed from the cluster: do not start its data again. To return, this \
-             machine joins as a node of another number (`node certs issue`), or was replaced and \
-             starts as node {node} with an empty data directory"
+            "this node was removed from the cluster: do not start it with this data directory again. To \
+             rejoin, use a new node id (`node certs issue`). If the node was replaced, start it as node \
+             {node} with an empty data directory"
         ),
         Halt::TooOld { level } => format!(
-            "the cluster went on to feature level {level}, and this version understands only {}: \
-             nothing was changed; run the version that the other nodes run",
+            "the cluster is at feature level {level}, but this version supports only {}: nothing was \
+             changed; run the version that the other nodes run",
             level::understood()
         ),
         Halt::Diverged { by, at } | Halt::Forked { by, fork: Fork { differs_at: at, .. } } => {
@@ -83,14 +82,16 @@ fn describe(node: NodeId, halt: &Halt) -> String {
             )
         }
         Halt::Twin { by } => format!(
-            "node {by} is linked to another process that runs as node {node} with the same disk: one of the two \
-             has a copy of the other's data directory. This one stops, for what both acknowledge would count \
-             twice. To move a node, stop it before its folder is copied; for another node, `node certs issue`"
+            "node {by} is connected to another process that runs as node {node} with the same disk: one data \
+             directory is a copy of the other. This process stops so that acknowledgements are not counted \
+             twice. To move a node, stop it before copying its data directory. To add a node, use `node certs \
+             issue`"
         ),
         Halt::Older { by, held } => format!(
-            "node {by} saw entry {} on this disk, which is not there: it was put back from a copy of the time \
-             when this node was alone, and the others went on. Nothing was changed. Admit this node again with \
-             `chatctl cluster replace {node}` at one of them, and start it with an empty data directory",
+            "node {by} saw entry {} on this disk, but it is missing: the data directory was restored from a \
+             copy made while this node was the sole voter, and the other nodes have moved on. Nothing was \
+             changed. Run `chatctl cluster replace {node}` against one of them, then start this node with an \
+             empty data directory",
             held.index
         ),
     }

@@ -64,7 +64,7 @@ struct Results {
 pub(crate) struct DrillRunning;
 
 impl Fencer {
-    /// Returns none if no fence command is configured.
+    /// Returns `None` if no fence command is configured.
     pub(crate) fn new(config: &Config) -> Option<Arc<Self>> {
         let (command, timeout_ms) =
             (config.cluster.fence.clone()?, config.cluster.fence_timeout_ms);
@@ -94,7 +94,7 @@ impl Fencer {
 
     /// Fences an unresponsive node, and returns whether it is off. Dropping the future kills the command.
     pub(super) async fn fence(&self, node: NodeId) -> bool {
-        tracing::warn!(%node, command = self.command, "the other node is silent: having it switched off");
+        tracing::warn!(%node, command = self.command, "the other node is unresponsive; fencing it");
         let error = self.run(node).await.err();
         self.record(node, error.as_deref());
         error.is_none()

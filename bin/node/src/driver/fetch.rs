@@ -1,6 +1,6 @@
-//! Old entries for peers that lag, read on a thread of their own: the driver never waits for the disk.
+//! Reads old entries for lagging peers on a separate thread, so that the driver never blocks on the disk.
 //!
-//! What always holds: at most [`FETCHES_MAX`] reads wait; each read that is taken is answered once.
+//! Invariants: at most [`FETCHES_MAX`] reads are queued, and each accepted read gets exactly one result.
 
 use std::{
     sync::mpsc::{Receiver, SyncSender, sync_channel},
@@ -12,10 +12,10 @@ use replication::{FetchId, MEMBERS_MAX};
 use tokio::sync::mpsc;
 use wal::Entry;
 
-/// Reads that wait, at most: one for each peer, and those that an earlier term of this leader asked for.
+/// Maximum queued reads: one per peer, plus those left over from this leader's previous term.
 const FETCHES_MAX: usize = 2 * MEMBERS_MAX;
 
-/// Entries `[first, last]`, as many as fit the bytes.
+/// A request for entries `[first, last]`, limited to `bytes_max`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Fetch {
     pub(crate) name: FetchId,
@@ -24,15 +24,15 @@ pub(crate) struct Fetch {
     pub(crate) bytes_max: u32,
 }
 
-/// The entries that were read.
+/// The result of a [`Fetch`].
 pub(crate) type Fetched = (FetchId, Result<Vec<Entry>, wal::Error>);
 
-/// The way to the thread, which ends when this is dropped.
+/// Handle to the reader thread, which exits when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Fetches(SyncSender<Fetch>);
 
 impl Fetches {
-    /// Start the thread; the entries that it reads come out of the channel.
+    /// Starts the thread and returns the channel that receives its results.
     pub(crate) fn start(reader: wal::Reader) -> std::io::Result<(Self, mpsc::Receiver<Fetched>)> {
         let (asks, asked) = sync_channel(FETCHES_MAX);
         let (tell, told) = mpsc::channel(FETCHES_MAX);
@@ -42,7 +42,7 @@ impl Fetches {
         Ok((Self(asks), told))
     }
 
-    /// Ask for a read. Says whether there was room.
+    /// Queues a read. Returns false if the queue is full.
     pub(crate) fn ask(&self, fetch: Fetch) -> bool {
         self.0.try_send(fetch).is_ok()
     }
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn reads_are_answered_in_order_and_no_more_wait_than_may() {
+    async fn reads_complete_in_order_and_the_queue_is_bounded() {
         let dir = tempfile::tempdir().unwrap();
         let mut log = small_log::create(dir.path(), small_log::options());
         let entry = |index| Entry::new(index, 1, EntryKind::Command, Bytes::from_static(b"x"));
@@ -86,7 +86,7 @@ mod tests {
             let read: Vec<u64> = read.unwrap().iter().map(|entry| entry.index).collect();
             assert_eq!((found, read), (FetchId(name), indexes));
         }
-        // Nobody takes the answers, so the thread waits, and further reads wait for it.
+        // The results are not consumed, so the thread blocks and further reads queue up.
         let taken = (0..).take_while(|name| fetches.ask(fetch(*name, 1, 1))).count();
         assert!((FETCHES_MAX..=2 * FETCHES_MAX + 1).contains(&taken), "{taken}");
         drop(fetches);
@@ -94,6 +94,6 @@ mod tests {
         while told.recv().await.is_some() {
             answered += 1;
         }
-        assert_eq!(answered, taken, "each was answered, and the thread has ended");
+        assert_eq!(answered, taken, "every read completed and the thread exited");
     }
 }

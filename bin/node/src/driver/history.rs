@@ -1,4 +1,4 @@
-//! When the next checkpoint is due, and where the log begins.
+//! Schedules checkpoints and tracks the start of the log.
 
 use std::time::{Duration, Instant};
 
@@ -9,18 +9,18 @@ use wal::Reader;
 use super::Driver;
 use crate::fold::Urgency;
 
-/// After this time, a checkpoint that was asked for and has not come is asked for again.
+/// Time after which an unfulfilled checkpoint request is repeated.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// What the core was told of checkpoints and of the log's beginning.
+/// The last checkpoint request and log start that were passed to the core.
 #[derive(Debug)]
 pub(super) struct Past {
     /// The first entry that the log can hold.
     first: u64,
-    /// The last checkpoint when one was asked for, and when that was.
+    /// The newest checkpoint at the time of the last request, and that time.
     asked: Option<(u64, Instant)>,
-    /// The last entry of the log at that time, or before this node led: the fold may still come to a checkpoint
-    /// there.
+    /// The last log index at that time, or before this node became leader. The fold may still reach a checkpoint
+    /// entry up to here.
     upto: u64,
 }
 
@@ -32,7 +32,7 @@ impl Past {
 }
 
 impl Driver {
-    /// Ask for a checkpoint when it is time, and say where the log begins now.
+    /// Requests a checkpoint if one is due, and reports log purges to the core.
     pub(super) fn look_at_history(&mut self) {
         let last = self.parts.reader.bounds().1;
         let urgency = self.parts.fold.urgency();
@@ -55,7 +55,7 @@ impl Driver {
         }
     }
 
-    /// A large checkpoint is taken more rarely, so that no more is written for it than for the log.
+    /// Large checkpoints are taken less often, so that they never cause more writes than the log does.
     fn is_due(&self, Urgency { log_bytes, due_us, .. }: Urgency) -> bool {
         let enough = self.parts.checkpoint_bytes.max(self.parts.history.checkpoint_bytes());
         log_bytes >= enough || due_us.is_some_and(|due| due <= self.parts.clock.right_us())

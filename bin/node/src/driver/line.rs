@@ -1,14 +1,14 @@
-//! The way to the log's writer: its line, and behind it the operations that found no room there.
+//! Overflow queue in front of the WAL writer's bounded queue.
 //!
-//! What always holds: operations go in ticket order; while any waits behind the line, readers do not
-//! see the log as the core knows it.
+//! Invariants: operations are submitted in ticket order. While any is in the overflow queue, log readers lag behind
+//! the core.
 
 use std::collections::VecDeque;
 
 use election::Ticket;
 use wal::{Busy, Op, Writer};
 
-/// The writer, and the operations that wait for room. The core's own windows bound how many there are.
+/// The WAL writer and its overflow queue. The core's flow control limits the queue's length.
 #[derive(Debug)]
 pub(crate) struct Line {
     writer: Writer,
@@ -20,7 +20,7 @@ impl Line {
         Self { writer, waiting: VecDeque::new() }
     }
 
-    /// Put an operation in line, or behind it.
+    /// Submits an operation to the writer, or queues it if the writer is full.
     pub(crate) fn submit(&mut self, ticket: Ticket, op: Op) {
         self.waiting.push_back((ticket, op));
         if self.waiting.len() == 1 {
@@ -28,7 +28,7 @@ impl Line {
         }
     }
 
-    /// Offer waiting operations again: after something became durable there is room.
+    /// Retries queued operations. The writer has capacity again after an fsync.
     pub(crate) fn advance(&mut self) {
         while let Some((ticket, op)) = self.waiting.pop_front() {
             if let Err(Busy(op)) = self.writer.submit(ticket.0, op) {
@@ -38,19 +38,18 @@ impl Line {
         }
     }
 
-    /// Bytes in line, and operations in line and behind it.
+    /// Returns the bytes in the writer's queue and the operations in both queues.
     pub(crate) fn queued(&self) -> (usize, usize) {
         let (bytes, operations) = self.writer.queued();
         (bytes, operations + self.waiting.len())
     }
 
-    /// Do readers see everything that was submitted?
+    /// Whether the overflow queue is empty, so that readers see every submitted operation.
     pub(crate) fn is_seen(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    /// Write and sync what is in line, and close the log. Nothing that waits behind the line was promised to
-    /// anybody.
+    /// Flushes the writer's queue and closes the log. Operations in the overflow queue were never acknowledged.
     pub(crate) fn stop(self) -> Result<(), wal::Error> {
         self.writer.stop()
     }
@@ -72,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn what_finds_no_room_is_not_taken_for_seen_and_follows_in_order() {
+    fn overflow_is_invisible_to_readers_and_submitted_in_order() {
         let dir = tempfile::tempdir().unwrap();
         let log = small_log::create(
             dir.path(),

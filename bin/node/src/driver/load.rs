@@ -1,21 +1,21 @@
-//! How many entries are committed just now.
+//! Tracks the commit rate.
 //!
-//! The driver's turn costs much the same for one input and for many. Under high load it lets other tasks go first,
-//! and then finds more inputs at once; with a lone client that wait would gain nothing.
+//! A driver iteration costs about the same for one input or many. Under high load the driver yields to other tasks
+//! to batch more inputs. With a single client that would only add latency.
 
 use election::Index;
 
-/// Entries committed from one look to the next, 50 ms later, above which the load is high: 64 clients cause
-/// several times as many, one client half as many.
+/// Commits per 50 ms sample above which the load is high. 64 clients cause several times as many, one client half
+/// as many.
 const HIGH_ENTRIES: u64 = 200;
-/// Entries in that time above which they follow each other closely: no people type so fast, a program does.
+/// Commits per sample above which writes are back to back, which takes a bot rather than people typing.
 const STEADY_ENTRIES: u64 = 25;
 
-/// The load at the last look.
+/// The load at the last sample.
 #[derive(Debug)]
 pub(super) struct Load {
     commit: Index,
-    /// Entries committed since the look before.
+    /// Entries committed since the previous sample.
     entries: u64,
 }
 
@@ -24,7 +24,7 @@ impl Load {
         Self { commit, entries: 0 }
     }
 
-    /// Look at how far the commit index has come.
+    /// Samples the commit index.
     pub(super) fn look(&mut self, commit: Index) {
         self.entries = commit.0 - self.commit.0;
         self.commit = commit;
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_high_above_the_bound_and_only_as_long() {
+    fn load_is_high_only_while_above_the_threshold() {
         let mut load = Load::new(Index(7));
         for (commit, is_high) in [(207, false), (408, true), (608, false), (608, false)] {
             load.look(Index(commit));

@@ -1,4 +1,4 @@
-//! What the driver measures as it goes, for the core and for metrics, and what nodes tell each other of that.
+//! Driver statistics for the core and for metrics, and the reports exchanged with peers.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,13 +12,13 @@ use crate::{
     peers::{Aside, Report, Votes},
 };
 
-/// After this many intervals the peers get a report though nothing changed, as a sign of life.
+/// Intervals after which an unchanged report is sent as a keepalive.
 const REPORT_ANYWAY: u32 = 4;
-/// After this many intervals the core hears how quick the world is.
+/// Intervals between latency updates to the core.
 const PACE_EVERY: u32 = 20;
 
 impl Driver {
-    /// Take a peer's report.
+    /// Handles a peer's report.
     pub(super) fn on_report(&mut self, from: VoterId, bytes: &[u8]) {
         let Some(aside) = self.parts.reports.heard(from.node, bytes) else { return };
         let Aside { clock_us, disk, own_clock_us } = aside;
@@ -76,7 +76,8 @@ impl Driver {
     fn votes(&self, status: &Status) -> Votes {
         let reader = &self.parts.reader;
         let (first, _) = reader.bounds();
-        // Terms that the log no longer has are at least as old as its base; those that it has yet to show are new.
+        // Purged entries have at most the term of the log's base. Entries that are not yet readable have the
+        // current term.
         let oldest = reader.term_of(first - 1).unwrap_or(0);
         let term = |index: Index| {
             let other = if index.0 < first { oldest } else { status.term.0 };
@@ -86,7 +87,7 @@ impl Driver {
         self.parts.reports.votes(status, terms, self.parts.clock.now().monotonic)
     }
 
-    /// Publish whether chat is served, so that clients are told at once when it is not, and what would help.
+    /// Publishes whether chat is available, so that clients immediately get an error with the fix when it is not.
     fn stand(&mut self) {
         let standing = self.parts.reports.standing(&self.view);
         self.parts.metrics.stands.sample(&standing, self.view.config.target_size);
@@ -94,14 +95,14 @@ impl Driver {
         if self.view.down.as_deref() != down {
             match down {
                 Some(down) => tracing::warn!("{down}"),
-                None => tracing::info!("chat is served again, or will be in a moment"),
+                None => tracing::info!("chat is available again, or will be shortly"),
             }
             self.view.down = down.map(Arc::from);
         }
     }
 
-    /// Tell the core how quick the world is, for the election timeouts. The farthest node counts: it may lead
-    /// next.
+    /// Passes RTT and fsync latency to the core for its election timeouts. Uses the farthest peer, which may be the
+    /// next leader.
     pub(super) fn measure(&mut self, status: &Status) {
         let (now, connected) = (Instant::now().into_std(), status.peers.iter());
         let connected = connected.filter(|peer| peer.connected);

@@ -1,4 +1,4 @@
-//! What the driver remembers of the others' disks and of its own commit index, and when it writes that down.
+//! Tracks the peers' watermarks and this node's commit index, and persists them periodically.
 
 use std::{
     io,
@@ -14,19 +14,19 @@ use tokio::{task::spawn_blocking, time::sleep};
 use super::CoreError;
 use crate::memory::MemoryFile;
 
-/// The file is written at most once in this many report intervals, so what other nodes hear of it may be that old.
+/// Minimum report intervals between writes. The file's contents can be this stale.
 const WRITE_EVERY: u32 = 4;
 const CLOCKS_DIFFER_S: u64 = 2;
 /// An idle node stores the time at this interval.
 const STORE_TIME_EVERY_US: u64 = 600_000_000;
-/// After this time, messages that were sent have left the process.
+/// Time allowed for sent messages to leave the process.
 const LAST_WORDS: Duration = Duration::from_millis(50);
 
-/// The memory, and the thread that writes it down.
+/// The watermarks and the thread that persists them.
 #[derive(Debug)]
 pub(crate) struct Remembered {
     memory: Memory,
-    /// The writer; none when there is no file, or writing failed: it is not tried again before the next start.
+    /// `None` if there is no file or a write failed. Writing is not retried until the next start.
     writer: Option<Writer>,
     is_news: bool,
     /// Report intervals since the file was last written.
@@ -48,7 +48,7 @@ impl Remembered {
         Self { memory, writer, is_news: false, unwritten: 0, stored_time_us: 0 }
     }
 
-    /// The message that greets a peer: what its disk held when this node last heard of it.
+    /// Returns the greeting for a peer: the last known watermark of its store.
     pub(super) fn greeting(&self, peer: VoterId) -> Option<Message> {
         self.memory.of(peer).map(Message::Seen)
     }
@@ -76,10 +76,10 @@ impl Remembered {
         self.memory.forks()
     }
 
-    /// A report interval has passed: remember what this disk holds now.
+    /// Records this node's watermark. Called once per report interval.
     pub(super) fn keep(&mut self, own: Seen, clock_ahead_s: Option<i64>) {
         let clock_ahead_s = clock_ahead_s.unwrap_or(self.memory.clock_ahead_s);
-        // Right clocks differ by less than this, so a smaller change is no news.
+        // Correct clocks differ by less than this, so smaller changes are ignored.
         if clock_ahead_s.abs_diff(self.memory.clock_ahead_s) > CLOCKS_DIFFER_S {
             self.memory.clock_ahead_s = clock_ahead_s;
             self.is_news = true;
@@ -98,12 +98,12 @@ impl Remembered {
         }
     }
 
-    /// The last write before the process ends.
+    /// Writes the file a final time before the process exits.
     pub(super) async fn close(mut self, own: Seen) {
         self.keep(own, None);
         let Some(Writer { states, thread }) = self.writer else { return };
         let last = move || {
-            // A writer that has failed has said so already.
+            // A failed writer has already logged its error.
             drop(states.send(self.memory));
             drop(states);
             drop(thread.join());
@@ -125,13 +125,13 @@ impl Writer {
     }
 }
 
-/// Log that the file failed. The log lies on the same disk, and says what to do about it.
-#[expect(clippy::needless_pass_by_value, reason = "it ends here")]
+/// Logs a write failure. The WAL is on the same disk, and its error explains the fix.
+#[expect(clippy::needless_pass_by_value, reason = "the error is consumed here")]
 fn complain(error: io::Error) {
-    tracing::warn!(%error, "what the other nodes' disks hold is not written down before the next start");
+    tracing::warn!(%error, "cannot save the peers' watermarks; not retrying until the next start");
 }
 
-/// Give the messages of a node that consensus stops time to leave: they tell its peers why.
+/// After a consensus halt, waits for the messages that explain it to reach the peers.
 pub(super) async fn last_words(error: CoreError) -> CoreError {
     if matches!(error, CoreError::Halted { .. }) {
         sleep(LAST_WORDS).await;
@@ -139,15 +139,15 @@ pub(super) async fn last_words(error: CoreError) -> CoreError {
     error
 }
 
-/// Log that a peer's disk holds less than it did.
+/// Logs an error if the message shows that this node's store was rolled back.
 pub(super) fn tell_of_older(peer: NodeId, message: &Message) {
     if let Message::Lacks { held } = message {
         tracing::error!(
             %peer,
             term = held.term.0,
             index = held.index.0,
-            "the disk of this node was put back from an older copy, or has a twin: it lacks what it was seen to \
-             hold, and has no vote before the others have mended it"
+            "this node's disk was restored from an older copy, or a duplicate of it is running: it lacks \
+             entries that it had, and cannot vote until the other nodes have repaired it"
         );
     }
 }

@@ -1,38 +1,39 @@
-//! Notices of the commit index, held back for a moment while one entry follows the other.
+//! Briefly delays commit notifications while writes arrive back to back.
 //!
-//! A leader tells an idle follower at once what is committed. Where a program sends one message after the other, the
-//! next append says the same a moment later, and the notices are a third of all datagrams.
+//! A leader notifies an idle follower of each commit immediately. When a client sends messages back to back, the
+//! next append carries the same commit index a moment later, and notifications make up a third of all datagrams.
 //!
-//! What always holds: a notice waits for [`HOLD`] at most; none waits while entries are rare, or for a follower whose
-//! own clients wait for commits. To the core a notice that is held or replaced is a late or lost message.
+//! Invariants: a notification is delayed by at most [`HOLD`], and never under light load or for a follower whose
+//! own clients are waiting for commits. To the core, a delayed or superseded notification is a late or lost
+//! message.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use election::{Micros, VoterId};
 use replication::{Message, NO_ROUND};
 
-/// How long a notice waits for an append that takes its place.
+/// Maximum time that a notification waits for an append to supersede it.
 const HOLD: Micros = Micros(1_000);
 
-/// The notices that wait.
+/// Delayed commit notifications.
 #[derive(Debug, Default)]
 pub(super) struct Notices {
-    /// One for each peer at most, and when it is due.
+    /// At most one per peer, with its deadline.
     held: BTreeMap<VoterId, (Micros, Message)>,
-    /// Peers that asked for their clients since the last look, and since the one before.
+    /// Peers that forwarded client requests in the current and the previous interval.
     asking: [BTreeSet<VoterId>; 2],
     is_steady: bool,
 }
 
 impl Notices {
-    /// From now on entries follow each other closely, or not.
+    /// Starts a new interval. `is_steady` means that writes arrive back to back.
     pub(super) fn look(&mut self, is_steady: bool) {
         self.is_steady = is_steady;
         self.asking.swap(0, 1);
         self.asking[0].clear();
     }
 
-    /// A peer said this.
+    /// Records a message from a peer.
     pub(super) fn heard(&mut self, from: VoterId, message: &Message) {
         if matches!(message, Message::Forward { .. } | Message::Read { .. }) {
             self.asking[0].insert(from);
@@ -40,7 +41,7 @@ impl Notices {
         }
     }
 
-    /// Gives the message back, unless it is a notice that waits.
+    /// Returns the message to send now, or `None` if it is a notification that was delayed.
     pub(super) fn pass(&mut self, now: Micros, to: VoterId, message: Message) -> Option<Message> {
         let is_notice = matches!(message, Message::Heartbeat { round: NO_ROUND, .. });
         if is_notice && self.is_steady && !self.asking.iter().any(|peers| peers.contains(&to)) {
@@ -54,12 +55,12 @@ impl Notices {
         Some(message)
     }
 
-    /// When the first one is due; `u64::MAX` is never.
+    /// Returns the earliest deadline, or `u64::MAX` if there is none.
     pub(super) fn deadline(&self) -> Micros {
         self.held.values().map(|(due, _)| *due).min().unwrap_or(Micros(u64::MAX))
     }
 
-    /// Takes out one that has waited for long enough.
+    /// Removes and returns a notification whose deadline has passed.
     pub(super) fn due(&mut self, now: Micros) -> Option<(VoterId, Message)> {
         let (to, (_, notice)) = self.held.extract_if(.., |_, (due, _)| *due <= now).next()?;
         Some((to, notice))
@@ -81,14 +82,14 @@ mod tests {
 
     fn holding() -> Notices {
         let mut notices = Notices::default();
-        assert!(notices.pass(NOW, PEER, heartbeat(1, NO_ROUND)).is_some(), "entries are rare");
+        assert!(notices.pass(NOW, PEER, heartbeat(1, NO_ROUND)).is_some(), "the load is light");
         notices.look(true);
         assert_eq!(notices.pass(NOW, PEER, heartbeat(2, NO_ROUND)), None);
         notices
     }
 
     #[test]
-    fn the_newest_notice_leaves_when_the_first_is_due() {
+    fn newest_notification_is_sent_at_the_first_deadline() {
         let (mut notices, due) = (holding(), NOW.plus(HOLD));
         assert_eq!(notices.pass(Micros(due.0 - 1), PEER, heartbeat(3, NO_ROUND)), None);
         assert_eq!((notices.deadline(), notices.due(Micros(due.0 - 1))), (due, None));
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn an_append_or_a_round_takes_its_place() {
+    fn append_or_heartbeat_supersedes_a_notification() {
         let (previous, entries) = (EntryId::default(), Vec::new());
         let append =
             Message::Append { term: Term(1), previous, commit: Index(2), entries, epoch: None };
@@ -109,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_whose_clients_wait_is_told_at_once() {
+    fn follower_with_waiting_clients_is_notified_immediately() {
         let mut notices = holding();
         notices.heard(PEER, &Message::Read { id: 1 });
         assert_eq!(notices.due(NOW), Some((PEER, heartbeat(2, NO_ROUND))));

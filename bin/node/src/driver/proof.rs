@@ -1,8 +1,9 @@
-//! Proofs that another node is off: by the lock of its data directory on this machine, or by a command that
-//! switches it off.
+//! Fencing: proves that another node is down, by taking the lock of its data directory on this host or by running
+//! the fence command.
 //!
-//! What always holds: a lock proves something only if it was seen taken while the node was linked, by the process
-//! on that very disk; and when nobody wants a proof any more, its lock is let go.
+//! Invariants:
+//! - a lock is proof only if it was seen held, by the process that uses that store, while the node was connected;
+//! - the lock is released as soon as the proof is no longer needed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,12 +20,12 @@ use tokio::{sync::mpsc, task::JoinHandle};
 use super::fence::Fencer;
 use crate::{alive::Watched, config::Config, peers::failover::FailoverReport};
 
-/// How often a lock is tried: it comes free some milliseconds after its process was killed.
+/// Lock polling interval. A lock is freed a few milliseconds after its process is killed.
 const TRY_EVERY: Duration = Duration::from_millis(10);
-/// Answers that wait for the driver: one question is open at a time.
+/// Result channel capacity. Only one request is pending at a time.
 const ANSWERS_MAX: usize = 1;
 
-/// What this node can prove, and which proof it is asked for.
+/// The available fencing methods and the pending fence request.
 #[derive(Debug)]
 pub(crate) struct Proofs {
     /// Data directories of nodes on this machine.
@@ -34,7 +35,7 @@ pub(crate) struct Proofs {
     /// The fence timeout that the core was last given for each peer.
     timeouts_ms: BTreeMap<NodeId, u64>,
     watched: BTreeMap<NodeId, Arc<Watched>>,
-    /// The nodes that were linked once.
+    /// Nodes that have been connected at least once.
     met: BTreeSet<NodeId>,
     asked: Option<Asked>,
     answers: mpsc::Sender<Input>,
@@ -54,7 +55,7 @@ impl Drop for Asked {
     }
 }
 
-/// A lock that is tried and held for as long as it is wanted.
+/// A peer's lock, polled and then held for as long as the proof is needed.
 #[derive(Debug)]
 struct Held {
     lock: Arc<Watched>,
@@ -78,12 +79,12 @@ impl Proofs {
         }
     }
 
-    /// The next answer to a question.
+    /// Waits for the next fencing result.
     pub(super) async fn answer(&mut self) -> Option<Input> {
         self.answered.recv().await
     }
 
-    /// A node is linked, so it runs: look whether its lock is taken. Says what can be proved by now.
+    /// Checks that a newly connected peer holds its lock. Returns the fencing methods now available.
     pub(super) fn meet(&mut self, peer: VoterId) -> Input {
         self.met.insert(peer.node);
         if let Some(directory) = self.directories.get(&peer.node) {
@@ -101,7 +102,7 @@ impl Proofs {
                 Err(error) => {
                     self.watched.remove(&peer.node);
                     tracing::warn!(node = %peer.node, directory = %directory.display(), %error,
-                        "whether this node is off cannot be seen by its data directory");
+                        "cannot use this node's data directory to detect whether it is down");
                 }
             }
         }
@@ -132,12 +133,12 @@ impl Proofs {
         }
     }
 
-    /// Find out whether this node is off, and keep it off; none: let go.
+    /// Starts fencing `node` and keeps it fenced. `None` cancels the request and releases the lock.
     pub(super) fn ask(&mut self, node: Option<NodeId>) {
         if let Some(held) = self.asked.take().and_then(|mut asked| asked.held.take()) {
             held.let_go();
         }
-        // An answer to an older question may wait in the channel, so this question gets a new one.
+        // Use a new channel, because the old one may hold the result of an earlier request.
         (self.answers, self.answered) = mpsc::channel(ANSWERS_MAX);
         let Some(node) = node else { return };
         let answers = self.answers.clone();
@@ -161,7 +162,7 @@ impl Held {
         while !self.is_off() {
             tokio::time::sleep(TRY_EVERY).await;
         }
-        tracing::info!(%node, "the other node is off: its lock is held here");
+        tracing::info!(%node, "the other node is down: this node holds its lock");
         drop(answers.send(Input::Off(node)).await);
     }
 
@@ -174,7 +175,7 @@ impl Held {
     fn let_go(&self) {
         *self.is_wanted.lock().unwrap_or_else(PoisonError::into_inner) = false;
         if let Err(error) = self.lock.let_go() {
-            tracing::warn!(%error, "a lock could not be let go: the other node starts when this one ends");
+            tracing::warn!(%error, "cannot release the other node's lock; that node cannot start until this one exits");
         }
     }
 }

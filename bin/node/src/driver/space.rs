@@ -1,14 +1,14 @@
-//! Whether the disk has room for more entries: looked at now and then, off the driver's thread.
+//! Monitors free disk space, off the driver's thread.
 //!
 //! ```text
 //! free space:  |---- none ----|---- low ----|---- enough ----
 //!              0        reserve / 2      reserve
-//! a leader takes commands:                   yes
-//! a follower takes what the leader took:     yes, and while it is low
+//! leader accepts commands:                   yes
+//! follower accepts entries:    yes           yes
 //! ```
 //!
-//! So the entries that a leader has taken find room with followers whose disks fill up like its own. When there is
-//! room again, commands are taken again.
+//! The lower threshold lets followers whose disks fill at the leader's rate store what it has accepted. Writes
+//! resume automatically once space is freed.
 
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
@@ -21,10 +21,10 @@ use tokio::{
 
 use crate::metrics::Disk;
 
-/// The time between two looks. The reserve is far more than a log writes in that time.
+/// Polling interval. The reserve is far larger than what the log writes in this time.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How to see the free space, and how much is wanted.
+/// The free space monitor.
 pub(crate) struct Space {
     free_bytes: Arc<dyn Fn() -> io::Result<u64> + Send + Sync>,
     reserve_bytes: u64,
@@ -33,7 +33,7 @@ pub(crate) struct Space {
 }
 
 impl Space {
-    /// The disk on which this directory lies.
+    /// Creates a monitor for the file system that contains `directory`.
     pub(crate) fn of(directory: PathBuf, reserve_bytes: u64, metrics: Disk) -> Self {
         let free_bytes = move || {
             let found = rustix::fs::statvfs(&directory)?;
@@ -47,7 +47,7 @@ impl Space {
         }
     }
 
-    /// Look now, and on until nobody asks any more.
+    /// Checks now, then keeps polling until all receivers are dropped.
     pub(crate) fn watch(self) -> watch::Receiver<Room> {
         let seen = (self.free_bytes)();
         let first = seen.map_or(Room::Enough, |free_bytes| self.room(free_bytes));
@@ -65,12 +65,12 @@ impl Space {
                 _ = looks.tick() => {}
             }
             let see = Arc::clone(&self.free_bytes);
-            // A separate thread looks, so that a disk that hangs holds up nobody but this task.
+            // Poll on a blocking thread, so that a hung disk stalls only this task.
             let seen = tokio::task::spawn_blocking(move || see()).await;
             match seen {
                 Ok(Ok(free_bytes)) => self.tell(free_bytes, &sender),
-                // The last known answer is still the best guess.
-                Ok(Err(error)) => tracing::warn!(%error, "the free space cannot be told"),
+                // Keep the last known value.
+                Ok(Err(error)) => tracing::warn!(%error, "cannot determine the free disk space"),
                 Err(_panic) => return,
             }
         }
@@ -83,7 +83,7 @@ impl Space {
             let reserve_bytes = self.reserve_bytes;
             match room {
                 Room::Enough if is_news => {
-                    tracing::info!(free_bytes, "there is room again: writes are taken");
+                    tracing::info!(free_bytes, "enough free space again: accepting writes");
                 }
                 Room::Low | Room::None if is_news => tracing::warn!(
                     free_bytes,
@@ -121,7 +121,7 @@ mod tests {
     use crate::metrics::Metrics;
 
     const RESERVE_BYTES: u64 = 1_000;
-    /// The disk does not answer.
+    /// Simulates a failing `statvfs`.
     const UNKNOWN: u64 = u64::MAX;
 
     fn watched(disk: &Arc<AtomicU64>) -> watch::Receiver<Room> {
@@ -141,11 +141,11 @@ mod tests {
 
     async fn becomes(space: &mut watch::Receiver<Room>, room: Room) {
         let told = timeout(Duration::from_secs(10), space.wait_for(|now| *now == room));
-        drop(told.await.expect("it is told in time").expect("somebody looks"));
+        drop(told.await.expect("the level changes in time").expect("the monitor is running"));
     }
 
     #[tokio::test]
-    async fn room_ends_below_the_reserve_and_comes_back_by_itself() {
+    async fn level_drops_below_the_reserve_and_recovers() {
         let disk = Arc::new(AtomicU64::new(RESERVE_BYTES));
         let mut space = watched(&disk);
         assert_eq!(*space.borrow_and_update(), Room::Enough, "the reserve itself is enough");
@@ -162,13 +162,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_disk_that_is_full_at_the_start_is_told_at_once() {
+    async fn full_disk_is_reported_at_startup() {
         let space = watched(&Arc::new(AtomicU64::new(0)));
         assert_eq!(*space.borrow(), Room::None);
     }
 
     #[tokio::test]
-    async fn what_is_known_holds_while_the_disk_does_not_answer() {
+    async fn last_level_is_kept_while_polling_fails() {
         let disk = Arc::new(AtomicU64::new(0));
         let mut space = watched(&disk);
         disk.store(UNKNOWN, Ordering::Relaxed);
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_real_directory_has_some_room() {
+    async fn real_directory_has_free_space() {
         let metrics = Metrics::new();
         let dir = tempfile::tempdir().unwrap();
         let space = Space::of(dir.path().to_path_buf(), 1, metrics.disk.clone()).watch();

@@ -1,7 +1,7 @@
-//! The fold's listeners, and which of them an entry wakes: most entries concern few of many listeners.
+//! The subscriber list. An entry wakes only the subscribers that it concerns, which are usually few.
 //!
-//! What always holds: after an entry that may concern an account was applied, each of the account's listeners has
-//! been called and knows the first such entry, until it has fetched its events.
+//! Invariant: once an entry that may concern an account is applied, each subscriber of that account has been woken
+//! and records the first such entry until it fetches its events.
 
 use std::{
     collections::BTreeMap,
@@ -15,26 +15,26 @@ use std::{
 use chat::AccountId;
 use futures_util::task::AtomicWaker;
 
-/// No entry has this index.
+/// Sentinel for "no pending entry".
 const NONE: u64 = u64::MAX;
 
-/// A listener's place among all of them.
+/// A subscriber's handle.
 #[derive(Debug)]
 pub(crate) struct Ear {
     account: AccountId,
     call: Arc<Call>,
 }
 
-/// All listeners.
+/// All subscribers, by account.
 #[derive(Debug, Default)]
 pub(crate) struct Ears(BTreeMap<AccountId, Vec<Arc<Call>>>);
 
-/// How a listener is called. The listener reads this again and again, without a lock.
+/// A subscriber's wakeup state, which it polls without a lock.
 #[derive(Debug)]
 pub(crate) struct Call {
-    /// The first entry that may concern the listener since it last asked; [`NONE`] when there was none.
+    /// The first pending entry that may concern the subscriber, or [`NONE`].
     first: AtomicU64,
-    /// No later entry concerns the listener.
+    /// Upper limit of the entries that concern the subscriber.
     last: AtomicU64,
     listener: AtomicWaker,
 }
@@ -44,31 +44,30 @@ impl Ear {
         self.account
     }
 
-    /// The first entry that may concern the listener since it last asked.
+    /// Returns the first pending entry that may concern the subscriber.
     pub(crate) fn first(&self) -> Option<u64> {
         let first = self.call.first.load(Ordering::Acquire);
         (first != NONE).then_some(first)
     }
 
-    /// No later entry concerns the listener. No entry is applied while this is asked.
+    /// Returns the upper limit of the pending entries. No entry may be published during the call.
     pub(crate) fn last(&self) -> u64 {
         self.call.last.load(Ordering::Relaxed)
     }
 
-    /// The listener has asked, and its remaining events begin at `first`. No entry is applied meanwhile.
+    /// Records that the remaining events start at `first`. No entry may be published during the call.
     pub(crate) fn heard(&self, first: Option<u64>) {
         self.call.first.store(first.unwrap_or(NONE), Ordering::Release);
     }
 
-    /// Set the task to wake when the listener is called. Earlier calls are not repeated: look at
-    /// [`first`](Self::first) after this.
+    /// Registers the task to wake. Earlier wakeups are not repeated, so check [`first`](Self::first) afterwards.
     pub(crate) fn wakes(&self, listener: &Waker) {
         self.call.listener.register(listener);
     }
 }
 
 impl Ears {
-    /// Add a listener to everything above `cursor`.
+    /// Adds a subscriber for events after `cursor`.
     pub(crate) fn open(&mut self, account: AccountId, cursor: u64) -> Ear {
         let (first, last) = (AtomicU64::new(cursor.saturating_add(1)), AtomicU64::new(u64::MAX));
         let call = Arc::new(Call { first, last, listener: AtomicWaker::new() });
@@ -84,8 +83,8 @@ impl Ears {
         }
     }
 
-    /// The entry at `index` was applied, and concerns `only` these, or may concern everyone. The listeners that
-    /// have to be woken are added to `calls`.
+    /// Marks entry `index` as pending for the accounts in `only`, or for all if `None`. Adds the subscribers that
+    /// need waking to `calls`.
     pub(crate) fn call(
         &self,
         index: u64,
@@ -109,7 +108,6 @@ impl Call {
         }
     }
 
-    /// Wake the listener.
     pub(crate) fn wake(&self) {
         self.listener.wake();
     }
@@ -124,11 +122,11 @@ mod tests {
     const CARL: AccountId = AccountId(3);
 
     #[test]
-    fn only_those_whom_it_concerns_are_called_and_once() {
+    fn only_affected_subscribers_are_woken_and_only_once() {
         let mut ears = Ears::default();
         let [ann, bob, again, carl] = [ANN, BOB, BOB, CARL].map(|who| ears.open(who, 4));
         for ear in [&ann, &bob, &again, &carl] {
-            assert_eq!(ear.first(), Some(5), "nobody has asked yet");
+            assert_eq!(ear.first(), Some(5), "no subscriber has polled yet");
             ear.heard(None);
         }
         let mut calls = Vec::new();
@@ -142,7 +140,7 @@ mod tests {
         again.heard(None);
         ears.close(&again);
         ears.call(9, None, &mut calls);
-        assert_eq!(calls.len(), 5, "those who know already need no call");
+        assert_eq!(calls.len(), 5, "subscribers with pending entries are not woken again");
         let firsts = [&ann, &bob, &again, &carl].map(Ear::first);
         assert_eq!(firsts, [Some(7), Some(9), None, Some(9)]);
     }

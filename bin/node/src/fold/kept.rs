@@ -1,65 +1,63 @@
-//! The newest events, kept once for all subscribers: those who listen and those who come back.
+//! Buffer of recent events, shared by all subscribers, including those that reconnect.
 //!
-//! What always holds: every event above the newest one dropped is here, in the order of the log, and
-//! no more of them than the bounds allow.
+//! Invariants: the buffer holds every event after the last evicted one, in log order, and stays within its limits.
 
 use std::{collections::VecDeque, ops::RangeInclusive};
 
 use bytes::{Bytes, BytesMut};
 use chat::{AccountId, Command, Event};
 
-/// The newest events kept for subscribers, at most: a subscriber that has not taken an event when it is dropped is
-/// cut off.
+/// Maximum buffered events. A subscriber is disconnected if an event is evicted before it has read it.
 pub(crate) const EVENTS_KEPT_MAX: usize = 8_192;
-/// Bytes of the newest events kept, at most, each counted as [`kept_bytes`] says.
+/// Maximum buffered bytes, as counted by [`kept_bytes`].
 const EVENTS_KEPT_BYTES_MAX: usize = 32 << 20;
-/// What a kept event counts for besides its command.
+/// Per-event overhead, in addition to the command's size.
 const EVENT_BYTES_MIN: usize = 512;
-/// Commands are kept one behind the other in blocks of this size: an allocation for each would be long out of the
-/// processor's cache when it is freed.
+/// Commands are packed into blocks of this size. Individual allocations would have left the CPU cache long before
+/// they are freed.
 const BLOCK_BYTES: usize = 64 << 10;
 
-/// What a subscriber is told about one applied entry.
+/// The buffered event of an applied entry.
 #[derive(Clone, Debug)]
 pub struct Live {
     /// The entry's index: the cursor.
     pub(crate) index: u64,
-    /// What happened.
+    /// The event.
     pub(crate) event: Event,
-    /// The two who alone will ever hear of it; none when there may be others.
+    /// The only two accounts that can ever see the event, or `None` if there may be others.
     only_for: Option<[AccountId; 2]>,
-    /// The command that made it happen, encoded: most readers get a form that was made for all.
+    /// The command that caused the event. It stays encoded because most subscribers get a cached frame.
     command: Bytes,
 }
 
-/// Events that are no longer kept.
+/// A subscriber lagged: events that it had not read were evicted.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Missed {
-    /// The index of the newest of them.
+    /// The index of the newest evicted event.
     pub upto: u64,
-    /// Some of them, after the cursor asked for, were no messages: no reading of the log brings those back.
+    /// Whether the missed events include any other than messages. Those cannot be replayed from the log.
     pub others: bool,
 }
 
-/// The newest events.
+/// The buffer of recent events.
 #[derive(Debug)]
 pub(crate) struct Kept {
     count_max: usize,
     bytes_max: usize,
-    /// The index of the newest event dropped.
+    /// The index of the newest evicted event.
     dropped: u64,
-    /// The index of the newest event dropped that was no message.
+    /// The index of the newest evicted event that was not a message.
     other_dropped: u64,
     events: VecDeque<Live>,
     bytes: usize,
-    /// What is free of the newest block.
+    /// The unused part of the current block.
     block: BytesMut,
 }
 
 impl Live {
-    /// The command that made it happen.
+    /// Decodes the command that caused the event.
     pub(crate) fn command(&self) -> Command {
-        Command::decode(&self.command).expect("the fold has read it")
+        Command::decode(&self.command).expect("the fold already decoded it")
     }
 
     fn may_be_heard_by(&self, account: AccountId) -> bool {
@@ -79,12 +77,12 @@ impl Kept {
         Self { count_max, bytes_max, dropped: 0, other_dropped: 0, events, bytes: 0, block }
     }
 
-    /// No events yet; those up to `index` are missing.
+    /// Creates an empty buffer that treats events up to `index` as evicted.
     pub(crate) fn after_missing(index: u64) -> Self {
         Self { dropped: index, other_dropped: index, ..Self::default() }
     }
 
-    /// Keeps the newest event with a copy of its encoded command, and drops the oldest beyond the bounds.
+    /// Appends an event with a copy of its encoded command, and evicts the oldest events beyond the limits.
     pub(crate) fn keep(&mut self, event: Event, only_for: Option<[AccountId; 2]>, command: &[u8]) {
         if self.block.capacity() < command.len() {
             self.block = BytesMut::with_capacity(BLOCK_BYTES.max(command.len()));
@@ -103,8 +101,8 @@ impl Kept {
         }
     }
 
-    /// The first events at these indexes that `account` may hear of, at most `count_max`, and the index before the
-    /// next such one; none when there is no other.
+    /// Returns up to `count_max` events in `indexes` that may be visible to `account`. If there are more, also
+    /// returns the index before the next one.
     pub(crate) fn among(
         &self,
         indexes: RangeInclusive<u64>,
@@ -122,8 +120,8 @@ impl Kept {
         Ok((events, heard.next().map(|event| event.index - 1)))
     }
 
-    /// Where the first event above `cursor` stands. Nearly every entry has an event, so it is mostly found by
-    /// counting back from the newest.
+    /// Returns the position of the first event after `cursor`. Nearly every entry has an event, so counting back
+    /// from the newest usually finds it.
     fn place_after(&self, cursor: u64) -> usize {
         let back = self.events.back().map_or(0, |newest| newest.index.saturating_sub(cursor));
         let guess = self.events.len().saturating_sub(usize::try_from(back).unwrap_or(usize::MAX));
@@ -159,9 +157,9 @@ mod tests {
     }
 
     #[test]
-    fn as_many_as_the_bound_are_kept_and_not_one_more() {
+    fn count_limit_is_exact() {
         let mut kept = Kept::new(3, usize::MAX);
-        // Entries without an event stand between them.
+        // The odd entries have no event.
         for index in [2, 4, 6] {
             kept.keep(message(index), None, COMMAND);
         }
@@ -175,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn as_many_bytes_as_the_bound_are_kept_and_not_one_more() {
+    fn byte_limit_is_exact() {
         for (bytes_max, left) in [(3 * kept_bytes(100), 3), (3 * kept_bytes(100) - 1, 2)] {
             let mut kept = Kept::new(usize::MAX, bytes_max);
             for index in 1..=3 {
@@ -186,12 +184,12 @@ mod tests {
         }
         let mut kept = Kept::new(usize::MAX, 10);
         kept.keep(message(1), None, COMMAND);
-        assert_eq!((kept.events.len(), kept.bytes), (0, 0), "one that is larger is not kept");
+        assert_eq!((kept.events.len(), kept.bytes), (0, 0), "an oversized event is not buffered");
         assert_eq!(kept.among(1..=u64::MAX, ANN, 9).unwrap_err().upto, 1);
     }
 
     #[test]
-    fn what_is_missed_is_known_to_be_messages_or_not() {
+    fn lag_reports_whether_non_message_events_were_missed() {
         let mut kept = Kept::new(1, usize::MAX);
         let channel = Event::Channel { index: 2, conversation: CONVERSATION };
         for event in [message(1), channel, message(3), message(4)] {
@@ -203,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn whom_an_event_does_not_concern_it_is_not_given_to() {
+    fn events_are_filtered_by_account() {
         let mut kept = Kept::default();
         for (index, two) in [(1, [1, 2]), (2, [2, 3]), (3, [2, 1]), (4, [3, 3])] {
             kept.keep(message(index), Some(two.map(AccountId)), COMMAND);
@@ -212,12 +210,12 @@ mod tests {
         assert_eq!(indexes(&kept, 0, 9), [1, 3, 5]);
         let (events, before_next) = kept.among(1..=u64::MAX, ANN, 1).unwrap();
         assert_eq!((events.len(), before_next), (1, Some(2)));
-        assert_eq!(kept.among(4..=u64::MAX, AccountId(4), 1).unwrap().1, None, "there is no other");
-        assert_eq!(kept.among(2..=4, ANN, 9).unwrap().0.len(), 1, "none behind the last is given");
+        assert_eq!(kept.among(4..=u64::MAX, AccountId(4), 1).unwrap().1, None, "there are no more events");
+        assert_eq!(kept.among(2..=4, ANN, 9).unwrap().0.len(), 1, "events after the range are excluded");
     }
 
     #[test]
-    fn commands_come_back_whole_from_every_place_of_a_block() {
+    fn commands_round_trip_at_every_block_offset() {
         let command = |index: u64| {
             let action = Action::Join { channel: index.to_string().repeat(40) };
             let body = Body::Act { account: ANN, session: SessionId(1), action };

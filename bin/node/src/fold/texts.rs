@@ -1,8 +1,8 @@
-//! Texts that somebody can read, from the log and the history behind it: those at known places, for pages and for
-//! the replay of what a subscriber missed; and all after a cursor, for a copy of the chat.
+//! Reads live message bodies from the log and the history files: by index, for pagination and subscriber replay, or
+//! everything after a cursor, for backups.
 //!
-//! What always holds: a text that somebody can read is given, or its loss is told: to the history, which fetches a
-//! lost one from the other nodes, or to the reader of all.
+//! Invariant: a live body is either returned or reported as lost. Reads by index report it to the history worker,
+//! which repairs it from other nodes. Full scans return an error.
 
 use chat::{Command, State};
 use election::{EntryId, Index, Term};
@@ -11,47 +11,47 @@ use wal::{Entry, IndexSet, RottenPart, Snapshot};
 use super::{Fold, command_of};
 use crate::history::{History, StateError, Store};
 
-/// How often a look at all texts is begun anew: rarely is a checkpoint kept between two looks, and hardly ever each
-/// time.
+/// Maximum attempts to snapshot state and history together. A checkpoint rarely intervenes, and hardly ever
+/// repeatedly.
 const ATTEMPTS_MAX: usize = 10;
 
-/// Every text after a cursor that somebody could read at one moment, however long it takes to read them.
+/// A point-in-time reader of all live message bodies after a cursor.
 #[derive(Debug)]
 pub(crate) struct Texts {
-    /// The last entry before that moment.
+    /// The last entry in the snapshot.
     at: EntryId,
-    /// Everything up to this entry was given, or was not wanted.
+    /// Entries up to this index were returned or skipped.
     after: u64,
     live: IndexSet,
     snapshot: Snapshot,
 }
 
-/// Which of the entries that somebody can read are asked for.
+/// Selects the kinds of live entry to read.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Wanted {
-    /// Texts, files and pictures.
+    /// Message bodies, attachments, avatars and custom emoji.
     All,
-    /// Texts, and the pictures of people and emoji. The state is given without its files.
+    /// Message bodies, avatars and custom emoji. The state is returned without attachments.
     WithoutFiles,
-    /// Texts alone. Their number in a stretch of the log never rises, while an old upload can become a picture.
+    /// Message bodies only. Their count in a log range never grows, whereas an old upload can become an avatar.
     Texts,
 }
 
-/// Why not all texts can be read.
+/// An error while reading message bodies.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TextsError {
-    /// A text cannot be read here.
+    /// The log or history is unreadable.
     #[error("the log")]
     Log(#[from] wal::Error),
-    /// A text that somebody can read is neither in the log nor in the history.
+    /// A live entry is in neither the log nor the history.
     #[error("entry {0} is missing")]
     Missing(u64),
-    /// Each look at the history was overtaken by a newer checkpoint.
-    #[error("the history changes faster than it can be looked at")]
+    /// Every attempt was invalidated by a newer checkpoint.
+    #[error("the history changes too quickly to take a snapshot")]
     Overtaken,
 }
 
-/// The commands that hold the texts at these indexes. A text that was deleted just now is left out.
+/// Returns the commands that contain the message bodies at `indexes`, omitting any that were just deleted.
 pub(crate) fn texts_at(
     store: &Store,
     history: &History,
@@ -67,7 +67,7 @@ pub(crate) fn texts_at(
         }
     })?;
     for &index in &indexes {
-        // Somebody can read this text, so it is lost, unless it was deleted just now.
+        // This body was live, so it is lost unless it was just deleted.
         if entries.binary_search_by_key(&index, |entry| entry.index).is_err() {
             history.mend(RottenPart::Entries { first: index, last: index });
         }
@@ -77,8 +77,8 @@ pub(crate) fn texts_at(
 }
 
 impl Fold {
-    /// The state as it is now, and the wanted entries after `cursor` that somebody can read by it. This looks at
-    /// every message, so it must not run on a thread that serves clients.
+    /// Returns the current state and a reader for its live entries after `cursor`. Visits every message, so it must
+    /// not run on a thread that serves clients.
     pub(crate) fn texts_after(
         &self,
         store: &Store,
@@ -103,43 +103,44 @@ impl Fold {
     }
 }
 
-/// Log and history after `cursor` up to `index`; none when texts that have died since `index` may be gone already.
+/// Snapshots log and history from `cursor` to `index`. Returns `None` if bodies deleted since `index` may already
+/// be erased.
 fn whole_snapshot(store: &Store, cursor: u64, index: u64) -> Result<Option<Snapshot>, TextsError> {
     let snapshot = store.archive.snapshot_after(&store.reader, cursor, index)?;
     Ok(Some(snapshot).filter(|snapshot| snapshot.live_at() <= index))
 }
 
 impl Texts {
-    /// The last entry of the log that the state has.
+    /// Returns the last entry applied to the snapshot's state.
     pub(crate) const fn at(&self) -> EntryId {
         self.at
     }
 
-    /// These texts after another cursor, without another look at every message. None when a checkpoint has
-    /// overtaken them.
+    /// Restarts at another cursor without visiting every message again. Returns `None` if a checkpoint has
+    /// invalidated the snapshot.
     pub(crate) fn after(self, store: &Store, cursor: u64) -> Result<Option<Self>, TextsError> {
         let snapshot = whole_snapshot(store, cursor, self.at.index.0)?;
         Ok(snapshot.map(|snapshot| Self { after: cursor, snapshot, ..self }))
     }
 
-    /// How many texts there are from one entry up to another.
+    /// Counts the live entries in `[first, last]`.
     pub(crate) fn count(&self, first: u64, last: u64) -> u64 {
         self.live.count(first, last.min(self.at.index.0))
     }
 
-    /// How many texts are still to come.
+    /// Counts the entries that remain to be read.
     pub(crate) fn left(&self) -> u64 {
         self.live.count(self.after.saturating_add(1), self.at.index.0)
     }
 
-    /// The entries with the next texts, ascending, of about `bytes_max` bytes of the log; none at the end.
+    /// Reads about `bytes_max` bytes and returns the live entries in order. Returns an empty list at the end.
     pub(crate) fn next(&mut self, bytes_max: usize) -> Result<Vec<Entry>, TextsError> {
         let mut texts = Vec::new();
         let is_wanted = |index: &u64| *index <= self.at.index.0;
         while texts.is_empty()
             && let Some(next) = self.live.next(self.after.saturating_add(1)).filter(is_wanted)
         {
-            // Where there are only pieces of files, or what is dead, nothing is read.
+            // Skip ranges that contain only file chunks or dead entries.
             self.snapshot.skip(next.saturating_sub(1));
             let mut found = self.snapshot.next(bytes_max)?;
             let last = found.last().map_or(self.at.index.0, |entry| entry.index);
@@ -169,8 +170,8 @@ mod tests {
 
     const CHECKPOINT: u64 = 7;
 
-    /// A chat with texts at 3, 4, 5, 8 and 9, of which 4 was deleted, and a log that begins behind the checkpoint.
-    /// Of what lies before that, the history has `kept`.
+    /// Builds a chat with messages at 3, 4 (deleted), 5, 8 and 9. The log starts after the checkpoint, and the
+    /// history holds the entries in `kept`.
     fn chat(kept: &[u64]) -> (Fold, Store, Log, TempDir) {
         let dir = tempfile::tempdir().unwrap();
         let mut log = small_log::create(dir.path(), small_log::options());
@@ -227,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn all_texts_after_a_cursor_come_from_history_and_log() {
+    fn bodies_after_a_cursor_come_from_history_and_log() {
         let (fold, store, _log, _dir) = chat(&[3, 5]);
         for cursor in 0..=10 {
             let (state, mut texts) = fold.texts_after(&store, cursor, Wanted::All).unwrap();
@@ -247,12 +248,12 @@ mod tests {
     }
 
     #[test]
-    fn a_text_that_is_nowhere_is_told() {
+    fn missing_body_is_an_error() {
         let (fold, store, _log, _dir) = chat(&[3]);
         let (_, mut texts) = fold.texts_after(&store, 0, Wanted::All).unwrap();
         let error = loop {
             match texts.next(1) {
-                Ok(next) => assert!(!next.is_empty(), "it ends as if all were there"),
+                Ok(next) => assert!(!next.is_empty(), "the reader ended without an error"),
                 Err(error) => break error,
             }
         };
@@ -260,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_at_known_places_come_from_history_and_log() {
+    fn bodies_by_index_come_from_history_and_log() {
         let (_fold, store, _log, _dir) = chat(&[3, 5]);
         let found = texts_at(&store, &History::ended(), vec![9, 3, 4]).unwrap();
         let indexes: Vec<u64> = found.iter().map(|(index, _)| *index).collect();

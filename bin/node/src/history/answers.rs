@@ -1,7 +1,9 @@
-//! Answering nodes that take a checkpoint, on a thread of its own: the driver never waits for the disk.
+//! Serves state transfer requests on a separate thread, so that the driver never blocks on the disk.
 //!
-//! What always holds: at most [`QUESTIONS_MAX`] questions wait, and a peer whose question found no room asks
-//! again; an answer fits the lane; the thread works at most half of the time.
+//! Invariants:
+//! - at most [`QUESTIONS_MAX`] requests are queued, and a peer whose request is dropped retries;
+//! - a response fits the lane;
+//! - the thread is busy at most half of the time.
 
 use std::{
     sync::{
@@ -17,15 +19,15 @@ use replication::{Lane, MEMBERS_MAX, Want, answer, codec::Packet, quic::Transpor
 
 use super::Store;
 
-/// Questions that wait, at most: one for each peer.
+/// Maximum queued requests: one per peer.
 const QUESTIONS_MAX: usize = MEMBERS_MAX;
 
-/// The way to the thread, which ends when this is dropped.
+/// Handle to the server thread, which exits when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Answers(SyncSender<(VoterId, Want)>);
 
 impl Answers {
-    /// Start the thread.
+    /// Starts the thread.
     pub(crate) fn start(store: Store, transport: Arc<Transport>) -> std::io::Result<Self> {
         let (asks, asked) = sync_channel(QUESTIONS_MAX);
         thread::Builder::new()
@@ -34,7 +36,7 @@ impl Answers {
         Ok(Self(asks))
     }
 
-    /// A peer's question.
+    /// Queues a peer's request.
     pub(crate) fn ask(&self, from: VoterId, want: Want) {
         let _no_room = self.0.try_send((from, want));
     }
@@ -45,10 +47,10 @@ fn run(store: &Store, transport: &Transport, asked: &Receiver<(VoterId, Want)>) 
         let begun = Instant::now();
         match answer(&store.archive, &store.reader, want) {
             Ok(given) => transport.send(from, Lane::Bulk, Packet::Given(given)),
-            // The log's writer meets the same error, and ends the node.
-            Err(error) => tracing::error!(%error, "cannot answer a node that takes a checkpoint"),
+            // The WAL writer will hit the same error and stop the node.
+            Err(error) => tracing::error!(%error, "cannot serve a state transfer request"),
         }
-        // The thread rests as long as the answer took, so that others get the disk and the processor.
+        // Sleep as long as the response took, to leave disk and CPU time for other work.
         thread::park_timeout(begun.elapsed());
     }
 }

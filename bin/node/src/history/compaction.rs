@@ -1,5 +1,5 @@
-//! The work that follows a checkpoint: live entries move behind the log, the log is purged, and dead ones leave
-//! the history in time.
+//! Compaction after a checkpoint: moves live entries to history files, purges the log, and erases dead entries by
+//! their deadline.
 
 use std::time::{Duration, Instant};
 
@@ -10,29 +10,28 @@ use super::{Keeper, LOST_PAUSE_MIN, StateError, Store};
 /// Bytes that are read and written in one step.
 const STEP_BYTES: usize = 1 << 20;
 
-/// What somebody can read by the newest checkpoint.
+/// The entries that are live as of the newest checkpoint, and the erasure deadline.
 #[derive(Debug)]
 pub(super) struct Sifting {
     sieve: Sieve,
-    /// The time by which no byte of a dead entry may be left; none when none is left.
+    /// Deadline for erasing all dead entries, or `None` if none remain.
     pub(super) erase_at: Option<Instant>,
 }
 
 impl Sifting {
-    /// The entries that somebody can read.
     pub(super) fn live(&self) -> &IndexSet {
         &self.sieve.live
     }
 }
 
 impl Keeper {
-    /// Sift by `state`, which is that of the newest checkpoint, unless that one cannot be read.
+    /// Compacts according to `state`, which is that of the newest readable checkpoint.
     pub(super) fn follow(&mut self, state: &chat::State) -> Result<(), StateError> {
         let live = || state.live().collect();
         let Store { archive, reader } = &self.parts.store;
         let Some(sieve) = archive.sieve(reader, state.applied(), live) else { return Ok(()) };
         self.pause = LOST_PAUSE_MIN;
-        // A quarter of the time has passed till the first of the two checkpoints, another till the second.
+        // Each of the two checkpoints has already used up a quarter of the erasure period.
         let within = Duration::from_micros(state.erase_within_us() / 4);
         let before = self.sifting.as_ref().and_then(|sifting| sifting.erase_at);
         let erase_at = Some(sooner(before, Instant::now() + within));
@@ -40,8 +39,8 @@ impl Keeper {
         self.compact_again()
     }
 
-    /// Purge damaged entries that lie before the newest checkpoint: the live ones among them come from other
-    /// nodes. Says whether that worked; if not, a newer checkpoint is needed, by which fewer are live.
+    /// Purges corrupt entries before the newest checkpoint, fetching the live ones from other nodes. Returns false
+    /// if that failed and a newer checkpoint, with fewer live entries, is needed.
     pub(super) fn do_without_lost(&mut self) -> Result<bool, StateError> {
         let Some(Sifting { sieve, .. }) = &self.sifting else { return Ok(false) };
         let live_at = sieve.live_at;
@@ -53,7 +52,7 @@ impl Keeper {
         Ok(self.parts.store.reader.bounds().0 > live_at)
     }
 
-    /// Leave no byte of a dead entry.
+    /// Erases all dead entries from the disk.
     pub(super) fn erase(&mut self) -> Result<(), StateError> {
         let Some(Sifting { sieve, .. }) = &self.sifting else { return Ok(()) };
         let is_whole = self.compact(sieve.upto, true)?;
@@ -64,7 +63,7 @@ impl Keeper {
         Ok(())
     }
 
-    /// If something live could not be read, the whole work is done again later.
+    /// Schedules a retry if a live entry was unreadable.
     fn again_unless(&mut self, is_whole: bool) {
         let again_at = (!is_whole).then(|| self.later());
         if let Some(Sifting { erase_at, .. }) = &mut self.sifting {
@@ -72,7 +71,7 @@ impl Keeper {
         }
     }
 
-    /// Compact again by the newest checkpoint.
+    /// Compacts again according to the newest checkpoint.
     pub(super) fn compact_again(&mut self) -> Result<(), StateError> {
         let Some(Sifting { sieve, .. }) = &self.sifting else { return Ok(()) };
         let is_whole = self.compact(sieve.upto, false)?;
@@ -80,8 +79,8 @@ impl Keeper {
         Ok(())
     }
 
-    /// Have history reach up to an entry, and the log begin behind it. Says whether the work is complete: a file
-    /// with something live that cannot be read now stays as it is.
+    /// Moves entries up to `upto` into the history and purges them from the log. Returns false if incomplete: a
+    /// file with unreadable live entries is left unchanged.
     fn compact(&mut self, upto: u64, erases: bool) -> Result<bool, StateError> {
         let Store { archive, reader } = self.parts.store.clone();
         let is_whole = loop {
@@ -89,7 +88,7 @@ impl Keeper {
             let mut compaction = archive.compact(&reader, Sieve { upto, erases, ..sieve.clone() });
             let mut begun = Instant::now();
             while compaction.step(STEP_BYTES)? {
-                // The thread rests as long as the step took, so that others get the disk.
+                // Sleep as long as the step took, to leave disk time for other work.
                 self.rest(begun.elapsed());
                 if self.stops() {
                     return Ok(false);
@@ -111,7 +110,7 @@ impl Keeper {
     }
 }
 
-/// A checkpoint does not put the time off that an older one has set; one after a shorter deadline brings it forward.
+/// A new checkpoint can bring the erasure deadline forward, but never postpones it.
 fn sooner(before: Option<Instant>, now: Instant) -> Instant {
     before.map_or(now, |before| before.min(now))
 }
@@ -121,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shorter_deadline_holds_at_once_and_none_is_put_off() {
+    fn erasure_deadline_only_moves_earlier() {
         let hour = Duration::from_secs(3_600);
         let soon = Instant::now() + hour;
         let late = soon + hour;

@@ -1,29 +1,29 @@
-//! Why the state cannot be had from log, history and checkpoints.
+//! Errors in rebuilding the state from the log, history and checkpoints.
 
-/// What keeps a state from being made. Nothing may be answered after any of these.
+/// A fatal error in building the state. The node must not respond to anything after one.
 #[derive(Debug, thiserror::Error)]
 pub enum StateError {
     /// The log could not be read.
     #[error("the log")]
     Log(#[from] wal::Error),
-    /// A committed entry that this version cannot apply. Skipping it would make two histories.
+    /// A committed entry that this version cannot apply. Skipping it would make the replicas diverge.
     #[error(
-        "entry {index} of the log is no command that this version understands ({reason}): run the \
-         version that the other nodes run"
+        "log entry {index} is not a command that this version understands ({reason}): run the version that \
+         the other nodes run"
     )]
     UnreadableCommand {
-        /// Where.
+        /// The entry's index.
         index: u64,
-        /// Why not.
+        /// The decoding error.
         reason: String,
     },
-    /// A checkpoint whose checksums hold, and that this version cannot read.
+    /// A checkpoint with valid checksums that this version cannot decode.
     #[error("a checkpoint cannot be read ({0}): run the version that the other nodes run")]
     UnreadableCheckpoint(String),
     /// No checkpoint can be read, and the log does not reach back to the beginning.
     #[error(
-        "no checkpoint can be read, and the log lacks what was before it: only another node, or a backup, can \
-         bring that back"
+        "no checkpoint can be read, and earlier log entries were purged: the data can only be restored from \
+         another node or a backup"
     )]
     NoState,
 }

@@ -1,20 +1,18 @@
-//! Damaged parts of checkpoints and history are fetched from other nodes.
+//! Repairs corrupt parts of checkpoints and history files from other nodes.
 //!
-//! What always holds: nothing that somebody can read is given up. An entry that no node gives back stays lost, and
-//! hinders compaction, until a node that has it comes back or the message is deleted; it is asked for more and
-//! more rarely.
+//! Invariant: live entries are never abandoned. An entry that no node can provide blocks compaction until a node
+//! that has it returns or the message is deleted. It is requested again with exponential backoff.
 
 use replication::Given;
 use wal::{IndexSet, RottenPart};
 
 use super::{Keeper, StateError};
 
-/// Lost entries that are fetched at once where damage was found; the others follow when their file is written
-/// again.
+/// Largest corrupt range that is fetched immediately. Larger ranges are fetched when their file is rewritten.
 const FEW: u64 = 4096;
 
 impl Keeper {
-    /// Put a damaged part back, if some connected node has it; else it is tried again later.
+    /// Repairs a part from a connected node, or schedules a retry.
     pub(super) fn mend(&mut self, part: RottenPart) -> Result<(), StateError> {
         let archive = &self.parts.store.archive;
         let is_over = match part {
@@ -25,24 +23,24 @@ impl Keeper {
                 let known = self.sifting.iter().filter(|_| last.saturating_sub(first) <= FEW);
                 let live: IndexSet =
                     known.flat_map(|sifting| sifting.live().range(first, last)).collect();
-                // A few entries are fetched at once, since somebody may wait for one of them.
+                // Fetch small ranges immediately, because a client may be waiting for them.
                 let is_over = live.next(0).is_none() || self.fetch(part, &live)?;
                 if is_over {
-                    // Compaction writes the damaged file again, and finds out which live entries are missing.
+                    // Compaction rewrites the corrupt file and finds the missing live entries.
                     self.compact_again()?;
                 }
                 is_over
             }
         };
         if !is_over {
-            tracing::error!(?part, "no node can put back now what is damaged: trying again later");
+            tracing::error!(?part, "no node can repair the corrupt data now; retrying later");
             self.mend_at = self.later();
             self.shared.desk().lacking.push_back(part);
         }
         Ok(())
     }
 
-    /// Live entries that compaction could not read. Says whether some of them have come.
+    /// Fetches live entries that compaction could not read. Returns whether any were repaired.
     pub(super) fn mend_lost(&self, lost: &IndexSet) -> Result<bool, StateError> {
         let mut has_come = false;
         for (first, last) in replication::stretches(lost) {
@@ -52,16 +50,16 @@ impl Keeper {
                 tracing::error!(
                     first,
                     last,
-                    "no node can give back damaged messages now: deleted texts stay on the disk until one can, or \
-                     these are deleted"
+                    "no node can repair these corrupt messages now; deleted messages stay on disk until the \
+                     corrupt ones are repaired or deleted"
                 );
             }
         }
         Ok(has_come)
     }
 
-    /// Have a part put back by the first connected node that has any of it: a chunk, or those of the lost entries
-    /// that lie in it. Says whether one had.
+    /// Repairs a checkpoint chunk, or the `lost` entries in a range, from the first connected node that has any of
+    /// it. Returns whether one did.
     fn fetch(&self, part: RottenPart, lost: &IndexSet) -> Result<bool, StateError> {
         for peer in self.parts.reports.audience() {
             let ask = |want| {
@@ -72,7 +70,7 @@ impl Keeper {
                 Some(given)
             };
             if replication::mend(&self.parts.store.archive, part, ask)? > 0 {
-                tracing::info!(?part, %peer, "what was damaged was put back");
+                tracing::info!(?part, %peer, "repaired corrupt data");
                 return Ok(true);
             }
         }

@@ -1,4 +1,4 @@
-//! Taking a checkpoint from other nodes: the world around [`Transfer`].
+//! State transfer client: performs the I/O for [`Transfer`].
 
 use std::time::{Duration, Instant};
 
@@ -7,14 +7,14 @@ use replication::{Committed, Given, Lane, Next, Transfer, Want, codec::Packet};
 
 use super::{Keeper, StateError, start::read_state};
 
-/// How long a question may be under way before another node is asked.
+/// Response timeout, after which another node is tried.
 pub(crate) const ANSWER_MAX: Duration = Duration::from_secs(10);
-/// How often the thread looks whether the link to the asked node was lost.
+/// Interval for checking that the peer is still connected.
 const LINK_CHECK: Duration = Duration::from_millis(100);
-/// The pause after an answer that brought nothing.
+/// Pause after an unusable response.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Say what is live by the checkpoint that has come.
+/// Passes the live entries of the downloaded checkpoint to the transfer.
 pub(crate) fn sift(transfer: &mut Transfer) -> Result<(), StateError> {
     let (head, state) = read_state(|offset, bytes_max| transfer.checkpoint(offset, bytes_max))?;
     transfer.sifted(&head, state.live().collect());
@@ -22,18 +22,18 @@ pub(crate) fn sift(transfer: &mut Transfer) -> Result<(), StateError> {
 }
 
 impl Keeper {
-    /// Says whether there is a newer checkpoint now: not when stopped, and not when no connected node gives any.
-    /// The core asks again while one is still needed.
+    /// Downloads a newer checkpoint. Returns false if stopped or if no connected node provides one. The core
+    /// repeats its request while one is needed.
     pub(super) fn pull(&self, from: VoterId, committed: Committed) -> Result<bool, StateError> {
         let begun = Instant::now();
-        tracing::info!(leader = %from.node, "the log is too far behind: taking a checkpoint");
+        tracing::info!(leader = %from.node, "the log is too far behind: starting a state transfer");
         let mut transfer = Transfer::new(self.parts.store.clone(), committed);
         let (mut peer, mut refusals) = (from, 0);
         while !self.stops() {
             match transfer.go_on()? {
                 Next::Done => {
                     let index = self.parts.store.archive.upto();
-                    tracing::info!(index, took = ?begun.elapsed(), "a checkpoint has come");
+                    tracing::info!(index, took = ?begun.elapsed(), "state transfer complete");
                     return Ok(true);
                 }
                 Next::Sift => sift(&mut transfer)?,
@@ -43,8 +43,7 @@ impl Keeper {
                 }
                 Next::Ask(want) => {
                     if self.ask(peer, want).map_or(Ok(false), |given| transfer.take(given))? {
-                        // Only an answer with bytes counts as help: a node may name a checkpoint that it cannot
-                        // read whole.
+                        // Only data counts as progress: a node may offer a checkpoint that it cannot read in full.
                         refusals = if want == Want::Checkpoint { refusals } else { 0 };
                         continue;
                     }
@@ -62,7 +61,7 @@ impl Keeper {
         Ok(false)
     }
 
-    /// The answer, if there is one in time.
+    /// Sends a request and waits for the response. Returns `None` on timeout.
     pub(super) fn ask(&self, peer: VoterId, want: Want) -> Option<Given> {
         let mut desk = self.shared.desk();
         (desk.asked, desk.given) = (Some(want), None);
@@ -76,7 +75,7 @@ impl Keeper {
         desk.given.take()
     }
 
-    /// The connected peer after this one, in a circle.
+    /// Returns the next connected peer in round-robin order.
     fn next_peer(&self, peer: VoterId) -> Option<VoterId> {
         let peers = self.parts.reports.audience();
         peers.iter().find(|next| next.node > peer.node).or_else(|| peers.first()).copied()

@@ -1,4 +1,4 @@
-//! Where the fold begins: at the newest checkpoint that can be read.
+//! Loads the fold's initial state from the newest readable checkpoint.
 
 use std::{ops::RangeInclusive, time::Instant};
 
@@ -9,7 +9,7 @@ use wal::{Archive, CheckpointId};
 
 use super::{StateError, level_of};
 
-/// Where a fold can begin: a state, and what is known of the log up to it.
+/// A starting point for the fold: a state and the log metadata up to it.
 #[derive(Debug)]
 pub(crate) struct Start {
     /// The last entry that is folded into the state.
@@ -20,12 +20,11 @@ pub(crate) struct Start {
 }
 
 impl Start {
-    /// Begin at the newest checkpoint of the archive; or from nothing, when the log, which has these entries,
-    /// reaches back to the first.
+    /// Loads the newest readable checkpoint. Without one, starts from genesis if `log` begins at the first entry.
     ///
     /// # Errors
-    /// [`StateError::NoState`] when no checkpoint can be read and the log lacks something before it; when this
-    /// version is too old for one; when the system refuses.
+    /// [`StateError::NoState`] if no checkpoint is readable and the log was purged. Also fails if this version is
+    /// too old for a checkpoint, and on I/O errors.
     pub(crate) fn read(
         archive: &Archive,
         log: RangeInclusive<u64>,
@@ -52,16 +51,16 @@ impl Start {
         Ok(Self::before_all(genesis))
     }
 
-    /// The beginning before the first entry.
+    /// Returns the state before the first entry.
     pub(crate) fn before_all(genesis: chat::Genesis) -> Self {
         let (at, state) = (EntryId::default(), chat::State::new(genesis));
         Self { at, state, head: CheckpointHead::default() }
     }
 
-    /// The beginning at one checkpoint.
+    /// Loads the given checkpoint.
     ///
     /// # Errors
-    /// It cannot be read, or not by this version.
+    /// The checkpoint is unreadable, or this version does not support it.
     pub(crate) fn from_checkpoint(archive: &Archive, id: CheckpointId) -> Result<Self, StateError> {
         let (head, state) = read_state(|offset, bytes_max| {
             let read = archive.read_checkpoint(&id, offset, bytes_max);
@@ -71,10 +70,10 @@ impl Start {
     }
 }
 
-/// Read a whole checkpoint; `read` gives its bytes from an offset on, and none at its end.
+/// Decodes a checkpoint. `read` returns its bytes from an offset, and no bytes at the end.
 ///
 /// # Errors
-/// Those of `read`; the bytes are no checkpoint, or not one for this version.
+/// `read` fails, or the bytes are not a checkpoint that this version supports.
 pub(super) fn read_state(
     read: impl Fn(u64, usize) -> Result<Bytes, wal::Error> + Copy,
 ) -> Result<(CheckpointHead, chat::State), StateError> {

@@ -1,4 +1,4 @@
-//! The client API: requests by the pattern of their route, connections, WebSockets, passwords.
+//! Client API metrics: requests by route pattern, connections, WebSockets and password hashing.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use prometheus_client::{
 
 use super::{Level, SECONDS, bytes, count, counter, level};
 
-/// What the client API tells.
+/// Client API metrics.
 #[derive(Clone, Debug)]
 pub(crate) struct Clients {
     requests: Family<RequestLabel, Counter>,
@@ -19,29 +19,29 @@ pub(crate) struct Clients {
     /// Connections closed before they were read.
     pub(crate) connections_refused: Counter,
     subscribers: Gauge,
-    /// Frames of events written to WebSockets.
+    /// Event frames written to WebSockets.
     pub(crate) events: Counter,
     /// WebSockets closed because their client read too slowly.
     pub(crate) slow: Counter,
-    /// Attempts to log in that were told to wait.
+    /// Login attempts rejected by the rate limiter.
     pub(crate) logins_throttled: Counter,
     in_flight: Level,
     hashes_running: Level,
     hashes_waiting: Level,
 }
 
-/// How much of the client API is in use.
+/// Current resource usage of the client API.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct InUse {
-    /// Bytes of requests being answered.
+    /// Bytes of in-flight requests.
     pub(crate) in_flight_bytes: usize,
     /// Passwords being hashed.
     pub(crate) hashes_running: usize,
-    /// Passwords that wait to be hashed.
+    /// Passwords queued for hashing.
     pub(crate) hashes_waiting: usize,
 }
 
-/// Something counted among what is open, until it is dropped.
+/// Guard that counts an open connection until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Open(Gauge);
 
@@ -60,11 +60,11 @@ struct RouteLabel {
 impl Clients {
     pub(super) fn register(registry: &mut Registry) -> Self {
         let requests = Family::default();
-        let help = "Requests answered, by method, pattern of the route and status";
+        let help = "Completed requests by method, route pattern and status";
         registry.register("http_requests", help, requests.clone());
         let durations: Family<_, _, fn() -> Histogram> =
             Family::new_with_constructor(|| Histogram::new(SECONDS));
-        let help = "Time from a request's head to its answer, by pattern of the route";
+        let help = "Time from request headers to response, by route pattern";
         registry.register_with_unit(
             "http_request_duration",
             help,
@@ -77,13 +77,13 @@ impl Clients {
         registry.register("websockets", "WebSockets open", subscribers.clone());
         let help = "Client connections closed at once because too many were open";
         let connections_refused = counter(registry, "http_connections_refused", help);
-        let help = "Frames of events written to WebSockets";
+        let help = "Event frames written to WebSockets";
         let events = counter(registry, "websocket_events", help);
         let help = "WebSockets closed because their client read too slowly";
         let slow = counter(registry, "websockets_slow", help);
-        let help = "Attempts to log in that were told to wait after too many that failed";
+        let help = "Login attempts rate limited after too many failures";
         let logins_throttled = counter(registry, "logins_throttled", help);
-        let help = "Bytes of requests that are being answered, as they count against the limit";
+        let help = "Bytes of in-flight requests, as counted against the limit";
         Self {
             requests,
             durations,
@@ -98,13 +98,13 @@ impl Clients {
             hashes_waiting: level(
                 registry,
                 "password_hashes_waiting",
-                "Passwords that wait to be hashed",
+                "Passwords queued for hashing",
             ),
         }
     }
 
-    /// A request was answered. Only what names no one may be a label: `route` is a pattern, and a
-    /// method that nobody knows has no name of its own.
+    /// Records a completed request. Labels must not identify users: `route` is a pattern, and unknown methods
+    /// become `other`.
     pub(crate) fn answered(&self, method: &str, route: &str, code: u16, span: Duration) {
         const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
         let method = METHODS.into_iter().find(|known| *known == method).unwrap_or("other");
@@ -124,7 +124,7 @@ impl Clients {
         Open::new(&self.subscribers)
     }
 
-    /// How much of the client API is in use now.
+    /// Updates the usage gauges.
     pub(crate) fn uses(&self, used: InUse) {
         self.in_flight.set(count(used.in_flight_bytes));
         self.hashes_running.set(count(used.hashes_running));

@@ -16,7 +16,7 @@ use replication::{Lane, Outcome, PeerStatus, Refusal, Role, Status};
 
 use super::{Level, Seconds, bytes, count, counter, level};
 
-/// What consensus and the driver tell.
+/// Consensus and driver metrics.
 #[derive(Clone, Debug)]
 pub(crate) struct Core {
     roles: Family<RoleLabel, Level>,
@@ -40,19 +40,19 @@ pub(crate) struct Core {
 
 #[derive(Clone, Debug, Default)]
 struct Peers {
-    /// The peers that have figures.
+    /// The peers that currently have metric series.
     told: Arc<Mutex<BTreeSet<u64>>>,
     connected: Family<PeerLabel, Level>,
     round_trip: Family<PeerLabel, Seconds>,
     lag: Family<PeerLabel, Level>,
 }
 
-/// How much waits in the driver, and for what.
+/// The driver's queue lengths.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Waiting {
-    /// Bytes in line for the log's writer.
+    /// Bytes queued for the WAL writer.
     pub(crate) queue_bytes: usize,
-    /// Operations in the writer's line, and behind the line.
+    /// Operations in the writer's queue and the overflow queue.
     pub(crate) queue_ops: usize,
     /// Proposals without an outcome.
     pub(crate) proposals: usize,
@@ -93,16 +93,16 @@ const OUTCOMES: [&str; 8] = [
 impl Core {
     pub(super) fn register(registry: &mut Registry) -> Self {
         let roles = Family::default();
-        registry.register("role", "1 for the part that this node plays", roles.clone());
+        registry.register("role", "1 for this node's current role", roles.clone());
         let proposals: Family<OutcomeLabel, Counter> = Family::default();
         for outcome in OUTCOMES {
-            // Every outcome counts from nought on, so that the first refusal shows as a rise.
+            // Initialise every outcome to zero, so that the first rejection shows as an increase.
             drop(proposals.get_or_create(&OutcomeLabel { outcome }));
         }
-        let help = "Commands of this node's clients that got their outcome, by what it was";
+        let help = "Completed proposals from this node's clients, by outcome";
         registry.register("proposals", help, proposals.clone());
         let election_timeout = Seconds::default();
-        let help = "How long a leader's silence is borne now, rank and jitter aside";
+        let help = "Current election timeout, excluding rank and jitter";
         registry.register_with_unit(
             "election_timeout",
             help,
@@ -110,34 +110,34 @@ impl Core {
             election_timeout.clone(),
         );
         let messages = Family::default();
-        let help = "Messages handed to the links to other nodes, by lane";
+        let help = "Messages sent to other nodes, by lane";
         registry.register("peer_messages", help, messages.clone());
         Self {
             roles,
             term: level(registry, "term", "The newest term known"),
             election_timeout,
-            commit: level(registry, "commit_index", "Committed up to this index"),
-            applied: level(registry, "applied_index", "Folded up to this index"),
-            lag: level(registry, "applied_lag_entries", "Entries committed and not folded"),
-            durable: level(registry, "durable_index", "Fsynced here up to this index"),
-            last: level(registry, "last_index", "The last index of the log here"),
-            elections_started: counter(registry, "elections_started", "Times it asked for votes"),
-            elections_won: counter(registry, "elections_won", "Times it became the leader"),
-            leader_changes: counter(registry, "leader_changes", "Times another leader was known"),
+            commit: level(registry, "commit_index", "Highest committed log index"),
+            applied: level(registry, "applied_index", "Highest applied log index"),
+            lag: level(registry, "applied_lag_entries", "Entries committed but not yet applied"),
+            durable: level(registry, "durable_index", "Highest log index fsynced on this node"),
+            last: level(registry, "last_index", "Last log index on this node"),
+            elections_started: counter(registry, "elections_started", "Elections started by this node"),
+            elections_won: counter(registry, "elections_won", "Elections won by this node"),
+            leader_changes: counter(registry, "leader_changes", "Leader changes seen by this node"),
             proposals,
             proposals_waiting: level(
                 registry,
                 "proposals_waiting",
-                "Commands of this node's clients that wait for their outcome",
+                "Pending proposals from this node's clients",
             ),
-            queue_bytes: bytes(registry, "log_queue", "What waits for the log's writer"),
-            queue_ops: level(registry, "log_queue_operations", "What waits for the log's writer"),
+            queue_bytes: bytes(registry, "log_queue", "Bytes queued for the WAL writer"),
+            queue_ops: level(registry, "log_queue_operations", "Operations queued for the WAL writer"),
             messages,
             peers: Peers::register(registry),
         }
     }
 
-    /// The part played or the leader changed.
+    /// Records a change of role or leader.
     pub(crate) fn role(
         &self,
         before: (Role, Term, Option<NodeId>),
@@ -155,7 +155,7 @@ impl Core {
         }
     }
 
-    /// A command got its outcome.
+    /// Records a proposal's outcome.
     pub(crate) fn outcome(&self, outcome: Outcome) {
         let outcome = match outcome {
             Outcome::Committed(_) => "committed",
@@ -190,7 +190,7 @@ impl Core {
         self.messages.get_or_create(&LaneLabel { lane }).inc();
     }
 
-    /// How things stand now; the driver says it a few times a second.
+    /// Updates the gauges. The driver calls this several times a second.
     pub(crate) fn sample(
         &self,
         status: &Status,
@@ -221,7 +221,7 @@ impl Core {
         self.peers.keep(&status.peers);
     }
 
-    /// How far commit and fold are. The lower index is read first, so that no lag is shown that never was.
+    /// Updates the applied and commit indexes. Read `applied` first, to avoid reporting a lag that never existed.
     pub(crate) fn progress(&self, applied: u64, commit: u64) {
         self.applied.set(applied);
         self.commit.set(commit);
@@ -241,12 +241,12 @@ impl Peers {
             Unit::Seconds,
             peers.round_trip.clone(),
         );
-        let help = "Entries that the other node lacks; only the leader knows";
+        let help = "Entries by which the other node lags; reported by the leader only";
         registry.register("peer_lag_entries", help, peers.lag.clone());
         peers
     }
 
-    /// Remove the figures of nodes that are no members any more: they would stay as they were, and alert for ever.
+    /// Removes the series of former members, whose stale values would otherwise alert forever.
     fn keep(&self, peers: &[PeerStatus]) {
         let members: BTreeSet<u64> = peers.iter().map(|peer| peer.node.0).collect();
         let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
@@ -259,7 +259,7 @@ impl Peers {
         *told = members;
     }
 
-    /// Unknown values are not shown: an old figure would be taken for a new one.
+    /// Unknown values are removed, because a stale value would look current.
     fn sample(&self, peer: &PeerStatus, last: u64, round_trip: Option<Duration>) {
         let label = PeerLabel { peer: peer.node.0 };
         self.connected.get_or_create(&label).set(u64::from(peer.connected));

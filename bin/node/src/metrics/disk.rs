@@ -1,5 +1,5 @@
-//! The log's files: how long a sync takes and how much it makes durable. `wal` has no clock, so it is given a
-//! directory that measures time.
+//! WAL metrics, such as fsync latency and batch size. `wal` has no clock, so it is given an I/O layer that measures
+//! time.
 
 use std::{
     collections::VecDeque,
@@ -20,14 +20,14 @@ use wal::{File, FileLayer, Io, IoLayer, Op, Reader, ScrubStep};
 
 use super::{Level, Recent, SECONDS, Seconds, bytes, count, counter, float, level};
 
-/// Bytes written in one go: from a sector to the largest batch.
+/// Buckets for bytes per write, from one sector to the largest batch.
 const WRITE_BYTES: [f64; 8] =
     [512.0, 2_048.0, 8_192.0, 32_768.0, 131_072.0, 524_288.0, 2_097_152.0, 8_388_608.0];
-/// Entries made durable in one go.
+/// Buckets for entries per fsync.
 const ENTRIES: [f64; 12] =
     [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0, 1_024.0, 4_096.0];
 
-/// What the log's files tell.
+/// WAL and disk metrics.
 #[derive(Clone, Debug)]
 pub(crate) struct Disk {
     sync: Family<FileLabel, Histogram, fn() -> Histogram>,
@@ -35,7 +35,7 @@ pub(crate) struct Disk {
     entries: Histogram,
     submitted: Arc<Mutex<VecDeque<(u64, usize)>>>,
     recent: Arc<Mutex<Recent>>,
-    /// Room left where the data directory lies.
+    /// Free space on the data directory's file system.
     pub(crate) free: Level,
     /// The scrub.
     pub(crate) scrub: Scrubbing,
@@ -43,7 +43,7 @@ pub(crate) struct Disk {
     segments: Segments,
 }
 
-/// What the scrub tells.
+/// Scrub metrics.
 #[derive(Clone, Debug)]
 pub(crate) struct Scrubbing {
     read: Counter,
@@ -51,14 +51,14 @@ pub(crate) struct Scrubbing {
     errors: Counter,
 }
 
-/// What opening the log took.
+/// The cost of opening the log.
 #[derive(Clone, Debug)]
 struct Recovering {
     duration: Seconds,
     read: Level,
 }
 
-/// The segments of the log, counted when the text is asked for.
+/// Segment counts, sampled on scrape.
 #[derive(Clone, Debug)]
 struct Segments {
     used: Level,
@@ -67,11 +67,11 @@ struct Segments {
     log: Arc<OnceLock<Reader>>,
 }
 
-/// What a file is for: the log itself, for which acknowledgements wait.
+/// File label of the active segment. Acknowledgements wait for its syncs.
 const SEGMENT: &str = "segment";
-/// A segment that is being made ahead: nobody waits.
+/// File label of a preallocated segment. Nothing waits for its syncs.
 const SPARE: &str = "spare";
-/// The footer of a full segment: nobody waits either.
+/// File label of a full segment's footer. Nothing waits for its syncs.
 const FOOTER: &str = "footer";
 
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
@@ -82,15 +82,15 @@ struct FileLabel {
 impl Disk {
     pub(super) fn register(registry: &mut Registry) -> Self {
         let sync = Family::new_with_constructor((|| Histogram::new(SECONDS)) as fn() -> Histogram);
-        let help = "Time of one fdatasync, by what the file is for";
+        let help = "Duration of fdatasync, by kind of file";
         registry.register_with_unit("log_sync_duration", help, Unit::Seconds, sync.clone());
         let write = Histogram::new(WRITE_BYTES);
         let help = "Bytes written to the log between two syncs";
         registry.register_with_unit("log_write", help, Unit::Bytes, write.clone());
         let entries = Histogram::new(ENTRIES);
-        let help = "Entries that one sync of the log made durable, where it made any";
+        let help = "Entries made durable per log sync, excluding syncs without entries";
         registry.register("log_sync_entries", help, entries.clone());
-        let free = bytes(registry, "disk_free", "Free space where the data directory lies");
+        let free = bytes(registry, "disk_free", "Free space on the data directory's file system");
         Self {
             sync,
             write,
@@ -116,7 +116,7 @@ impl Disk {
         self.segments.sample();
     }
 
-    /// An operation goes to the log under this ticket.
+    /// Records that an operation was submitted with this ticket.
     pub(crate) fn submitted(&self, ticket: u64, op: &Op) {
         if let Op::Append(entries) = op {
             self.waiting().push_back((ticket, entries.len()));
@@ -136,7 +136,7 @@ impl Disk {
         }
     }
 
-    /// The 99th percentile of the log's newest syncs.
+    /// Returns the 99th percentile of recent log syncs.
     pub(crate) fn sync_p99(&self) -> Duration {
         self.recent().p99(Instant::now())
     }
@@ -153,12 +153,12 @@ impl Disk {
 impl Scrubbing {
     fn register(registry: &mut Registry) -> Self {
         let read = Counter::default();
-        let help = "Read again by the scrub to find damage";
+        let help = "Bytes read by the scrub to detect corruption";
         registry.register_with_unit("scrub_read", help, Unit::Bytes, read.clone());
         Self {
             read,
-            passes: counter(registry, "scrub_passes", "Times the scrub read all full segments"),
-            errors: counter(registry, "scrub_errors", "Faulty places that the scrub found"),
+            passes: counter(registry, "scrub_passes", "Completed scrub passes over all full segments"),
+            errors: counter(registry, "scrub_errors", "Corrupt locations found by the scrub"),
         }
     }
 
@@ -173,18 +173,18 @@ impl Scrubbing {
 impl Recovering {
     fn register(registry: &mut Registry) -> Self {
         let duration = Seconds::default();
-        let help = "How long opening the log took at the start";
+        let help = "Time to open the log at startup";
         registry.register_with_unit("log_open_duration", help, Unit::Seconds, duration.clone());
-        Self { duration, read: bytes(registry, "log_open_read", "Read to open the log") }
+        Self { duration, read: bytes(registry, "log_open_read", "Bytes read to open the log") }
     }
 }
 
 impl Segments {
     fn register(registry: &mut Registry) -> Self {
-        let help = "Entries that the log holds and cannot read";
+        let help = "Unreadable entries in the log";
         Self {
             used: level(registry, "log_segments", "Segments in use"),
-            spare: level(registry, "log_spare_segments", "Segments made ahead"),
+            spare: level(registry, "log_spare_segments", "Preallocated segments"),
             faulty: level(registry, "log_faulty_entries", help),
             log: Arc::default(),
         }
@@ -207,7 +207,7 @@ pub(crate) struct TimedIo<I> {
 }
 
 impl<I: Io> TimedIo<I> {
-    /// The directory `io`, measured.
+    /// Wraps `io`.
     pub(crate) const fn new(io: I, disk: Disk) -> Self {
         Self { io, disk }
     }
@@ -251,13 +251,13 @@ struct TimedFile {
     file: Box<dyn File>,
     kind: &'static str,
     disk: Disk,
-    /// The file is being made; that ends with a full sync.
+    /// Whether the file is fully created. Creation ends with a full sync.
     is_made: AtomicBool,
-    /// The file's length, which stays once the file is made.
+    /// The file's length, which is fixed after creation.
     len: AtomicU64,
     /// Bytes since the last sync.
     written: AtomicU64,
-    /// Since the last sync the segment was written up to its end, which only a footer reaches.
+    /// Whether a write since the last sync reached the end of the segment, which only a footer does.
     is_footer: AtomicBool,
 }
 

@@ -1,4 +1,4 @@
-//! The fold: how long it holds the state, and how much it has done.
+//! Fold metrics: lock hold time, applied entries and state size.
 
 use std::time::Duration;
 
@@ -9,13 +9,13 @@ use prometheus_client::{
 
 use super::{Level, bytes, count, counter, level, seconds};
 
-/// The bounds of the histogram, from the time that one entry takes to a time that readers would notice.
+/// Histogram buckets, from the time for one entry to a delay that readers would notice.
 const HELD_SECONDS: [f64; 12] = [
     0.000_01, 0.000_025, 0.000_05, 0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.05,
     0.25,
 ];
 
-/// What the fold tells.
+/// Fold metrics.
 #[derive(Clone, Debug)]
 pub(crate) struct Folding {
     batch: Histogram,
@@ -30,16 +30,16 @@ pub(crate) struct Folding {
 
 impl Folding {
     pub(super) fn register(registry: &mut Registry) -> Self {
-        let help = "Time for which readers of the state waited for a batch of entries to be folded";
+        let help = "Time for which the state was locked to apply a batch of entries";
         Self {
             batch: seconds(registry, "fold_batch_duration", help, &HELD_SECONDS),
-            entries: counter(registry, "fold_entries", "Entries folded"),
+            entries: counter(registry, "fold_entries", "Entries applied"),
             accounts: level(registry, "accounts", "Accounts, deleted ones included"),
             sessions: level(registry, "sessions", "Sessions that have not been ended"),
-            conversations: level(registry, "conversations", "Channels and pairs of people"),
-            files: level(registry, "files", "Files, those on their way included"),
-            file_bytes: bytes(registry, "files_size", "What all files take"),
-            file_bytes_max: bytes(registry, "files_size_max", "What all files may take"),
+            conversations: level(registry, "conversations", "Channels and direct conversations"),
+            files: level(registry, "files", "Files, including uploads in progress"),
+            file_bytes: bytes(registry, "files_size", "Total size of all files"),
+            file_bytes_max: bytes(registry, "files_size_max", "Quota for the total size of all files"),
         }
     }
 
@@ -49,7 +49,7 @@ impl Folding {
         self.entries.inc_by(count(entries));
     }
 
-    /// How much the state holds now.
+    /// Updates the state size gauges.
     pub(crate) fn holds(&self, census: chat::Census, files: &chat::FileUsage) {
         self.files.set(count(files.files));
         self.file_bytes.set(files.bytes);

@@ -1,4 +1,4 @@
-//! The process itself: which build, since when, how much memory.
+//! Process metrics: version, start time and memory.
 
 use std::{
     fs,
@@ -20,17 +20,17 @@ pub(super) struct Process {
 impl Process {
     pub(super) fn register(registry: &mut Registry) -> Self {
         let build = Info::new(vec![("version", env!("CARGO_PKG_VERSION"))]);
-        registry.register("build", "The version that runs", build);
+        registry.register("build", "The running version", build);
         let start = Seconds::default();
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         start.set(since.as_secs_f64());
-        let help = "When the process started, since 1970";
+        let help = "Process start time since the Unix epoch";
         registry.register_with_unit("process_start_time", help, Unit::Seconds, start);
-        let help = "Memory of the process that is in RAM";
+        let help = "Resident memory of the process";
         Self { resident: bytes(registry, "process_resident_memory", help) }
     }
 
-    /// Where the system does not tell, the figure stays at zero.
+    /// Samples resident memory. It stays at zero on systems without `/proc`.
     pub(super) fn sample(&self) {
         let statm = fs::read_to_string("/proc/self/statm").unwrap_or_default();
         let pages = statm.split(' ').nth(1).and_then(|pages| pages.parse::<u64>().ok());

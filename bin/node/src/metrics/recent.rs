@@ -1,15 +1,15 @@
-//! How quick the world is: the slowest of recent round trips and syncs, which election timeouts follow.
+//! Sliding window of RTT or fsync latencies. Election timeouts adapt to their 99th percentile.
 
 use std::{
     collections::VecDeque,
     time::{Duration, Instant},
 };
 
-/// Samples that are kept; the third largest of so many is their 99th percentile.
+/// Window size. The third largest of this many samples is the 99th percentile.
 const SAMPLES_MAX: usize = 256;
-/// With fewer samples than this nothing is said: the slowest alone would be the percentile.
+/// Minimum sample count. With fewer, the slowest sample alone would be the percentile.
 const SAMPLES_MIN: usize = 100;
-/// Older samples say nothing about now.
+/// Older samples are ignored.
 const AGE_MAX: Duration = Duration::from_secs(60);
 
 /// The newest samples of one kind.
@@ -17,7 +17,7 @@ const AGE_MAX: Duration = Duration::from_secs(60);
 pub(crate) struct Recent(VecDeque<(Instant, Duration)>);
 
 impl Recent {
-    /// Add a measurement made just now.
+    /// Adds a sample.
     pub(crate) fn add(&mut self, now: Instant, span: Duration) {
         if self.0.len() == SAMPLES_MAX {
             self.0.pop_front();
@@ -43,11 +43,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_slow_sync_of_many_is_no_pace() {
+    fn single_outlier_does_not_raise_the_percentile() {
         let (mut recent, now) = (Recent::default(), Instant::now());
         assert_eq!(recent.p99(now), Duration::ZERO);
         recent.add(now, Duration::from_millis(70));
-        assert_eq!(recent.p99(now), Duration::ZERO, "one says nothing");
+        assert_eq!(recent.p99(now), Duration::ZERO, "one sample is too few");
         for _ in 0..SAMPLES_MAX - 1 {
             recent.add(now, Duration::from_millis(2));
         }

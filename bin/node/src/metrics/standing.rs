@@ -1,4 +1,4 @@
-//! How the cluster stands, as this node knows it.
+//! Cluster health metrics, as seen by this node.
 
 use std::{
     collections::BTreeSet,
@@ -10,7 +10,7 @@ use prometheus_client::{encoding::EncodeLabelSet, metrics::family::Family, regis
 use super::{Level, count, level};
 use crate::peers::standing::Standing;
 
-/// Whether chat is served, and what the cluster would survive.
+/// Availability and fault tolerance metrics.
 #[derive(Clone, Debug)]
 pub(crate) struct Stands {
     serves: Level,
@@ -20,7 +20,7 @@ pub(crate) struct Stands {
     /// Members whose history has forked.
     pub(crate) forks: Level,
     survived: Family<NodeLabel, Level>,
-    /// The nodes that have a figure.
+    /// The nodes that currently have a series.
     told: Arc<Mutex<BTreeSet<u64>>>,
 }
 
@@ -32,32 +32,32 @@ struct NodeLabel {
 impl Stands {
     pub(super) fn register(registry: &mut Registry) -> Self {
         let survived = Family::default();
-        let help = "1 if the loss of this voter alone is survived now";
+        let help = "1 if the cluster currently tolerates the failure of this voter";
         registry.register("loss_survived", help, survived.clone());
         Self {
             serves: level(
                 registry,
                 "serves",
-                "1 while a leader is known whom enough voters answer",
+                "1 while there is a leader with a responsive quorum",
             ),
             copies: level(
                 registry,
                 "copies",
-                "On so many disks an acknowledged write is, at least",
+                "Minimum number of disks that hold an acknowledged write",
             ),
-            voters: level(registry, "voters", "Nodes that vote now"),
-            wanted: level(registry, "voters_wanted", "Nodes that vote when all are there"),
+            voters: level(registry, "voters", "Current number of voters"),
+            wanted: level(registry, "voters_wanted", "Target number of voters"),
             forks: level(
                 registry,
                 "forks",
-                "Members whose disks hold another history than this node",
+                "Members whose history has forked from this node's",
             ),
             survived,
             told: Arc::default(),
         }
     }
 
-    /// Take the present standing; the driver gives it a few times a second.
+    /// Updates the gauges. The driver calls this several times a second.
     pub(crate) fn sample(&self, standing: &Standing, wanted: u8) {
         self.serves.set(u64::from(standing.serves));
         self.copies.set(count(standing.copies));

@@ -1,4 +1,4 @@
-//! The text is what a strict reader of `OpenMetrics` takes, and the log's files are measured.
+//! Tests that the output is valid `OpenMetrics` and that WAL I/O is measured.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -42,7 +42,7 @@ fn every_family_is_named_described_and_typed() {
 }
 
 #[test]
-fn a_method_that_nobody_knows_gets_no_name_of_its_own() {
+fn unknown_http_methods_share_one_label() {
     let metrics = Metrics::new();
     for method in ["BREW", "GET\n", "\"", "GET"] {
         metrics.clients.answered(method, "none", 404, Duration::ZERO);
@@ -55,7 +55,7 @@ fn a_method_that_nobody_knows_gets_no_name_of_its_own() {
 }
 
 #[test]
-fn what_is_open_is_counted_until_it_is_dropped() {
+fn open_connections_are_counted_until_dropped() {
     let metrics = Metrics::new();
     let held = (metrics.clients.connected(), metrics.clients.connected());
     let open = |metrics: &Metrics| sample(&metrics.text(), "holdfast_http_connections");
@@ -95,7 +95,7 @@ fn each_election_and_each_leader_counts_once() {
 }
 
 #[test]
-fn syncs_of_the_log_are_timed_and_making_a_segment_is_not_taken_for_one() {
+fn log_syncs_are_timed_separately_from_preallocation() {
     let dir = tempfile::tempdir().unwrap();
     let metrics = Metrics::new();
     let disk = RealIo::new(dir.path()).unwrap();
@@ -163,10 +163,10 @@ fn syncs_of_the_log_are_timed_and_making_a_segment_is_not_taken_for_one() {
     log.close().unwrap();
     let closed = metrics.text();
     assert!((syncs(&closed, "segment") - syncs(&after, "segment")).abs() < 0.5, "{closed}");
-    assert!((syncs(&closed, "footer") - 1.0).abs() < 0.5, "nobody waits for a footer: {closed}");
+    assert!((syncs(&closed, "footer") - 1.0).abs() < 0.5, "footer syncs have their own label: {closed}");
 }
 
-/// What a leader of two knows.
+/// The status of the leader of a pair.
 fn status() -> Status {
     let config = ClusterConfig::genesis(Vec::new(), replication::Settings::default());
     let config = ClusterConfig { mode: Mode::Pair, target_size: 2, ..config };
@@ -204,7 +204,7 @@ fn status() -> Status {
 }
 
 #[test]
-fn what_a_leader_knows_is_told_of_each_peer() {
+fn leader_exports_series_for_each_peer() {
     let metrics = Metrics::new();
     let waiting = Waiting { queue_bytes: 7, queue_ops: 2, proposals: 1 };
     let tell = |status: &Status| {
@@ -231,18 +231,18 @@ fn what_a_leader_knows_is_told_of_each_peer() {
     let text = tell(&lost);
     assert!(sample(&text, "holdfast_peer_connected{peer=\"2\"}").abs() < 0.5);
     for unknown in ["holdfast_peer_lag_entries{", "holdfast_peer_round_trip_seconds{"] {
-        assert!(!text.contains(unknown), "an old figure would be taken for a new one");
+        assert!(!text.contains(unknown), "a stale value would look current");
     }
     tell(&status());
     let mut alone = status();
     alone.peers.clear();
     let text = tell(&alone);
-    assert!(!text.contains("{peer="), "who was removed has no figures: {text}");
+    assert!(!text.contains("{peer="), "a removed peer has no series: {text}");
     assert!(tell(&status()).contains("holdfast_peer_connected{peer=\"2\"} 1"), "it may come back");
 }
 
 #[test]
-fn a_loss_that_is_survived_is_told_for_each_voter() {
+fn fault_tolerance_is_exported_per_voter() {
     let metrics = Metrics::new();
     let told = |voters: &[u64], survives: &[u64]| {
         let survives = survives.iter().map(|node| vec![*node]).collect();
@@ -263,12 +263,12 @@ fn a_loss_that_is_survived_is_told_for_each_voter() {
     ] {
         assert!((sample(&text, name) - value).abs() < 0.5, "{name} in\n{text}");
     }
-    assert!(!told(&[3], &[]).contains("{node=\"2\"}"), "who was left out has no figure");
+    assert!(!told(&[3], &[]).contains("{node=\"2\"}"), "a removed voter has no series");
 }
 
-/// An alert over a name that nothing has never fires.
+/// An alert on a nonexistent metric never fires.
 #[test]
-fn the_alerts_shipped_ask_for_what_is_measured() {
+fn shipped_alerts_use_existing_metrics() {
     let metrics = Metrics::new();
     metrics.core.sample(&status(), Waiting::default(), |_| None);
     metrics.stands.sample(&Standing { voters: vec![1], ..Standing::default() }, 1);

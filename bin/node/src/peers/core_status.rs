@@ -1,11 +1,11 @@
-//! What everybody on this node may know of its core.
+//! The core's status, shared with the rest of the node.
 
 use std::sync::Arc;
 
 use election::{Index, NodeId, Term};
 use replication::{ClusterConfig, Replica, Role, Room};
 
-/// What everybody may know about the core, published when it changes.
+/// The core's status, published whenever it changes.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct CoreStatus {
     pub(crate) role: Role,
@@ -13,16 +13,16 @@ pub(crate) struct CoreStatus {
     pub(crate) leader: Option<NodeId>,
     pub(crate) commit: Index,
     pub(crate) config: Arc<ClusterConfig>,
-    /// The node came to a running cluster, and has yet to be admitted.
+    /// The node is joining a running cluster and has not been admitted yet.
     pub(crate) is_guest: bool,
     /// The cluster's feature level: commands that need a higher one must not be proposed.
     pub(crate) level: u16,
     /// Once this is applied, the node has caught up with the others.
     pub(crate) goal: Option<Index>,
     pub(crate) room: Room,
-    /// The node is to stop, and the others go on without it.
+    /// The node is shutting down, and the others can continue without it.
     pub(crate) is_spared: bool,
-    /// Chat is down; the text says what brings it back.
+    /// Set while chat is down, with instructions for restoring it.
     pub(crate) down: Option<Arc<str>>,
 }
 

@@ -1,24 +1,24 @@
-//! Compares this node's state with that of the others.
+//! Detects divergence between this node's state and the voters'.
 
-/// How this node's state compares with those of the voters.
+/// The result of comparing this node's state hash with the voters'.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Judgement {
     /// No voter contradicts this node's state.
     Agrees,
     /// A majority has another state at this index.
     Odd {
-        /// Where.
+        /// The index at which the states differ.
         index: u64,
     },
     /// Some voter has another state at this index, and no state has a majority.
     Split {
-        /// Where.
+        /// The index at which the states differ.
         index: u64,
     },
 }
 
 impl Judgement {
-    /// How bad the judgement is; of several, the worst counts.
+    /// Ranks results, so that the worst of several can be selected.
     pub(crate) const fn severity(&self) -> u8 {
         match self {
             Self::Agrees => 0,
@@ -28,8 +28,8 @@ impl Judgement {
     }
 }
 
-/// Judge the own hash at an index, beside those that voters reported for it, this node's own among them
-/// if it votes.
+/// Compares this node's hash at `index` with those that voters reported. `reported` includes this node's own if it
+/// is a voter.
 pub(crate) fn judge(index: u64, own: u64, reported: &[u64], voters: usize) -> Judgement {
     let has_majority = |hash: u64| {
         let count = reported.iter().filter(|reported| **reported == hash).count();
@@ -46,9 +46,9 @@ pub(crate) fn judge(index: u64, own: u64, reported: &[u64], voters: usize) -> Ju
 mod tests {
     use super::*;
 
-    /// Trap 45: an odd node stops, and without a majority nobody serves.
+    /// Trap 45: a diverged node stops, and without a majority no node serves.
     #[test]
-    fn a_state_that_a_majority_contradicts_is_odd() {
+    fn state_that_differs_from_the_majority_has_diverged() {
         let index = 1_024;
         let odd = Judgement::Odd { index };
         let split = Judgement::Split { index };

@@ -1,5 +1,5 @@
-//! What this node knows of the voters now: from the leader, which hears each of them all the time, and while
-//! nobody leads from what the others report themselves.
+//! Builds this node's view of the voters. It comes from the leader, which is in constant contact with them, or from
+//! the nodes' own reports while there is no leader.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,19 +17,19 @@ use super::{
     standing::{GONE_MS, SILENT_MS, Scene, Voting},
 };
 
-/// A node that reports nothing for so long has fallen silent: it reports at least five times a second, and
-/// whenever a voter falls silent.
+/// Time without a report after which a node is unresponsive. Nodes report at least five times a second, and
+/// whenever a voter stops responding.
 const REPORTS_SILENT_MS: u64 = 350;
-/// Longer silence is told in steps of this size, or each report would be news.
+/// Granularity of reported silence. Without it, every report would differ from the last.
 const STEP_MS: u64 = 100;
 
-/// What a node tells about the voters.
+/// The voter information in a node's report.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub(crate) struct Votes {
     voting: Voting,
-    /// What only a leader knows.
+    /// Sent by the leader only.
     lead: Option<Lead>,
-    /// Of a fenced pair, the voters that may go on alone with proof that the other one is off, as far as the
+    /// The voters of a fenced pair that may continue as sole voter with proof that the other is down, as far as the
     /// leader knows.
     alone: Vec<u64>,
 }
@@ -38,13 +38,13 @@ pub(crate) struct Votes {
 struct Lead {
     /// The leader's configuration is committed, and it could make the next one.
     is_settled: bool,
-    /// Voters that do not answer, and for how long.
+    /// Unresponsive voters and the duration of their silence.
     silent_ms: Vec<(u64, u64)>,
 }
 
 impl Reports {
-    /// What this node tells about the voters. `terms` are those of the configuration's entry and of the newest
-    /// committed one.
+    /// Builds this node's voter information. `terms` are those of the configuration entry and of the newest
+    /// committed entry.
     pub(crate) fn votes(&self, status: &Status, terms: (u64, u64), now: Micros) -> Votes {
         let voting = Voting::new(&status.config, (terms.0, status.config_index.0));
         let own = status.may_go_alone.then_some(status.me.node);
@@ -57,7 +57,8 @@ impl Reports {
         Votes { voting, lead, alone }
     }
 
-    /// The voters that may run, and from which nothing comes here, or no answer yet since this node leads.
+    /// Returns the voters that may be running but that this node receives nothing from, or that have not responded
+    /// since it became leader.
     pub(crate) fn apart(&self, votes: &Votes, status: &Status) -> Vec<u64> {
         let silent = self.silences(&self.nodes(), &votes.voting, REPORTS_SILENT_MS);
         let leads = status.role == Role::Leader;
@@ -70,7 +71,7 @@ impl Reports {
 
     fn silent(&self, status: &Status, voting: &Voting, now: Micros) -> Vec<(u64, u64)> {
         let nodes = self.nodes();
-        // Beyond this bound all silence counts alike.
+        // Longer silences are all reported as this value.
         let most = voting.dead_after_ms.saturating_add(10 * GONE_MS);
         let silence = status.peers.iter().filter(|peer| peer.voter).map(|peer| {
             let unheard = || self.unheard_ms(&nodes, peer.node.0);
@@ -80,7 +81,7 @@ impl Reports {
         silence.filter(|(_, ms)| *ms >= SILENT_MS).collect()
     }
 
-    /// For how long nothing was reported by this node.
+    /// Returns the time since `node` last reported.
     fn unheard_ms(&self, nodes: &BTreeMap<NodeId, Heard>, node: u64) -> u64 {
         if node == self.me.0 {
             return 0;
@@ -97,7 +98,7 @@ impl Reports {
         let lost_disks = self.lost_disks(nodes, view, &newest);
         let is_lost = lost_disks.iter().any(|(node, _)| *node == self.me.0);
         let is_voter = newest.voters.contains(&self.me.0) && !is_lost;
-        // A node without a vote may have been away, and hear of its leader only in a moment.
+        // A non-voter may just have returned and not know its leader yet.
         let leader = view.leader.or_else(|| leader_of(nodes).filter(|_| !is_voter));
         let mut scene = Scene {
             voting: newest,
@@ -135,10 +136,10 @@ impl Reports {
                     scene.silent_ms.insert(leader.0, age_ms);
                 }
             }
-            // The leader was elected just now, and has yet to hear who is there.
+            // The leader was just elected and does not know yet which voters respond.
             Some((_, Some(_))) | None => scene.silent_ms = self.silences(nodes, &scene.voting, 0),
-            // A leader of an older build does not tell who is silent: nodes that reported within the last second
-            // count as there.
+            // Older leaders do not report unresponsive voters, so treat nodes that reported within the last second
+            // as up.
             Some((leader, None)) => {
                 scene.leader = Some(leader.0);
                 scene.silent_ms = self.silences(nodes, &scene.voting, GONE_MS);
@@ -176,7 +177,7 @@ impl Reports {
         voting.voters.iter().filter_map(|node| Some((*node, GONE_MS + silence(*node)?))).collect()
     }
 
-    /// The voters that were not heard for some time, and for how long.
+    /// Returns the voters that have been silent for at least `from_ms`, with the durations.
     fn silences(
         &self,
         nodes: &BTreeMap<NodeId, Heard>,
@@ -207,7 +208,7 @@ impl Reports {
 }
 
 impl Heard {
-    /// What the node told about the voters, and how long ago.
+    /// Returns the node's last voter information and its age.
     fn votes(&self) -> Option<(&Votes, u64)> {
         let (report, when) = self.report.as_ref()?;
         Some((report.later.votes.as_ref()?, ms_since(*when)))
@@ -224,7 +225,7 @@ fn best_copy(nodes: &BTreeMap<NodeId, Heard>, lost_disks: &[u64]) -> Option<u64>
     copies.max().map(|(_, node)| node)
 }
 
-/// The node that says of itself that it leads, in the newest term.
+/// Returns the node that reports itself as leader in the highest term.
 fn leader_of(nodes: &BTreeMap<NodeId, Heard>) -> Option<NodeId> {
     let leads = |heard: &Heard| {
         let (votes, age_ms) = heard.votes()?;

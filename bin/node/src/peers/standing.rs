@@ -1,8 +1,8 @@
-//! How the cluster stands: on how many disks a write is, which losses are survived now, and who must be
-//! started when nothing is served.
+//! Cluster health: the number of copies of a write, the failures that are currently tolerated, and the nodes to
+//! start when chat is down.
 //!
-//! What always holds: a loss that is called survived is survived. A loss is a process that ends; while one of
-//! the last two is paused or cut off, nothing is served.
+//! Invariant: a failure that is reported as tolerated is tolerated. A failure here means that the process exits.
+//! While one of the last two voters is paused or partitioned, chat is unavailable.
 
 use std::collections::BTreeMap;
 
@@ -11,26 +11,26 @@ use serde::{Deserialize, Serialize};
 
 use super::{failover::FailedFence, words};
 
-/// A voter that is silent for so long may be off: it is normally heard every 50 ms.
+/// Silence after which a voter may be down. It normally responds every 50 ms.
 pub(super) const SILENT_MS: u64 = 200;
-/// A voter that is silent for so long does not come back in a moment.
+/// Silence after which a voter is not expected back soon.
 pub(super) const GONE_MS: u64 = 1_000;
-/// From leaving out a silent voter to being ready for the next loss.
+/// Time from removing an unresponsive voter until the next failure is tolerated.
 const MOMENT_MS: u64 = 300;
-/// If a silent voter is still not left out this long after its time, something else is in the way.
+/// If removing an unresponsive voter is overdue by this much, something else is blocking it.
 const OVERDUE_MS: u64 = 2_000;
 
-/// The voters and their rules: what a node tells of the configuration that is in force with it.
+/// The voters and quorum rules of a node's current configuration, as it reports them.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub(super) struct Voting {
-    /// Term and index of the configuration's entry: the later term, then the later index, is the newer one.
+    /// Term and index of the configuration entry. Configurations are ordered by this pair.
     pub(super) at: (u64, u64),
     mode: VotingMode,
     pub(super) voters: Vec<u64>,
     auto_shrink: bool,
     pub(super) dead_after_ms: u64,
     solo_after_ms: u64,
-    /// The copies that the operator wants: a node that is alone takes no writes where this is 2.
+    /// The configured minimum number of copies. If it is 2, a sole voter rejects writes.
     min_copies: u8,
 }
 
@@ -43,29 +43,30 @@ enum VotingMode {
     Solo,
 }
 
-/// What is known of the voters now.
+/// This node's current view of the voters.
 #[derive(Clone, Debug)]
 pub(super) struct Scene {
     pub(super) voting: Voting,
-    /// The leader, if it is heard.
+    /// The leader, if it is reachable.
     pub(super) leader: Option<u64>,
     /// The leader's configuration is committed, and it could make the next one.
     pub(super) is_settled: bool,
-    /// For how long voters have been silent; one that is not listed answers.
+    /// Duration of each voter's silence. Unlisted voters are responsive.
     pub(super) silent_ms: BTreeMap<u64, u64>,
-    /// The voters that may go on alone, with proof that the other one of a fenced pair is off.
+    /// The voters of a fenced pair that may continue as sole voter with proof that the other is down.
     pub(super) alone: Vec<u64>,
     /// The voters that make nothing durable because their disks are full.
     pub(super) full: Vec<u64>,
-    /// The voters that could not go on alone: they lack a part of their logs, or are to stop.
+    /// The voters that cannot become sole voter, because their log is corrupt or they are draining.
     pub(super) unfit: Vec<u64>,
     /// The voters that cannot read all of their logs.
     pub(super) lacking: Vec<u64>,
-    /// Pairs of nodes of which the first hears nothing from the second.
+    /// Pairs of nodes in which the first receives nothing from the second.
     pub(super) apart: Vec<(u64, u64)>,
-    /// Members that are not reached, voters or not.
+    /// Unreachable members, including non-voters.
     pub(super) down: Vec<u64>,
-    /// This node is in the cluster, or hears from it: otherwise the others may serve without its knowing.
+    /// Whether this node is a member or in contact with the cluster. Otherwise the others may be serving without
+    /// its knowledge.
     pub(super) is_told: bool,
     /// The voters that run with another disk than the one that votes. They count as silent.
     pub(super) lost_disks: Vec<u64>,
@@ -75,22 +76,22 @@ pub(super) struct Scene {
     pub(super) failed_fences: Vec<FailedFence>,
 }
 
-/// The cluster now.
+/// The cluster's current availability and fault tolerance.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Standing {
     pub(crate) voters: Vec<u64>,
     pub(crate) serves: bool,
-    /// On how many disks an acknowledged write is, at least.
+    /// The minimum number of disks that hold an acknowledged write.
     pub(crate) copies: usize,
-    /// The maximal sets of voters whose loss at once is survived.
+    /// The maximal sets of voters whose simultaneous failure is tolerated.
     pub(crate) survives: Vec<Vec<u64>>,
-    /// In how many seconds the next loss is survived, while none is now.
+    /// Seconds until another failure is tolerated, if none is now.
     pub(crate) ready_in_s: Option<u64>,
-    /// The smallest sets of nodes that bring chat back when they are started.
+    /// The minimal sets of nodes that restore chat when started.
     pub(crate) needs: Vec<Vec<u64>>,
     /// No leader can be elected without a disk that is lost.
     pub(crate) needs_recovery: bool,
-    /// The whole standing in words.
+    /// A one-sentence description.
     pub(crate) summary: String,
 }
 
@@ -124,7 +125,7 @@ impl Voting {
         }
     }
 
-    /// How many voters hold what is committed, at least.
+    /// Returns the minimum number of voters that hold a committed entry.
     fn copies(&self) -> usize {
         match self.mode {
             VotingMode::Majority => self.voters.len() / 2 + 1,
@@ -177,8 +178,8 @@ impl Scene {
         nodes.iter().filter(|node| !self.full.contains(node)).count()
     }
 
-    /// With how many of these can one of them write? The leader hears all who are there; whoever has yet to answer
-    /// it may speak and hear nobody.
+    /// Counts the nodes in `of` that `one` could replicate to. The leader is in contact with every running node. A
+    /// node that has not responded to it yet may be able to send but not receive.
     fn reach(&self, one: u64, of: &[u64]) -> usize {
         let is_apart = |other: &u64| {
             let pair = [one, *other];
@@ -192,7 +193,7 @@ impl Scene {
         self.holds(&reached)
     }
 
-    /// Does a node lead that enough voters answer?
+    /// Whether there is a leader with a responsive quorum.
     fn serves(&self) -> bool {
         self.leader.is_some() && self.heard_within(SILENT_MS).len() >= self.voting.copies()
     }
@@ -209,7 +210,7 @@ impl Scene {
         }
         let goes_on = |node: &u64| {
             let may = match self.voting.mode {
-                // In a pair, only the leader can go on alone: the other voter would need both votes.
+                // In a pair, only the leader can become sole voter: the other node would need both votes.
                 VotingMode::Pair => self.voting.auto_shrink && self.is_settled && *node == leader,
                 VotingMode::Armed { survivor } => self.is_settled && *node == survivor,
                 VotingMode::Fenced => self.alone.contains(node) && !self.cannot_fence(*node),
@@ -236,8 +237,8 @@ impl Scene {
         failures.any(|failed| failed.by == voter && Some(failed.node) == self.other(voter))
     }
 
-    /// In how many seconds the next loss is survived: silent voters are left out one by one, if enough others are
-    /// there.
+    /// Returns the seconds until another failure is tolerated. Unresponsive voters are removed one at a time, if
+    /// enough others remain.
     fn ready_in_s(&self, standing: &Standing) -> Option<u64> {
         let is_bare = standing.serves && standing.survives.is_empty();
         let is_smallest = self.voting.min_copies > 1 && self.voting.voters.len() <= 3;
@@ -250,7 +251,7 @@ impl Scene {
         is_due.then(|| (due + MOMENT_MS).saturating_sub(last).div_ceil(1_000).max(1))
     }
 
-    /// The nodes that must be started; none while those that are there can go on by themselves.
+    /// Returns the sets of nodes to start. Empty if the running nodes can recover by themselves.
     fn needs(&self) -> Vec<Vec<u64>> {
         let here = self.heard_within(GONE_MS);
         let gone = self.voting.voters.iter().copied().filter(|node| !here.contains(node));
@@ -259,7 +260,7 @@ impl Scene {
             return Vec::new();
         }
         if self.go_on(&here) {
-            // After this time, a voter that may go on alone and has not done so has no proof, or cannot.
+            // A voter that is allowed to continue alone and has not done so by now lacks proof, or is unable to.
             let late = GONE_MS + self.voting.solo_after_ms;
             let is_stuck = self.voting.mode != VotingMode::Majority
                 && gone.iter().all(|node| self.silence(*node) >= late);
@@ -277,7 +278,7 @@ impl Scene {
         })
     }
 
-    /// Can these serve without anybody's help, in a moment?
+    /// Whether these nodes can resume serving shortly without intervention.
     fn go_on(&self, here: &[u64]) -> bool {
         let is_every = here.len() == self.voting.voters.len();
         match self.voting.mode {
@@ -292,26 +293,26 @@ impl Scene {
         }
     }
 
-    /// Is one node left where the operator wants more copies? It answers reads, and takes no writes.
+    /// Whether a sole voter rejects writes because of `min_copies`. It still serves reads.
     pub(super) fn refuses(&self) -> bool {
         self.voting.mode == VotingMode::Solo && self.voting.min_copies > 1
     }
 
-    /// The only voter, when it does not lead because it cannot read all of its log.
+    /// Returns the sole voter if it cannot lead until its log is repaired.
     pub(super) fn waits_for_mending(&self) -> Option<u64> {
         let [only] = *self.voting.voters else { return None };
         (self.leader.is_none() && self.lacking.contains(&only)).then_some(only)
     }
 
-    /// Is a voter waited for that may run, and is only not heard? If it were known to be off, the other one of two
-    /// would have gone on alone.
+    /// Whether the cluster is waiting for a voter that may be running but unreachable. If it were known to be down,
+    /// the other voter would have continued alone.
     pub(super) fn waits(&self) -> bool {
         let here = self.heard_within(GONE_MS);
         self.voting.mode != VotingMode::Majority && (self.leader.is_some() || self.go_on(&here))
     }
 }
 
-/// Every subset of these, and what it leaves.
+/// Returns every subset with its complement.
 fn subsets(nodes: &[u64]) -> Vec<(Vec<u64>, Vec<u64>)> {
     let chosen = |bits: u32| {
         let parts = nodes.iter().enumerate().partition::<Vec<_>, _>(|(i, _)| bits >> i & 1 == 1);
@@ -321,7 +322,7 @@ fn subsets(nodes: &[u64]) -> Vec<(Vec<u64>, Vec<u64>)> {
     (0..1_u32 << nodes.len().min(16)).map(chosen).collect()
 }
 
-/// The sets, none of them empty, that may go while the rest is enough, without those that are part of others.
+/// Returns the maximal non-empty subsets whose complement satisfies `is_enough`.
 fn largest(nodes: &[u64], is_enough: impl Fn(&[u64]) -> bool) -> Vec<Vec<u64>> {
     let subsets = subsets(nodes).into_iter();
     let sets: Vec<Vec<u64>> =
@@ -332,7 +333,7 @@ fn largest(nodes: &[u64], is_enough: impl Fn(&[u64]) -> bool) -> Vec<Vec<u64>> {
     sets.iter().filter(is_largest).cloned().collect()
 }
 
-/// The sets that are enough, without those that have more than they need.
+/// Returns the minimal subsets that satisfy `is_enough`.
 fn smallest(nodes: &[u64], is_enough: impl Fn(&[u64]) -> bool) -> Vec<Vec<u64>> {
     let subsets = subsets(nodes).into_iter();
     let sets: Vec<Vec<u64>> = subsets.map(|(set, _)| set).filter(|set| is_enough(set)).collect();

@@ -21,7 +21,7 @@ fn report() -> Report {
 }
 
 #[test]
-fn each_build_reads_as_much_of_a_report_as_it_knows() {
+fn reports_are_compatible_across_versions() {
     let low =
         Report { later: Later { room: Some(ReportedRoom::Low), ..Later::default() }, ..report() };
     let aside = Aside { clock_us: Some(7), disk: Some(Seen::default()), own_clock_us: None };
@@ -31,7 +31,7 @@ fn each_build_reads_as_much_of_a_report_as_it_knows() {
     assert_eq!(
         Report::decode(&newer),
         Some((low.clone(), aside)),
-        "more than is known is left out"
+        "unknown trailing fields are ignored"
     );
     let before = low.encode(aside);
     let older = Report { later: Later { spare: None, ..low.later.clone() }, ..low.clone() };
@@ -47,14 +47,14 @@ fn each_build_reads_as_much_of_a_report_as_it_knows() {
     assert_eq!(
         Report::decode(&first),
         Some((report(), Aside::default())),
-        "less than is known is enough"
+        "missing trailing fields get defaults"
     );
     assert!(low.encode(aside).starts_with(&first));
     assert_eq!(Report::decode(&first[..first.len() - 1]), None);
 }
 
 #[test]
-fn a_node_without_room_for_a_file_is_found_while_it_is_there() {
+fn node_without_space_for_a_file_is_found_while_reachable() {
     let reports = Reports::new(NodeId(1));
     let member = |node| Member {
         node: NodeId(node),
@@ -65,7 +65,7 @@ fn a_node_without_room_for_a_file_is_found_while_it_is_there() {
     let voters = vec![member(1), member(2)];
     let config = ClusterConfig::genesis(voters, replication::Settings::default());
     reports.own(report().sparing(1 << 30));
-    assert_eq!(reports.lacks_room_for(1 << 20, &config), None, "what is not known may be");
+    assert_eq!(reports.lacks_room_for(1 << 20, &config), None, "unknown free space does not block uploads");
     reports.heard(NodeId(2), &report().sparing(SPARE_BYTES).encode(Aside::default()));
     assert_eq!(reports.lacks_room_for(1 << 20, &config), None);
     assert_eq!(reports.lacks_room_for(SPARE_BYTES, &config), Some(NodeId(2)));

@@ -1,11 +1,11 @@
-//! How the cluster stands, in one sentence.
+//! Formats cluster health as one sentence.
 
 use super::{
     failover::FailedFence,
     standing::{SILENT_MS, Scene, Standing},
 };
 
-/// Which losses are survived now, or what to do when nothing is served.
+/// Describes the failures that are tolerated, or how to restore chat while it is down.
 pub(super) fn summary(standing: &Standing, scene: &Scene) -> String {
     let mut text = availability(standing, scene);
     for FailedFence { by, node, error, .. } in &scene.failed_fences {
@@ -29,9 +29,9 @@ fn recovery(scene: &Scene) -> String {
     let best =
         scene.best_copy.map_or_else(|| "another node".to_owned(), |node| format!("node {node}"));
     format!(
-        "chat is down: the disk of {lost} is lost, and no leader can be elected without it. Put the original data \
-         directory back if it still exists. Otherwise {start}stop all nodes and run \
-         `node recover --force --config node.toml` on {best}"
+        "chat is down: the disk of {lost} is lost, and no leader can be elected without it. Restore the \
+         original data directory if it still exists. Otherwise {start}stop all nodes and run `node recover \
+         --force --config node.toml` on {best}"
     )
 }
 
@@ -46,35 +46,35 @@ fn availability(standing: &Standing, scene: &Scene) -> String {
         );
     }
     if !standing.needs.is_empty() {
-        let more = if scene.waits() { "; if it runs, it is paused or cut off" } else { "" };
+        let more = if scene.waits() { "; if it is running, it is paused or partitioned" } else { "" };
         return format!("chat is down: start {}{more}", ways(&standing.needs));
     }
     if !scene.is_told {
-        return "this node waits to be admitted: ask another one how the cluster stands".to_owned();
+        return "this node is waiting to be admitted: ask another one for the cluster status".to_owned();
     }
     if let Some(node) = scene.waits_for_mending() {
         let why = format!("chat is down: node {node} cannot read a part of its log");
         return match scene.down.as_slice() {
             [] => format!(
-                "{why}, and asks the others for it; if none has it, its log says what helps"
+                "{why}, and is requesting it from the other nodes; if none has it, see that node's log output"
             ),
             down => format!("{why}: start {}, which may have it", nodes(down, "and")),
         };
     }
     if !standing.serves && scene.leader.is_none() {
-        return "no node leads just now: an election is under way".to_owned();
+        return "there is no leader: an election is in progress".to_owned();
     }
     let heard = scene.heard_within(SILENT_MS);
     if !standing.serves {
         let silent = scene.voting.voters.iter().copied().filter(|node| !heard.contains(node));
         let silent: Vec<u64> = silent.collect();
         let does = if silent.len() == 1 { "does" } else { "do" };
-        return format!("nothing is served just now: {} {does} not answer", nodes(&silent, "and"));
+        return format!("chat is temporarily unavailable: {} {does} not respond", nodes(&silent, "and"));
     }
     if scene.refuses() {
         let start = if scene.down.is_empty() { "" } else { ": start node " };
         let others = list(&scene.down, "or");
-        return format!("takes no messages, since each must be on two disks{start}{others}");
+        return format!("rejects writes, since each must be on two disks{start}{others}");
     }
     let mut text = survived(standing, &heard);
     if !scene.down.is_empty() {
@@ -108,7 +108,7 @@ fn survived(standing: &Standing, heard: &[u64]) -> String {
     format!("survives the loss of {losses}{not}")
 }
 
-/// One of these sets, by name: "node 1 or 3", "nodes 2 and 3", "any two of 1, 2 and 3".
+/// Formats alternative sets of nodes: "node 1 or 3", "nodes 2 and 3", "any two of 1, 2 and 3".
 fn ways(sets: &[Vec<u64>]) -> String {
     let named = named(sets);
     match sets {
@@ -145,7 +145,7 @@ fn nodes(ids: &[u64], word: &str) -> String {
     format!("node{} {}", if ids.len() == 1 { "" } else { "s" }, list(ids, word))
 }
 
-/// "1, 2 and 3".
+/// Formats ids as "1, 2 and 3".
 fn list(ids: &[u64], word: &str) -> String {
     let texts: Vec<String> = ids.iter().map(ToString::to_string).collect();
     match texts.split_last() {

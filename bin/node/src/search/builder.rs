@@ -1,14 +1,14 @@
 //! The low-priority thread that builds the search index.
 //!
 //! ```text
-//!   entries 1 ...................................................... applied
-//!           |  part, 16 MiB of texts  |  part  |    | part |  | |   not indexed
-//!                                              a part that was wrong: made again
+//!   entries 1 ............................................................. applied
+//!           |  segment, 16 MiB of text  | segment |    | segment |  | |   not indexed
+//!                                                  gap: an invalid segment, to be rebuilt
 //! ```
 //!
-//! What always holds: a part is kept as long as every text that it was made of can be read by somebody. What is dead
-//! stays dead, so their number tells that. It is counted after each checkpoint, of which two follow a deletion within
-//! half of the time in which it must be gone from all files.
+//! Invariant: a segment is kept only while every message body that it indexes is live. Deleted bodies never return,
+//! so comparing counts is enough. Counts are checked after each checkpoint, and two checkpoints follow a deletion
+//! within half of the erasure period.
 
 use std::{
     fs, io, mem,
@@ -30,45 +30,47 @@ use crate::{
     history::{StateError, Store},
 };
 
-/// Where the parts are, in the data directory.
+/// The subdirectory of the data directory that holds the segments.
 const FOLDER: &str = "search";
-/// How a part's name ends, after its number.
+/// The file extension of segments.
 const KIND: &str = "part";
-/// So many new texts are worth a part: each search reads what is in none.
+/// Minimum number of new messages for a segment. Every search reads all unindexed messages.
 const TEXTS_MIN: u64 = 512;
-/// With more entries than this in no part, the next one is made at once.
+/// With more unindexed entries than this, the next segment is built immediately.
 const BEHIND_ENTRIES: u64 = 1 << 16;
 /// Bytes of entries that are read in one step.
 const STEP_BYTES: usize = 1 << 17;
-/// How often the thread looks whether there is something to do.
+/// Interval between checks for work.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// How much lower the thread's priority is: enough for others not to notice it, and not so much that a busy machine
-/// would keep a deleted word.
+/// The thread's niceness: high enough not to disturb other work, low enough that a busy machine still erases
+/// deleted words.
 const NICE: i32 = 10;
-/// A look at all messages costs the more the more there are, so new ones wait so many times as long as the last one took.
+/// Counting live messages gets slower as they accumulate, so the wait between counts is this multiple of the last
+/// count's duration.
 const LOOK_RESTS: u32 = 20;
-/// The shortest such wait. While much is said it lets texts gather: one part of many costs less than many that are
-/// joined, for which their texts are read again.
+/// Minimum wait between counts. It batches new messages: one large segment is cheaper than merging small ones,
+/// which reads their bodies again.
 const LOOK_REST_MIN: Duration = Duration::from_secs(5);
-/// While messages come in the thread rests so many times as long as a step took; else others get the disk for as long.
+/// While messages are arriving, the thread sleeps for this multiple of a step's duration. Otherwise it sleeps as
+/// long as the step took.
 const RESTS_BUSY: u32 = 15;
-/// The longest rest between two steps.
+/// Maximum sleep between two steps.
 const REST_MAX: Duration = Duration::from_millis(100);
-/// The longest wait for the node to serve: one that never does must forget deleted words too.
+/// Maximum wait for the node to become ready. A node that never does must still erase deleted words.
 const START_WAIT_MAX: Duration = Duration::from_secs(5);
-/// The pause after the disk or the history was at fault.
+/// Backoff after a disk or history error.
 const FAULT_PAUSE: Duration = Duration::from_secs(10);
 
-/// What the index is made of.
+/// The index builder's inputs.
 pub(crate) struct Sources {
     pub(crate) data_dir: PathBuf,
-    /// Tells this log from all others.
+    /// The log's unique id.
     pub(crate) log: u128,
     pub(crate) fold: Arc<Fold>,
     pub(crate) store: Store,
-    /// Has the disk room for what can be done without?
+    /// Whether the disk has space for optional data.
     pub(crate) has_room: Box<dyn Fn() -> bool + Send>,
-    /// Has the node caught up after its start?
+    /// Whether the node has caught up since it started.
     pub(crate) is_ready: Box<dyn Fn() -> bool + Send>,
 }
 
@@ -78,34 +80,35 @@ pub(crate) struct IndexThread(Option<SyncSender<()>>);
 
 #[derive(Debug, thiserror::Error)]
 enum Fault {
-    #[error("the folder `search`")]
+    #[error("the `search` directory")]
     Disk(#[from] io::Error),
-    #[error("the texts")]
+    #[error("reading messages")]
     Texts(#[from] TextsError),
-    #[error("a text")]
+    #[error("decoding a message")]
     State(#[from] StateError),
 }
 
-/// The thread's work.
+/// The builder thread's state.
 struct Builder {
     sources: Sources,
     folder: PathBuf,
     seed: u32,
     index: TextIndex,
-    /// Parts of an earlier run, until the state has come as far and they are found to be right.
+    /// Segments from a previous run, held until the state has caught up and they are validated.
     found: Vec<Held>,
     number: u64,
-    /// The newest checkpoint, and the last entry, when the parts were judged last.
+    /// The newest checkpoint and the applied index at the last validation.
     judged: (u64, u64),
-    /// When new texts are worth a look again. A checkpoint is at once: it may be one without a deleted text.
+    /// Earliest time to process new messages. A new checkpoint is processed immediately, because it may follow a
+    /// deletion.
     rested: Instant,
-    /// The last entry after the step before.
+    /// The applied index after the previous step.
     applied: u64,
     stopped: Receiver<()>,
 }
 
 impl IndexThread {
-    /// Start it. It fills the index, which is empty at first.
+    /// Starts the thread, which fills the initially empty index.
     pub(crate) fn start(sources: Sources, index: TextIndex) -> io::Result<Self> {
         let (stop, stopped) = sync_channel(0);
         let builder = Builder::new(sources, index, stopped);
@@ -116,7 +119,7 @@ impl IndexThread {
 
 impl Drop for IndexThread {
     fn drop(&mut self) {
-        // Nobody waits for the thread: whatever it leaves is judged at the next start.
+        // The thread is not joined: the files that it leaves are validated at the next start.
         drop(self.0.take());
     }
 }
@@ -131,15 +134,15 @@ impl Builder {
     }
 
     fn run(mut self) {
-        // The priority is this thread's alone.
+        // This affects only the current thread.
         if let Err(error) = rustix::process::setpriority_process(None, NICE) {
-            tracing::debug!(%error, "the search index is made like everything else");
+            tracing::debug!(%error, "cannot lower the search indexer's priority");
         }
         if let Err(error) = self.open() {
-            tracing::warn!(%error, folder = %self.folder.display(), "no search index: every search reads all texts");
+            tracing::warn!(%error, folder = %self.folder.display(), "no search index: every search reads all messages");
             return;
         }
-        // A look at all messages would slow the fold while it catches up, and have it copy what it changes.
+        // Visiting all messages would slow the fold while it catches up, and make it copy what it modifies.
         let begun = Instant::now();
         while !(self.sources.is_ready)() && begun.elapsed() < START_WAIT_MAX {
             if !self.rest(LOOK_EVERY) {
@@ -153,7 +156,7 @@ impl Builder {
                 Ok(_) => LOOK_EVERY,
                 Err(error) => {
                     let error = &error as &dyn std::error::Error;
-                    tracing::warn!(error, "the search index waits");
+                    tracing::warn!(error, "search indexing failed; retrying later");
                     FAULT_PAUSE
                 }
             };
@@ -163,19 +166,19 @@ impl Builder {
         }
     }
 
-    /// How long to rest after a step that began then.
+    /// Returns the time to sleep after a step that started at `begun`.
     fn after_step(&mut self, begun: Instant) -> Duration {
         let applied = self.sources.fold.applied();
         let is_busy = mem::replace(&mut self.applied, applied) < applied;
         REST_MAX.min(begun.elapsed() * if is_busy { RESTS_BUSY } else { 1 })
     }
 
-    /// Do nothing for so long; says whether to go on.
+    /// Sleeps for `span`. Returns false when stopped.
     fn rest(&self, span: Duration) -> bool {
         self.stopped.recv_timeout(span) == Err(RecvTimeoutError::Timeout)
     }
 
-    /// Take up the parts of an earlier run; what is none goes.
+    /// Loads the segments of a previous run and deletes invalid files.
     fn open(&mut self) -> io::Result<()> {
         fs::create_dir_all(&self.folder)?;
         for entry in fs::read_dir(&self.folder)? {
@@ -185,21 +188,21 @@ impl Builder {
             match Held::open(path.clone(), self.seed) {
                 Ok(Some(part)) => self.found.push(part),
                 Ok(None) => fs::remove_file(path)?,
-                Err(error) => tracing::debug!(%error, path = %path.display(), "left alone"),
+                Err(error) => tracing::debug!(%error, path = %path.display(), "skipping an unreadable index file"),
             }
         }
-        // The larger one of two that are of the same.
+        // Of two overlapping segments, prefer the larger.
         self.found.sort_by_key(|part| std::cmp::Reverse(part.stretch.texts));
         Ok(())
     }
 
-    /// Is so much without a part that searches take notice?
+    /// Whether enough entries are unindexed to slow down searches.
     fn is_behind(&self) -> bool {
         let upto = self.index.parts().last().map_or(0, |part| part.stretch.upto);
         self.sources.fold.applied() > upto + BEHIND_ENTRIES
     }
 
-    /// Do what there is to do; says whether there may be more.
+    /// Performs one round of work. Returns whether there may be more.
     fn work(&mut self) -> Result<bool, Fault> {
         let checkpoint = self.newest_checkpoint();
         let applied = self.sources.fold.applied();
@@ -217,10 +220,10 @@ impl Builder {
         self.judged = (checkpoint, applied);
         let wanted = self.next_stretch(&texts).filter(|_| (self.sources.has_room)());
         let Some((after, upto)) = wanted else { return Ok(false) };
-        // The checkpoint that has overtaken them calls for the next look.
+        // A newer checkpoint invalidated the snapshot, and triggers the next round.
         let Some(texts) = texts.after(&self.sources.store, after)? else { return Ok(true) };
         if self.make(texts, (after, upto))? {
-            // There may be another stretch.
+            // There may be another unindexed range.
             self.judged.1 = 0;
         }
         Ok(true)
@@ -230,13 +233,13 @@ impl Builder {
         self.sources.store.archive.checkpoints().first().map_or(0, |kept| kept.index)
     }
 
-    /// Where all texts stand. None is to be read yet, so nothing of the log is held.
+    /// Takes a snapshot for counting live messages. It reads no bodies, so it pins nothing in the log.
     fn texts_to_count(&self) -> Result<Texts, TextsError> {
         let Sources { fold, store, .. } = &self.sources;
         fold.texts_after(store, fold.applied(), Wanted::Texts).map(|(_, texts)| texts)
     }
 
-    /// Let go of every part that has a text which nobody can read any more.
+    /// Deletes every segment that indexes a body that is no longer live.
     fn judge(&mut self, texts: &Texts) -> Result<(), Fault> {
         let is_right = |part: &Held| {
             let Stretch { after, upto, texts: count, .. } = part.stretch;
@@ -268,7 +271,7 @@ impl Builder {
         Ok(())
     }
 
-    /// The next entries for which a part is to be made: from behind one up to another.
+    /// Returns the next range to index, as `(after, upto)`.
     fn next_stretch(&self, texts: &Texts) -> Option<(u64, u64)> {
         let parts = self.index.parts();
         let mut before = 0;
@@ -283,7 +286,7 @@ impl Builder {
         if count < TEXTS_MIN {
             return None;
         }
-        // Small ones become one, so that there are never many.
+        // Merge small segments, to keep their number low.
         let mut bytes = 0;
         for Stretch { after, texts, bytes: more, .. } in parts.iter().rev().map(|it| it.stretch) {
             bytes += more;
@@ -295,7 +298,7 @@ impl Builder {
         Some((before, last))
     }
 
-    /// Make a part of the texts in a stretch, or of as many as fit. Says whether that was done.
+    /// Builds a segment for the range, or for as much as fits. Returns whether it succeeded.
     fn make(&mut self, mut texts: Texts, (after, upto): (u64, u64)) -> Result<bool, Fault> {
         let mut gathering = Gathering::after(after);
         let mut end = upto.min(texts.at().index.0);
@@ -318,7 +321,8 @@ impl Builder {
                 let checksum = crc32fast::hash(&entry.payload);
                 gathering.push(entry.index, checksum, command.text().unwrap_or_default());
             }
-            // Meanwhile a text of another part may have died. All are judged again when this one is made.
+            // A body in another segment may have been deleted meanwhile. All segments are validated again after
+            // this one is built.
             let checkpoint = self.newest_checkpoint();
             if checkpoint != judged {
                 let now = self.texts_to_count()?;
@@ -336,16 +340,16 @@ impl Builder {
         let path = self.folder.join(format!("{}.{KIND}", self.number));
         let written = fs::write(&path, &bytes).and_then(|()| Held::open(path.clone(), self.seed));
         if !matches!(written, Ok(Some(_))) {
-            // Nothing judges a file that is no part: it would keep its words when they are deleted.
+            // An invalid file is never validated, so it would keep deleted words.
             remove(&path)?;
         }
         let Some(part) = written? else { return Ok(false) };
-        tracing::debug!(?stretch, bytes = bytes.len(), "a part of the search index");
+        tracing::debug!(?stretch, bytes = bytes.len(), "built a search index segment");
         self.put(part)?;
         Ok(true)
     }
 
-    /// Let a new part take the place of those that it covers.
+    /// Adds a segment and deletes those that it overlaps.
     fn put(&self, part: Held) -> Result<(), Fault> {
         let Stretch { after, upto, .. } = part.stretch;
         let (mut parts, mut covered) = (vec![Arc::new(part)], Vec::new());

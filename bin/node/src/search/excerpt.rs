@@ -1,22 +1,22 @@
-//! What is shown of a text that was found: a piece around the first of the words, with all of them marked.
+//! Search excerpts: the text around the first match, with all matches marked.
 
 use super::Words;
 
-/// Characters before the first word that is marked, so that it is seen on a phone too.
+/// Characters of context before the first match, few enough that the match is visible on a phone.
 const BEFORE_CHARS: usize = 36;
-/// Characters in all, but for a longer word or phrase.
+/// Maximum excerpt length, unless a match extends beyond it.
 const CHARS_MAX: usize = 240;
-/// Stands for what is left out.
+/// Marks omitted text.
 const MORE: char = '…';
 
-/// The piece in parts: every second one is a word or phrase that was looked for. Together they are the text, but for
-/// what is left out at the ends.
+/// Returns the excerpt as strings that alternate between context and match. Concatenated they give the text,
+/// trimmed at both ends.
 pub(crate) fn excerpt(words: &Words, text: &str) -> Vec<String> {
     let places = words.places(text);
     let first = places.first().map_or(0, |place| place.start);
     let start = text.get(..first).unwrap_or_default();
     let start = start.char_indices().rev().take(BEFORE_CHARS).last().map_or(first, |(at, _)| at);
-    // What is left out should be worth the sign for it.
+    // Do not replace text that is shorter than the ellipsis.
     let start = if start <= MORE.len_utf8() { 0 } else { start };
     let shown = text.get(start..).unwrap_or_default();
     let cut = shown.char_indices().nth(CHARS_MAX).map_or(text.len(), |(at, _)| start + at);
@@ -59,10 +59,10 @@ mod tests {
     }
 
     #[test]
-    fn of_a_long_text_the_part_around_the_first_word_is_shown() {
+    fn long_text_is_trimmed_around_the_first_match() {
         let text = format!("{}needle {} needle", "über ".repeat(100), "hay ".repeat(100));
         let parts = shown("needle", &text);
-        assert_eq!(parts.len(), 3, "the second one lies too far behind");
+        assert_eq!(parts.len(), 3, "the second match is beyond the excerpt");
         assert!(parts[0].starts_with('…') && parts[0].ends_with("über "), "{parts:?}");
         assert_eq!((parts[0].chars().count(), &*parts[1]), (BEFORE_CHARS + 1, "needle"));
         assert!(parts[2].ends_with('…'));

@@ -1,26 +1,27 @@
-//! Texts and queries made alike: words in small letters without accents, with one space around each.
+//! Normalizes messages and queries to lowercase words without accents, each surrounded by single spaces.
 //!
 //! ```text
 //! "Größe: 3 Äpfel, 会议!"  ──►  " grosse 3 apfel 会议 "    and, spelled out,  " groesse 3 aepfel 会议 "
 //! ```
 //!
-//! What always holds: a text begins and ends with a space, and has no two in a row; characters of scripts that put
-//! no space between words stand together, apart from letters; the same letters written in another way (composed or
-//! not, in full width) are the same here.
+//! Invariants:
+//! - the result starts and ends with a space, and never has two in a row;
+//! - runs of characters from scripts without word spacing stay together, separated from letters;
+//! - composed, decomposed and full-width forms normalize identically.
 
 use chat::plain::is_picture;
 use unicode_normalization::char::{compose, decompose_canonical, decompose_compatible};
 
-/// A text made plain.
+/// A normalized text.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Folded {
-    /// Accents are left out.
+    /// The text with accents removed.
     pub(super) plain: String,
-    /// `ä`, `ö` and `ü` are `ae`, `oe` and `ue`; none when the text has none of them.
+    /// The text with `ä`, `ö` and `ü` as `ae`, `oe` and `ue`, or `None` if it has none of them.
     pub(super) spelled: Option<String>,
 }
 
-/// Where a piece of a folded text comes from: it begins there, and the characters that it was made of end there.
+/// Maps offset `at` in the normalized text to the range `start..end` of the original.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Origin {
     pub(super) at: usize,
@@ -28,16 +29,16 @@ pub(super) struct Origin {
     pub(super) end: usize,
 }
 
-/// What a character is to a search.
+/// A character's class for tokenization.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Class {
-    /// Between words.
+    /// A word separator.
     Gap,
-    /// Of a word.
+    /// Part of a word.
     Letter,
-    /// Of a script without spaces between words, or a picture: it can be looked for wherever it stands.
+    /// An emoji, or a character of a script without word spacing. It matches at any position.
     Free,
-    /// Nothing that is looked for.
+    /// Ignored.
     Nothing,
 }
 
@@ -74,7 +75,7 @@ pub(super) fn class(c: char) -> Class {
         | '\u{ac00}'..='\u{d7af}'
         | '\u{f900}'..='\u{faff}'
         | '\u{20000}'..='\u{3ffff}' => Class::Free,
-        // These two follow names in running text, and must not part a phrase.
+        // These follow names in running text, and must not split a phrase.
         '©' | '®' => Class::Gap,
         _ if is_picture(c) => Class::Free,
         _ if c.is_alphanumeric() || unicode_normalization::char::is_combining_mark(c) => {
@@ -93,16 +94,16 @@ impl Folded {
         Self { plain, spelled: has_other.then(|| fold(text, true, |_| {}).0) }
     }
 
-    /// Both ways in which it is written.
+    /// Returns the one or two spellings.
     pub(super) fn each(&self) -> impl Iterator<Item = &str> {
         [Some(self.plain.as_str()), self.spelled.as_deref()].into_iter().flatten()
     }
 }
 
-/// Folds an ASCII text, ten times as fast as [`fold`].
+/// Normalizes ASCII text, ten times as fast as [`fold`].
 fn fold_ascii(text: &str) -> String {
     let mut out = vec![b' '; text.len() + 2];
-    // No step of this loop depends on the one before, so the processor takes many bytes at once.
+    // The iterations are independent, so the loop vectorizes.
     for (place, byte) in out[1..].iter_mut().zip(text.bytes()) {
         let small = byte | 0x20;
         let is_letter = small.wrapping_sub(b'a') < 26 || byte.wrapping_sub(b'0') < 10;
@@ -112,13 +113,13 @@ fn fold_ascii(text: &str) -> String {
     String::from_utf8(out).unwrap_or_default()
 }
 
-/// The text made plain, and whether it is another one when it is `spelled` out. `tell` hears where each piece comes
-/// from, in order.
+/// Returns the normalized text, and whether its `spelled` variant differs. Calls `tell` with the origin of each
+/// character, in order.
 pub(super) fn fold(text: &str, spelled: bool, tell: impl FnMut(Origin)) -> (String, bool) {
     let out = String::with_capacity(text.len() + 2);
     let mut folding = Folding { out, last: Class::Gap, spelled, has_other: false, tell };
     folding.out.push(' ');
-    // What may still be joined by an accent that follows.
+    // The pending character, which a following accent may combine with.
     let mut open: Option<(char, usize, usize)> = None;
     for (start, c) in text.char_indices() {
         let end = start + c.len_utf8();
@@ -148,7 +149,8 @@ pub(super) fn fold(text: &str, spelled: bool, tell: impl FnMut(Origin)) -> (Stri
     (folding.out, folding.has_other)
 }
 
-/// Is this character made of no others that matter? `‼` and `⁉` are emoji, of whose parts nothing would be left.
+/// Whether the character needs no decomposition. `‼` and `⁉` are emoji that would decompose into nothing
+/// searchable.
 const fn is_plain(c: char) -> bool {
     matches!(c,
         '\0'..='\x7f' | '‼' | '⁉' | '\u{3041}'..='\u{3096}' | '\u{30a1}'..='\u{30fa}'
@@ -157,7 +159,7 @@ const fn is_plain(c: char) -> bool {
 
 struct Folding<F> {
     out: String,
-    /// What the last character is that was written.
+    /// The class of the last character written.
     last: Class,
     spelled: bool,
     has_other: bool,
@@ -229,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_made_alike() {
+    fn texts_are_normalized() {
         for (text, plain) in [
             ("", " "),
             ("  ", " "),
@@ -258,7 +260,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn simple_texts_are_folded_as_all_others(text in "[\\x00-\\x7f]{0,40}") {
+        fn ascii_fast_path_matches_the_general_path(text in "[\\x00-\\x7f]{0,40}") {
             prop_assert_eq!(fold_ascii(&text), fold(&text, false, |_| {}).0);
         }
     }
@@ -273,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn each_piece_tells_where_it_comes_from() {
+    fn origins_map_back_to_the_original_text() {
         let text = "Ça, 会u\u{308}";
         let mut origins = Vec::new();
         let (plain, _) = fold(text, true, |origin| origins.push(origin));

@@ -1,7 +1,7 @@
-//! This node's search index: its parts, and which stretches of the log may match.
+//! The search index: its segments, and the log ranges that may match a query.
 //!
-//! What always holds: what no part tells of is worth a look; so is everything in a part that cannot be read, which
-//! is then made again.
+//! Invariant: unindexed entries are always candidates. So are all entries of an unreadable segment, which is then
+//! rebuilt.
 
 use std::{
     fs::File,
@@ -20,17 +20,17 @@ use super::{
     part::{Part, Stretch, Worth},
 };
 
-/// Entries that have one answer together.
+/// Entries per bit of the candidate bitmap.
 const GRAIN: u64 = 4;
 
-/// The parts as searches see them.
+/// The shared list of segments that searches use.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TextIndex(Arc<Mutex<Parts>>);
 
-/// By what they are of, apart from each other, ascending.
+/// Segments with disjoint ranges, in ascending order.
 pub(super) type Parts = Arc<Vec<Arc<Held>>>;
 
-/// A part on the disk.
+/// A segment file.
 #[derive(Debug)]
 pub(super) struct Held {
     pub(super) stretch: Stretch,
@@ -41,7 +41,7 @@ pub(super) struct Held {
 }
 
 impl Held {
-    /// The part in this file, if it is one of this log.
+    /// Opens a segment file. Returns `None` if it is invalid or belongs to another log.
     pub(super) fn open(path: PathBuf, seed: u32) -> io::Result<Option<Self>> {
         let file = File::open(&path)?;
         let mut bytes = Vec::new();
@@ -65,7 +65,7 @@ impl Held {
     }
 }
 
-/// Read the whole file into `bytes`.
+/// Reads the whole file into `bytes`.
 fn read(file: &File, bytes: &mut Vec<u8>) -> io::Result<()> {
     let length = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
     bytes.resize(length, 0);
@@ -81,7 +81,7 @@ impl TextIndex {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(parts);
     }
 
-    /// Where to look for these words.
+    /// Returns the candidate filter for these words.
     pub(crate) fn hints(&self, words: &Words) -> Hints {
         let parts = if words.is_empty() { Parts::default() } else { self.parts() };
         let end = parts.last().map_or(0, |part| part.stretch.upto.saturating_add(1));
@@ -92,26 +92,25 @@ impl TextIndex {
     }
 }
 
-/// Where a look for some words is worth it. The parts are read as they are needed: a search goes from the newest
-/// messages to the oldest.
+/// A lazy filter of candidate entries. Segments are read on demand, from newest to oldest like the search itself.
 #[derive(Debug)]
 pub(crate) struct Hints {
     words: Words,
     parts: Parts,
-    /// The parts that were not read.
+    /// The number of unread segments.
     left: usize,
-    /// The part that was read last. The next one takes its place: fresh memory would cost as much as the reading.
+    /// Reused read buffer. Allocating a new one would cost as much as the read.
     bytes: Vec<u8>,
-    /// No part tells of what stands from here on.
+    /// The first index after the last segment.
     end: u64,
-    /// The answers are known from here on.
+    /// The bitmap is valid from this index on.
     from: u64,
-    /// For each [`GRAIN`], a bit that says whether one of its texts may have all words.
+    /// One bit per [`GRAIN`], set if one of its messages may contain all words.
     worth: Vec<u64>,
 }
 
 impl Hints {
-    /// May a text at one of these indexes have all words?
+    /// Whether a message in this index range may contain all words.
     pub(crate) fn may_hold(&mut self, indexes: &RangeInclusive<u64>) -> bool {
         let (first, last) = (*indexes.start(), *indexes.end());
         if last >= self.end {
@@ -130,12 +129,12 @@ impl Hints {
         })
     }
 
-    /// Read the newest part that was not read.
+    /// Reads the newest unread segment.
     fn learn(&mut self) {
         self.left -= 1;
         let Some(part) = self.parts.get(self.left).cloned() else { return };
         let Stretch { after, upto, .. } = part.stretch;
-        // What no part tells of.
+        // Gaps between segments are candidates.
         self.mark(upto + 1, self.from);
         match part.worth(&self.words, &mut self.bytes) {
             Some(worth) => {
@@ -152,7 +151,7 @@ impl Hints {
         }
     }
 
-    /// The texts from `first` to before `end` are worth a look.
+    /// Marks `first..end` as candidates.
     fn mark(&mut self, first: u64, end: u64) {
         if first < end {
             for grain in first / GRAIN..=(end - 1) / GRAIN {

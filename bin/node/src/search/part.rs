@@ -1,17 +1,18 @@
-//! A part of the index: one file that says which blocks of a stretch of the log may hold a word.
+//! An index segment: a file that records which blocks of a log range may contain each term.
 //!
 //! ```text
-//! | head: mark, version, checksum | stretch: after, upto, texts, last | blocks | terms | groups | places |
+//! | header: magic, version, checksum | range: after, upto, texts, last | blocks | terms | groups | postings |
 //! ```
 //!
-//! The stretch is told by the entry before it, its last one, how many texts it has, and the checksum of the last of
-//! them. Of each block there is the index of its first text. The terms stand in order, with an edge around each. Of
-//! each [`GROUP`] terms there is where the first one and its places begin. The places of a term are how many there
-//! are, and the distance from block to block, or 0 and a bit for each block. Numbers are of 7 bits a byte, the lowest
-//! first, but for those of fixed size in head, blocks and groups, which are little-endian.
+//! - range: the preceding entry, the last entry, the number of message bodies, and the checksum of the last body;
+//! - blocks: the log index of each block's first body;
+//! - terms: sorted, with a delimiter around each;
+//! - groups: for every [`GROUP`] terms, the offsets of the first term and of its postings;
+//! - postings, per term: a count and delta-encoded block numbers, or 0 and a bitmap of blocks.
 //!
-//! What always holds: bytes that are not a part of this version and this log are none, and are made again; nothing
-//! that stands in a file makes it panic.
+//! Numbers are LEB128 varints, except for fixed-size little-endian ones in the header, blocks and groups.
+//!
+//! Invariants: a file of another version or log is rejected and rebuilt, and no file content causes a panic.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -25,42 +26,42 @@ use super::{
     terms::{EDGE, patterns, terms},
 };
 
-/// So a file begins.
+/// The file's magic number.
 const MARK: [u8; 8] = *b"HFsearch";
-/// Rises when the layout changes, or how texts are folded: older parts are made again.
+/// Increment when the layout or the normalization changes. Older segments are rebuilt.
 const VERSION: u32 = 3;
 const HEAD_BYTES: usize = 16;
-/// Bytes of text that a block has, or one text.
+/// Bytes of text after which a block is closed.
 const BLOCK_BYTES: usize = 2 << 10;
-/// Where no spaces stand between words each character makes a term, so there the blocks are so many times as long.
+/// Block size multiplier for scripts without word spacing, where each character produces a term.
 const WIDER: usize = 40;
-/// Bytes of text that a part has, and a text more.
+/// Bytes of text after which a segment is closed.
 pub(super) const PART_BYTES: usize = 16 << 20;
-/// Different terms of a part: with more it is closed early, so that making it takes little memory.
+/// Distinct terms after which a segment is closed early, to limit the memory needed to build it.
 const TERMS_MAX: usize = 1 << 18;
-/// Terms that are found together.
+/// Terms per entry of the lookup table.
 const GROUP: usize = 32;
 
-/// What a part is of.
+/// The log range that a segment covers.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct Stretch {
     /// The entry before the first.
     pub(super) after: u64,
     /// The last entry.
     pub(super) upto: u64,
-    /// How many texts there are.
+    /// The number of message bodies.
     pub(super) texts: u64,
-    /// The entry with the last of them, and the checksum of its payload.
+    /// The index and payload checksum of the last body.
     pub(super) last: (u64, u32),
-    /// Bytes of the texts.
+    /// The total size of the bodies.
     pub(super) bytes: u64,
 }
 
-/// Gathers the texts of a stretch.
+/// Builds a segment from the bodies in a range.
 #[derive(Debug)]
 pub(super) struct Gathering {
     stretch: Stretch,
-    /// The first text of each block, and the bytes of the last block.
+    /// The log index of each block's first body.
     blocks: Vec<u64>,
     block_bytes: usize,
     /// The blocks of each term, ascending.
@@ -73,14 +74,14 @@ impl Gathering {
         Self { stretch, blocks: Vec::new(), block_bytes: 0, terms: HashMap::default() }
     }
 
-    /// Does nothing more fit in?
+    /// Whether the segment is full.
     pub(super) fn is_full(&self) -> bool {
         self.stretch.bytes >= PART_BYTES as u64
             || self.terms.len() >= TERMS_MAX
             || self.blocks.len() > usize::from(u16::MAX / 2)
     }
 
-    /// Take up the next text, at `index`; `checksum` is that of its entry.
+    /// Adds the body at `index`. `checksum` is that of its entry.
     pub(super) fn push(&mut self, index: u64, checksum: u32, text: &str) {
         if self.blocks.is_empty() || self.block_bytes >= BLOCK_BYTES {
             self.blocks.push(index);
@@ -99,7 +100,7 @@ impl Gathering {
         });
     }
 
-    /// The file; it stands for everything up to `upto`.
+    /// Encodes the segment, which covers all entries up to `upto`.
     pub(super) fn finish(self, upto: u64, seed: u32) -> (Stretch, Vec<u8>) {
         let stretch = Stretch { upto: upto.max(self.stretch.upto), ..self.stretch };
         let mut list: Vec<_> = self.terms.into_iter().collect();
@@ -132,18 +133,19 @@ impl Gathering {
     }
 }
 
-/// The bytes that a text counts for its block. In UTF-8 all letters of scripts without spaces have three or four.
+/// Returns a text's weight toward the block size. In UTF-8, all characters of scripts without word spacing take
+/// three or four bytes.
 fn weight(text: &str) -> usize {
     let wide = text.chars().map(char::len_utf8).filter(|length| *length > 2).sum::<usize>();
     text.len().saturating_sub(wide).saturating_add(wide / WIDER)
 }
 
-/// A length in a part; a part is far smaller than 4 GiB.
+/// Converts a length. Segments are far smaller than 4 GiB.
 fn length(length: usize) -> u32 {
     u32::try_from(length).unwrap_or(u32::MAX)
 }
 
-/// `seed` tells the log that the texts are of.
+/// `seed` identifies the log that the segment belongs to.
 fn checksum(seed: u32, body: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new_with_initial(seed);
     hasher.update(body);
@@ -182,7 +184,7 @@ fn put(to: &mut Vec<u8>, mut number: u64) {
     }
 }
 
-/// Take a number off the bytes.
+/// Consumes a varint.
 fn take(bytes: &mut &[u8]) -> Option<u64> {
     let mut number = 0;
     for shift in (0..u64::BITS).step_by(7) {
@@ -196,7 +198,7 @@ fn take(bytes: &mut &[u8]) -> Option<u64> {
     None
 }
 
-/// A part as it was read.
+/// A parsed segment.
 #[derive(Debug)]
 pub(super) struct Part<'a> {
     pub(super) stretch: Stretch,
@@ -206,17 +208,17 @@ pub(super) struct Part<'a> {
     places: &'a [u8],
 }
 
-/// Where a look is worth it.
+/// The blocks that may match a query.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Worth {
-    /// The first text of each block.
+    /// The log index of each block's first body.
     firsts: Vec<u64>,
-    /// Whether one of its texts may have what is looked for.
+    /// Whether each block may match.
     blocks: Vec<bool>,
 }
 
 impl<'a> Part<'a> {
-    /// The part in these bytes, if it is one.
+    /// Parses a segment. Returns `None` if the bytes are invalid.
     pub(super) fn read(bytes: &'a [u8], seed: u32) -> Option<Self> {
         let (head, body) = bytes.split_at_checked(HEAD_BYTES)?;
         let (mark, head) = head.split_first_chunk::<8>()?;
@@ -268,7 +270,7 @@ impl<'a> Part<'a> {
             let number = |bytes: Option<&[u8; 4]>| bytes.map_or(0, |it| u32::from_le_bytes(*it));
             (number(words) as usize, number(places) as usize)
         };
-        // A term is found once, however often it has the pattern.
+        // Handle each term once, even if it contains the pattern several times.
         let mut seen = None;
         for at in memmem::find_iter(self.words, pattern) {
             let at = if pattern.starts_with(EDGE) { at.saturating_add(1) } else { at };
@@ -291,7 +293,7 @@ fn and(all: &mut [bool], with: &[bool]) {
     all.iter_mut().zip(with).for_each(|(all, with)| *all &= with);
 }
 
-/// Add the places of the term that comes after `skipped` others; none when they cannot be read.
+/// Skips the postings of `skipped` terms and adds those of the next. Returns `None` if they are malformed.
 fn add_places(blocks: &mut [bool], mut places: &[u8], skipped: usize) -> Option<()> {
     for left in (0..=skipped).rev() {
         let count = take(&mut places)?;
@@ -317,7 +319,7 @@ fn add_places(blocks: &mut [bool], mut places: &[u8], skipped: usize) -> Option<
 }
 
 impl Worth {
-    /// The stretches that are worth a look, each by the index of its first text and of the first one behind it.
+    /// Returns the half-open log index range of each candidate block.
     pub(super) fn blocks(&self) -> impl Iterator<Item = (u64, u64)> {
         let ends = self.firsts.iter().skip(1).copied().chain([u64::MAX]);
         let blocks = self.firsts.iter().copied().zip(ends).zip(&self.blocks);
@@ -348,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_says_where_a_look_is_worth_it() {
+    fn segment_returns_candidate_blocks() {
         let filling = "common words, ".repeat(BLOCK_BYTES / 14 + 1);
         let texts =
             (0..50).map(|at| format!("{filling}{}", if at == 30 { "Nadel 会议" } else { "" }));
@@ -373,19 +375,19 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_part_of_this_log_is_none() {
+    fn foreign_or_corrupt_segments_are_rejected() {
         let bytes = part(["one".to_owned(), "two".to_owned()]);
         assert!(Part::read(&bytes, SEED + 1).is_none(), "of another log");
         for at in 0..bytes.len() {
             let mut other = bytes.clone();
             other[at] ^= 1;
             assert!(Part::read(&other, SEED).is_none(), "byte {at}");
-            assert!(Part::read(&bytes[..at], SEED).is_none(), "cut at {at}");
+            assert!(Part::read(&bytes[..at], SEED).is_none(), "truncated at {at}");
         }
     }
 
     proptest! {
-        /// Whatever stands behind a right checksum.
+        /// Arbitrary content with a valid checksum.
         #[test]
         fn any_bytes_can_be_read(
             texts in prop::collection::vec("[a-c会议 ]{0,9}", 0..50),

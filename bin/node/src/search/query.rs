@@ -1,11 +1,13 @@
-//! What people type to find something: words, "phrases", and where, by whom and when.
+//! Search query syntax: words, "phrases", and filters on conversation, author and time.
 //!
 //! ```text
 //! Größe "nächste Woche" from:ann in:#general after:2026-01-31
 //! ```
 //!
-//! What always holds: a text is found when it has every word; a word is found at the beginning of others, and from
-//! [`INSIDE_CHARS_MIN`] letters on inside them too; whatever cannot be meant is refused with what to write.
+//! Invariants:
+//! - a message matches if it contains every word;
+//! - a word matches as a prefix, and also as a substring if it has at least [`INSIDE_CHARS_MIN`] letters;
+//! - an invalid query is rejected with a hint on the correct syntax.
 
 use std::ops::Range;
 
@@ -14,29 +16,29 @@ use chat::{Target, Wanted, limits};
 use super::folded::{Class, Folded, Origin, class, fold};
 use crate::clock::utc::from_rfc3339;
 
-/// Bytes of a query.
+/// Maximum query length.
 pub(crate) const QUERY_BYTES_MAX: usize = 1 << 10;
-/// Words and phrases in a query.
+/// Maximum number of words and phrases in a query.
 pub(crate) const WORDS_MAX: usize = 16;
-/// A word of so many letters is found inside others too.
+/// Minimum length for substring matching.
 const INSIDE_CHARS_MIN: usize = 4;
 
-/// What somebody looks for.
+/// A parsed search query.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Query {
     pub(crate) words: Words,
-    /// Where, by whom and when.
+    /// Filters on conversation, author and time.
     pub(crate) wanted: Wanted,
 }
 
-/// What a text must have. None is in every text.
+/// The words and phrases that a message must contain. An empty list matches every message.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Words(Vec<Needles>);
 
-/// The ways to write one word or phrase: it is looked for in folded texts.
+/// The normalized spellings of one word or phrase.
 type Needles = Vec<String>;
 
-/// What stands beside the words of a query, as the client gave it.
+/// Unparsed filter values.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Filters<'a> {
     pub(crate) to: Option<&'a str>,
@@ -45,14 +47,14 @@ pub(crate) struct Filters<'a> {
     pub(crate) after: Option<&'a str>,
 }
 
-/// Why a query cannot be meant.
+/// The reason why a query is invalid.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub(crate) enum Mistake {
-    /// It has neither a word nor anything else.
+    /// It has no words and no filters.
     #[error("the search is empty")]
     Empty,
-    /// It has nothing that is looked for.
-    #[error("`{0}` has no letter and no digit")]
+    /// It has no searchable characters.
+    #[error("`{0}` contains no letters or digits")]
     NoLetter(String),
     /// It is too long.
     #[error("the search is longer than {QUERY_BYTES_MAX} bytes")]
@@ -60,48 +62,48 @@ pub(crate) enum Mistake {
     /// It has too many words.
     #[error("the search has more than {WORDS_MAX} words and phrases")]
     TooMany,
-    /// Nothing follows `from:` or another such word.
-    #[error("nothing stands behind `{0}:`")]
+    /// A filter such as `from:` has no value.
+    #[error("`{0}:` needs a value")]
     Missing(&'static str),
-    /// Something is said twice.
-    #[error("`{0}:` is said twice")]
+    /// A filter is repeated.
+    #[error("`{0}:` is used twice")]
     Twice(&'static str),
-    /// No account can be called so.
-    #[error("`from:{0}` names nobody")]
+    /// The author is not a valid username.
+    #[error("`from:{0}` is not a valid username")]
     Author(String),
-    /// No conversation can be called so.
-    #[error("`in:{0}` names no conversation")]
+    /// The conversation name is invalid.
+    #[error("`in:{0}` is not a valid conversation")]
     Place(String),
-    /// That is no day and no time.
-    #[error("`{0}:{1}` is no date")]
+    /// The value is neither a date nor a timestamp.
+    #[error("`{0}:{1}` is not a valid date")]
     Date(&'static str, String),
 }
 
 impl Mistake {
-    /// What to do.
+    /// Returns advice on fixing the query.
     pub(crate) fn hint(&self) -> &'static str {
         match self {
             Self::Empty | Self::NoLetter(_) => {
-                "give a word, or `from:`, `in:`, `before:` or `after:`"
+                "enter a word, or `from:`, `in:`, `before:` or `after:`"
             }
-            Self::TooLong | Self::TooMany => "look for less at a time",
+            Self::TooLong | Self::TooMany => "use a shorter search",
             Self::Missing("from") | Self::Author(_) => "write `from:alice`",
             Self::Missing("in") | Self::Place(_) => "write `in:#general` or `in:@alice`",
             Self::Missing(_) | Self::Date(..) => {
                 "write a day like 2026-01-31, or a time like 2026-01-31T12:00:00Z"
             }
-            Self::Twice(_) => "say it once",
+            Self::Twice(_) => "use each filter only once",
         }
     }
 }
 
-/// A part of a query as it was typed.
+/// A token of the raw query.
 #[derive(Debug, Eq, PartialEq)]
 enum Part<'a> {
     Word(&'a str),
-    /// What stands in quotes.
+    /// Quoted text.
     Phrase(&'a str),
-    /// The quote that ends it is not typed yet.
+    /// A phrase without its closing quote.
     Begun(&'a str),
 }
 
@@ -109,7 +111,7 @@ const fn is_quote(c: char) -> bool {
     matches!(c, '"' | '\u{201c}'..='\u{201f}' | '\u{ab}' | '\u{bb}')
 }
 
-/// Take the next part off the text.
+/// Consumes the next token.
 fn next_part<'a>(text: &mut &'a str) -> Option<Part<'a>> {
     let rest = text.trim_start();
     let first = rest.chars().next()?;
@@ -126,7 +128,7 @@ fn next_part<'a>(text: &mut &'a str) -> Option<Part<'a>> {
 }
 
 impl Query {
-    /// Read a query, and what was said beside it.
+    /// Parses a query together with filters that were given as separate parameters.
     pub(crate) fn parse(text: &str, beside: Filters<'_>) -> Result<Self, Mistake> {
         if text.len() > QUERY_BYTES_MAX {
             return Err(Mistake::TooLong);
@@ -157,7 +159,7 @@ impl Query {
     }
 }
 
-/// The name and the value, when the word says where, by whom or when.
+/// Splits a word into filter name and value, if it is a filter.
 fn filter_of(word: &str) -> Option<(&'static str, &str)> {
     let (name, value) = word.split_once(':')?;
     let known = ["in", "from", "before", "after"];
@@ -199,14 +201,14 @@ impl<'a> Filters<'a> {
     }
 }
 
-/// The first microsecond of a day in UTC, or a moment.
+/// Parses a timestamp, or a date as midnight UTC, into microseconds.
 fn date(name: &'static str, value: &str) -> Result<u64, Mistake> {
     let moment = from_rfc3339(value).or_else(|| from_rfc3339(&format!("{value}T00:00:00Z")));
     moment.ok_or_else(|| Mistake::Date(name, value.to_owned()))
 }
 
 impl Words {
-    /// What has no letter adds nothing.
+    /// Adds a word or phrase, unless it has no searchable characters.
     fn add(&mut self, part: &Part<'_>) {
         let (Part::Word(text) | Part::Phrase(text) | Part::Begun(text)) = *part;
         let mut needles: Needles =
@@ -217,17 +219,17 @@ impl Words {
         }
     }
 
-    /// The ways to write each word or phrase, as they stand in folded texts.
+    /// Returns the normalized spellings of each word or phrase.
     pub(super) fn needles(&self) -> impl Iterator<Item = &[String]> {
         self.0.iter().map(Vec::as_slice)
     }
 
-    /// Is no word looked for?
+    /// Whether there are no words.
     pub(crate) const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Are they all in this text?
+    /// Whether `text` contains all words.
     pub(crate) fn are_in(&self, text: &str) -> bool {
         if self.0.is_empty() {
             return true;
@@ -237,7 +239,7 @@ impl Words {
         self.0.iter().all(|needles| needles.iter().any(is_in))
     }
 
-    /// Where they are in this text: by bytes, ascending, apart from each other.
+    /// Returns the byte ranges of the matches in `text`, sorted and disjoint.
     pub(crate) fn places(&self, text: &str) -> Vec<Range<usize>> {
         let mut places = Vec::new();
         for spelled in [false, true] {
@@ -262,7 +264,7 @@ impl Words {
     }
 }
 
-/// What must stand in a folded text so that it has this part; none for what has no letter.
+/// Returns the substring to find in normalized text, or `None` if the token has no searchable characters.
 fn needle(part: &Part<'_>, folded: &str) -> Option<String> {
     let bare = folded.trim();
     let (first, last) = (bare.chars().next()?, bare.chars().next_back()?);
@@ -275,7 +277,7 @@ fn needle(part: &Part<'_>, folded: &str) -> Option<String> {
     Some(format!("{before}{bare}{behind}"))
 }
 
-/// Where something that was found in a folded text stands in the text itself.
+/// Maps a match in the normalized text to its range in the original.
 fn place(origins: &[Origin], at: usize, found: &str) -> Option<Range<usize>> {
     let first = at + (found.len() - found.trim_start().len());
     let end = at + found.trim_end().len();
@@ -298,13 +300,13 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_an_emoji_is_found() {
+    fn every_emoji_is_searchable() {
         for emoji in ["‼", "⁉", "〰", "〽"] {
             assert!(finds(emoji, &format!("so{emoji}\u{fe0f} it is")), "{emoji}");
             assert!(!finds(emoji, "so!! it is!?"), "{emoji}");
         }
         assert!(finds("\"acme widget\"", "Acme® Widget") && finds("Acme©", "acme"));
-        // These stand among the pictures, and are punctuation.
+        // These are in emoji ranges but count as punctuation.
         let all = ('\0'..=char::MAX).filter(|c| !matches!(c, '©' | '®' | '\u{2329}' | '\u{232a}'));
         for picture in all.filter(|c| chat::plain::is_picture(*c)) {
             assert!(finds(&picture.to_string(), &format!("so {picture} it is")), "{picture}");
@@ -352,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn where_by_whom_and_when_stand_among_the_words() {
+    fn filters_can_be_mixed_with_words() {
         let query =
             parse("from:@Ann lunch IN:general after:2026-01-31 before:2026-02-01T12:00:00+01:00");
         let Query { words, wanted } = query.unwrap();
@@ -363,24 +365,24 @@ mod tests {
         assert_eq!(wanted.until_us, from_rfc3339("2026-02-01T11:00:00Z").unwrap());
         let beside = Filters { to: Some("@bob"), ..Filters::default() };
         assert_eq!(Query::parse("", beside).unwrap().wanted.to, Some(Target::user("bob")));
-        // What looks like it and is something else is a word.
+        // An unknown prefix is not a filter.
         assert_eq!(parse("https://example.org").unwrap().wanted, Wanted::default());
     }
 
     #[test]
-    fn what_cannot_be_meant_is_told() {
+    fn invalid_queries_are_rejected_with_a_reason() {
         let many: String = (0..=WORDS_MAX).map(|at| format!("word{at} ")).collect();
         for (query, told) in [
             ("", "the search is empty"),
             (" ", "the search is empty"),
-            ("?!", "`?!` has no letter and no digit"),
-            ("\"\"", "`\"\"` has no letter and no digit"),
-            ("from:", "nothing stands behind `from:`"),
-            ("from:ann from:bob", "`from:` is said twice"),
-            ("from:a/b", "`from:a/b` names nobody"),
-            ("in:@", "`in:@` names no conversation"),
-            ("before:yesterday", "`before:yesterday` is no date"),
-            ("after:2026-02-30", "`after:2026-02-30` is no date"),
+            ("?!", "`?!` contains no letters or digits"),
+            ("\"\"", "`\"\"` contains no letters or digits"),
+            ("from:", "`from:` needs a value"),
+            ("from:ann from:bob", "`from:` is used twice"),
+            ("from:a/b", "`from:a/b` is not a valid username"),
+            ("in:@", "`in:@` is not a valid conversation"),
+            ("before:yesterday", "`before:yesterday` is not a valid date"),
+            ("after:2026-02-30", "`after:2026-02-30` is not a valid date"),
             (&"a".repeat(QUERY_BYTES_MAX + 1), "the search is longer than 1024 bytes"),
             (&many, "the search has more than 16 words and phrases"),
         ] {
@@ -393,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_found_is_marked() {
+    fn matches_are_marked() {
         for (query, text, marked) in [
             ("hel wor", "Hello, world", "[Hel]lo, [wor]ld"),
             ("grosse", "Die Größe", "Die [Größe]"),
@@ -414,7 +416,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever is typed and written: nothing panics, and what is found has its place.
+        /// No query or text causes a panic, and every match has a valid range.
         #[test]
         fn a_text_that_is_found_has_marks(
             query in "[a-cäüß\" 会议]{0,6}|\\PC{0,12}",

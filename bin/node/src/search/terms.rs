@@ -1,27 +1,27 @@
-//! What the index knows of a text: its words, and pairs of characters where scripts put no space between words.
+//! Index terms: words, and character bigrams for scripts without word spacing.
 //!
 //! ```text
 //! " grosse 会议室 "  ──►  grosse  会议  议室
 //! ```
 //!
-//! What always holds: where a needle is in a text, each of its [`Pattern`]s is in the text's terms. The other way
-//! round it need not be so: terms only say where a look is worth it.
+//! Invariant: if a needle occurs in a text, each of its [`Pattern`]s occurs in the text's terms. The converse need
+//! not hold: terms only select candidates.
 
 use super::{
     Words,
     folded::{Class, Folded, class},
 };
 
-/// Letters of a term. A longer word has several, which overlap by half.
+/// Maximum term length. Longer words are split into terms that overlap by half.
 const TERM_CHARS: usize = 32;
 
-/// What stands around each term in a list of them.
+/// The delimiter around each term in a term list.
 pub(super) const EDGE: char = '\n';
 
-/// A piece of the list of terms: with an edge where a term must begin or end.
+/// A substring of the term list, with a delimiter where a term must start or end.
 pub(super) type Pattern = String;
 
-/// The terms of a text, as often as they are in it.
+/// Calls `each` for every term of the text, including duplicates.
 pub(super) fn terms(text: &str, mut each: impl FnMut(&str)) {
     for text in Folded::of(text).each() {
         for word in text.split(' ').filter(|word| !word.is_empty()) {
@@ -38,7 +38,7 @@ fn is_free(word: &str) -> bool {
     word.chars().next().is_some_and(|c| class(c) == Class::Free)
 }
 
-/// Each two neighbours; one that stands alone is a pair too.
+/// Returns the bigrams of a word, or the word itself if it has one character.
 fn pairs(word: &str) -> impl Iterator<Item = &str> {
     let starts = word.char_indices().map(|(at, _)| at);
     let ends = word.char_indices().skip(1).map(|(at, c)| at + c.len_utf8());
@@ -64,8 +64,7 @@ fn pieces(word: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// What the terms of a text must have if it has these words: for each word, any of several ways to write it, each of
-/// which has all of its patterns.
+/// Returns the patterns required by `words`. For each word, all patterns of at least one spelling must occur.
 pub(super) fn patterns(words: &Words) -> Vec<Vec<Vec<Pattern>>> {
     words.needles().map(|ways| ways.iter().map(|needle| of_needle(needle)).collect()).collect()
 }
@@ -82,14 +81,15 @@ fn of_needle(needle: &str) -> Vec<Pattern> {
         }
         let count = word.chars().count();
         if is_free(word) {
-            // One character may stand in a pair with any other that is not cut off from it.
+            // A single character may be part of any bigram, except on a side where it has a word boundary.
             let edge = |is_there: bool| if is_there || count > 1 { "\n" } else { "" };
             let (before, behind) = (edge(is_begun), edge(is_ended));
             patterns.extend(pairs(word).map(|pair| format!("{before}{pair}{behind}")));
         } else {
             let first = |count| word.chars().take(count).collect::<String>();
             patterns.push(match (is_begun, is_ended) {
-                // A piece of half the length lies whole in one of the terms, and at a word's end in its last one.
+                // A substring of up to half a term fits entirely in one term, and a word's suffix is in its last
+                // term.
                 (false, true) if count <= TERM_CHARS / 2 => format!("{word}{EDGE}"),
                 (false, _) => first(TERM_CHARS / 2),
                 (true, true) if count <= TERM_CHARS => format!("{EDGE}{word}{EDGE}"),
@@ -126,9 +126,9 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever is found by a look is worth a look.
+        /// Every match is a candidate.
         #[test]
-        fn the_terms_of_a_text_have_the_patterns_of_what_is_in_it(
+        fn terms_contain_the_patterns_of_every_match(
             text in "([a-cäüß]{1,3}|[a-c]{30,70}|[会议室]{1,4}|🎉)([ ,-]([a-cäüß]{1,3}|[a-c]{30,70}|[会议室]{1,4})){0,4}",
             start in any::<prop::sample::Index>(),
             length in 1..40_usize,

@@ -1,4 +1,4 @@
-//! Accounts and sessions: register, log in, log out, who is there, and leaving for good.
+//! Accounts and sessions: registration, login, logout, the user list and account deletion.
 
 use std::{fmt, net::IpAddr};
 
@@ -16,37 +16,37 @@ use super::{
 };
 use crate::genesis::token_hash;
 
-/// An account, and what it has not read.
+/// An account and its unread count.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Account {
-    /// Its name.
+    /// The username.
     pub name: String,
-    /// What it may do.
+    /// The role.
     pub role: Role,
-    /// Messages that it has not read.
+    /// The number of unread messages.
     pub unread: u64,
-    /// What people call it, if it says something else than its name.
+    /// The display name, if set.
     pub display_name: Option<String>,
-    /// What it is up to, if it says so.
+    /// The custom status, if set.
     pub status: Option<Status>,
-    /// The picture of it.
+    /// The avatar.
     pub picture: Option<FileId>,
 }
 
-/// A session, or a token that dies with one.
+/// A new session, or a short-lived token tied to one.
 #[derive(Clone, Eq, PartialEq)]
 pub struct Opened {
     /// The session's account.
     pub account: Account,
-    /// What opens it. Nobody can tell it again.
+    /// The bearer token. It cannot be retrieved again.
     pub token: String,
-    /// When it ends, in microseconds since 1970.
+    /// The expiry time, in microseconds since 1970.
     pub expires_us: u64,
-    /// From now until then, in microseconds.
+    /// The remaining lifetime, in microseconds.
     pub lasts_us: u64,
 }
 
-/// Without the token: it stands in no log.
+/// Omits the token, so that it is never logged.
 impl fmt::Debug for Opened {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(to, "a session of {:?} until {}", self.account, self.expires_us)
@@ -54,11 +54,10 @@ impl fmt::Debug for Opened {
 }
 
 impl Call {
-    /// Makes an account, and opens its first session. `invite` may be the owner's one-time token; `from` is
-    /// the client's address.
+    /// Creates an account and its first session. `from` is the client's address.
     ///
     /// # Errors
-    /// The name is taken or none, the password is none, registration is closed …
+    /// The username is taken or invalid, the password is invalid, or registration is closed or rate limited.
     pub async fn register(
         &self,
         request: RequestId,
@@ -70,7 +69,7 @@ impl Call {
         let desk = &self.service.shared;
         let attempt = desk.throttle.registration(from)?;
         let invite = invite.map(|invite| token_hash(token_in(invite)));
-        // No password is hashed for who would be refused anyway.
+        // Do not hash a password for a registration that would be rejected anyway.
         self.barrier().await?;
         if let Err(rejection) = self.peek(|state| state.may_register(&name, invite)) {
             attempt.failed();
@@ -96,10 +95,10 @@ impl Call {
         Ok(self.opened(account, token, expires_us))
     }
 
-    /// Opens a session. Repeated under its request id it gives another token for the same one.
+    /// Creates a session. A retry with the same request id returns another token for the same session.
     ///
     /// # Errors
-    /// Name and password do not belong together, or too many tried that.
+    /// The credentials are wrong, or there were too many failed attempts.
     pub async fn log_in(
         &self,
         request: RequestId,
@@ -132,10 +131,10 @@ impl Call {
         Ok(self.opened(self.account(account)?, token, expires_us))
     }
 
-    /// Opens a token for a short while, which may do what the session may and dies with it.
+    /// Creates a short-lived token that has the session's permissions and ends with it.
     ///
     /// # Errors
-    /// The session has ended, or nobody took it in time.
+    /// The session has ended, or the write timed out.
     pub async fn open_token(&self, caller: Caller, request: RequestId) -> Result<Opened, Refusal> {
         let (token, token_hash) = fresh_token()?;
         let accepted = self.act(caller, request, Action::OpenToken { token_hash }).await?;
@@ -145,10 +144,10 @@ impl Call {
         Ok(self.opened(self.account(caller.account)?, token, expires_us))
     }
 
-    /// Ends a session of the caller's own: this one or another.
+    /// Ends one of the caller's sessions.
     ///
     /// # Errors
-    /// There is none such, or nobody took it in time.
+    /// The session does not exist, or the write timed out.
     pub async fn end_session(
         &self,
         caller: Caller,
@@ -158,19 +157,19 @@ impl Call {
         self.act(caller, request, Action::Logout { session }).await.map(drop)
     }
 
-    /// The account that asks.
+    /// Returns the caller's account.
     ///
     /// # Errors
-    /// It is deleted.
+    /// The account is deleted.
     pub fn me(&self, caller: Caller) -> Result<Account, Refusal> {
         self.account(caller.account)
     }
 
-    /// Deletes the account that asks, for good; its name stays taken. What it sent stays under no name, or is
-    /// deleted with it. A retry finds the session ended: then it is done.
+    /// Permanently deletes the caller's account. The username stays reserved, and the messages are anonymised or
+    /// erased. A retry that finds the session ended means that the deletion succeeded.
     ///
     /// # Errors
-    /// The password is wrong, or it is the last owner.
+    /// The password is wrong, or the caller is the last owner.
     pub async fn delete_account(
         &self,
         caller: Caller,
@@ -182,10 +181,10 @@ impl Call {
         self.act(caller, request, action).await.map(drop)
     }
 
-    /// Changes the password, and ends every other session.
+    /// Changes the password and ends all other sessions.
     ///
     /// # Errors
-    /// The old one is wrong, or the new one is none.
+    /// The old password is wrong, or the new one is invalid.
     pub async fn set_password(
         &self,
         caller: Caller,
@@ -200,17 +199,17 @@ impl Call {
         self.act(caller, request, action).await.map(drop)
     }
 
-    /// The sessions of the account that asks, oldest first, all of them.
+    /// Returns all of the caller's sessions, oldest first.
     #[must_use]
     pub fn sessions(&self, caller: Caller) -> Vec<SessionView> {
         let now_us = self.service.clock_us();
         self.look(|state| state.sessions(caller.account, now_us))
     }
 
-    /// Accounts by name, those that were deleted included.
+    /// Lists accounts by name, including deleted ones.
     ///
     /// # Errors
-    /// The page is too large.
+    /// `limit` is too large.
     pub fn accounts(
         &self,
         glob: &str,
@@ -237,7 +236,7 @@ impl Call {
         Ok(found.ok_or(Rejection::SessionEnded)?)
     }
 
-    /// Which of the account's passwords the caller has given, and its hash.
+    /// Verifies the caller's password, and returns its generation and hash.
     async fn verified(
         &self,
         caller: Caller,
@@ -254,7 +253,7 @@ impl Call {
         let desk = &self.service.shared;
         let attempt = desk.throttle.attempt_again(&name)?;
         let is_right = desk.passwords.verify(password, Some(phc.clone())).await?;
-        // A retry of what changed the password brings the old one. It is answered, and does nothing.
+        // A retried password change carries the old password. It gets the original outcome and has no effect.
         if is_right || self.peek(|state| state.remembers(caller.account, request)) {
             Ok((generation, phc))
         } else {
@@ -264,8 +263,7 @@ impl Call {
     }
 }
 
-/// The name of what is to be made, with its case folded. What no name has is told with its place: it may be
-/// something that the eye does not see.
+/// Validates and lowercases a new name. The error identifies the offending character, which may be invisible.
 pub(super) fn new_name(name: &str) -> Result<String, Refusal> {
     limits::name(name).map_err(|rejection| Refusal::from(rejection).at(plain::not_of_name(name)))
 }

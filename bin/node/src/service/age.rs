@@ -1,5 +1,4 @@
-//! How old the state of this node may be: the time since the start of the newest call that proved
-//! it current.
+//! Staleness of the local state: the time since the start of the last request that confirmed it as current.
 
 use std::sync::{
     Arc,
@@ -11,15 +10,14 @@ use tokio::{
     time::Instant,
 };
 
-/// When a state was last proved current this many milliseconds ago, a stale read has it proved anew, without
-/// waiting for that.
+/// Staleness above which a stale read triggers a background confirmation.
 const STALE_REFRESH_MS: u64 = 500;
 
-/// An upper bound of the state's age.
+/// An upper bound on the state's staleness.
 #[derive(Clone, Debug)]
 pub(super) struct Age {
     start: Instant,
-    // When the state was last proved current: milliseconds after `start`, and one more; 0 before the first proof.
+    // Time of the last confirmation, in milliseconds after `start` plus one. Zero before the first.
     proved: Arc<AtomicU64>,
     refreshing: Arc<Semaphore>,
 }
@@ -35,14 +33,13 @@ impl Default for Age {
 }
 
 impl Age {
-    /// The state now holds whatever was acknowledged before `begun`.
+    /// Records that the state includes every write acknowledged before `begun`.
     pub(super) fn confirmed(&self, begun: Instant) {
         let proved = millis_between(self.start, begun).saturating_add(1);
         self.proved.fetch_max(proved, Ordering::Relaxed);
     }
 
-    /// The state may lack what was acknowledged within the last so many milliseconds; none when it
-    /// was not proved current since the node started.
+    /// Returns the staleness in milliseconds, or `None` if the state was not confirmed since startup.
     pub(super) fn millis(&self) -> Option<u64> {
         self.millis_at(Instant::now())
     }
@@ -52,7 +49,7 @@ impl Age {
         Some(millis_between(self.start, now).saturating_sub(proved))
     }
 
-    /// The right to prove the state current, when that is due and nobody else does it.
+    /// Returns a permit to confirm the state, if that is due and not already in progress.
     pub(super) fn turn(&self) -> Option<OwnedSemaphorePermit> {
         let is_due = self.millis().is_none_or(|age_ms| age_ms >= STALE_REFRESH_MS);
         is_due.then(|| Arc::clone(&self.refreshing).try_acquire_owned().ok()).flatten()
@@ -70,21 +67,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_age_counts_from_the_start_of_the_newest_proof() {
+    fn staleness_counts_from_the_start_of_the_newest_confirmation() {
         let age = Age::default();
         let at = |time_ms| age.start + Duration::from_millis(time_ms);
-        assert_eq!(age.millis_at(at(70)), None, "how long the node was away is not known here");
+        assert_eq!(age.millis_at(at(70)), None, "staleness is unknown after startup");
         age.confirmed(at(20));
         assert_eq!(age.millis_at(at(70)), Some(50));
         age.confirmed(at(10));
-        assert_eq!(age.millis_at(at(70)), Some(50), "an older proof takes nothing back");
+        assert_eq!(age.millis_at(at(70)), Some(50), "an older confirmation has no effect");
     }
 
     #[test]
-    fn one_at_a_time_proves_the_state_when_that_is_due() {
+    fn only_one_refresh_runs_and_only_when_due() {
         let age = Age::default();
         let turn = age.turn();
-        assert!(turn.is_some() && age.turn().is_none(), "nothing was proved yet");
+        assert!(turn.is_some() && age.turn().is_none(), "the state was never confirmed");
         drop(turn);
         age.confirmed(Instant::now());
         assert!(age.turn().is_none(), "it is fresh");

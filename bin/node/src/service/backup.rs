@@ -1,4 +1,4 @@
-//! The whole chat as it is at one moment, for a backup that takes its time.
+//! Streams a point-in-time backup of the whole chat.
 
 use bytes::Bytes;
 use chat::{Role, limits::ACCESS_LEVEL};
@@ -11,10 +11,10 @@ use crate::{
     fold::{Texts, TextsError, Wanted},
 };
 
-/// About how many bytes are handed on together.
+/// Approximate size of the chunks that are sent.
 const PIECE_BYTES: usize = 256 * 1024;
 
-/// What goes into a backup: state, log and history of one moment.
+/// A snapshot of the state, log and history.
 #[derive(Debug)]
 pub(crate) struct Backup {
     head: Head,
@@ -24,27 +24,27 @@ pub(crate) struct Backup {
     _place: OwnedSemaphorePermit,
 }
 
-/// Why a backup is not whole.
+/// The reason why a backup is incomplete.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BackupFailed<E> {
-    /// The receiver takes no more.
-    #[error("it is no longer taken")]
+    /// The receiver stopped reading.
+    #[error("the receiver stopped reading")]
     NotTaken(#[source] E),
-    /// Not all texts can be read.
+    /// Some message bodies are unreadable.
     #[error(transparent)]
     Texts(#[from] TextsError),
 }
 
 impl Call {
-    /// Everything as it is now, for owners: whatever was acknowledged before is in it. A node makes one at a
-    /// time, until it is dropped. Without files, their messages say that they are gone.
+    /// Starts a backup that includes every write acknowledged so far. Owners only. A node runs one backup at a
+    /// time, until it is dropped. Without files, attachments are shown as removed.
     ///
     /// # Errors
-    /// The caller is none, another one is made, or a part of the log is damaged.
+    /// The caller is not an owner, another backup is running, or part of the log is corrupt.
     pub(crate) async fn backup(&self, caller: Caller, with_files: bool) -> Result<Backup, Refusal> {
         self.must_be(caller, Role::Owner).await?;
         let place = self.service.shared.backups.take().ok_or_else(|| {
-            Refusal::unavailable("busy", "this node makes a backup for somebody else now")
+            Refusal::unavailable("busy", "another backup is in progress on this node")
         })?;
         let service = self.service.clone();
         let begun = spawn_blocking(move || service.backup(place, with_files)).await;
@@ -57,7 +57,7 @@ impl Call {
 }
 
 impl Service {
-    /// The chat as it is now. This looks at every message, so it must not run on a thread that serves clients.
+    /// Takes the snapshot. Visits every message, so it must not run on a thread that serves clients.
     fn backup(&self, place: OwnedSemaphorePermit, with_files: bool) -> Result<Backup, ReadError> {
         let wanted = if with_files { Wanted::All } else { Wanted::WithoutFiles };
         let begun = self.inner.fold.texts_after(&self.inner.store, 0, wanted);
@@ -82,10 +82,10 @@ impl Backup {
         self.head.index
     }
 
-    /// Write the backup, in pieces.
+    /// Writes the backup in chunks.
     ///
     /// # Errors
-    /// Those of `send`, or a text cannot be read.
+    /// `send` fails, or a message body is unreadable.
     pub(crate) fn write<E>(
         self,
         mut send: impl FnMut(Bytes) -> Result<(), E>,

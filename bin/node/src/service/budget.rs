@@ -1,5 +1,5 @@
-//! What clients may take of a node at once: bytes of requests in flight, and requests per second of an account. A
-//! client that asks for more is told so at once; nothing waits here.
+//! Admission control: a cap on in-flight bytes, concurrency limits, and a per-account rate limit. Requests over a
+//! limit are rejected immediately, never queued.
 
 use std::{
     collections::BTreeMap,
@@ -13,7 +13,7 @@ use super::Refusal;
 
 const WINDOW: Duration = Duration::from_secs(1);
 
-/// The room for requests being answered, in bytes.
+/// A limit on the bytes of in-flight requests.
 #[derive(Clone, Debug)]
 pub(super) struct Room {
     bytes: Arc<Semaphore>,
@@ -26,21 +26,21 @@ impl Room {
         Self { bytes: Arc::new(Semaphore::new(bytes_max)), bytes_max }
     }
 
-    /// Bytes taken now.
+    /// Returns the bytes currently reserved.
     pub(crate) fn taken(&self) -> usize {
         self.bytes_max.saturating_sub(self.bytes.available_permits())
     }
 
-    /// Room for a request of this size, held until it is answered.
+    /// Reserves `bytes` until the permit is dropped.
     pub(crate) fn take(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Refusal> {
         u32::try_from(bytes)
             .ok()
             .and_then(|bytes| Arc::clone(&self.bytes).try_acquire_many_owned(bytes).ok())
-            .ok_or_else(|| Refusal::unavailable("busy", "this node answers too many requests now"))
+            .ok_or_else(|| Refusal::unavailable("busy", "this node is handling too many requests"))
     }
 }
 
-/// Places, each held by one user at a time.
+/// A limit on concurrent operations.
 #[derive(Clone, Debug)]
 pub(crate) struct Places(Arc<Semaphore>);
 
@@ -49,20 +49,20 @@ impl Places {
         Self(Arc::new(Semaphore::new(count.min(Semaphore::MAX_PERMITS))))
     }
 
-    /// A place, held until it is dropped; none when all are taken.
+    /// Takes a permit, or returns `None` at the limit.
     pub(crate) fn take(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.0).try_acquire_owned().ok()
     }
 }
 
-/// Places of which each key may hold only a few at once. Only keys that hold a place are remembered.
+/// A per-key concurrency limit. Only keys that hold a permit are stored.
 #[derive(Clone, Debug)]
 pub(crate) struct Shares<K: Ord> {
     count_max: usize,
     held: Arc<Mutex<BTreeMap<K, usize>>>,
 }
 
-/// The places that a key has taken at once, until it is dropped.
+/// Permits held by a key, released on drop.
 #[derive(Debug)]
 pub(crate) struct Share<K: Ord> {
     key: K,
@@ -75,15 +75,15 @@ impl<K: Ord + Copy> Shares<K> {
         Self { count_max, held: Arc::default() }
     }
 
-    /// A place for this key; none when it has all of its own.
+    /// Takes a permit for this key, or returns `None` at its limit.
     pub(crate) fn take(&self, key: K) -> Option<Share<K>> {
         self.take_many(key, 1)
     }
 
-    /// Takes `count` places for this key. A key that holds none may exceed its limit, so that no single request is
-    /// too large for ever.
+    /// Takes `count` permits for this key. A key that holds none may exceed its limit, so that an oversized request
+    /// can still run.
     pub(crate) fn take_many(&self, key: K, count: usize) -> Option<Share<K>> {
-        assert!(count > 0, "a share holds at least one place");
+        assert!(count > 0, "at least one permit must be taken");
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         let before = held.get(&key).copied().unwrap_or(0);
         if before > 0 && before.saturating_add(count) > self.count_max {
@@ -112,7 +112,7 @@ impl<K: Ord> Drop for Share<K> {
     }
 }
 
-/// How fast each account asks: so many requests in each second of the node's life, 0 for no bound.
+/// Fixed-window rate limiter for requests per account and second. A limit of 0 disables it.
 #[derive(Clone, Debug)]
 pub(super) struct Rates {
     per_second: u64,
@@ -122,7 +122,7 @@ pub(super) struct Rates {
 #[derive(Debug)]
 struct Window {
     since: Instant,
-    // Requests of each account in this second. The map is bounded by the requests that one second admits.
+    // Requests per account in this window. The map's size is limited by the requests admitted in one second.
     taken: BTreeMap<u64, u64>,
 }
 
@@ -149,7 +149,7 @@ impl Rates {
         let taken = window.taken.entry(account).or_default();
         if *taken >= self.per_second {
             return Err(Refusal::too_fast(
-                "more requests per second than this node allows an account",
+                "rate limit exceeded: too many requests per second from this account",
             ));
         }
         *taken += 1;
@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn room_is_refused_when_taken_and_given_back() {
+    fn byte_budget_rejects_when_full_and_recovers() {
         let room = Room::new(10);
         let held = room.take(10).unwrap();
         assert_eq!(room.take(1).unwrap_err().code, "busy");
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn an_account_is_stopped_at_its_rate_and_goes_on_in_the_next_second() {
+    fn rate_limit_is_per_account_and_resets_each_second() {
         let rates = Rates::new(2);
         let start = Instant::now();
         rates.count_at(1, start).unwrap();
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn each_key_has_a_share_of_its_own_and_none_is_remembered_without_need() {
+    fn per_key_limit_is_independent_and_forgets_idle_keys() {
         let shares = Shares::new(2);
         let held = (shares.take(1).unwrap(), shares.take(1).unwrap());
         assert!(shares.take(1).is_none());
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn no_rate_is_no_bound() {
+    fn zero_disables_the_rate_limit() {
         let rates = Rates::new(0);
         for _ in 0..1000 {
             rates.count(1).unwrap();

@@ -1,5 +1,4 @@
-//! One call of a client: all its steps are given up at one moment, and it knows the index of the log that
-//! its answer shows.
+//! The request context: a deadline for all steps of a request, and the log index that its response reflects.
 
 use std::{
     future::Future,
@@ -15,36 +14,36 @@ use tokio::time::Instant;
 
 use super::{Caller, Refusal, Service, past::EarlierState};
 
-/// No entry has this index.
+/// Sentinel for "no index".
 const NONE: u64 = u64::MAX;
 
-/// What one client asks for at one moment.
+/// The context of one client request.
 #[derive(Clone, Debug)]
 pub struct Call {
     pub(super) service: Service,
     pub(super) deadline: Instant,
-    /// The index that the answer tells; [`NONE`] until that is known.
+    /// The log index to report with the response, or [`NONE`] until it is known.
     shown: Arc<AtomicU64>,
-    /// An earlier state to look at, instead of the newest.
+    /// The state of a point-in-time read, used instead of the current one.
     pub(super) past: Option<Arc<EarlierState>>,
 }
 
-/// How fresh the answer to a read has to be.
+/// The consistency level of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
-    /// Everything acknowledged before the call.
+    /// Includes every write acknowledged before the request.
     Linearizable,
-    /// Everything up to an index.
+    /// Includes at least everything up to this index.
     Session(u64),
-    /// Whatever this node has.
+    /// Uses this node's current state, which may be stale.
     Stale,
-    /// What was there behind the entry at an index.
+    /// Uses the state as of this index.
     At(u64),
 }
 
 impl Service {
-    /// A call that is given up at `deadline`: by then the client has an answer, if only that the outcome is not
-    /// known.
+    /// Creates a request context. The client gets a response by `deadline`, even if it is that the outcome is
+    /// unknown.
     #[must_use]
     pub fn call(&self, deadline: Instant) -> Call {
         let shown = Arc::new(AtomicU64::new(NONE));
@@ -53,19 +52,19 @@ impl Service {
 }
 
 impl Call {
-    /// Another call of the same client, given up at `deadline`.
+    /// Returns a copy of this context with another deadline.
     #[must_use]
     pub fn until(&self, deadline: Instant) -> Self {
         Self { deadline, ..self.clone() }
     }
 
-    /// The index of the log that the answer shows, if it shows anything of the state.
+    /// Returns the log index that the response reflects, if the request used the state.
     #[must_use]
     pub fn index(&self) -> Option<u64> {
         Some(self.shown.load(Ordering::Relaxed)).filter(|index| *index != NONE)
     }
 
-    /// This call, looking at an earlier state.
+    /// Returns a copy of this context that reads an earlier state.
     pub(super) fn looking_at(&self, past: EarlierState) -> Self {
         Self { past: Some(Arc::new(past)), ..self.clone() }
     }
@@ -74,8 +73,8 @@ impl Call {
         self.shown.store(index, Ordering::Relaxed);
     }
 
-    /// Looks at the state that the answer shows, under a read lock: be short. The index told is that of the first
-    /// look: later events may be missing from the answer, and a client that follows from there on is told them.
+    /// Reads the state for the response, under a read lock, so keep `look` short. The reported index is that of the
+    /// first read: a client that subscribes from there receives any later events that the response may lack.
     pub(super) fn look<T>(&self, look: impl FnOnce(&State) -> T) -> T {
         self.peek(|state| {
             if self.index().is_none() {
@@ -85,7 +84,7 @@ impl Call {
         })
     }
 
-    /// Looks at the state for something that the answer does not show, so that no index is told for it.
+    /// Reads the state without setting the response's index.
     pub(super) fn peek<T>(&self, look: impl FnOnce(&State) -> T) -> T {
         match &self.past {
             Some(past) => look(&past.state),
@@ -93,12 +92,12 @@ impl Call {
         }
     }
 
-    /// Waits until the state here holds everything acknowledged anywhere before this.
+    /// Waits until the local state includes every write acknowledged so far.
     pub(super) async fn barrier(&self) -> Result<u64, Refusal> {
         Ok(self.service.barrier(self.deadline).await?)
     }
 
-    /// Commits a command, which is in line when this returns, and tells what came of it.
+    /// Proposes a command, which is queued before this returns. The future resolves to its outcome.
     pub(super) fn submit(
         &self,
         command: &Command,
@@ -109,13 +108,13 @@ impl Call {
         submitted.map(move |submitted| {
             let submitted = submitted?;
             shown.store(submitted.index, Ordering::Relaxed);
-            // The command stands in the log behind everything that was acknowledged before.
+            // The command follows all previously acknowledged writes in the log.
             shared.age.confirmed(begun);
             Ok(submitted.outcome?)
         })
     }
 
-    /// Has the cluster do something in the caller's session.
+    /// Executes an action in the caller's session.
     pub(super) async fn act(
         &self,
         caller: Caller,
@@ -125,23 +124,23 @@ impl Call {
         self.submit(&command_of(caller, request, action)).await
     }
 
-    /// The reader that this token names, and the call by which it sees a state as fresh as was asked. The session
-    /// is judged by a state that is as fresh.
+    /// Authenticates a read. Returns the caller and a context with the requested consistency, which also applies to
+    /// the session check.
     ///
     /// # Errors
-    /// The session has ended, the state cannot be had, or the account asks too fast.
+    /// The session has ended, the state is unavailable, or the rate limit is exceeded.
     pub async fn reader(
         &self,
         token: TokenHash,
         freshness: Freshness,
     ) -> Result<(Caller, Self), Refusal> {
         match freshness {
-            // The reader's rights are judged by what holds now.
+            // Permissions are checked against the current state.
             Freshness::Linearizable | Freshness::At(_) => {
                 self.barrier().await?;
             }
             Freshness::Session(index) => {
-                // Without a session nobody may have the node wait for an index of their choice.
+                // Authenticate first, so that anonymous clients cannot make the node wait for an arbitrary index.
                 self.caller(token).await?;
                 self.service.applied(index, self.deadline).await?;
             }
@@ -152,7 +151,7 @@ impl Call {
         let past = self.at(caller.account, index).await?;
         if past.peek(|state| state.account(caller.account).is_none()) {
             let message = format!("you had no account at index {index}");
-            return Err(Refusal::not_found(message, "ask for a later index"));
+            return Err(Refusal::not_found(message, "use a later index"));
         }
         Ok((caller, past))
     }
@@ -163,13 +162,13 @@ pub(super) fn command_of(caller: Caller, request: RequestId, action: Action) -> 
     Command::new(request, Body::Act { account, session, action })
 }
 
-/// The limit of a page, or the default.
+/// Validates a page size, or returns the default.
 pub(super) fn page(limit: Option<usize>) -> Result<usize, Refusal> {
     Ok(limits::page(limit.unwrap_or(limits::PAGE_DEFAULT))?)
 }
 
-/// The fold's answer is not of the kind that its command has: a fault of this program.
+/// Reports a bug: the fold's result has the wrong type for the command.
 pub(super) fn wrong_answer(accepted: &Accepted) -> Refusal {
-    tracing::error!(?accepted, "the fold answered a command with another command's answer");
+    tracing::error!(?accepted, "the fold returned a result of the wrong type for the command");
     chat::Rejection::Malformed.into()
 }

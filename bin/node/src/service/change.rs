@@ -1,4 +1,4 @@
-//! Changes of the cluster, as an operator asks for them through any node.
+//! Membership and other cluster changes, which an operator can request through any node.
 
 use std::time::Duration;
 
@@ -13,31 +13,30 @@ use tokio::{
 use super::{Call, Caller, RETRY_PAUSE, Refusal, Service};
 use crate::driver::Request;
 
-/// With less time left than this nothing is asked any more: the outcome would not be known.
+/// No attempt starts with less time left than this, because its outcome would be unknown.
 const CHANGE_TIME_MIN: Duration = Duration::from_millis(100);
-/// How often a node is told that it is to lead no more, until it confirms that.
+/// Interval at which a drain request is repeated until the node confirms it.
 const DRAIN_AGAIN: Duration = Duration::from_millis(200);
 
-/// Why the cluster was not changed.
+/// The reason why a cluster change failed.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub(crate) enum ChangeError {
     /// Nothing was done.
     #[error("the change was refused")]
     Refused(Refused),
-    /// The change may or may not be in the log: the status of the cluster tells.
+    /// The change may or may not be in the log. The cluster status shows which.
     #[error("the outcome is unknown")]
     OutcomeUnknown,
-    /// Nothing was done, as far as is known: the node concerned does not answer.
-    #[error("node {0} does not answer")]
+    /// The affected node does not respond. As far as is known, nothing was done.
+    #[error("node {0} does not respond")]
     NoAnswer(NodeId),
 }
 
 impl Service {
-    /// Have the cluster changed; gives an index at which it was.
+    /// Changes the cluster and returns an index at which the change is in effect.
     ///
-    /// Passing hindrances (no leader, another change under way, a leader that must first hand over) are waited for
-    /// until `deadline`. After an unknown outcome the change is asked for again: one that is made already is not
-    /// made twice.
+    /// Transient failures (no leader, another change in progress, a pending leadership transfer) are retried until
+    /// `deadline`. So are unknown outcomes, because changes are idempotent.
     ///
     /// # Errors
     /// See [`ChangeError`].
@@ -91,18 +90,18 @@ impl Service {
         }
     }
 
-    /// Adds the lost disk to a replacement that does not name it: the one that the number has now, whatever comes
-    /// later.
+    /// Pins a replacement that names no store to the node's current one, so that a retry cannot replace a later
+    /// store.
     fn said_in_full(&self, change: Change) -> Change {
         let Change::Replace(node, None) = change else { return change };
         let view = self.inner.core.borrow();
         Change::Replace(node, view.config.member(node).and_then(|member| member.store))
     }
 
-    /// Have `node` lead no more until it is started again, or `undo` that.
+    /// Stops `node` from leading until it restarts, or undoes that.
     ///
     /// # Errors
-    /// The node is no member, or does not answer before `deadline`.
+    /// The node is not a member, or does not respond before `deadline`.
     pub(super) async fn drain(
         &self,
         node: NodeId,
@@ -129,11 +128,11 @@ impl Service {
 }
 
 impl Call {
-    /// Has the cluster changed, for owners and admins; gives an index at which it was. A change that is made
-    /// already is not made again: a caller that does not know the outcome asks for it once more.
+    /// Changes the cluster and returns an index at which the change is in effect. Owners and admins only. Changes
+    /// are idempotent, so retry after an unknown outcome.
     ///
     /// # Errors
-    /// The caller may not do that, or the cluster refuses it.
+    /// The caller lacks the permission, or the cluster rejects the change.
     pub async fn change_cluster(&self, caller: Caller, change: Change) -> Result<u64, Refusal> {
         self.must_be(caller, Role::Admin).await?;
         let what = format!("{change:?}");
@@ -142,15 +141,15 @@ impl Call {
         Ok(index)
     }
 
-    /// Sets what the cluster does by itself when nodes fall silent; gives an index at which all of it is set.
+    /// Changes the failover settings and returns an index at which all of them are in effect.
     ///
     /// # Errors
-    /// As [`change_cluster`](Self::change_cluster), or a value is out of bounds: then nothing is set.
+    /// See [`change_cluster`](Self::change_cluster). If a value is out of range, nothing is changed.
     pub async fn set_cluster(&self, caller: Caller, settings: &[Setting]) -> Result<u64, Refusal> {
         for setting in settings {
             if Settings::default().with(*setting).check().is_err() {
                 return Err(Refusal::malformed(
-                    "dead_after_ms and solo_after_ms are 1 to 3600000, and min_copies is 1 or 2",
+                    "dead_after_ms and solo_after_ms must be 1 to 3600000, and min_copies must be 1 or 2",
                 ));
             }
         }
@@ -160,23 +159,23 @@ impl Call {
         for setting in settings {
             index = Some(self.change_cluster(caller, Change::Set(*setting)).await?);
         }
-        index.ok_or_else(|| Refusal::malformed("name at least one setting"))
+        index.ok_or_else(|| Refusal::malformed("specify at least one setting"))
     }
 
-    /// Has a node lead no more until it is started again, or `undo`es that, for owners and admins.
+    /// Stops a node from leading until it restarts, or undoes that. Owners and admins only.
     ///
     /// # Errors
-    /// The caller may not do that, there is no such node, or it does not answer.
+    /// The caller lacks the permission, or the node does not exist or does not respond.
     pub async fn drain(&self, caller: Caller, node: NodeId, undo: bool) -> Result<(), Refusal> {
         self.must_be(caller, Role::Admin).await?;
         self.service.drain(node, undo, self.deadline).await?;
         let what = if undo { "undrain" } else { "drain" };
-        tracing::info!(account = caller.account.0, node = node.0, what, "a node was told");
+        tracing::info!(account = caller.account.0, node = node.0, what, "a node's drain state was changed");
         Ok(())
     }
 }
 
-/// May the change succeed when it is asked for again in a moment?
+/// Whether the error is transient.
 const fn will_pass(error: &ChangeError) -> bool {
     match error {
         ChangeError::OutcomeUnknown => true,

@@ -1,4 +1,4 @@
-//! Channels: make, find, join, leave, invite.
+//! Channels: creation, listing, membership and moderation.
 
 use chat::{
     Action, ChannelPage, ChannelView, Keep, MemberPage, Rejection, RequestId, SetChannel, TeamAct,
@@ -7,26 +7,26 @@ use chat::{
 
 use super::{Call, Caller, Refusal, account::new_name, call::page, team::known_user};
 
-/// What is to become of a channel.
+/// Changes to a channel. `None` leaves a field unchanged.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ChangeChannel {
     /// Its new name.
     pub name: Option<String>,
-    /// What it is about.
+    /// Its new topic.
     pub topic: Option<String>,
-    /// Nobody writes to an archived channel.
+    /// Whether it is archived, and so read-only.
     pub archived: Option<bool>,
-    /// New accounts are members from the start.
+    /// Whether it is a default channel, which new accounts join automatically.
     pub for_newcomers: Option<bool>,
-    /// How long its messages are kept.
+    /// Its retention policy.
     pub keep: Option<Keep>,
 }
 
 impl Call {
-    /// Changes a channel: all that is asked, or nothing.
+    /// Changes a channel atomically.
     ///
     /// # Errors
-    /// The caller does not run it, or a value is none.
+    /// The caller is not a moderator of the channel, or a value is invalid.
     pub async fn change_channel(
         &self,
         caller: Caller,
@@ -43,10 +43,10 @@ impl Call {
         self.channel(caller, &now)
     }
 
-    /// Has somebody be in a channel no longer.
+    /// Removes a user from a channel.
     ///
     /// # Errors
-    /// The caller does not run it, or there is no such account.
+    /// The caller is not a moderator of the channel, or the user does not exist.
     pub async fn remove_member(
         &self,
         caller: Caller,
@@ -58,10 +58,10 @@ impl Call {
         self.act_in_team(caller, request, act).await.map(drop)
     }
 
-    /// Has a member run a channel too, or no longer.
+    /// Grants or revokes the channel moderator role.
     ///
     /// # Errors
-    /// The caller does not run it, or the other one is no member.
+    /// The caller is not a moderator of the channel, or the user is not a member.
     pub async fn set_runner(
         &self,
         caller: Caller,
@@ -73,10 +73,10 @@ impl Call {
         self.act_in_team(caller, request, act).await.map(drop)
     }
 
-    /// Makes a channel; its creator is a member.
+    /// Creates a channel with the caller as a member.
     ///
     /// # Errors
-    /// The name is taken or none, or the topic is too long.
+    /// The name is taken or invalid, or the topic is too long.
     pub async fn create_channel(
         &self,
         caller: Caller,
@@ -106,10 +106,10 @@ impl Call {
         self.channel(caller, &channel)
     }
 
-    /// Makes the caller a member no longer.
+    /// Removes the caller from a channel.
     ///
     /// # Errors
-    /// There is no such channel, or the caller is no member.
+    /// The channel does not exist, or the caller is not a member.
     pub async fn leave(
         &self,
         caller: Caller,
@@ -133,10 +133,10 @@ impl Call {
         self.act_in_team(caller, request, act).await.map(drop)
     }
 
-    /// Makes someone a member.
+    /// Adds a user to a channel.
     ///
     /// # Errors
-    /// There is no such channel or account, or the caller is no member.
+    /// The channel or user does not exist, or the caller is not a member.
     pub async fn invite(
         &self,
         caller: Caller,
@@ -147,19 +147,19 @@ impl Call {
         self.act(caller, request, Action::Invite { channel, user }).await.map(drop)
     }
 
-    /// One channel.
+    /// Returns a channel.
     ///
     /// # Errors
-    /// There is none such, as far as the caller may know.
+    /// It does not exist or is not visible to the caller.
     pub fn channel(&self, caller: Caller, channel: &str) -> Result<ChannelView, Refusal> {
         let channel = named(channel)?;
         Ok(self.look(|state| state.channel(caller.account, &channel))?)
     }
 
-    /// Channels by name: public ones, and private ones that the caller is a member of.
+    /// Lists public channels and the caller's private channels by name.
     ///
     /// # Errors
-    /// The page is too large.
+    /// `limit` is too large.
     pub fn channels(
         &self,
         caller: Caller,
@@ -171,10 +171,10 @@ impl Call {
         Ok(self.look(|state| state.channels(caller.account, glob, after, limit))?)
     }
 
-    /// The members of a channel, by name.
+    /// Lists the members of a channel by name.
     ///
     /// # Errors
-    /// There is no such channel, or the page is too large.
+    /// The channel does not exist, or `limit` is too large.
     pub fn members(
         &self,
         caller: Caller,
@@ -187,7 +187,7 @@ impl Call {
     }
 }
 
-/// The name of a channel that there may be, with its case folded. What cannot be a name is that of nothing.
+/// Normalizes a channel name for lookup. An invalid name is reported as a nonexistent channel.
 pub(super) fn named(name: &str) -> Result<String, Rejection> {
     limits::name(plain::name(name, '#')).map_err(|_invalid| Rejection::NoSuchChannel)
 }

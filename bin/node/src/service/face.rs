@@ -1,14 +1,14 @@
-//! Pictures of people, and the team's own emoji.
+//! Avatars and custom emoji.
 
 use chat::{Action, EmojiView, FaceAct, FileId, Rejection, RequestId, limits, plain};
 
 use super::{Account, Call, Caller, Refusal, account::new_name};
 
 impl Call {
-    /// Makes a file of the caller the picture of their account, or has none any more.
+    /// Sets the caller's avatar to one of their files, or removes it.
     ///
     /// # Errors
-    /// There is no such file of the caller, or it is not a small picture.
+    /// The caller has no such file, or it is not a small image.
     pub async fn set_picture(
         &self,
         caller: Caller,
@@ -19,16 +19,16 @@ impl Call {
         self.me(caller)
     }
 
-    /// All emoji of the team, by name.
+    /// Lists the custom emoji by name.
     #[must_use]
     pub fn emoji(&self) -> Vec<EmojiView> {
         self.look(chat::State::emoji)
     }
 
-    /// Gives the team an emoji, or another picture to one that the caller added.
+    /// Adds a custom emoji, or replaces the image of one that the caller added.
     ///
     /// # Errors
-    /// That is no name, or somebody else's; or as for [`set_picture`](Self::set_picture).
+    /// The name is invalid or belongs to another user's emoji. See also [`set_picture`](Self::set_picture).
     pub async fn add_emoji(
         &self,
         caller: Caller,
@@ -42,10 +42,10 @@ impl Call {
         Ok(added.ok_or(Rejection::NoSuchEmoji)?)
     }
 
-    /// Takes an emoji away from the team.
+    /// Removes a custom emoji.
     ///
     /// # Errors
-    /// There is none such, or somebody else added it and the caller is no admin.
+    /// It does not exist, or another user added it and the caller is not an admin.
     pub async fn remove_emoji(
         &self,
         caller: Caller,

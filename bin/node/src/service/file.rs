@@ -1,4 +1,4 @@
-//! Files: begun, looked at, read piece by piece, given up.
+//! Attachments: creation, metadata, chunked downloads, thumbnails and quotas.
 
 use std::{ops::Range, sync::Arc, vec};
 
@@ -16,38 +16,38 @@ use super::{
     upload::piece_of,
 };
 
-/// Pieces that are read from the log at a time.
+/// Chunks read from the log at a time.
 const READ_PIECES: usize = 4;
 
-/// A file, and how much of it has come.
+/// A file and its upload progress.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct FileStanding {
-    /// What it is.
+    /// The file's metadata.
     pub about: FileView,
-    /// So many of its bytes.
+    /// The number of bytes received.
     pub received: u64,
 }
 
-/// A file that is being read.
+/// A download in progress.
 #[derive(Debug)]
 pub struct Download {
     call: Call,
     caller: Caller,
     file: FileId,
-    /// The entries with the pieces that are to come.
+    /// The log indexes of the remaining chunks.
     pieces: vec::IntoIter<u64>,
-    /// Bytes to leave out of the next piece, and how many are to come after them.
+    /// Bytes to skip in the next chunk. `left` counts the bytes to send after that.
     skip: usize,
     left: u64,
     _slot: Share<AccountId>,
 }
 
 impl Call {
-    /// Begins a file, whose bytes follow by [`upload`](Self::upload). Under a request that began one before, it is
-    /// that one.
+    /// Creates a file whose content follows through [`upload`](Self::upload). A retry with the same request id
+    /// returns the same file.
     ///
     /// # Errors
-    /// It is described wrongly, or does not fit.
+    /// The metadata is invalid, or the file exceeds a limit.
     pub async fn begin_file(
         &self,
         caller: Caller,
@@ -66,7 +66,7 @@ impl Call {
         self.file(caller, file)
     }
 
-    /// Half a file on a full disk is of no use: has every node that is there room for all of it?
+    /// Checks that every reachable node has space for the whole file.
     fn check_disks(&self, bytes: u64) -> Result<(), Refusal> {
         let parts = &self.service.inner;
         let config = Arc::clone(&parts.core.borrow().config);
@@ -77,11 +77,11 @@ impl Call {
             Kind::Unavailable,
             "disk_full",
             message,
-            "make room there, then ask again",
+            "free up disk space on that node, then retry",
         ))
     }
 
-    /// Adds to the refusal of a file how much fits.
+    /// Adds the size limit to a "file too large" error.
     fn with_bounds(&self, refusal: Refusal, bytes: u64) -> Refusal {
         let FileUsage { limits, .. } = self.peek(State::file_usage);
         let is_of_size = refusal.code == Rejection::FileTooLarge.code();
@@ -89,10 +89,10 @@ impl Call {
         refusal.at(place)
     }
 
-    /// A file of the caller that is on its way, or one of a message that the caller can read.
+    /// Returns an upload of the caller's, or an attachment of a message that the caller can read.
     ///
     /// # Errors
-    /// There is none such, as far as the caller may know.
+    /// It does not exist or is not visible to the caller.
     pub fn file(&self, caller: Caller, file: FileId) -> Result<FileStanding, Refusal> {
         let FileSource { view, received, .. } = self.source(caller, file)?;
         Ok(FileStanding { about: view, received })
@@ -153,10 +153,10 @@ impl Call {
         self.peek(State::file_usage).limits.file_bytes
     }
 
-    /// Reads some bytes of a whole file.
+    /// Starts downloading a byte range of a file.
     ///
     /// # Errors
-    /// There is no such file, or it has not come to its end.
+    /// The file does not exist, or its upload is incomplete.
     pub fn download(
         &self,
         caller: Caller,
@@ -184,10 +184,10 @@ impl Call {
         })
     }
 
-    /// The small picture of a file.
+    /// Returns a file's thumbnail.
     ///
     /// # Errors
-    /// There is no such file, or none of it.
+    /// The file does not exist or has no thumbnail.
     pub async fn preview(
         &self,
         caller: Caller,
@@ -195,15 +195,15 @@ impl Call {
     ) -> Result<(Picture, Vec<u8>), Refusal> {
         let source = self.source(caller, file)?;
         let (Some(picture), Some(index)) = (source.view.preview, source.preview) else {
-            return Err(Refusal::not_found("the file has no preview", "ask for the file"));
+            return Err(Refusal::not_found("the file has no thumbnail", "request the file itself"));
         };
         Ok((picture, self.piece(file, index).await?))
     }
 
-    /// Adds a small picture to a file that no message brings yet. The first one counts.
+    /// Adds a thumbnail to a file that is not attached to a message yet. Only the first is kept.
     ///
     /// # Errors
-    /// There is no such file of the caller, or the picture is too large.
+    /// The caller has no such file, or the thumbnail is too large.
     pub async fn add_preview(
         &self,
         caller: Caller,
@@ -218,10 +218,10 @@ impl Call {
         self.submit(&command).await.map(drop)
     }
 
-    /// Gives up a file of the caller that no message brings.
+    /// Deletes one of the caller's files that is not attached to a message.
     ///
     /// # Errors
-    /// There is none such.
+    /// There is no such file.
     pub async fn drop_file(
         &self,
         caller: Caller,
@@ -233,10 +233,10 @@ impl Call {
             .map(drop)
     }
 
-    /// How much room files take and may take, and the largest of them: for owners and admins.
+    /// Returns file storage usage, quotas and the largest files. Owners and admins only.
     ///
     /// # Errors
-    /// The caller is neither, or the page is too large.
+    /// The caller lacks the permission, or `limit` is too large.
     pub async fn files(
         &self,
         caller: Caller,
@@ -249,10 +249,10 @@ impl Call {
         self.look(found).map_err(|rejection: Rejection| rejection.into())
     }
 
-    /// Says how large files may be, and for how long they are kept.
+    /// Sets the size limits and retention of files.
     ///
     /// # Errors
-    /// The caller may not do that, or a value is out of bounds.
+    /// The caller lacks the permission, or a value is out of range.
     pub async fn set_file_limits(
         &self,
         caller: Caller,
@@ -262,12 +262,12 @@ impl Call {
         self.act(caller, request, Action::File(FileAct::SetLimits(change))).await.map(drop)
     }
 
-    /// The piece of a file that this entry holds.
+    /// Reads the file chunk in entry `index`.
     pub(super) async fn piece(&self, file: FileId, index: u64) -> Result<Vec<u8>, Refusal> {
         Ok(self.pieces(file, &[index]).await?.pop().unwrap_or_default())
     }
 
-    /// The pieces in these entries.
+    /// Reads the file chunks in these entries.
     async fn pieces(&self, file: FileId, indexes: &[u64]) -> Result<Vec<Vec<u8>>, Refusal> {
         let mut commands = self.service.commands(indexes.to_vec()).await?;
         let pieces = indexes.iter().map(|index| match commands.remove(index) {
@@ -285,10 +285,10 @@ impl Call {
 }
 
 impl Download {
-    /// The next bytes; none at the end.
+    /// Returns the next bytes, or `None` at the end.
     ///
     /// # Errors
-    /// The caller has lost access to the file meanwhile, or this node cannot read its log.
+    /// The caller has lost access to the file, or this node cannot read its log.
     pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Refusal> {
         let next: Vec<u64> = self.pieces.by_ref().take(READ_PIECES).collect();
         if self.left == 0 || next.is_empty() {

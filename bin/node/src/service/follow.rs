@@ -1,10 +1,10 @@
-//! What one account sees of the log after a cursor: first the messages that it missed, then live events.
+//! Event subscriptions: an account's missed messages after a cursor, followed by live events.
 //!
-//! What always holds:
-//! - no gap and no repeat: a subscriber goes through the kept events by index, and is cut off when one that it has
-//!   not seen is dropped;
-//! - nothing is shown to a session that has ended;
-//! - the cursor moves only when the gateway says that something is written.
+//! Invariants:
+//! - no gaps or duplicates: a subscriber reads buffered events in index order, and is disconnected if an unread one
+//!   is evicted;
+//! - nothing is delivered to a session that has ended;
+//! - the cursor advances only when the gateway confirms a write.
 
 use std::{future::poll_fn, task::Poll};
 
@@ -16,46 +16,46 @@ use chat::{
 use super::{Call, Caller, Refusal, refusal::Kind};
 use crate::fold::{Ear, Live, Missed};
 
-/// Messages that are read from the log at a time for a subscriber that catches up.
+/// Messages read from the log at a time during replay.
 pub(crate) const REPLAY_PAGE: usize = 128;
 
-/// Something that happened, as one reader sees it.
+/// An event as one client sees it.
 #[derive(Clone, Debug)]
 pub enum Happened {
     /// A message was sent.
     Message(MessageView),
-    /// A message has another text.
+    /// A message was edited.
     Edited(MessageView),
     /// A message is deleted, for everyone or for the reader alone.
     Deleted(MessageView),
-    /// An account is deleted, and what it sent as well if it was erased.
+    /// An account was deleted.
     AccountDeleted {
         /// Its name.
         user: String,
-        /// Its messages are deleted with it.
+        /// Whether its messages were deleted too.
         erased: bool,
     },
-    /// The reader read on, somewhere else, or counts something as not read again.
+    /// The user's read marker moved, forward or back, possibly on another device.
     Read {
         /// `#channel` or `@user`.
         conversation: String,
         /// The last message read.
         upto: u64,
-        /// Messages that the reader has not read.
+        /// The number of unread messages.
         unread: u64,
-        /// Those of them that are for the reader.
+        /// The number of unread messages that mention the user.
         mentions: u64,
     },
-    /// Someone came into a channel or left it.
+    /// A user joined or left a channel.
     Member {
         /// `#channel`.
         conversation: String,
         /// The account's name.
         user: String,
-        /// Whether the account came or left.
+        /// Whether the user joined or left.
         change: Change,
     },
-    /// A channel was made, or changed.
+    /// A channel was created or changed.
     Channel(ChannelView),
     /// A channel was deleted with its messages and files.
     ChannelDeleted {
@@ -64,97 +64,97 @@ pub enum Happened {
         /// The channel's id, which is never reused.
         id: ConversationId,
     },
-    /// An account came, or changed.
+    /// An account was created or changed.
     Person(AccountView),
-    /// Messages were kept for long enough, and are deleted.
+    /// Messages were deleted by retention.
     Expired {
         /// `#channel` or `@user`.
         conversation: String,
         /// All up to this `seq`.
         upto: u64,
     },
-    /// The reader keeps something, somewhere else.
+    /// One of the user's preferences changed.
     Preference {
-        /// What it is called.
+        /// The preference's key.
         key: String,
-        /// What it is; empty when it is kept no longer.
+        /// The new value, or empty if it was removed.
         value: String,
     },
-    /// A message was pinned to a conversation, or taken off.
+    /// A message was pinned or unpinned.
     Pins {
         /// `#channel` or `@user`.
         conversation: String,
         /// All that are pinned now.
         pins: Vec<MessageId>,
     },
-    /// The reader saved a message, somewhere else, or no longer does.
+    /// The user saved or unsaved a message.
     Saved {
         /// The message.
         id: MessageId,
-        /// From now on, or no longer.
+        /// Whether it is now saved.
         saved: bool,
     },
-    /// Somebody reacted to a message, or took that back.
+    /// A reaction was added or removed.
     Reaction {
         /// `#channel` or `@user`.
         conversation: String,
         /// The message.
         id: MessageId,
-        /// Its place there.
+        /// Its sequence number in the conversation.
         seq: u64,
         /// The name of the account that reacted.
         user: String,
-        /// With what.
+        /// The emoji.
         emoji: String,
-        /// Reacted, or took it back.
+        /// Whether the reaction was added.
         given: bool,
     },
-    /// The team has an emoji, or one less.
+    /// A custom emoji was added or removed.
     Emoji {
-        /// What it is called.
+        /// Its name.
         name: String,
-        /// Its picture, or none when it is gone.
+        /// Its image, or `None` if it was removed.
         file: Option<FileId>,
-        /// The name of the account that added it, or took it away.
+        /// The user who added or removed it.
         by: String,
     },
 }
 
-/// What one reader is told of an event.
+/// The form in which an event is delivered to one subscriber.
 #[derive(Clone, Debug)]
 pub enum Told<T> {
-    /// Nothing: it may not see it.
+    /// The event is not visible to the subscriber.
     Nothing,
-    /// The form that the protocol has made of the event for everyone.
+    /// The gateway's cached rendering of the event.
     Known(T),
-    /// The event.
+    /// An event that the gateway must render.
     Happened {
-        /// What happened.
+        /// The event.
         what: Happened,
-        /// Everyone who sees it is told the same, now and later.
+        /// Whether it is the same for all subscribers, now and later, and so can be cached.
         is_for_all: bool,
     },
 }
 
-/// The events of one account, in the order of the log.
+/// One account's stream of events, in log order.
 #[derive(Debug)]
 pub struct Following {
     call: Call,
     caller: Caller,
     ear: Ear,
-    /// Everything at or below is given out.
+    /// Events up to this index were handed to the gateway.
     given: u64,
-    /// Everything at or below is written, or not to be seen.
+    /// Events up to this index were written to the client or are not visible to it.
     cursor: u64,
-    /// Events were given out that are not all written.
+    /// Whether some events were handed out but not yet written.
     is_telling: bool,
 }
 
 impl Call {
-    /// Follows the log after a cursor; without one, from now on.
+    /// Subscribes to events after a cursor, or from now on without one.
     ///
     /// # Errors
-    /// The cursor lies beyond the log, or no leader confirmed itself in time.
+    /// The cursor is beyond the end of the log, or no leader could be confirmed in time.
     pub async fn follow(&self, caller: Caller, after: Option<u64>) -> Result<Following, Refusal> {
         let now = self.barrier().await?;
         let cursor = after.unwrap_or(now);
@@ -167,7 +167,7 @@ impl Call {
 }
 
 impl Following {
-    /// Where a later subscription goes on.
+    /// Returns the cursor from which a later subscription resumes.
     #[must_use]
     pub fn cursor(&self) -> u64 {
         if self.is_telling {
@@ -177,13 +177,13 @@ impl Following {
         self.cursor.max(self.given).max(quiet.unwrap_or_default())
     }
 
-    /// The missed range that lies too far back to be kept as events, if there is one: [`replay`](Self::replay) it.
+    /// Returns the range of events that are no longer buffered, if any. Pass it to [`replay`](Self::replay).
     pub fn missed(&mut self) -> Option<Missed> {
         self.hear(0).err()
     }
 
-    /// The next messages of what was missed, from the log; none when that is all. Each is
-    /// [`written`](Self::written), by its id, before more are asked for.
+    /// Reads the next missed messages from the log, or none at the end. Call [`written`](Self::written) with the id
+    /// of each before requesting more.
     ///
     /// # Errors
     /// The session has ended, or this node cannot read its log.
@@ -198,11 +198,11 @@ impl Following {
         self.call.messages(self.caller.account, &page).await
     }
 
-    /// The next events, at most `count_max`; none, when something was applied that has no event and may have
-    /// ended the session. Nothing is lost when it is dropped.
+    /// Waits for up to `count_max` events. The list is empty after an entry that has no event but may have ended
+    /// the session. Cancel safe.
     ///
     /// # Errors
-    /// They are no longer kept: this one was too slow.
+    /// The subscriber lagged and events were evicted.
     pub async fn next(&mut self, count_max: usize) -> Result<Vec<Live>, Missed> {
         poll_fn(|context| {
             self.ear.wakes(context.waker());
@@ -211,10 +211,10 @@ impl Following {
         .await
     }
 
-    /// The next events that are there now, if any, at most `count_max`.
+    /// Returns up to `count_max` pending events without waiting.
     ///
     /// # Errors
-    /// They are no longer kept: this one was too slow.
+    /// The subscriber lagged and events were evicted.
     pub fn ready(&mut self, count_max: usize) -> Result<Option<Vec<Live>>, Missed> {
         let events = self.hear(count_max)?;
         self.is_telling |= events.is_some();
@@ -225,8 +225,9 @@ impl Following {
         self.call.service.inner.fold.hear(&self.ear, &mut self.given, count_max)
     }
 
-    /// What the account is told of these events, each with its index. `known` gives what the protocol has made of the
-    /// event at an index, if it has: for everyone, or for the reader of a message that it sent itself. Each is [`written`](Self::written) when the client has it.
+    /// Resolves events into their form for this account, each with its index. `known` looks up the gateway's cached
+    /// rendering at an index, either the shared one or that of a message that this client sent. Call
+    /// [`written`](Self::written) for each once the client has it.
     ///
     /// # Errors
     /// The session has ended, or this node cannot read its log.
@@ -255,7 +256,7 @@ impl Following {
         Ok(all)
     }
 
-    /// The text of the message was replaced by a later entry, which stands in the log.
+    /// Resolves an event whose message was edited later, reading the current body from the log.
     async fn now<T>(&self, live: &Live, place: Posted) -> Result<Told<T>, Refusal> {
         let reader = self.caller.account;
         let message = self.call.messages(reader, &[place]).await?.pop();
@@ -263,17 +264,17 @@ impl Following {
         Ok(what.map_or(Told::Nothing, |what| Told::Happened { what, is_for_all: false }))
     }
 
-    /// The event, or the message, at this index is written, or is not to be seen.
+    /// Confirms that the event or message at this index was written or skipped.
     pub fn written(&mut self, index: u64) {
         self.cursor = self.cursor.max(index);
     }
 
-    /// All events given out are written.
+    /// Confirms that all events handed out were written.
     pub fn all_written(&mut self) {
         self.is_telling = false;
     }
 
-    /// Is the session still open?
+    /// Checks that the session is still valid.
     ///
     /// # Errors
     /// It has ended.
@@ -281,7 +282,7 @@ impl Following {
         self.look(|_| ())
     }
 
-    /// Looks at the state, as long as the session has not ended.
+    /// Reads the state, unless the session has ended.
     fn look<T>(&self, look: impl FnOnce(&State) -> T) -> Result<T, Refusal> {
         let Caller { account, session } = self.caller;
         let now_us = self.call.service.clock_us();
@@ -300,10 +301,10 @@ impl Drop for Following {
     }
 }
 
-/// What a look at the state gives.
+/// The result of resolving an event against the state.
 enum Found<T> {
     Told(Told<T>),
-    /// The message as it stands now: it was edited after this event.
+    /// The message was edited after this event, so its current body must be read.
     Now(Posted),
 }
 
@@ -339,8 +340,8 @@ fn told<T>(
     Found::Told(what.map_or(Told::Nothing, |what| Told::Happened { what, is_for_all }))
 }
 
-/// Is everyone who sees it told the same, now and later? Not always: each of two people has another name for their
-/// direct conversation, a message may be hidden for one reader alone, and a deleted account loses its name.
+/// Whether the event looks the same to all subscribers, now and later. It may not: each side has its own name for a
+/// DM, a message may be hidden for one user, and a deleted account loses its name.
 fn is_same_for_all(state: &State, live: &Live, place: Option<&Posted>) -> bool {
     let is_by_somebody = place.is_some_and(|place| !state.is_deleted(place.author));
     match live.event {
@@ -368,7 +369,7 @@ fn is_same_for_all(state: &State, live: &Live, place: Option<&Posted>) -> bool {
     }
 }
 
-/// What happened, as the reader sees it; `message` gives the message that the event is about.
+/// Builds the event for `reader`. `message` returns the message that it is about.
 fn happened(
     state: &State,
     reader: AccountId,
@@ -437,7 +438,7 @@ fn left_by_deletion(state: &State, reader: AccountId, live: &Live) -> Option<Hap
     Some(Happened::Member { conversation, user, change: Change::Left })
 }
 
-/// What somebody keeps for themselves.
+/// Builds a preference or saved-message event, which is private to its user.
 fn own(live: &Live) -> Option<Happened> {
     let command = live.command();
     let (_, action) = command.body().act()?;
@@ -487,7 +488,7 @@ fn ahead(cursor: u64, now: u64) -> Refusal {
     Refusal::new(
         Kind::Conflict,
         "cursor_ahead",
-        format!("the cursor {cursor} lies beyond the log, which ends at {now}"),
-        "a cursor is of one cluster: begin without one",
+        format!("the cursor {cursor} is beyond the log, which ends at {now}"),
+        "a cursor is valid for one cluster only: subscribe without one",
     )
 }

@@ -1,4 +1,4 @@
-//! What a way in for clients is to the node that runs it.
+//! The trait that every client protocol implements.
 
 use std::{error::Error, fmt::Debug};
 
@@ -7,13 +7,13 @@ use tokio::sync::watch;
 
 use super::Service;
 
-/// Why a gateway cannot go on.
+/// A fatal error of a gateway.
 pub type GatewayError = Box<dyn Error + Send + Sync>;
 
-/// A way in for clients. A gateway has its address already, so that a port in use is found out before anything is
-/// started.
+/// A client protocol server. It is already bound to its address, so that a port conflict is detected before
+/// anything starts.
 pub trait Gateway: Debug + Send {
-    /// Serves clients until `shutdown` holds true and what they have begun is answered.
+    /// Serves clients until `shutdown` is true and in-flight requests have completed.
     fn serve(
         self: Box<Self>,
         service: Service,

@@ -1,13 +1,13 @@
-//! Finds the mentions in a text: `@name` in any case, followed by anything, outside code.
+//! Finds mentions in a message: case-insensitive `@name`, followed by anything, outside code.
 //!
-//! This is looked for once, when a message is sent; the log keeps what was found. So these rules may grow.
+//! Mentions are resolved once, when a message is sent, and stored in the log. These rules can therefore change.
 
 use chat::{
     AccountId,
     limits::{self, MENTIONS_MAX, NAME_BYTES_MAX},
 };
 
-/// The least length of a line of signs that begins and ends a block of code.
+/// Minimum length of a code fence.
 const FENCE_MIN: usize = 3;
 
 /// The people that a text mentions.
@@ -17,7 +17,7 @@ pub(super) struct Mentioned {
     pub(super) everyone: bool,
 }
 
-/// The words behind `@` that may be names, in small letters.
+/// Returns the lowercased words after `@` that may be usernames.
 pub(super) fn words(text: &str) -> Vec<String> {
     if !text.contains('@') {
         return Vec::new();
@@ -25,7 +25,7 @@ pub(super) fn words(text: &str) -> Vec<String> {
     outside_code(text).into_iter().flat_map(words_in).collect()
 }
 
-/// Of the words those that are names; `find` knows them.
+/// Resolves candidate words to accounts with `find`.
 pub(super) fn found(words: &[String], find: impl Fn(&str) -> Option<AccountId>) -> Mentioned {
     let mut mentioned = Mentioned::default();
     for word in words {
@@ -63,7 +63,8 @@ fn words_in(text: &str) -> impl Iterator<Item = String> {
     })
 }
 
-/// Does what follows belong to an address of mail or of a page? Chinese and Japanese have no spaces.
+/// Whether an `@` after this text is part of an email address or URL. CJK characters do not count, since those
+/// scripts have no spaces.
 fn is_within(before: &str) -> bool {
     let last = before.chars().next_back();
     last.is_some_and(|c| {
@@ -71,8 +72,7 @@ fn is_within(before: &str) -> bool {
     })
 }
 
-/// The parts of the text that are no code, neither in a line nor as a block: code stands between as many backticks
-/// before as behind it, and a block also between lines that begin with three or more backticks or tildes.
+/// Returns the parts of the text outside Markdown code spans and fenced code blocks.
 fn outside_code(text: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     let (mut start, mut at, mut is_line_start) = (0, 0, true);
@@ -95,7 +95,7 @@ fn outside_code(text: &str) -> Vec<&str> {
     parts
 }
 
-/// The length of the block of code that a line begins with. Without an end it goes to the end of the text.
+/// Returns the length of the code block that starts at this line. An unclosed block extends to the end of the text.
 fn block(rest: &str) -> Option<usize> {
     let (sign, length) = fence(rest.lines().next()?)?;
     let mut end = 0;
@@ -110,17 +110,17 @@ fn block(rest: &str) -> Option<usize> {
     Some(end)
 }
 
-/// The sign of which a line begins with three or more, and how many there are.
+/// Returns the character and length of the code fence at the start of a line.
 fn fence(line: &str) -> Option<(char, usize)> {
     let bare = line.trim_start_matches(' ');
     let sign = bare.chars().next().filter(|c| matches!(c, '`' | '~'))?;
     let length = run(bare, sign);
-    // A line that ends its code itself is no beginning of a block.
+    // A line that closes its own backticks is a code span, not a fence.
     let is_closed = sign == '`' && bare.get(length..).is_some_and(|rest| rest.contains('`'));
     (length >= FENCE_MIN && !is_closed).then_some((sign, length))
 }
 
-/// The length of the code within a paragraph that this begins with.
+/// Returns the length of the inline code span at the start of `rest`.
 fn span(rest: &str) -> Option<usize> {
     let ticks = run(rest, '`');
     if ticks == 0 {
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn everybody_has_four_names() {
+    fn all_here_channel_and_everyone_mention_everyone() {
         for text in ["@all", "@Here!", "so, @channel: lunch", "@everyone"] {
             assert_eq!(mentioned(text), (vec![], true), "{text:?}");
         }
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_mentioned_in_code() {
+    fn mentions_in_code_are_ignored() {
         for code in [
             "`@bob`",
             "a `` @bob ` @bob `` b",
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn any_text_is_read_in_time() {
+    fn pathological_texts_are_parsed_quickly() {
         let begun = std::time::Instant::now();
         for piece in ["`", "@", "` `` ", "@a", "```\n", "~", "\u{1f44d}@", "``` `"] {
             let text = piece.repeat(limits::TEXT_BYTES_MAX / piece.len());

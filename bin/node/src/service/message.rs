@@ -1,4 +1,4 @@
-//! Messages: send, edit, delete, read, mark as read, and the conversations that they make.
+//! Messages: sending, editing, deleting, history, read markers and the conversation list.
 
 use std::future::Future;
 
@@ -20,13 +20,13 @@ use super::{
 pub struct Draft {
     /// `#channel` or `@user`.
     pub to: String,
-    /// What it says.
+    /// The message body.
     pub text: String,
-    /// The message that it answers.
+    /// The message that it replies to.
     pub reply_to: Option<MessageId>,
-    /// The request of the message that it follows: it is refused unless that one was sent.
+    /// The request id of a preceding message. This one is rejected unless that one was sent.
     pub after_request: Option<String>,
-    /// The files that it brings, in their order. With a file the text may be empty.
+    /// The attachments, in order. With an attachment the body may be empty.
     pub files: Vec<FileId>,
 }
 
@@ -39,7 +39,7 @@ pub struct Sent {
     pub is_repeated: bool,
 }
 
-/// A piece of a conversation's history, by ascending `seq`.
+/// A page of a conversation's history, by ascending `seq`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct History {
     /// The messages.
@@ -54,45 +54,45 @@ pub struct History {
     pub more_after: bool,
 }
 
-/// A conversation as one of those in it sees it.
+/// A conversation as one of its members sees it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Conversation {
-    /// Its id, whatever it is called.
+    /// Its id, which survives renames.
     pub id: ConversationId,
     /// `#channel` or `@user`.
     pub label: String,
-    /// The other people of a group, by whose names it is shown; else none.
+    /// The other members of a group DM, whose names form its title. Empty otherwise.
     pub people: Vec<String>,
-    /// Messages that the reader has not read.
+    /// The number of unread messages.
     pub unread: u64,
-    /// Those of them that are for the reader.
+    /// The number of unread messages that mention the user.
     pub mentions: u64,
-    /// Read up to here.
+    /// The read marker.
     pub read_upto: u64,
     /// The last message.
     pub last: Option<MessageView>,
 }
 
 impl Draft {
-    /// The command's part that it asks for, its text made plain. A wrong text or target is left to the fold, which
-    /// remembers its refusals: a stream that goes on after a refused message needs that.
+    /// Converts the draft to an action with a normalized body. An invalid body or target is left for the fold to
+    /// reject, because a stream that continues after a rejected message needs that outcome recorded.
     ///
     /// # Errors
-    /// The request that it follows is none.
+    /// `after_request` is not a valid request id.
     pub fn action(&self) -> Result<Action, Refusal> {
         Ok(self.actions()?.0)
     }
 
-    /// The action, and the one that older builds made of the same draft, where that is another.
+    /// Returns the action, and the one that older versions built from the same draft if it differs.
     fn actions(&self) -> Result<(Action, Option<Action>), Refusal> {
         let text = plain::text(&self.text);
-        // Older builds knew no files.
+        // Older versions had no attachments.
         let has_another = text != self.text && self.files.is_empty();
         let as_given = has_another.then(|| self.action_of(&self.text));
         Ok((self.action_of(&text)?, as_given.transpose()?))
     }
 
-    /// Only as much of a text goes into the log as shows that it is too long.
+    /// An oversized body is truncated to just over the limit, which is enough for the fold to reject it.
     fn action_of(&self, text: &str) -> Result<Action, Refusal> {
         let end = text.floor_char_boundary(limits::TEXT_BYTES_MAX + char::MAX_LEN_UTF8);
         Ok(Action::Send {
@@ -105,10 +105,10 @@ impl Draft {
 }
 
 impl Call {
-    /// Sends a message, which is in line when this returns: later ones stand behind it.
+    /// Sends a message. It is queued before this returns, so later messages are ordered after it.
     ///
     /// # Errors
-    /// What the future gives: it is refused, nobody took it in time, or the outcome is not known.
+    /// The future fails if the message is rejected, the write times out, or the outcome is unknown.
     pub fn send(
         &self,
         caller: Caller,
@@ -121,11 +121,12 @@ impl Call {
             (self.submit(&made), made, as_given.map(command).map(Box::new))
         });
         let call = self.clone();
-        // What is rare is boxed, so that the future of every send is small.
+        // Rare paths are boxed to keep the future small.
         async move {
             let (submitted, command, as_given) = offered?;
             let accepted = match (submitted.await, as_given) {
-                // This is a retry of a text that an older build refused as it came: the first outcome stands.
+                // This may be a retry of a body that an older version rejected unnormalized. The first outcome
+                // applies.
                 (Err(refusal), Some(given))
                     if refusal.code == Rejection::RequestIdConflict.code() =>
                 {
@@ -137,7 +138,7 @@ impl Call {
         }
     }
 
-    /// The message with those whom it mentions, as soon as every node understands that, and with its files.
+    /// Adds the attachments and, once every node supports them, the resolved mentions.
     fn calling(&self, send: Action, files: &[FileId]) -> Action {
         let Action::Send { to, text, reply_to, after_request } = send else { return send };
         if files.is_empty() && self.service.inner.core.borrow().level < limits::TALK_LEVEL {
@@ -151,7 +152,7 @@ impl Call {
         if files.is_empty() {
             Action::Talk(TalkAct::Post(posting))
         } else {
-            // One more than may be is enough to be refused.
+            // One over the limit is enough to be rejected.
             let files = files.iter().take(limits::FILES_PER_MESSAGE_MAX + 1).copied().collect();
             Action::File(FileAct::Post { posting, files })
         }
@@ -167,7 +168,7 @@ impl Call {
         let Answer::Sent { conversation, seq, id, time_us } = accepted.answer else {
             return Err(wrong_answer(&accepted));
         };
-        // A repeated message may stand elsewhere in the log, and be edited or deleted by now.
+        // On a retry the message may be at another log index, and may have been edited or deleted.
         let found = self.peek(|state| {
             let place = state.posted(author, conversation, seq)?;
             let is_first = !accepted.repeated && place.body == Some(id.0);
@@ -196,13 +197,13 @@ impl Call {
         (message, text): (MessageId, &str),
     ) -> Result<MessageView, Refusal> {
         let text = plain::text(text).into_owned();
-        // Whether it may be empty is for the fold to say.
+        // The fold decides whether it may be empty.
         limits::caption(&text).map_err(|rejection| explained(rejection.into(), Some(&text)))?;
         self.change(caller, request, Action::Edit { message, text }).await
     }
 
-    /// Deletes a message: the caller's own for everyone, another's for the caller alone. It keeps its place. To
-    /// delete a message twice is no error.
+    /// Deletes the caller's own message for everyone, or hides another user's for the caller. The message keeps its
+    /// sequence number. Idempotent.
     ///
     /// # Errors
     /// There is no such message.
@@ -215,7 +216,7 @@ impl Call {
         self.change(caller, request, Action::Delete { message }).await
     }
 
-    /// Changes a message; gives it as it stands now.
+    /// Changes a message and returns its current form.
     pub(super) async fn change(
         &self,
         caller: Caller,
@@ -233,10 +234,10 @@ impl Call {
         self.shown(caller.account, place.ok_or(Rejection::NoSuchMessage)?).await
     }
 
-    /// Counts a conversation as read up to the message `upto`; never goes back.
+    /// Advances a conversation's read marker to `upto`. Never moves it back.
     ///
     /// # Errors
-    /// The caller is not in it.
+    /// The caller is not a member.
     pub async fn mark(
         &self,
         caller: Caller,
@@ -246,10 +247,10 @@ impl Call {
         self.act(caller, request, Action::Mark { to, upto }).await.map(drop)
     }
 
-    /// A piece of a conversation's history.
+    /// Returns a page of a conversation's history.
     ///
     /// # Errors
-    /// The caller is not in it, the page is too large, or this node cannot read its log.
+    /// The caller is not a member, `limit` is too large, or this node cannot read its log.
     pub async fn history(
         &self,
         caller: Caller,
@@ -261,10 +262,10 @@ impl Call {
         self.with_texts(caller, found).await
     }
 
-    /// A piece of a thread: what began it, and all answers. `seq` is the place of any of them.
+    /// Returns a page of a thread, which consists of its root and replies. `seq` identifies any message in it.
     ///
     /// # Errors
-    /// As [`history`](Self::history), and there is no such message.
+    /// The message does not exist. See also [`history`](Self::history).
     pub async fn thread(
         &self,
         caller: Caller,
@@ -283,10 +284,10 @@ impl Call {
         Ok(History { items, first, last, more_before, more_after })
     }
 
-    /// The conversations of the account that asks, latest first, and where the next page begins.
+    /// Lists the caller's conversations, most recent first, with the cursor of the next page.
     ///
     /// # Errors
-    /// The page is too large, or this node cannot read its log.
+    /// `limit` is too large, or this node cannot read its log.
     pub async fn conversations(
         &self,
         caller: Caller,
@@ -309,10 +310,10 @@ impl Call {
         Ok((items.collect(), page.next))
     }
 
-    /// One message.
+    /// Returns a message.
     ///
     /// # Errors
-    /// There is none such, as far as the caller may know, or this node cannot read its log.
+    /// It does not exist or is not visible to the caller, or this node cannot read its log.
     pub async fn message(&self, caller: Caller, id: MessageId) -> Result<MessageView, Refusal> {
         let place = self.look(|state| state.message(caller.account, id))?;
         self.shown(caller.account, place).await
@@ -323,9 +324,9 @@ impl Call {
         Ok(message.ok_or(Rejection::NoSuchMessage)?)
     }
 
-    /// Messages by their places, as `reader` sees them: the texts come from the log and its history. A message
-    /// that was deleted and erased meanwhile is given as it is now, also in a look at an earlier state. Messages of a
-    /// channel that was deleted meanwhile are omitted.
+    /// Loads messages as `reader` sees them, with bodies from the log and history. A message that was erased
+    /// meanwhile is returned as deleted, even in a point-in-time read. Messages of a channel that was deleted
+    /// meanwhile are omitted.
     pub(super) async fn messages(
         &self,
         reader: AccountId,
@@ -349,7 +350,7 @@ impl Call {
         let found: Option<Vec<_>> = existing.map(view).collect();
         drop(state);
         found.ok_or_else(|| {
-            tracing::error!(?places, "the log holds no text for a message of the state");
+            tracing::error!(?places, "a message's body is missing from the log");
             Refusal::unavailable("unavailable", "this node cannot read its log now")
         })
     }
@@ -382,24 +383,24 @@ fn deleted_message(
     })
 }
 
-/// Adds to a refusal which character of the text is refused, and where it stands.
+/// Adds the offending control character and its position to the error.
 fn explained(refusal: Refusal, text: Option<&str>) -> Refusal {
     let is_control = refusal.code == Rejection::TextControl.code();
     refusal.at(text.filter(|_| is_control).and_then(plain::control))
 }
 
-/// The channel of this name, if there is one.
+/// Converts a channel name to a target.
 ///
 /// # Errors
-/// No channel can have such a name.
+/// The name is invalid.
 pub fn channel(name: &str) -> Result<Target, Refusal> {
     Ok(Target::Channel(named(name)?))
 }
 
-/// The user of this name, if there is one.
+/// Converts a username to a target.
 ///
 /// # Errors
-/// No user can have such a name.
+/// The name is invalid.
 pub fn user(name: &str) -> Result<Target, Refusal> {
     let name = limits::name(plain::name(name, '@'));
     Ok(name.map(Target::User).map_err(|_invalid| Rejection::NoSuchUser)?)

@@ -1,7 +1,6 @@
-//! How fast files go into the log, so that messages need not wait for them.
+//! Paces uploads into the log, so that they do not delay messages.
 //!
-//! What always holds: one step at a time goes into the log from this node, of 1 to [`PIECES_MAX`] pieces, and then
-//! nothing for as long as it took.
+//! Invariant: a node submits one batch of 1 to [`PIECES_MAX`] chunks at a time, then pauses for as long as it took.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,20 +9,20 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-/// The most pieces of a step.
+/// Maximum chunks per batch.
 pub(super) const PIECES_MAX: usize = 4;
-/// A step that took longer is followed by one half as large.
+/// A slower batch halves the batch size.
 const SLOW: Duration = Duration::from_millis(10);
-/// A step that took less is followed by one twice as large.
+/// A faster batch doubles the batch size.
 const QUICK: Duration = Duration::from_millis(5);
-/// No pause is longer: a step that waited for a leader says little about the disks.
+/// Maximum pause. A batch that waited for a leader says little about disk speed.
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
-/// The turn to put pieces into the log.
+/// Serializes and paces upload batches.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pace(Arc<Mutex<Steps>>);
 
-/// How large the next step is, and when it may begin.
+/// The size and earliest start of the next batch.
 #[derive(Debug)]
 pub(super) struct Steps {
     pub(super) pieces: usize,
@@ -37,7 +36,7 @@ impl Default for Steps {
 }
 
 impl Pace {
-    /// Wait for the next step. Whoever came first goes first.
+    /// Waits for the next batch slot, in FIFO order.
     pub(super) async fn turn(&self) -> OwnedMutexGuard<Steps> {
         let steps = Arc::clone(&self.0).lock_owned().await;
         sleep_until(steps.free_at).await;
@@ -46,7 +45,7 @@ impl Pace {
 }
 
 impl Steps {
-    /// The step has ended just now and took so long.
+    /// Records the duration of the batch that just ended.
     pub(super) fn took(&mut self, span: Duration) {
         if span > SLOW {
             self.pieces = (self.pieces / 2).max(1);
@@ -62,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_grow_while_they_are_quick_and_each_is_followed_by_a_pause() {
+    fn fast_batches_grow_and_each_is_followed_by_a_pause() {
         let mut steps = Steps::default();
         let mut sizes = Vec::new();
         for (millis, pause) in [(1, 1), (1, 1), (1, 1), (7, 7), (11, 11), (30, 30), (400, 100)] {

@@ -1,5 +1,5 @@
-//! Passwords, off the hot threads: Argon2id in the blocking pool, few at once and a bounded number
-//! waiting. An unknown account costs the same hashes and gets the same answer as a wrong password.
+//! Password hashing with Argon2id on the blocking pool, with limits on concurrency and queue length. An unknown
+//! account costs the same hashes and gets the same error as a wrong password.
 
 mod form;
 
@@ -18,12 +18,11 @@ use crate::{
     config::{Limits, size},
 };
 
-/// What an unknown account is verified against: no password is known to give it.
+/// Dummy hash for unknown accounts. No known password matches it.
 const HASH_OF_NOTHING: &str = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$\
                                AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
-/// The hashing of passwords, with its bounds. Parameters are Argon2id's m = 19456 KiB, t = 2, p =
-/// 1.
+/// The password hasher and its limits. The Argon2id parameters are m = 19456 KiB, t = 2, p = 1.
 #[derive(Clone, Debug)]
 pub(super) struct Passwords {
     running: Arc<Semaphore>,
@@ -49,15 +48,15 @@ impl Passwords {
         self.at_once.saturating_sub(self.running.available_permits())
     }
 
-    /// Passwords that wait for their turn now.
+    /// Passwords queued for hashing.
     pub(super) fn waiting(&self) -> usize {
         self.places_max
             .saturating_sub(self.places.available_permits())
             .saturating_sub(self.running())
     }
 
-    /// The PHC string of a new password under the salt of its request, so that a retry gives the same one. `known`
-    /// is the account's present string, if there is one.
+    /// Hashes a new password to a PHC string. The salt comes from the request id, so a retry gives the same hash.
+    /// `known` is the account's current hash, if any.
     pub(super) async fn hash(
         &self,
         password: New,
@@ -66,8 +65,8 @@ impl Passwords {
     ) -> Result<String, Refusal> {
         let New { given, form } = password;
         let hashed = self.run(move || {
-            // Older builds hashed a password as it came. If one of them has carried out this very request, its
-            // hash stands, or a retry would count as another request.
+            // Older versions hashed passwords without normalizing them. If one of them executed this request, reuse
+            // its hash, or the retry would count as a different request.
             if form != given && known.is_some() {
                 let as_given = phc(&given, salt)?;
                 if known == Some(as_given.to_string()) {
@@ -80,8 +79,7 @@ impl Passwords {
         hashed.map(|hashed| hashed.to_string()).map_err(|error| cannot(&error))
     }
 
-    /// Whether the password is the one that was hashed, in any form that an account may have of it.
-    /// Without a hash the answer is no, at the same cost.
+    /// Whether any form of the password matches the hash. Without a hash, returns false at the same cost.
     pub(super) async fn verify(
         &self,
         password: &str,
@@ -109,7 +107,7 @@ impl Passwords {
             .map_err(|_full| Refusal::too_fast("too many people are logging in at once"))?;
         let turn =
             Arc::clone(&self.running).acquire_owned().await.map_err(|closed| cannot(&closed))?;
-        // The work holds the permits: when a client goes away, its place is free once the hash is done.
+        // The task owns the permits, so that they are held until the hash is done even if the client disconnects.
         let task = move |held: (OwnedSemaphorePermit, OwnedSemaphorePermit)| {
             let result = work();
             allocator::give_back();
@@ -140,7 +138,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_password_is_known_again_and_another_is_not() {
+    async fn only_the_right_password_verifies() {
         let passwords = Passwords::new(&Limits::DEFAULT);
         let made = hash(&passwords, "correct horse").await.unwrap();
         assert!(made.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"), "{made}");
@@ -152,7 +150,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_password_opens_whatever_form_was_hashed() {
+    async fn password_verifies_against_any_stored_form() {
         let passwords = Passwords::new(&Limits::DEFAULT);
         let as_older_builds =
             ["Gr\u{fc}\u{df}e-2026", "Gru\u{308}\u{df}e-2026", "Gr\u{fc}\u{df}e-2026\n"];
@@ -181,7 +179,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_finds_all_places_taken_is_told_at_once() {
+    async fn full_queue_rejects_immediately() {
         let bounds = Limits { password_hashes: 1, password_queue: 2, ..Limits::DEFAULT };
         let passwords = Passwords::new(&bounds);
         let held = Arc::clone(&passwords.places).acquire_many_owned(2).await.unwrap();

@@ -1,4 +1,4 @@
-//! The state as it was behind an earlier entry: the newest checkpoint before it, and the log from there on.
+//! Point-in-time reads: rebuilds an earlier state from the preceding checkpoint and the log.
 
 use std::{borrow::Cow, sync::Arc};
 
@@ -11,8 +11,8 @@ use crate::{
     history::{Start, StateError, Store},
 };
 
-/// An earlier state, as long as a call looks at it. It takes as much memory as the newest state, so there is only
-/// one at a time.
+/// An earlier state, held for one request. It needs as much memory as the current state, so only one exists at a
+/// time.
 #[derive(Debug)]
 pub(super) struct EarlierState {
     pub(super) state: State,
@@ -23,9 +23,8 @@ pub(super) struct EarlierState {
 const READ_BYTES: usize = 1 << 20;
 
 impl Call {
-    /// Returns this call with the state as of `index`, restricted to what `reader` may still see. This fails when
-    /// both checkpoints are later than that, when its turn does not come in time, and when this node does not reach
-    /// the index in time or cannot read its log.
+    /// Returns this context with the state as of `index`, restricted to what `reader` may still see. Fails if both
+    /// checkpoints are newer, if the lock or the index is not reached in time, or if the log is unreadable.
     pub(super) async fn at(&self, reader: AccountId, index: u64) -> Result<Self, ReadError> {
         let Service { inner, shared } = &self.service;
         self.service.applied(index, self.deadline).await?;
@@ -78,7 +77,7 @@ impl Call {
     }
 }
 
-/// The state behind the entry at `index`; none when no checkpoint and the log together reach there any more.
+/// Rebuilds the state as of `index`. Returns `None` if the checkpoints and log no longer cover it.
 fn state_at(
     store: &Store,
     index: u64,
@@ -87,7 +86,7 @@ fn state_at(
     let checkpoints = store.archive.checkpoints();
     let mut state = match checkpoints.iter().find(|kept| kept.index <= index) {
         Some(kept) => match Start::from_checkpoint(&store.archive, *kept) {
-            // Newer checkpoints have taken this one's place meanwhile.
+            // The checkpoint was replaced by newer ones meanwhile.
             Err(_) if !store.archive.checkpoints().contains(kept) => return Ok(None),
             start => start?.state,
         },

@@ -1,4 +1,4 @@
-//! How fresh the state is that a read looks at.
+//! Read consistency: the linearizable read barrier, waiting for an index, and stale reads.
 
 use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
 
@@ -14,39 +14,39 @@ use tokio::{
 use super::{RETRY_PAUSE, Service};
 use crate::{driver::Request, errors::chain, fold::texts_at};
 
-/// Entries that are on their way to a node without room have come by then, if they are taken at all.
+/// Time allowed for in-flight entries to reach a node whose disk is full.
 const ON_ITS_WAY: Duration = Duration::from_millis(100);
 
-/// Why a read has no answer.
+/// The reason why a read failed.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub(crate) enum ReadError {
-    /// No leader confirmed itself before the deadline.
-    #[error("no leader confirmed itself in time")]
+    /// No leader could be confirmed before the deadline.
+    #[error("no leader could be confirmed in time")]
     Unavailable,
-    /// Nobody will lead before more nodes run, as this says.
+    /// No leader can be elected until more nodes are started. The message names them.
     #[error("{0}")]
     Down(Arc<str>),
-    /// The state here has not got there before the deadline.
+    /// The local state did not reach the index before the deadline.
     #[error(
-        "this node has the log up to {applied}, and the answer must not be older than {wanted}"
+        "this node has applied the log up to {applied}, but the read requires index {wanted}"
     )]
     Behind {
-        /// The index asked for.
+        /// The required index.
         wanted: u64,
-        /// The index that it has got to.
+        /// The applied index.
         applied: u64,
     },
     /// The log could not be read.
     #[error("the log could not be read: {0}")]
     Log(String),
-    /// An earlier state that can no longer be made.
-    #[error("this node no longer knows the state behind entry {index}")]
+    /// The requested earlier state can no longer be rebuilt.
+    #[error("this node no longer has the state as of index {index}")]
     Gone {
-        /// Where.
+        /// The requested index.
         index: u64,
     },
-    /// Another call looks at an earlier state.
-    #[error("this node shows one earlier state at a time")]
+    /// Another point-in-time read is in progress.
+    #[error("this node serves one point-in-time read at a time")]
     Busy,
 }
 
@@ -78,8 +78,8 @@ impl Service {
         }
     }
 
-    /// Wait until the local state has applied at least `index`, and say how far it is. This fails when the entry
-    /// has not come before `deadline`, or when the disk has no room for it.
+    /// Waits until `index` is applied and returns the applied index. Fails at `deadline`, or if the disk is too
+    /// full to store the entry.
     pub(super) async fn applied(&self, index: u64, deadline: Instant) -> Result<u64, ReadError> {
         let mut applied = self.inner.fold.applied_watch();
         let reached = async {
@@ -94,7 +94,7 @@ impl Service {
         reached.ok_or_else(|| ReadError::Behind { wanted: index, applied: self.applied_now() })
     }
 
-    /// Ends when the log lacks the entry and there is no room for it, so that another node can answer meanwhile.
+    /// Completes if the entry is missing and the disk is full, so that the client can try another node.
     async fn has_no_room_for(&self, index: u64) {
         sleep(ON_ITS_WAY).await;
         let lacks = || self.inner.store.reader.bounds().1 < index;
@@ -105,25 +105,25 @@ impl Service {
         }
     }
 
-    /// The state here may lack what was acknowledged within the last so many milliseconds.
+    /// Returns an upper bound on the local state's staleness, in milliseconds.
     #[must_use]
     pub fn age_ms(&self) -> u64 {
         self.shared.age.millis().unwrap_or_else(|| {
-            // The state was not proved current since the node started, and the node may have been away for long:
-            // anything after its newest entry may be missing.
+            // The state was not confirmed since startup and the node may have been down for long, so anything after
+            // its newest entry may be missing.
             let newest_us = self.inner.fold.state().time_us();
             self.clock_us().saturating_sub(newest_us) / 1000
         })
     }
 
-    /// Have the state proved current in the background of a stale read, so that the age told stays near the truth.
+    /// Confirms the state in the background of a stale read, to keep the reported staleness accurate.
     pub fn refresh(&self, patience: Duration) {
         if let Some(turn) = self.shared.age.turn() {
             let service = self.clone();
             tokio::spawn(
                 async move {
                     if let Err(error) = service.barrier(Instant::now() + patience).await {
-                        tracing::debug!(%error, "the state could not be proved current");
+                        tracing::debug!(%error, "cannot confirm that the state is current");
                     }
                     drop(turn);
                 }
@@ -132,7 +132,7 @@ impl Service {
         }
     }
 
-    /// The commands that hold the texts at these indexes; one that was deleted just now is left out.
+    /// Reads the commands at these indexes, omitting any that were just deleted.
     pub(super) async fn commands(
         &self,
         indexes: Vec<u64>,

@@ -1,4 +1,4 @@
-//! Why a request is not done, told alike in every protocol: a stable code, what happened, and what to do.
+//! Protocol-independent request errors: a stable code, a message and a hint.
 
 use std::{fmt, time::Duration};
 
@@ -7,50 +7,50 @@ use replication::Refusal as Change;
 
 use super::{ChangeError, ReadError, SubmitError};
 
-/// The shortest wait that a client is told when the node is unable to serve.
+/// The minimum retry delay given to clients when the node cannot serve.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// The kinds of refusal: each protocol has a word of its own for each.
+/// The error category, which each protocol maps to its own status.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Kind {
-    /// The request could not be read, or can mean nothing.
+    /// The request is unparsable or meaningless.
     Malformed,
     /// There is no session, or it has ended.
     Unauthenticated,
     /// The account may not do this.
     Forbidden,
-    /// There is no such thing, or it is not to be seen.
+    /// The resource does not exist or is not visible to the caller.
     NotFound,
-    /// The request contradicts the present state.
+    /// The request conflicts with the current state.
     Conflict,
-    /// The request has more bytes than the node takes.
+    /// The request exceeds the size limit.
     TooLarge,
-    /// A value is outside of what is allowed.
+    /// A value is out of range.
     OutOfBounds,
-    /// The client asks too fast.
+    /// The client is rate limited.
     TooFast,
-    /// Nothing was done, and another node, or a later moment, may do it.
+    /// Nothing was done. A retry, later or on another node, may succeed.
     Unavailable,
-    /// The request may take effect: asking again under the same key finds out.
+    /// The request may have taken effect. A retry with the same idempotency key finds out.
     OutcomeUnknown,
 }
 
-/// The answer to a request that is not done.
+/// The error of a failed request.
 #[derive(Clone, Eq, PartialEq)]
 pub struct Refusal {
-    /// The kind of refusal.
+    /// The category.
     pub kind: Kind,
-    /// The stable code, for programs. Codes are final once released.
+    /// The machine-readable code. Codes never change once released.
     pub code: &'static str,
-    /// What happened.
+    /// A description of the problem.
     pub message: String,
-    /// What to do.
+    /// Advice on fixing it.
     pub hint: String,
-    /// Nothing changes before this time has passed.
+    /// The minimum time to wait before retrying.
     pub retry_after: Option<Duration>,
 }
 
-/// The form for the log leaves the message out: it may quote what the client sent.
+/// Omits the message, which may quote client input, so that it is never logged.
 impl fmt::Debug for Refusal {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(to, "{:?} {}", self.kind, self.code)
@@ -79,7 +79,7 @@ impl Refusal {
     }
 
     pub(crate) fn malformed(message: impl Into<String>) -> Self {
-        let hint = "compare the request with the API's description";
+        let hint = "check the request against the API reference";
         Self::new(Kind::Malformed, "malformed", message, hint)
     }
 
@@ -88,12 +88,12 @@ impl Refusal {
     }
 
     pub(crate) fn unavailable(code: &'static str, message: impl Into<String>) -> Self {
-        let hint = "nothing was done: ask another node, or ask again under the same key";
+        let hint = "nothing was done: try another node, or retry with the same key";
         Self::new(Kind::Unavailable, code, message, hint)
     }
 
     pub(crate) fn too_fast(message: impl Into<String>) -> Self {
-        Self::new(Kind::TooFast, "too_fast", message, "wait and ask again under the same key")
+        Self::new(Kind::TooFast, "too_fast", message, "wait, then retry with the same key")
     }
 
     pub(super) fn session_ended() -> Self {
@@ -107,12 +107,12 @@ impl Refusal {
             || self.code == Rejection::OutOfOrder.code()
     }
 
-    /// Was the refusal the client's mistake?
+    /// Whether the client caused the error.
     pub(super) const fn is_of_client(&self) -> bool {
         !matches!(self.kind, Kind::Unavailable | Kind::OutcomeUnknown)
     }
 
-    /// This refusal, with the place of what is wrong.
+    /// Appends a detail, such as the position of the problem, to the message.
     pub(super) fn at(self, place: Option<String>) -> Self {
         match place {
             Some(place) => Self { message: format!("{}: {place}", self.message), ..self },
@@ -153,7 +153,7 @@ impl From<SubmitError> for Refusal {
                 Kind::OutcomeUnknown,
                 "outcome_unknown",
                 message,
-                "ask again under the same key: it takes effect at most once",
+                "retry with the same key: it takes effect at most once",
             ),
         }
     }
@@ -169,10 +169,10 @@ impl From<ReadError> for Refusal {
             ReadError::Behind { .. } => Self::unavailable("behind", message),
             ReadError::Busy => Self::unavailable("busy", message),
             ReadError::Gone { .. } => {
-                Self::new(Kind::NotFound, "index_gone", message, "ask for a newer index")
+                Self::new(Kind::NotFound, "index_gone", message, "use a newer index")
             }
             ReadError::Log(reason) => {
-                // Damage of the log is the operator's business, not the client's.
+                // Details of log corruption are for the operator, not the client.
                 tracing::error!(%reason, "a message could not be read from the log");
                 Self::unavailable("unavailable", "this node cannot read its log now")
             }
@@ -188,55 +188,54 @@ impl From<ChangeError> for Refusal {
                 Kind::OutcomeUnknown,
                 "outcome_unknown",
                 "it is not known whether the cluster was changed",
-                "look at `chatctl cluster status`, and ask again for what is not done",
+                "check `chatctl cluster status`, and retry if the change is missing",
             ),
             ChangeError::NoAnswer(_) => Self::unavailable("no_answer", error.to_string()),
         }
     }
 }
 
-/// Why the cluster is not changed.
+/// Converts a rejected cluster change to an error.
 fn of_change(refusal: Change) -> Refusal {
     let conflict =
         |code, message: &str, hint: &str| Refusal::new(Kind::Conflict, code, message, hint);
     match refusal {
         Change::NoLeader | Change::Draining => {
-            Refusal::unavailable("unavailable", "no leader took the change in time")
+            Refusal::unavailable("unavailable", "no leader accepted the change in time")
         }
         Change::Busy | Change::TooLarge => {
-            Refusal::unavailable("busy", "too many commands wait for commit")
+            Refusal::unavailable("busy", "too many commands are waiting to be committed")
         }
         Change::NoSpace => {
-            Refusal::unavailable("disk_full", "the leader's disk has no room for more")
+            Refusal::unavailable("disk_full", "the leader's disk is full")
         }
         Change::NoSuccessor => Refusal::unavailable(
             "no_successor",
-            "nobody may lead now: the node asked for, or every other voter, is out of reach, behind, \
-             draining, or has no room",
+            "no node can take over as leader: the requested node, or every other voter, is unreachable, \
+             lagging, draining or low on disk space",
         ),
         Change::ConfigPending => {
-            Refusal::unavailable("config_pending", "the change before this one is not done yet")
+            Refusal::unavailable("config_pending", "the previous change is still in progress")
         }
         Change::NotUnderstood => conflict(
             "not_understood",
-            "a node of the cluster runs an older build that would not understand this, or the value is out of \
-             bounds",
+            "a node runs an older version that does not support this, or the value is out of range",
             "upgrade every node first",
         ),
         Change::NoQuorum => Refusal::unavailable(
             "no_quorum",
-            "too few of the voters that would remain have answered lately",
+            "too few of the remaining voters have responded recently",
         ),
         Change::NotMember => Refusal::new(
             Kind::NotFound,
             "not_member",
-            "no such node is in the cluster, or it is none that this can be done with",
-            "look at `chatctl cluster status`",
+            "no such node is in the cluster, or this operation does not apply to it",
+            "check `chatctl cluster status`",
         ),
         Change::AlreadyMember => conflict(
             "already_member",
-            "a node of this number is in the cluster, under other addresses",
-            "numbers are never used again: take the next free one",
+            "a node with this id is already in the cluster, with other addresses",
+            "node ids are never reused: use the next free one",
         ),
         Change::LastVoter => conflict(
             "last_voter",
@@ -245,12 +244,12 @@ fn of_change(refusal: Change) -> Refusal {
         ),
         Change::Full => conflict(
             "cluster_full",
-            "the cluster has as many nodes as it may have",
+            "the cluster has the maximum number of nodes",
             "remove a node first",
         ),
         Change::WouldSplit => conflict(
             "would_split",
-            "quorums before and after this change would not all meet",
+            "the quorums before and after this change would not all overlap",
             "change one node at a time, and wait until each change is done",
         ),
     }

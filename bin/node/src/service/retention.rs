@@ -16,15 +16,15 @@ use tokio::{
 
 use super::{GatewayError, Service};
 
-/// How often it looks.
+/// Interval between checks for expired data.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// How many conversations it looks at while others wait.
+/// Maximum conversations examined while holding the state lock.
 const CONVERSATIONS_MAX: usize = 1_000;
-/// How long one deletion may take.
+/// Timeout for one deletion.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 impl Service {
-    /// Goes on until `shutdown` holds true.
+    /// Deletes expired messages and files until `shutdown` is true.
     pub(crate) async fn delete_expired(
         self,
         mut shutdown: watch::Receiver<bool>,
@@ -43,7 +43,7 @@ impl Service {
         Ok(())
     }
 
-    /// Has the next messages or files deleted that are due, if there are any. Says whether there were.
+    /// Proposes the deletion of the next expired messages or files. Returns whether any were deleted.
     async fn delete_next(&self, after: &mut ConversationId) -> bool {
         let (leads, level) = {
             let core = self.inner.core.borrow();
@@ -75,7 +75,7 @@ impl Service {
         match self.submit(&command, Instant::now() + PATIENCE).await {
             Ok(submitted) => submitted.outcome.is_ok(),
             Err(error) => {
-                tracing::debug!(%error, "what was kept for long enough is deleted later");
+                tracing::debug!(%error, "cannot delete expired data; retrying later");
                 false
             }
         }

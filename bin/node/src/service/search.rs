@@ -1,8 +1,10 @@
-//! Search: messages by their texts, in all that one can read.
+//! Message search across all conversations that the caller can read.
 //!
-//! What always holds: a text is found by what it says now, or said when the search began, and by nobody who may not
-//! read it; how far one search looks depends on the reader's own messages, so where it rests tells nothing of what
-//! others write; it reads on threads of their own, a piece at a time, in turns with the other searches.
+//! Invariants:
+//! - a message matches by its current body, or its body when the search began, and only for users who may read it;
+//! - the scan limit counts only the caller's own messages, so the pagination cursor reveals nothing about other
+//!   conversations;
+//! - searches read on the blocking pool in small steps, taking turns.
 
 use std::{collections::VecDeque, io, path::PathBuf, sync::Arc};
 
@@ -27,52 +29,52 @@ use crate::{
     search::{Filters, Hints, IndexThread, Mistake, Query, Sources, Words, excerpt},
 };
 
-/// Searches that wait for their turns.
+/// Maximum searches that are running or queued.
 pub(super) const WAITING_MAX: usize = 64;
-/// One search passes so many of the reader's messages, and a step more: the next one goes on there.
+/// Maximum messages scanned per request, plus one step. The next request continues from there.
 const PASSED_MAX: usize = 1 << 19;
-/// Entries of the log that are passed in the first step: often that is enough.
+/// Log entries scanned in the first step, which is often enough.
 const STEP_ENTRIES_MIN: u64 = 16_384;
-/// Entries that are passed in one step.
+/// Maximum log entries scanned per step.
 const STEP_ENTRIES_MAX: u64 = 131_072;
-/// Texts that are read in the first turn: often that is enough.
+/// Message bodies read in the first step, which is often enough.
 const TEXTS_MIN: usize = 128;
-/// Texts that are read in one turn.
+/// Maximum message bodies read per step.
 const TEXTS_MAX: usize = 2_048;
 
-/// What somebody looks for.
+/// A search request.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Search {
-    /// Words, phrases, and perhaps where, by whom and when.
+    /// The query: words, phrases and optional filters.
     pub text: String,
     /// Only in this conversation: `#channel` or `@user`.
     pub to: Option<String>,
-    /// Only what this account wrote.
+    /// Only messages by this user.
     pub author: Option<String>,
-    /// Only what was sent before this day or moment.
+    /// Only messages sent before this date or time.
     pub before: Option<String>,
-    /// Only what was sent on this day, at this moment, or later.
+    /// Only messages sent at or after this date or time.
     pub after: Option<String>,
-    /// How many at most.
+    /// The maximum number of results.
     pub limit: Option<usize>,
-    /// Only what is older than this message: where the search before rested.
+    /// The pagination cursor: only messages older than this one.
     pub next: Option<MessageId>,
 }
 
-/// A message that was found.
+/// A search result.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Found {
     /// The message as its reader sees it.
     pub message: MessageView,
-    /// A piece of its text in parts, of which every second one is a word or phrase that was looked for.
+    /// An excerpt, as strings that alternate between context and match.
     pub excerpt: Vec<String>,
 }
 
-/// The room for searches.
+/// Concurrency limits for searches.
 #[derive(Debug)]
 pub(super) struct Searches {
     line: Places,
-    /// One search reads at a time, so that the other half of a small machine serves everybody else.
+    /// Only one search reads at a time, which leaves a two-core machine one core for other requests.
     turns: FairLock,
 }
 
@@ -95,16 +97,16 @@ impl Search {
         Query::parse(&self.text, Filters { to, author, before, after })
     }
 
-    /// Can it be meant?
+    /// Validates the query.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The query is invalid.
     pub fn check(&self) -> Result<(), Refusal> {
         Ok(self.query().map(drop)?)
     }
 }
 
-/// A search under way.
+/// The state of a running search.
 #[derive(Debug)]
 struct Hunt {
     walk: Walk,
@@ -113,7 +115,7 @@ struct Hunt {
     limit: usize,
     /// Entries of the next step.
     entries: u64,
-    /// Messages that were passed, and whose texts are still to be read, newest first.
+    /// Candidate messages whose bodies have yet to be read, newest first.
     ahead: VecDeque<Passed>,
     texts: usize,
     found: Vec<Passed>,
@@ -122,7 +124,7 @@ struct Hunt {
 }
 
 impl Hunt {
-    /// Read on. Says whether that was all.
+    /// Runs one step. Returns whether the search is finished.
     fn step(&mut self) -> Result<bool, ReadError> {
         if self.ahead.is_empty() {
             if self.walk.passed() >= PASSED_MAX {
@@ -144,7 +146,7 @@ impl Hunt {
         Ok(self.found.len() == self.limit)
     }
 
-    /// The indexes of the texts that have all words, ascending.
+    /// Returns the indexes of the bodies that contain all words, ascending.
     fn with_words(&self, passed: &[Passed]) -> Result<Vec<u64>, ReadError> {
         let mut indexes: Vec<u64> = passed.iter().map(|passed| passed.body).collect();
         if self.words.is_empty() {
@@ -159,7 +161,7 @@ impl Hunt {
         Ok(found.map(|(index, _)| *index).collect())
     }
 
-    /// Where the next search goes on; none when there is nothing more.
+    /// Returns the cursor of the next page, or `None` at the end.
     fn next(&self) -> Option<MessageId> {
         if self.found.len() == self.limit {
             self.found.last().map(|last| last.id)
@@ -176,7 +178,7 @@ impl Service {
         self.shared.searches.turns.lock(chat::AccountId(0)).await
     }
 
-    /// Have an index of all texts made in the data directory, of a log that this number tells from others.
+    /// Starts building the search index in the data directory. `log` is the log's unique id.
     pub(crate) fn start_index(&self, data_dir: PathBuf, log: u128) -> io::Result<IndexThread> {
         let core = self.inner.core.clone();
         let (fold, goals) = (Arc::clone(&self.inner.fold), core.clone());
@@ -195,12 +197,12 @@ impl Service {
 }
 
 impl Call {
-    /// Messages that have what is looked for, newest first, and where the next page begins: before this message. It
-    /// may have fewer than asked for, or none, and still be followed by others.
+    /// Returns matching messages, newest first, and the cursor of the next page. A page may be short or empty even
+    /// if more follow.
     ///
     /// # Errors
-    /// The search cannot be meant, names nobody or no place that the caller may know of, or this node has no room or
-    /// time for it, or cannot read its log.
+    /// The query is invalid or names an unknown user or conversation, the node is busy or times out, or the log is
+    /// unreadable.
     pub async fn search(
         &self,
         caller: Caller,
@@ -212,7 +214,7 @@ impl Call {
         let line = &self.service.shared.searches.line;
         let _place = line
             .take()
-            .ok_or_else(|| Refusal::unavailable("busy", "too many searches wait on this node"))?;
+            .ok_or_else(|| Refusal::unavailable("busy", "too many searches are queued on this node"))?;
         let walk = self.scan(caller.account, &wanted, asked.next)?;
         let mut hunt = Hunt {
             walk,
@@ -242,19 +244,20 @@ impl Call {
         Ok((self.found(caller, &words, &hunt.found).await?, hunt.next()))
     }
 
-    /// The right to read for a search, for a moment.
+    /// Waits for the turn to run one search step.
     async fn turn(&self, caller: Caller) -> Result<FairGuard, Refusal> {
         let turns = &self.service.shared.searches.turns;
         let turn = timeout_at(self.deadline, turns.lock(caller.account)).await;
         let turn = turn.ok().filter(|_| Instant::now() < self.deadline);
-        let hint = "look for less: in one conversation (`in:`), or in a shorter time (`after:`)";
+        let hint = "narrow the search to one conversation (`in:`) or a shorter period (`after:`)";
         turn.ok_or_else(|| Refusal {
             hint: hint.to_owned(),
-            ..Refusal::unavailable("too_slow", "the search did not end in time")
+            ..Refusal::unavailable("too_slow", "the search timed out")
         })
     }
 
-    /// The messages as they are now: what was edited, deleted or closed to the reader meanwhile is judged again.
+    /// Loads the results and checks them again, because messages may have been edited, deleted or made inaccessible
+    /// meanwhile.
     async fn found(
         &self,
         caller: Caller,

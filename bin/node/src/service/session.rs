@@ -1,4 +1,4 @@
-//! Finds the caller by its token. A token is 256 random bits; only its SHA-256 is ever kept or compared.
+//! Token authentication. A token is 256 random bits, and only its SHA-256 is stored or compared.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::genesis::token_hash;
 
 const TOKEN_BYTES: usize = 32;
 
-/// An account that asks, known by a token whose session has not ended.
+/// An authenticated account with a valid session.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Caller {
     /// The account whose session it is.
@@ -24,21 +24,20 @@ pub struct Caller {
 }
 
 impl Service {
-    /// A name for a write whose client gives none, by the node's clock, which is never below log time.
+    /// Generates a request id for a write that has none, using the node's clock, which is never behind log time.
     ///
     /// # Errors
-    /// The system gives no random bytes.
+    /// The system's random number generator fails.
     pub fn request_id(&self) -> Result<RequestId, Refusal> {
         Ok(RequestId::new(self.clock_us() / 1000, u128::from_le_bytes(random()?)))
     }
 }
 
 impl Call {
-    /// The caller that has this token. The token is looked up at once, and if it is unknown, again when this node
-    /// has caught up.
+    /// Authenticates a token. An unknown token is looked up again after this node has caught up.
     ///
     /// # Errors
-    /// Its session has ended, or there never was one; or no leader confirmed itself in time.
+    /// The session has ended or never existed, or no leader could be confirmed in time.
     pub async fn caller(&self, token: TokenHash) -> Result<Caller, Refusal> {
         if let Some(caller) = self.known(token) {
             return Ok(caller);
@@ -47,10 +46,10 @@ impl Call {
         self.known(token).ok_or_else(Refusal::session_ended)
     }
 
-    /// The caller that has this token; the call counts against the account's rate.
+    /// Authenticates a token and counts the request against the account's rate limit.
     ///
     /// # Errors
-    /// As [`caller`](Self::caller), or the account asks too fast.
+    /// The rate limit is exceeded. See also [`caller`](Self::caller).
     pub async fn counted(&self, token: TokenHash) -> Result<Caller, Refusal> {
         let caller = self.caller(token).await?;
         self.service.count(caller)?;
@@ -58,8 +57,7 @@ impl Call {
         Ok(caller)
     }
 
-    /// Once a day the log is told that a session is in use, so that it does not end. Nobody waits for that: if
-    /// it fails, a later call does it.
+    /// Renews the session at most once a day, in the background. If that fails, a later request retries.
     fn keep(&self, caller: Caller) {
         let now_us = self.service.clock_us();
         let used_us = self.peek(|state| state.session_used_us(caller.account, caller.session));
@@ -77,7 +75,7 @@ impl Call {
         tokio::spawn(
             async move {
                 if let Err(refusal) = kept.await {
-                    tracing::debug!(code = refusal.code, "a session's end was not put off");
+                    tracing::debug!(code = refusal.code, "cannot renew a session");
                 }
                 drop(turn);
             }
@@ -85,7 +83,7 @@ impl Call {
         );
     }
 
-    /// How long the caller's session lasts from now, in microseconds, if it is not used any more.
+    /// Returns the time until the caller's session expires if it is not used again, in microseconds.
     #[must_use]
     pub fn session_lasts_us(&self, caller: Caller) -> u64 {
         let used_us = self.peek(|state| state.session_used_us(caller.account, caller.session));
@@ -93,8 +91,7 @@ impl Call {
         ends_us.saturating_sub(self.service.clock_us())
     }
 
-    /// Has this account the role, or a higher one? Whoever was demoted before this call is not taken for
-    /// what they were.
+    /// Requires at least this role. The check is linearizable, so it sees any earlier demotion.
     pub(super) async fn must_be(&self, caller: Caller, role: Role) -> Result<(), Refusal> {
         self.barrier().await?;
         let account = self.peek(|state| state.account(caller.account));
@@ -113,13 +110,13 @@ impl Call {
 fn random<const N: usize>() -> Result<[u8; N], Refusal> {
     let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map_err(|error| {
-        tracing::error!(%error, "the system gives no random bytes");
-        Refusal::unavailable("unavailable", "this node has no random bytes now")
+        tracing::error!(%error, "the system's random number generator failed");
+        Refusal::unavailable("unavailable", "this node cannot generate random bytes now")
     })?;
     Ok(bytes)
 }
 
-/// A fresh token, and its hash, which is all that the log may know.
+/// Generates a token and its hash. Only the hash may enter the log.
 pub(super) fn fresh_token() -> Result<(String, TokenHash), Refusal> {
     let token = URL_SAFE_NO_PAD.encode(random::<TOKEN_BYTES>()?);
     let hash = token_hash(&token);

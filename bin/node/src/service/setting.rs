@@ -1,35 +1,34 @@
-//! The settings of the whole chat: who may register, how soon deleted texts are erased, and how long messages
-//! are kept (retention).
+//! Team settings: the registration policy, the erasure period for deleted messages, and retention.
 
 use chat::{Action, Keep, Registration, RequestId, Role, Setting, TeamAct, limits::SECOND_US};
 
 use super::{Call, Caller, Refusal, SubmitError, refusal::Kind};
 
-/// An open door is seldom meant where strangers pass.
-const OPEN_TO_ALL: &str = "whoever reaches this address can register and read all public channels: \
-     `registration invite` lets in only whom you invite";
+/// Warning for open registration on an address that strangers can reach.
+const OPEN_TO_ALL: &str = "anyone who can reach this address can register and read all public channels: use `registration invite` to \
+ require an invite";
 
 /// The settings.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Settings {
     /// The rule for registering new accounts.
     pub registration: Registration,
-    /// So many seconds after its deletion the text of a message is gone from all files, at the latest.
+    /// Maximum seconds until a deleted message is erased from all files.
     pub erase_within_s: u64,
-    /// For so many seconds messages are kept where a channel says nothing else; for ever without.
+    /// The default retention in seconds, which channels can override. `None` means forever.
     pub retention_s: Option<u64>,
-    /// What follows of them that may not be meant.
+    /// A warning about a possibly unintended effect of the settings.
     pub notice: Option<&'static str>,
 }
 
-/// What of them is to be changed.
+/// Changes to the settings. `None` leaves a field unchanged.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct ChangeSettings {
-    /// The rule for registering new accounts: for owners and admins to say.
+    /// The registration policy. Owners and admins only.
     pub registration: Option<Registration>,
-    /// How soon deleted texts are erased, in seconds: for owners to say.
+    /// The erasure period in seconds. Owners only.
     pub erase_within_s: Option<u64>,
-    /// How long messages are kept: for owners to say.
+    /// The retention policy. Owners only.
     pub keep: Option<Keep>,
 }
 
@@ -43,10 +42,10 @@ impl Call {
         Ok(self.settings_now())
     }
 
-    /// Changes settings; gives them as they are now.
+    /// Changes settings and returns the result.
     ///
     /// # Errors
-    /// The caller may not do that, or a value is out of bounds.
+    /// The caller lacks the permission, or a value is out of range.
     pub async fn change_settings(
         &self,
         caller: Caller,
@@ -54,7 +53,7 @@ impl Call {
         ChangeSettings { registration, erase_within_s, keep }: ChangeSettings,
     ) -> Result<Settings, Refusal> {
         self.must_be(caller, Role::Admin).await?;
-        // First what may be refused: then nothing was changed.
+        // Apply the changes that may be rejected first, so that a rejection changes nothing.
         let erase = erase_within_s.map(|seconds| {
             let within_us = seconds.saturating_mul(SECOND_US);
             Action::SetEraseWithin { within_us }
@@ -68,7 +67,7 @@ impl Call {
         for (number, action) in (0..).zip(erase.into_iter().chain(later).chain(register)) {
             let done = self.act(caller, sibling(request, number)?, action).await;
             done.map_err(|refusal| {
-                // That would say that nothing was done.
+                // `Unavailable` would wrongly claim that nothing was done.
                 let is_half_done = number > 0 && refusal.kind == Kind::Unavailable;
                 if is_half_done { SubmitError::OutcomeUnknown.into() } else { refusal }
             })?;
@@ -87,13 +86,13 @@ impl Call {
     }
 }
 
-/// Does this address lead nowhere else?
+/// Whether the address is a loopback address.
 fn is_on_this_machine(address: &str) -> bool {
     let (_, rest) = address.split_once("://").unwrap_or(("", address));
     ["localhost", "127.", "[::1]"].iter().any(|near| rest.starts_with(near))
 }
 
-/// The id of a request's command with this number, the same for every retry; 0 is the request's own.
+/// Derives a deterministic id for a request's command with this number. Number 0 is the request's own id.
 pub(super) fn sibling(request: RequestId, number: u8) -> Result<RequestId, Refusal> {
     let mut bytes = request.bytes();
     bytes[15] ^= number;

@@ -34,7 +34,7 @@ pub(super) struct AccountShares {
     downloads: Shares<AccountId>,
 }
 
-/// Limits the number and the bytes of each key's unanswered requests.
+/// Limits the number and size of each key's in-flight requests.
 #[derive(Debug)]
 struct InFlightLimit<K: Ord> {
     requests: Shares<K>,

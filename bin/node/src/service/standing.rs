@@ -1,4 +1,4 @@
-//! How the node and its cluster do.
+//! Node readiness and cluster status.
 
 use std::sync::{MutexGuard, PoisonError};
 
@@ -11,7 +11,7 @@ use crate::{
 };
 
 impl Service {
-    /// The cluster as this node sees it.
+    /// Returns the cluster status as this node sees it.
     #[must_use]
     pub fn cluster(&self) -> ClusterView {
         let core = self.inner.core.borrow().clone();
@@ -27,7 +27,7 @@ impl Service {
         }
     }
 
-    /// Why new certificates are not used, as long as that is so.
+    /// The error that prevents new certificates from being used, if any.
     pub(crate) fn certificate_fault(&self) -> MutexGuard<'_, Option<String>> {
         self.shared.certificate_fault.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -41,7 +41,7 @@ impl Service {
         members.map(|member| member.client.clone()).collect()
     }
 
-    /// What has to be done before this node is in the cluster, if it is not.
+    /// Returns admission instructions if this node has not been admitted yet.
     #[must_use]
     pub fn awaits_admission(&self) -> Option<String> {
         let Parts { me, admission, core, .. } = &*self.inner;
@@ -49,7 +49,7 @@ impl Service {
         let has_namesake = core.config.member(*me).is_some();
         core.is_guest.then(|| {
             if let Some(down) = &core.down {
-                // Admitting a node takes a leader.
+                // Admission needs a leader.
                 format!("node {me} cannot be admitted while {down}")
             } else if has_namesake {
                 format!(
@@ -62,8 +62,7 @@ impl Service {
         })
     }
 
-    /// Does the node know a leader, has it caught up since it started, and is its state as new as that
-    /// leader's term?
+    /// Whether the node knows a leader, has caught up since startup, and has applied an entry of the leader's term.
     fn is_ready(&self) -> bool {
         let (commit, term, led, goal) = {
             let core = self.inner.core.borrow();
@@ -79,24 +78,24 @@ impl Service {
             && self.repairs().is_none()
     }
 
-    /// Why the node is not ready, while a part of its log cannot be read.
+    /// Returns the reason for not being ready while part of the log is unreadable.
     fn repairs(&self) -> Option<String> {
         let entries = damage::count(&self.inner.store.reader.faulty());
         let plural = if entries == 1 { "y" } else { "ies" };
         (entries > 0).then(|| {
-            format!("repairing: {entries} entr{plural} of the log cannot be read, and are fetched")
+            format!("repairing: fetching {entries} unreadable log entr{plural} from other nodes")
         })
     }
 
-    /// Why chat is down, if it is, and who must be started.
+    /// Returns the reason and the fix if chat is down.
     fn down(&self) -> Option<String> {
         self.inner.core.borrow().down.as_deref().map(str::to_owned)
     }
 
-    /// Does the node know a leader, and has it caught up?
+    /// Checks that the node knows a leader and has caught up.
     ///
     /// # Errors
-    /// Why not, and what to do.
+    /// The node is not ready. The message gives the reason and the fix.
     pub fn readiness(&self) -> Result<(), Refusal> {
         if self.is_ready() {
             return Ok(());
@@ -113,11 +112,10 @@ impl Service {
 }
 
 impl Call {
-    /// The running hash of this node's state behind the entry at an index, so that nodes can be compared at
-    /// the same one.
+    /// Returns this node's state hash as of `index`, for comparing nodes at the same index.
     ///
     /// # Errors
-    /// The entry is not applied here in time, or the hash is no longer remembered.
+    /// The entry is not applied in time, or its hash is no longer kept.
     pub async fn hash_at(&self, index: u64) -> Result<u64, Refusal> {
         self.service.applied(index, self.deadline).await?;
         self.service.inner.fold.hash_at(index).ok_or_else(|| {
@@ -125,7 +123,7 @@ impl Call {
                 Kind::NotFound,
                 "hash_gone",
                 format!("this node no longer knows the hash of its state at index {index}"),
-                "ask for a newer index",
+                "use a newer index",
             )
         })
     }

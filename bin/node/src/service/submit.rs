@@ -1,5 +1,4 @@
-//! Commands on their way into the log: offered in order, through changes of leadership, until their outcome is
-//! known.
+//! Proposes commands in order, and retries across leader changes until their outcome is known.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
@@ -18,25 +17,25 @@ use crate::{
     peers::CoreStatus,
 };
 
-/// With less time left than this no further attempt is made: its outcome would not be known.
+/// No attempt starts with less time left than this, because its outcome would be unknown.
 const ATTEMPT_MIN: Duration = Duration::from_millis(100);
 
-/// Why a command has no outcome.
+/// The reason why a command has no outcome.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub(crate) enum SubmitError {
-    /// Nothing was done: no leader took it before the deadline.
-    #[error("no leader took the command in time")]
+    /// Nothing was done: no leader accepted the command before the deadline.
+    #[error("no leader accepted the command in time")]
     Unavailable,
-    /// Nothing was done: nobody will lead before more nodes run, as this says.
+    /// Nothing was done: no leader can be elected until the nodes named in the message are started.
     #[error("{0}")]
     Down(Arc<str>),
-    /// Nothing was done: too much waits for commit.
-    #[error("too many commands wait for commit")]
+    /// Nothing was done: too many commands are uncommitted.
+    #[error("too many commands are waiting to be committed")]
     Busy,
     /// Nothing was done: the leader's disk is full.
-    #[error("the leader's disk has no room for more")]
+    #[error("the leader's disk is full")]
     NoSpace,
-    /// Nothing was done: one node is left, and the operator wants more copies.
+    /// Nothing was done: a sole voter cannot satisfy `min_copies`.
     #[error(
         "one node is left, and an acknowledged message must be on two disks: start another node"
     )]
@@ -44,34 +43,34 @@ pub(crate) enum SubmitError {
     /// Nothing was done: the command is larger than a log entry may be.
     #[error("the command is too large")]
     TooLarge,
-    /// Nothing was done: some node does not understand the command yet.
-    #[error("not every node runs a version that understands this yet")]
+    /// Nothing was done: some node does not support the command yet.
+    #[error("this is unavailable until all nodes are upgraded")]
     UpgradeUnderWay,
-    /// The command may or may not take effect: the same request id asked again finds out.
+    /// The command may or may not take effect. A retry with the same request id finds out.
     #[error("the outcome is unknown")]
     OutcomeUnknown,
 }
 
-/// What one attempt to submit came to.
+/// The result of one attempt.
 enum Attempt {
     Done(Submitted),
     Retry { unknown: bool, error: SubmitError },
     Final(SubmitError),
 }
 
-/// A command that stands in line for the core.
+/// A command that was queued for the driver.
 struct Offered {
-    /// Tells of changes since the command was offered.
+    /// Signals status changes since the command was queued.
     core: watch::Receiver<CoreStatus>,
     line: Result<oneshot::Receiver<Result<Submitted, Refused>>, Attempt>,
 }
 
 impl Service {
-    /// Commit `command` and fold it here. The command is in line when this returns: later ones stand behind it in
-    /// the log, if both are taken at the first attempt.
+    /// Commits `command` and applies it on this node. It is queued before this returns, so later commands follow it
+    /// in the log if both succeed at the first attempt.
     ///
-    /// The command is offered again, under the same request id, through changes of leadership until `deadline`;
-    /// the fold executes it at most once. Of the errors all but `OutcomeUnknown` mean that nothing was done.
+    /// The command is retried with the same request id across leader changes until `deadline`. The fold executes it
+    /// at most once. Every error except `OutcomeUnknown` means that nothing was done.
     pub(crate) fn submit(
         &self,
         command: &Command,
@@ -79,7 +78,7 @@ impl Service {
     ) -> impl Future<Output = Result<Submitted, SubmitError>> + Send + use<> {
         let body = Bytes::from(command.encode());
         let first = if Instant::now() >= deadline {
-            // The deadline has passed before anything was offered, perhaps while a password was hashed.
+            // The deadline passed before the first attempt, perhaps during password hashing.
             Err(SubmitError::Unavailable)
         } else if command.level() > self.inner.core.borrow().level {
             Err(SubmitError::UpgradeUnderWay)
@@ -119,8 +118,8 @@ impl Service {
         }
     }
 
-    /// Offer the command to the core. While chat is down the error says so at once: waiting would be of no use,
-    /// and another node may know better.
+    /// Queues the command for the driver. Fails immediately while chat is down: waiting would not help, and another
+    /// node may have newer information.
     fn offer(&self, body: &Bytes) -> Result<Offered, Arc<str>> {
         let mut core = self.inner.core.clone();
         if let Some(down) = core.borrow_and_update().down.clone() {
@@ -147,7 +146,7 @@ async fn outcome(line: Result<oneshot::Receiver<Result<Submitted, Refused>>, Att
     match answered.await {
         Ok(Ok(submitted)) => Attempt::Done(submitted),
         Ok(Err(Refused::NotAccepted(refusal))) => on_refusal(refusal),
-        // The core ended without an answer, perhaps because the node is going down.
+        // The driver dropped the proposal, perhaps because the node is shutting down.
         Ok(Err(Refused::Unknown)) | Err(_) => {
             Attempt::Retry { unknown: true, error: SubmitError::OutcomeUnknown }
         }
@@ -162,7 +161,7 @@ fn on_refusal(refusal: Refusal) -> Attempt {
         Refusal::NoQuorum => return Attempt::Final(SubmitError::TooFewCopies),
         Refusal::NoLeader | Refusal::Draining | Refusal::NoSuccessor => SubmitError::Unavailable,
         Refusal::Busy => SubmitError::Busy,
-        // Only a change of the configuration is refused like this, and none is submitted here.
+        // These apply only to configuration changes, which are not submitted here.
         Refusal::ConfigPending
         | Refusal::AlreadyMember
         | Refusal::NotMember

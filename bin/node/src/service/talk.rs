@@ -1,11 +1,11 @@
-//! What people do with messages beside writing them.
+//! Actions on messages: reactions, pins, saved messages and marking as unread.
 
 use chat::{Action, MessageId, MessageView, Rejection, RequestId, TalkAct, Target, limits, plain};
 
 use super::{Call, Caller, Refusal, call::page};
 
 impl Call {
-    /// Pins a message to its conversation, or takes it off; gives it as it is then. No error when it is so already.
+    /// Pins or unpins a message and returns it. Idempotent.
     ///
     /// # Errors
     /// There is no such message, or too many are pinned.
@@ -18,16 +18,16 @@ impl Call {
         self.change(caller, request, Action::Talk(TalkAct::Pin { message, pinned })).await
     }
 
-    /// The messages that are pinned to a conversation, by ascending `seq`.
+    /// Lists a conversation's pinned messages by ascending `seq`.
     ///
     /// # Errors
-    /// The caller is not in it, or this node cannot read its log.
+    /// The caller is not a member, or this node cannot read its log.
     pub async fn pins(&self, caller: Caller, to: &Target) -> Result<Vec<MessageView>, Refusal> {
         let places = self.look(|state| state.pins(caller.account, to))?;
         self.messages(caller.account, &places).await
     }
 
-    /// Puts a message on the caller's own list, or takes it off. No error when it is so already.
+    /// Adds a message to the caller's saved messages, or removes it. Idempotent.
     ///
     /// # Errors
     /// There is no such message, or the list is full.
@@ -40,10 +40,10 @@ impl Call {
         self.act(caller, request, Action::Talk(TalkAct::Save { message, saved })).await.map(drop)
     }
 
-    /// The messages on the caller's own list, newest first, and where the next page begins: before this message.
+    /// Lists the caller's saved messages, newest first, with the cursor of the next page.
     ///
     /// # Errors
-    /// The page is too large, or this node cannot read its log.
+    /// `limit` is too large, or this node cannot read its log.
     pub async fn saved(
         &self,
         caller: Caller,
@@ -56,7 +56,7 @@ impl Call {
         Ok((self.messages(caller.account, &places).await?, next))
     }
 
-    /// Counts a message and all after it as not read.
+    /// Marks a message and all later ones as unread.
     ///
     /// # Errors
     /// There is no such message.
@@ -69,11 +69,10 @@ impl Call {
         self.act(caller, request, Action::Talk(TalkAct::Unread { message })).await.map(drop)
     }
 
-    /// Reacts to a message with an emoji, or takes that back; gives the message as it is then. No error when it is
-    /// so already.
+    /// Adds or removes a reaction and returns the message. Idempotent.
     ///
     /// # Errors
-    /// There is no such message, it has too many reactions, or that is no emoji.
+    /// There is no such message, it has too many reactions, or the emoji is invalid.
     pub async fn react(
         &self,
         caller: Caller,

@@ -1,4 +1,5 @@
-//! Looking after a team: who comes, who may do what, who forgot a password, and how people call themselves.
+//! Team administration and profiles: invites, roles, suspension, password resets, the audit log, preferences and
+//! group DMs.
 
 use std::{collections::BTreeMap, fmt, net::IpAddr};
 
@@ -19,52 +20,52 @@ use super::{
 };
 use crate::genesis::token_hash;
 
-/// An invitation lasts this long when nothing is said.
+/// The default lifetime of an invite.
 const INVITE_LIFETIME_S: u64 = 7 * 86_400;
 
-/// The terms of a new invitation.
+/// The options of a new invite.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct NewInvite {
-    /// How many may register by it; one, when nothing is said.
+    /// The maximum number of uses. Defaults to one.
     pub uses: Option<u32>,
-    /// For how long, in seconds; a week, when nothing is said.
+    /// The lifetime in seconds. Defaults to a week.
     pub lifetime_s: Option<u64>,
-    /// The channels that they are in from the start.
+    /// The channels that invited users join.
     pub channels: Vec<String>,
 }
 
-/// A link that lets somebody in. Nobody can tell it again.
+/// An invite or password reset link. It cannot be retrieved again.
 #[derive(Clone, Eq, PartialEq)]
 pub struct Link {
-    /// The secret in it.
+    /// The secret token.
     pub token: String,
-    /// What to open in a browser.
+    /// The URL to open in a browser.
     pub url: String,
-    /// When it ends, in microseconds since 1970.
+    /// The expiry time, in microseconds since 1970.
     pub expires_us: u64,
 }
 
-/// Without the secret: it stands in no log.
+/// Omits the secret, so that it is never logged.
 impl fmt::Debug for Link {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(to, "a link until {}", self.expires_us)
     }
 }
 
-/// What is to become of an account.
+/// Changes to an account. `None` leaves a field unchanged.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct ChangeUser {
     /// Its new role.
     pub role: Option<Role>,
-    /// Locked out, or let in again.
+    /// Whether it is suspended.
     pub suspended: Option<bool>,
 }
 
 impl Call {
-    /// Makes an invitation, for owners and admins.
+    /// Creates an invite. Owners and admins only.
     ///
     /// # Errors
-    /// The caller may not do that, a channel is not there, or a value is out of bounds.
+    /// The caller lacks the permission, a channel does not exist, or a value is out of range.
     pub async fn make_invite(
         &self,
         caller: Caller,
@@ -87,25 +88,25 @@ impl Call {
         };
         let made = self.look(|state| state.invites(caller.account, 0))?;
         let made = made.into_iter().find(|view| view.id == invite);
-        // Made long ago, and asked for again: it may be used up, or revoked.
+        // On a late retry the invite may already be used up or revoked.
         let made = made.ok_or(Rejection::NoSuchInvite)?;
         Ok((made, self.link("invite", token, expires_us)))
     }
 
-    /// The invitations that can still be used, newest first.
+    /// Lists active invites, newest first.
     ///
     /// # Errors
-    /// The caller may not see them.
+    /// The caller lacks the permission.
     pub async fn invites(&self, caller: Caller) -> Result<Vec<InviteView>, Refusal> {
         self.barrier().await?;
         let now_us = self.service.clock_us();
         Ok(self.look(|state| state.invites(caller.account, now_us))?)
     }
 
-    /// Ends an invitation before its time.
+    /// Revokes an invite.
     ///
     /// # Errors
-    /// The caller may not do that, or there is none such.
+    /// The caller lacks the permission, or the invite does not exist.
     pub async fn revoke_invite(
         &self,
         caller: Caller,
@@ -115,10 +116,10 @@ impl Call {
         self.act_in_team(caller, request, TeamAct::RevokeInvite { invite }).await.map(drop)
     }
 
-    /// Gives an account another role, locks it out, or lets it in again.
+    /// Changes an account's role, or suspends or unsuspends it.
     ///
     /// # Errors
-    /// The caller may not do that to this account, or there is none such.
+    /// The caller may not change this account, or it does not exist.
     pub async fn change_user(
         &self,
         caller: Caller,
@@ -135,15 +136,15 @@ impl Call {
             is_asked = true;
         }
         if !is_asked {
-            return Err(Refusal::malformed("say a role, or whether the account is suspended"));
+            return Err(Refusal::malformed("specify a role, or whether the account is suspended"));
         }
         Ok(self.look(|state| state.account_named(&user)).ok_or(Rejection::NoSuchUser)?)
     }
 
-    /// Makes a link by which an account sets a new password, once.
+    /// Creates a single-use password reset link for an account.
     ///
     /// # Errors
-    /// The caller may not do that to this account, or there is none such.
+    /// The caller may not reset this account's password, or it does not exist.
     pub async fn open_reset(
         &self,
         caller: Caller,
@@ -175,10 +176,10 @@ impl Call {
         self.act_in_team(caller, request, act).await.map(drop)
     }
 
-    /// Sets a new password by a one-time link, ends all sessions of the account, and opens one.
+    /// Sets a new password with a reset link, ends all of the account's sessions, and creates a new one.
     ///
     /// # Errors
-    /// The link is unknown, was used or is too old, or the password is none.
+    /// The link is unknown, used or expired, or the password is invalid.
     pub async fn reset_password(
         &self,
         request: RequestId,
@@ -211,10 +212,10 @@ impl Call {
         Ok(self.opened(self.account(account)?, token, expires_us))
     }
 
-    /// What owners and admins did, newest first, and where the next page begins: before this entry.
+    /// Lists the audit log, newest first, with the cursor of the next page.
     ///
     /// # Errors
-    /// The caller may not see it, or the page is too large.
+    /// The caller lacks the permission, or `limit` is too large.
     pub async fn audit_log(
         &self,
         caller: Caller,
@@ -228,19 +229,19 @@ impl Call {
         Ok((items, next))
     }
 
-    /// What is used of the bounds that a team may reach, for owners and admins.
+    /// Returns the team's usage of its limits. Owners and admins only.
     ///
     /// # Errors
-    /// The caller may not see it.
+    /// The caller lacks the permission.
     pub async fn usage(&self, caller: Caller) -> Result<Vec<Usage>, Refusal> {
         self.barrier().await?;
         Ok(self.look(|state| state.usage(caller.account))?)
     }
 
-    /// Says how the caller is called, and what they are up to; what is missing stays.
+    /// Sets the caller's display name and status. `None` leaves a value unchanged.
     ///
     /// # Errors
-    /// It is too long, or not one line.
+    /// A value is too long or has more than one line.
     pub async fn set_profile(
         &self,
         caller: Caller,
@@ -254,7 +255,7 @@ impl Call {
         self.me(caller)
     }
 
-    /// What the caller keeps for their own devices.
+    /// Returns the caller's preferences, which sync across their devices.
     #[must_use]
     pub fn preferences(&self, caller: Caller) -> BTreeMap<String, String> {
         self.look(|state| {
@@ -263,10 +264,10 @@ impl Call {
         })
     }
 
-    /// Keeps something for the caller's own devices; an empty value removes it.
+    /// Sets a preference. An empty value removes it.
     ///
     /// # Errors
-    /// Its name or value is too long, or there is too much already.
+    /// The key or value is too long, or the preference quota is used up.
     pub async fn set_preference(
         &self,
         caller: Caller,
@@ -277,10 +278,10 @@ impl Call {
         self.act_in_team(caller, request, act).await.map(drop)
     }
 
-    /// The talk of the caller and these people: the one that there is, or a new one.
+    /// Returns the group DM of the caller and these users, creating it if needed.
     ///
     /// # Errors
-    /// They are too few or too many, or one of them is not there.
+    /// There are too few or too many users, or one of them does not exist.
     pub async fn open_group(
         &self,
         caller: Caller,
@@ -296,10 +297,10 @@ impl Call {
         self.channel(caller, &label.unwrap_or_default())
     }
 
-    /// Deletes a message of somebody else for everyone and for good.
+    /// Permanently deletes another user's message for everyone.
     ///
     /// # Errors
-    /// The caller does not run the channel, or there is no such message.
+    /// The caller is not a moderator of the channel, or the message does not exist.
     pub async fn remove_message(
         &self,
         caller: Caller,
@@ -319,7 +320,7 @@ impl Call {
         self.act(caller, request, chat::Action::Team(act)).await
     }
 
-    /// What follows `#` reaches no server's log.
+    /// Builds a link with the token in the URL fragment, which never reaches a server's log.
     fn link(&self, what: &str, token: String, expires_us: u64) -> Link {
         let url = format!("{}/#{what}={token}", self.service.address().trim_end_matches('/'));
         Link { token, url, expires_us }
@@ -327,7 +328,7 @@ impl Call {
 }
 
 impl super::Service {
-    /// Where people open the chat: at the team's address, or at this node where there is none.
+    /// Returns the team's public URL, or this node's if there is none.
     #[must_use]
     pub fn address(&self) -> String {
         if let Some(public) = &self.inner.public {
@@ -339,7 +340,7 @@ impl super::Service {
     }
 }
 
-/// The secret in a link, or what was given instead of one.
+/// Extracts the token from a link, or returns the input if it is not a link.
 pub(super) fn token_in(link: &str) -> &str {
     let link = plain::word(link);
     link.split_once('#').and_then(|(_, after)| after.split_once('=')).map_or(link, |(_, it)| it)
@@ -354,7 +355,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_link_is_as_good_as_its_token() {
+    fn link_and_bare_token_are_equivalent() {
         for given in ["abc_-1", " abc_-1\n", "https://chat.example.org/#invite=abc_-1"] {
             assert_eq!(token_in(given), "abc_-1");
         }

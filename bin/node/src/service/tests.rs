@@ -1,4 +1,4 @@
-//! What a gateway is told when the core answers late, otherwise, or not at all.
+//! Tests of the errors that gateways get when the driver responds late, with a refusal, or not at all.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::*;
 use crate::{fold::Refused, history::Start, level::FEATURE_LEVEL, small_log};
 
-/// A service whose core is the test.
+/// Returns a service whose driver requests go to the test.
 fn service() -> (Service, mpsc::Receiver<Request>, TempDir) {
     service_of(FEATURE_LEVEL)
 }
@@ -82,10 +82,10 @@ fn soon() -> Instant {
 }
 
 #[tokio::test]
-async fn a_core_that_ends_leaves_the_outcome_unknown() {
+async fn driver_exit_leaves_the_outcome_unknown() {
     let (service, mut inbox, _dir) = service();
     let core = async {
-        // The command is taken, and then nobody is left to say what became of it.
+        // The driver receives the command and exits without responding.
         let taken = inbox.recv().await.unwrap();
         drop(inbox);
         drop(taken);
@@ -93,11 +93,11 @@ async fn a_core_that_ends_leaves_the_outcome_unknown() {
     let (outcome, ()) = tokio::join!(service.submit(&command(), soon()), core);
     assert_eq!(outcome.unwrap_err(), SubmitError::OutcomeUnknown);
     let outcome = service.submit(&command(), soon()).await;
-    assert_eq!(outcome.unwrap_err(), SubmitError::Unavailable, "this one was taken by nobody");
+    assert_eq!(outcome.unwrap_err(), SubmitError::Unavailable, "this command was never queued");
 }
 
 #[tokio::test]
-async fn what_comes_too_late_is_offered_to_nobody() {
+async fn command_past_its_deadline_is_not_proposed() {
     let (service, mut inbox, _dir) = service();
     let outcome = service.submit(&command(), Instant::now()).await;
     assert_eq!(outcome.unwrap_err(), SubmitError::Unavailable);
@@ -105,7 +105,7 @@ async fn what_comes_too_late_is_offered_to_nobody() {
 }
 
 #[tokio::test]
-async fn what_the_cluster_does_not_understand_yet_is_offered_to_nobody() {
+async fn command_above_the_feature_level_is_not_proposed() {
     let (service, mut inbox, _dir) = service_of(0);
     let outcome = service.submit(&command(), soon()).await;
     assert_eq!(outcome.unwrap_err(), SubmitError::UpgradeUnderWay);
@@ -113,7 +113,7 @@ async fn what_the_cluster_does_not_understand_yet_is_offered_to_nobody() {
 }
 
 #[tokio::test]
-async fn what_was_unknown_once_is_never_called_refused() {
+async fn unknown_outcome_is_never_reported_as_refused() {
     let (service, mut inbox, _dir) = service();
     let core = async {
         for refusal in [Refused::Unknown, Refused::NotAccepted(replication::Refusal::TooLarge)] {
@@ -126,7 +126,7 @@ async fn what_was_unknown_once_is_never_called_refused() {
 }
 
 #[tokio::test]
-async fn who_waits_for_an_index_that_never_comes_is_told_in_time() {
+async fn waiting_for_an_unreachable_index_times_out() {
     let (service, _inbox, _dir) = service();
     let deadline = Instant::now() + Duration::from_millis(1);
     let outcome = service.applied(u64::MAX, deadline).await;
@@ -135,7 +135,7 @@ async fn who_waits_for_an_index_that_never_comes_is_told_in_time() {
 }
 
 #[tokio::test]
-async fn what_finds_the_line_to_the_core_full_is_told_busy() {
+async fn full_request_queue_returns_busy() {
     let (service, mut inbox, _dir) = service();
     let waits = inbox.max_capacity();
     let soon = || Instant::now() + Duration::from_millis(100);
@@ -151,7 +151,7 @@ async fn what_finds_the_line_to_the_core_full_is_told_busy() {
     assert_eq!(service.submit(&command(), soon()).await.unwrap_err(), SubmitError::Busy);
     inbox.recv().await.unwrap();
     let next = service.submit(&command(), soon());
-    assert_eq!(next.await.unwrap_err(), SubmitError::OutcomeUnknown, "it was taken");
+    assert_eq!(next.await.unwrap_err(), SubmitError::OutcomeUnknown, "it was queued");
     for task in waiting {
         task.abort();
     }

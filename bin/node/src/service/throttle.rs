@@ -1,10 +1,11 @@
-//! The pace at which log-ins may fail, under one name and from one address. Nobody is locked out: a client that
-//! goes too fast is told when the next attempt is let through, and a log-in that succeeds costs nothing. Names are
-//! known only as hashes, and not whether they exist, so the answer does not tell that.
+//! Token-bucket rate limiter for failed logins, per username and per address.
+//!
+//! Accounts are never locked: a limited client gets the time of its next allowed attempt, and successful logins
+//! cost nothing. Usernames are tracked as hashes whether or not they exist, so responses do not reveal that.
 //!
 //! ```text
-//! budget of a key: so many failures a minute, and no more than a minute's worth saved up
-//! attempt -> takes one of both budgets -> given back, unless the password was wrong
+//! bucket:  refills at N failures a minute and holds at most N
+//! attempt: takes a token from both buckets, and returns them unless the password was wrong
 //! ```
 
 use std::{
@@ -26,13 +27,13 @@ use crate::{
     metrics::Clients,
 };
 
-/// Names, and addresses, whose failed log-ins are remembered.
+/// Maximum number of tracked usernames, and of tracked addresses.
 const KEYS_MAX: usize = 4096;
 
-/// What a budget lasts for.
+/// Time for an empty bucket to refill.
 const WINDOW: Duration = Duration::from_secs(60);
 
-/// The budgets of all names and addresses.
+/// The login rate limiter.
 #[derive(Clone, Debug)]
 pub(super) struct Throttle {
     names: Arc<Budgets<Name>>,
@@ -44,17 +45,16 @@ pub(super) struct Throttle {
     metrics: Clients,
 }
 
-/// The name that an attempt is for, and whether the client has a session: so strangers use up nothing of an
-/// account's own budget.
+/// A username's bucket key. Signed-in clients have a separate bucket, so that anonymous attempts cannot exhaust it.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Name {
     Stranger(TokenHash),
     Session(TokenHash),
 }
 
-/// A log-in under way. Dropped, it costs nothing.
+/// A login in progress. Dropping it refunds its tokens.
 #[derive(Debug)]
-#[must_use = "a wrong password has to be told"]
+#[must_use = "a wrong password must be reported with `failed`"]
 pub(super) struct Attempt {
     throttle: Throttle,
     name: Option<Name>,
@@ -64,12 +64,12 @@ pub(super) struct Attempt {
     account_slot: Option<Share<Name>>,
 }
 
-/// So many attempts a minute for each key.
+/// One token bucket per key.
 #[derive(Debug)]
 struct Budgets<K> {
-    /// The time from one attempt to the next, once the budget is spent; none means no limit.
+    /// The refill interval per token, or `None` for no limit.
     pace: Option<Duration>,
-    /// When each key's budget is whole again.
+    /// The time at which each key's bucket is full again.
     whole_at: Mutex<BTreeMap<K, Instant>>,
 }
 
@@ -85,17 +85,17 @@ impl Throttle {
         }
     }
 
-    /// Begins a log-in, or tells how long to wait.
+    /// Starts a login attempt, or fails with the time to wait.
     pub(super) fn attempt(&self, name: &str, address: IpAddr) -> Result<Attempt, Refusal> {
         self.attempt_at(Some(stranger(name)), Some(address), Instant::now())
     }
 
-    /// Begins a registration: it costs a hash, so refused ones count for the address.
+    /// Starts a registration. It costs a hash, so rejected ones count against the address.
     pub(super) fn registration(&self, address: IpAddr) -> Result<Attempt, Refusal> {
         self.attempt_at(None, Some(address), Instant::now())
     }
 
-    /// Begins to check the password of a client that has a session already.
+    /// Starts a password check for a client that is already signed in.
     pub(super) fn attempt_again(&self, name: &str) -> Result<Attempt, Refusal> {
         self.attempt_at(Some(Name::Session(token_hash(name))), None, Instant::now())
     }
@@ -109,13 +109,13 @@ impl Throttle {
         let address = address.map(neighbourhood);
         let refuse = |wait: Duration| {
             self.metrics.logins_throttled.inc();
-            let message = "too many log-ins failed, under this name or from this address";
+            let message = "too many failed logins for this username or from this address";
             Refusal { retry_after: Some(wait), ..Refusal::too_fast(message) }
         };
         if let Some(name) = name {
             self.names.take(name, now).map_err(refuse)?;
         }
-        // From here on a dropped attempt gives the name's budget back.
+        // From here on, dropping the attempt refunds the username's token.
         let mut attempt = Attempt {
             throttle: self.clone(),
             name,
@@ -142,7 +142,7 @@ impl Throttle {
     }
 }
 
-/// The budget's key for a name as a client wrote it.
+/// Returns the bucket key of a username as an anonymous client typed it.
 fn stranger(name: &str) -> Name {
     Name::Stranger(token_hash(&name.to_lowercase()))
 }
@@ -173,7 +173,7 @@ impl<K: Ord + Copy> Budgets<K> {
         Self { pace, whole_at: Mutex::default() }
     }
 
-    /// Takes one attempt from a budget, or tells how long until there is one.
+    /// Takes a token, or returns the time until one is available.
     fn take(&self, key: K, now: Instant) -> Result<(), Duration> {
         let Some(pace) = self.pace else { return Ok(()) };
         let mut keys = self.whole_at.lock().unwrap_or_else(PoisonError::into_inner);
@@ -198,7 +198,7 @@ impl<K: Ord + Copy> Budgets<K> {
     }
 }
 
-/// Forgets keys whose budgets are whole, or else the one whose budget will be whole soonest: that one loses least.
+/// Evicts full buckets or, if there are none, the one closest to full.
 fn make_room<K: Ord + Copy>(keys: &mut BTreeMap<K, Instant>, now: Instant) {
     keys.retain(|_, whole_at| *whole_at > now);
     if keys.len() >= KEYS_MAX
@@ -209,7 +209,7 @@ fn make_room<K: Ord + Copy>(keys: &mut BTreeMap<K, Instant>, now: Instant) {
     }
 }
 
-/// The addresses that count as one: of IPv6 a whole /64, since that is what one host is given.
+/// Returns the rate limit key of an address. For IPv6 that is the /64 prefix, which a single host usually gets.
 pub(crate) fn neighbourhood(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_fails_up_to_its_bound_from_anywhere_and_then_at_its_pace() {
+    fn username_limit_applies_across_addresses_and_refills() {
         let throttle = throttle(3, 1_000);
         let start = Instant::now();
         for last in 1..=3 {
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_fails_up_to_its_bound_under_any_names() {
+    fn address_limit_applies_across_usernames() {
         let throttle = throttle(1_000, 2);
         let start = Instant::now();
         for name in ["ann", "bob"] {
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_take_nothing_from_whoever_has_a_session() {
+    fn anonymous_failures_do_not_limit_a_signed_in_user() {
         let throttle = throttle(1, 1_000);
         for name in ["ann", "ann again", "Ann"] {
             throttle.attempt(name, host(1)).map(Attempt::failed).ok();
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fail_costs_nothing() {
+    fn successful_logins_cost_nothing() {
         let throttle = throttle(1, 1);
         let start = Instant::now();
         for _ in 0..100 {
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn attempts_under_way_count_until_they_end() {
+    fn attempts_in_progress_count_until_they_end() {
         let throttle = throttle(1, 1);
         let start = Instant::now();
         let under_way = throttle.attempt_at(Some(stranger("ann")), Some(host(1)), start).unwrap();
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn no_limit_is_no_limit() {
+    fn zero_disables_the_login_limit() {
         let throttle = throttle(0, 0);
         let start = Instant::now();
         for _ in 0..1_000 {
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn the_names_remembered_are_bounded_and_the_worst_are_kept() {
+    fn tracked_usernames_are_capped_and_the_worst_are_kept() {
         let throttle = throttle(2, 0);
         let start = Instant::now();
         for _ in 0..2 {
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn neighbours_of_one_host_are_one_address() {
+    fn ipv6_addresses_are_grouped_by_prefix() {
         let parse = |text: &str| neighbourhood(text.parse().unwrap());
         assert_eq!(parse("2001:db8::1"), parse("2001:db8::ffff"));
         assert_ne!(parse("2001:db8::1"), parse("2001:db8:0:1::1"));

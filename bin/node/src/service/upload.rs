@@ -1,7 +1,7 @@
-//! A file on its way into the log: taken as it comes, and never held whole.
+//! Streams an upload into the log in chunks, without buffering the whole file.
 //!
-//! What always holds: what is told to have come is in the log, and can be read through every node. An upload that
-//! ends early leaves the file as far as it came, and goes on from there through any node.
+//! Invariant: acknowledged bytes are in the log and readable through every node. An interrupted upload can be
+//! resumed through any node.
 
 use std::time::Duration;
 
@@ -14,29 +14,29 @@ use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 
 use super::{Call, Caller, Refusal, budget::Share, pace::PIECES_MAX, refusal::Kind};
 
-/// A file that is coming.
+/// An upload in progress.
 #[derive(Debug)]
 pub struct Upload {
     call: Call,
     caller: Caller,
     file: FileId,
-    /// How long the file will be.
+    /// The declared file size.
     bytes: u64,
-    /// So much of it is in the log.
+    /// Bytes committed to the log.
     received: u64,
-    /// Where in the file what is held begins: at the beginning of a piece.
+    /// The file offset of the buffer, always at a chunk boundary.
     from: u64,
     held: Vec<u8>,
-    /// How long a step may take.
+    /// Timeout for one batch.
     patience: Duration,
     _places: (OwnedSemaphorePermit, Share<AccountId>),
 }
 
 impl Call {
-    /// Goes on with a file of the caller, from where it ended.
+    /// Starts or resumes uploading one of the caller's files.
     ///
     /// # Errors
-    /// There is no such file, it does not end there, or too many files come at once.
+    /// The file does not exist, `offset` does not match the bytes received, or too many uploads are in progress.
     pub async fn upload(
         &self,
         caller: Caller,
@@ -46,19 +46,19 @@ impl Call {
         let patience = self.deadline.saturating_duration_since(Instant::now());
         let (shared, busy) = (&self.service.shared, |why| Refusal::unavailable("busy", why));
         let share = shared.uploaders.take(caller.account);
-        let share = share.ok_or_else(|| busy("too many files of yours come at once"))?;
+        let share = share.ok_or_else(|| busy("you have too many uploads in progress"))?;
         let place =
-            shared.uploads.take().ok_or_else(|| busy("this node takes too many files now"))?;
+            shared.uploads.take().ok_or_else(|| busy("this node has too many uploads in progress"))?;
         self.barrier().await?;
         let source = self.look(|state| state.file(caller.account, file))?;
         let (bytes, received) = (source.view.bytes, source.received);
         if offset.is_some_and(|offset| offset != received) {
             let refusal = Refusal::from(Rejection::FileGap);
-            return Err(refusal.at(Some(format!("{received} bytes of it are here"))));
+            return Err(refusal.at(Some(format!("{received} bytes received"))));
         }
         let full = PIECE_BYTES_MAX as u64;
         let from = received / full * full;
-        // The last piece, if it is not full, is written anew with what follows it.
+        // A partial last chunk is written again together with the bytes that follow it.
         let held = match source.pieces.last() {
             Some(last) if from < received => self.piece(file, *last).await?,
             Some(_) | None => Vec::new(),
@@ -79,30 +79,30 @@ impl Call {
 }
 
 impl Upload {
-    /// The size that the file will have.
+    /// Returns the declared file size.
     #[must_use]
     pub const fn size(&self) -> u64 {
         self.bytes
     }
 
-    /// So much of the file has come.
+    /// Returns the number of bytes committed.
     #[must_use]
     pub const fn received(&self) -> u64 {
         self.received
     }
 
-    /// Takes the next bytes. They may be held for a while.
+    /// Accepts the next bytes, which may stay buffered for a while.
     ///
     /// # Errors
-    /// They are more than the file was to have, or cannot be put into the log now.
+    /// They exceed the declared size, or cannot be committed now.
     pub async fn take(&mut self, bytes: &[u8]) -> Result<(), Refusal> {
         let end = self.end() + bytes.len() as u64;
         if end > self.bytes {
             return Err(Refusal::new(
                 Kind::TooLarge,
                 "too_large",
-                format!("the file was to have {} bytes, and more came", self.bytes),
-                "begin it anew with its size",
+                format!("the upload exceeds its declared size of {} bytes", self.bytes),
+                "start a new upload with the correct size",
             ));
         }
         self.held.extend_from_slice(bytes);
@@ -112,10 +112,10 @@ impl Upload {
         Ok(())
     }
 
-    /// Puts into the log what is held; tells how much of the file has come.
+    /// Commits the buffered bytes and returns the total received.
     ///
     /// # Errors
-    /// That cannot be done now.
+    /// They cannot be committed now.
     pub async fn finish(mut self) -> Result<u64, Refusal> {
         while self.end() > self.received {
             self.step().await?;
@@ -127,8 +127,8 @@ impl Upload {
         self.from + self.held.len() as u64
     }
 
-    /// Puts the next pieces into the log, as many as the pace allows. When one of them is lost on the way, those
-    /// behind it are refused, and go again with the next step.
+    /// Commits the next batch of chunks. If one is lost, the following ones are rejected and sent again in the next
+    /// batch.
     async fn step(&mut self) -> Result<(), Refusal> {
         let mut steps = self.call.service.shared.pace.turn().await;
         let begun = Instant::now();

@@ -32,7 +32,7 @@ pub(crate) struct BodyDigest {
     pub(crate) indexes: [u8; 32],
     /// SHA-256 of their contents.
     pub(crate) contents: [u8; 32],
-    /// The first entry that is missing, damaged, or not the body of its message. The digest ends before it.
+    /// The first entry that is missing, corrupt, or not the body of its message. The digest ends before it.
     pub(crate) corrupt: Option<u64>,
 }
 
@@ -111,7 +111,7 @@ fn is_body(state: &State, at: &Posted, entry: &Entry) -> bool {
     command_of(entry).is_ok_and(|(_, command)| state.body_text(at, &command).is_some())
 }
 
-/// The index at or after which a read found damage; `last` is the last entry that it could read.
+/// Returns the index at or after which a read found corruption. `last` is the last readable entry.
 fn damaged_index(error: TextsError, last: u64) -> Result<u64, TextsError> {
     match error {
         TextsError::Missing(index) | TextsError::Log(wal::Error::Faulty { index, .. }) => Ok(index),

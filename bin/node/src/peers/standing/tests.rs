@@ -1,10 +1,10 @@
-//! What is said in each mode, for who answers and who does not.
+//! Tests of cluster health in each quorum mode.
 
 use super::*;
 
 const RIGHT: &[u64] = &[2, 3];
 
-/// Voters from 1 on, led by the first of them that answers.
+/// Voters numbered from 1, led by the first responsive one.
 fn majority(voters: u64, silent_ms: &[(u64, u64)]) -> Scene {
     let silent_ms: BTreeMap<u64, u64> = silent_ms.iter().copied().collect();
     let voters: Vec<u64> = (1..=voters).collect();
@@ -54,7 +54,7 @@ fn said(scene: &Scene) -> String {
 const ARMED: VotingMode = VotingMode::Armed { survivor: 3 };
 
 #[test]
-fn a_majority_counts_on_who_answers_now() {
+fn majority_tolerance_counts_only_responsive_voters() {
     let standing = majority(3, &[]).standing();
     assert_eq!((standing.survives, standing.copies), (vec![vec![1], vec![2], vec![3]], 2));
     assert_eq!(said(&majority(3, &[])), "survives the loss of any one of 1, 2 and 3");
@@ -68,22 +68,22 @@ fn a_majority_counts_on_who_answers_now() {
 }
 
 #[test]
-fn who_hears_each_other_through_the_leader_alone_cannot_lose_it() {
+fn voters_connected_only_through_the_leader_cannot_lose_it() {
     let parted = |voters, apart: &[(u64, u64)]| {
         Scene { apart: apart.to_vec(), ..majority(voters, &[]) }.standing()
     };
     let three = parted(3, &[(3, 2)]);
-    assert_eq!(three.survives, [[2], [3]], "one way is as bad as none");
+    assert_eq!(three.survives, [[2], [3]], "a one-way link counts as no link");
     assert_eq!(three.summary, "survives the loss of any one of 2 and 3; not of node 1");
     let deaf = parted(3, &[(1, 2)]).survives;
-    assert_eq!(deaf, [[2]], "who speaks and has not answered may hear nobody");
+    assert_eq!(deaf, [[2]], "a node that has not responded may be unable to receive");
     assert!(parted(5, &[(2, 3)]).survives.contains(&vec![1, 2]));
     let four = parted(5, &[(2, 3), (2, 4), (3, 4)]).survives;
     assert!(!four.contains(&vec![1, 5]) && four.contains(&vec![4, 5]), "{four:?}");
 }
 
 #[test]
-fn a_full_disk_can_be_lost_and_stands_in_for_no_other() {
+fn voter_with_a_full_disk_adds_no_redundancy() {
     let survived =
         |full: &[u64]| Scene { full: full.to_vec(), ..majority(3, &[]) }.standing().survives;
     assert_eq!(survived(&[]), [[1], [2], [3]]);
@@ -92,7 +92,7 @@ fn a_full_disk_can_be_lost_and_stands_in_for_no_other() {
 }
 
 #[test]
-fn the_next_loss_is_survived_once_the_silent_ones_are_left_out() {
+fn tolerance_returns_once_unresponsive_voters_are_removed() {
     let ready = |voters, silent: &[(u64, u64)], dead_after_ms| {
         let mut scene = majority(voters, silent);
         scene.voting.dead_after_ms = dead_after_ms;
@@ -102,7 +102,7 @@ fn the_next_loss_is_survived_once_the_silent_ones_are_left_out() {
     assert_eq!(ready(3, &[(1, 250)], 5_000), Some(6), "never too early");
     assert_eq!(ready(3, &[(1, 4_400)], 5_000), Some(1));
     assert_eq!(ready(5, &[(1, 9_000), (2, 1_300)], 5_000), Some(4), "the last one counts");
-    assert_eq!(ready(3, &[(1, 9_000)], 5_000), None, "something is in the way");
+    assert_eq!(ready(3, &[(1, 9_000)], 5_000), None, "the removal is blocked");
     let scene = majority(3, &[(1, 250)]);
     assert_eq!(said(&scene), "survives the loss of no node now, and of one more in 1 s");
     let mut stays = scene;
@@ -111,7 +111,7 @@ fn the_next_loss_is_survived_once_the_silent_ones_are_left_out() {
 }
 
 #[test]
-fn of_two_the_loss_of_one_is_survived_if_the_other_may_go_alone() {
+fn pair_tolerates_a_failure_if_the_other_voter_may_go_solo() {
     for (mode, alone, survived, text) in [
         (VotingMode::Pair, &[][..], &[3][..], "node 3; not of node 2"),
         (ARMED, &[], &[2], "node 2; not of node 3"),
@@ -124,10 +124,10 @@ fn of_two_the_loss_of_one_is_survived_if_the_other_may_go_alone() {
         assert_eq!(standing.survives.concat(), survived, "{mode:?}");
         assert_eq!((standing.copies, standing.serves), (2, true));
         assert_eq!(standing.summary, format!("survives the loss of {text}"));
-        // A silent voter may be paused: nothing is served, and no loss survived.
+        // An unresponsive voter may be paused: chat is unavailable and no failure is tolerated.
         let standing = silent(scene, &[(3, SILENT_MS)]).standing();
         assert!(!standing.serves && standing.survives.is_empty(), "{mode:?}");
-        assert!(standing.summary.starts_with("nothing is served just now: node 3"));
+        assert!(standing.summary.starts_with("chat is temporarily unavailable: node 3"));
     }
     let unsettled = |mode| Scene { is_settled: false, ..two(mode, &[]) }.standing().survives;
     assert!(unsettled(VotingMode::Pair).is_empty() && unsettled(ARMED).is_empty());
@@ -135,24 +135,24 @@ fn of_two_the_loss_of_one_is_survived_if_the_other_may_go_alone() {
     careful.voting.min_copies = 2;
     assert!(careful.standing().survives.is_empty(), "nothing could be written then");
     let unfit = Scene { unfit: vec![3], ..two(VotingMode::Fenced, RIGHT) }.standing();
-    assert_eq!(unfit.survives, [[3]], "who lacks a part of its log does not go on alone");
+    assert_eq!(unfit.survives, [[3]], "a node with a corrupt log cannot become sole voter");
 }
 
 #[test]
-fn a_lone_voter_with_a_damaged_log_says_who_may_mend_it() {
+fn sole_voter_with_a_corrupt_log_names_the_nodes_that_can_repair_it() {
     let scene = two(VotingMode::Solo, &[]);
     let voting = Voting { voters: vec![3], ..scene.voting };
     let mut scene = Scene { voting, leader: None, lacking: vec![3], down: vec![1, 2], ..scene };
     let why = "chat is down: node 3 cannot read a part of its log";
     assert_eq!(said(&scene), format!("{why}: start nodes 1 and 2, which may have it"));
     scene.down.clear();
-    assert!(said(&scene).starts_with(&format!("{why}, and asks the others for it")));
+    assert!(said(&scene).starts_with(&format!("{why}, and is requesting it from the other nodes")));
     scene.lacking.clear();
-    assert!(said(&scene).starts_with("no node leads just now"));
+    assert!(said(&scene).starts_with("there is no leader"));
 }
 
 #[test]
-fn who_must_be_started_is_named() {
+fn summary_names_the_nodes_to_start() {
     let dead = |nodes: &[u64]| nodes.iter().map(|node| (*node, GONE_MS)).collect::<Vec<_>>();
     let away = |scene: Scene, nodes: &[u64]| silent(scene, &dead(nodes)).standing();
     for (standing, text) in [
@@ -176,17 +176,17 @@ fn who_must_be_started_is_named() {
 }
 
 #[test]
-fn a_lone_node_that_must_not_write_alone_says_so() {
+fn sole_voter_below_min_copies_reports_that_it_rejects_writes() {
     let mut scene = Scene { down: vec![1, 2], ..two(VotingMode::Solo, &[]) };
     scene.voting.voters = vec![3];
     assert_eq!(said(&scene), "survives the loss of no node; nodes 1 and 2 are down");
     scene.voting.min_copies = 2;
-    let refused = "takes no messages, since each must be on two disks: start node 1 or 2";
+    let refused = "rejects writes, since each must be on two disks: start node 1 or 2";
     assert_eq!((said(&scene).as_str(), scene.standing().serves), (refused, true));
 }
 
 #[test]
-fn who_waits_to_be_admitted_calls_nobody_down() {
+fn joining_node_does_not_report_voters_as_down() {
     let gone = [(1, GONE_MS), (2, GONE_MS), (3, GONE_MS)];
     let scene = Scene { is_told: false, leader: None, ..majority(3, &gone) };
     assert!(scene.standing().needs.is_empty());
@@ -194,7 +194,7 @@ fn who_waits_to_be_admitted_calls_nobody_down() {
 }
 
 #[test]
-fn who_may_go_on_alone_is_given_the_time_for_it() {
+fn voter_that_may_go_solo_gets_a_grace_period() {
     let silence = |ms| silent(two(VotingMode::Fenced, RIGHT), &[(3, ms)]).standing().needs;
     assert!(silence(GONE_MS).is_empty(), "it may do so in a moment");
     assert_eq!(silence(GONE_MS + 700), [[3]], "it has no proof: the other one is paused");

@@ -1,4 +1,4 @@
-//! The index on a small log: what it rules out, and that it keeps no deleted word.
+//! Tests that the index rules out the right messages and keeps no deleted words.
 
 use chat::{
     AccountId, Action, Body, Command, FaceAct, FileAct, FileId, MessageId, NewFile, Piece, Place,
@@ -37,13 +37,13 @@ fn deleted(id: u64) -> Body {
     act(Action::Delete { message: MessageId(id) })
 }
 
-/// A chat with a text for each of these, and then the deletion of some, on a log of its own.
+/// Builds a chat on a new log that contains `texts` and then deletes the messages in `gone`.
 fn sources(dir: &TempDir, texts: &[String], gone: &[u64]) -> (Sources, wal::Log) {
     let sends = texts.iter().map(|text| said(text));
     sources_of(dir, sends.chain(gone.iter().copied().map(deleted)))
 }
 
-/// A chat in which Ann does this, from entry 3 on.
+/// Builds a chat in which Ann runs these commands, starting at entry 3.
 fn sources_of(dir: &TempDir, done: impl Iterator<Item = Body>) -> (Sources, wal::Log) {
     let log_dir = tempfile::tempdir_in(dir.path()).unwrap().keep();
     let mut log = small_log::create(&log_dir, small_log::options());
@@ -86,7 +86,7 @@ fn texts() -> Vec<String> {
     (0..2_000).map(text).collect()
 }
 
-/// A builder that nobody stops.
+/// Returns a builder that is never stopped.
 fn opened(sources: Sources) -> Builder {
     let (stop, stopped) = sync_channel(0);
     mem::forget(stop);
@@ -95,7 +95,7 @@ fn opened(sources: Sources) -> Builder {
     builder
 }
 
-/// An index that is as good as it gets.
+/// Returns a builder with an up-to-date index.
 fn built(sources: Sources) -> Builder {
     let mut builder = opened(sources);
     while builder.work().unwrap() {}
@@ -106,7 +106,7 @@ fn words(query: &str) -> Words {
     Query::parse(query, Filters::default()).unwrap().words
 }
 
-/// The texts that are worth a look.
+/// Returns the indexes of the candidate messages.
 fn worth(builder: &Builder, query: &str) -> Vec<u64> {
     let mut hints = builder.index.hints(&words(query));
     (3..2_003).filter(|index| hints.may_hold(&(*index..=*index))).collect()
@@ -123,7 +123,7 @@ fn has_secret(dir: &TempDir) -> bool {
 }
 
 #[test]
-fn a_range_is_worth_a_look_where_one_of_its_texts_is() {
+fn range_is_a_candidate_if_any_of_its_messages_is() {
     let dir = tempfile::tempdir().unwrap();
     let (sources, _log) = sources(&dir, &texts(), &[]);
     let builder = built(sources);
@@ -135,11 +135,11 @@ fn a_range_is_worth_a_look_where_one_of_its_texts_is() {
             assert_eq!(hints.may_hold(&(first..=last)), has_one, "{first} to {last}");
         }
     }
-    assert!(hints.may_hold(&(9..=100_000)), "no part tells of the last ones");
+    assert!(hints.may_hold(&(9..=100_000)), "unindexed entries are candidates");
 }
 
 #[test]
-fn few_texts_are_worth_a_look() {
+fn index_rules_out_most_messages() {
     let dir = tempfile::tempdir().unwrap();
     let (sources, _log) = sources(&dir, &texts(), &[]);
     let builder = built(sources);
@@ -150,7 +150,7 @@ fn few_texts_are_worth_a_look() {
 }
 
 #[test]
-fn no_part_keeps_a_word_that_was_deleted() {
+fn no_segment_keeps_a_deleted_word() {
     let dir = tempfile::tempdir().unwrap();
     let (before, _log) = sources(&dir, &texts(), &[]);
     built(before);
@@ -159,11 +159,11 @@ fn no_part_keeps_a_word_that_was_deleted() {
     let builder = built(after);
     assert!(!has_secret(&dir));
     assert_eq!(worth(&builder, SECRET).len(), 0);
-    assert_eq!(worth(&builder, "words").len(), 2_000, "the rest is there again");
+    assert_eq!(worth(&builder, "words").len(), 2_000, "the remaining messages are indexed again");
 }
 
 #[test]
-fn a_new_picture_does_not_make_up_for_a_deleted_text() {
+fn new_avatar_does_not_mask_a_deleted_message() {
     let (name, kind) = ("ann.png".to_owned(), "image/png".to_owned());
     let begin = act(Action::File(FileAct::Begin(NewFile { name, kind, bytes: 1, size: None })));
     let ((account, session), file, bytes) = (ANN, FileId(3), chat::Bytes(vec![7]));
@@ -176,13 +176,13 @@ fn a_new_picture_does_not_make_up_for_a_deleted_text() {
     assert!(has_secret(&dir));
     done.extend([act(Action::Face(FaceAct::SetPicture { file: Some(file) })), deleted(705)]);
     let (after, _log) = sources_of(&dir, done.into_iter());
-    assert_eq!(after.fold.state().live().count(), 2_000, "a text less, a picture more");
+    assert_eq!(after.fold.state().live().count(), 2_000, "one message fewer, one avatar more");
     built(after);
     assert!(!has_secret(&dir));
 }
 
 #[test]
-fn a_part_that_cannot_be_written_leaves_no_file() {
+fn failed_segment_write_leaves_no_file() {
     let dir = tempfile::tempdir().unwrap();
     let (sources, _log) = sources(&dir, &texts(), &[]);
     let mut builder = opened(sources);
@@ -195,8 +195,8 @@ fn a_part_that_cannot_be_written_leaves_no_file() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(12))]
 
-    /// The index is made in steps, between which texts are edited and deleted, and is asked after each step,
-    /// before and after it has caught up.
+    /// Builds the index in steps with edits and deletions in between, and queries both the stale and the updated
+    /// index after each.
     #[test]
     fn the_index_rules_out_nothing_that_a_scan_finds(
         steps in prop::collection::vec(
@@ -236,14 +236,14 @@ proptest! {
 }
 
 #[test]
-fn a_checkpoint_after_a_deletion_waits_for_no_rest() {
+fn checkpoint_after_a_deletion_skips_the_backoff() {
     let dir = tempfile::tempdir().unwrap();
     let (before, _log) = sources(&dir, &texts(), &[]);
     let mut builder = built(before);
     builder.rested = Instant::now() + Duration::from_secs(3_600);
     let (after, _log) = sources(&dir, &texts(), &[703]);
     builder.sources = after;
-    assert!(!builder.work().unwrap() && has_secret(&dir), "nothing calls for a look");
+    assert!(!builder.work().unwrap() && has_secret(&dir), "nothing triggers a validation");
     let archive = &builder.sources.store.archive;
     archive.begin_checkpoint(2_004, 1).unwrap().finish().unwrap();
     builder.work().unwrap();
@@ -251,7 +251,7 @@ fn a_checkpoint_after_a_deletion_waits_for_no_rest() {
 }
 
 #[test]
-fn parts_are_taken_up_again_and_wrong_ones_made_anew() {
+fn valid_segments_are_reused_and_invalid_ones_rebuilt() {
     let dir = tempfile::tempdir().unwrap();
     let start = || sources(&dir, &texts(), &[]);
     let (first, _log) = start();
@@ -259,7 +259,7 @@ fn parts_are_taken_up_again_and_wrong_ones_made_anew() {
     let before = files(&dir);
     let (again, _log) = start();
     built(again);
-    assert_eq!(files(&dir), before, "nothing is made twice");
+    assert_eq!(files(&dir), before, "nothing is rebuilt");
     let mut bytes = fs::read(&before[0]).unwrap();
     bytes[100] ^= 1;
     fs::write(&before[0], bytes).unwrap();
@@ -267,7 +267,7 @@ fn parts_are_taken_up_again_and_wrong_ones_made_anew() {
     let builder = built(damaged);
     assert!(!builder.index.parts().is_empty());
     assert_eq!(worth(&builder, "nowhere").len(), 0);
-    // Another chat under the same numbers.
+    // A different chat with the same indexes.
     let others = texts().iter().map(|text| text.replace("many", "other")).collect::<Vec<_>>();
     let (other, _log) = sources(&dir, &others, &[]);
     assert_eq!(worth(&built(other), "other").len(), 2_000);

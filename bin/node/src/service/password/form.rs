@@ -1,21 +1,20 @@
-//! The form in which a password is hashed, whatever program and keyboard it came from.
+//! Password normalization, so that the hash does not depend on the client or keyboard.
 //!
-//! A new password takes the form that RFC 8265 calls `OpaqueString`: composed characters, the plain space for
-//! every other, no control characters, case as it is. The line end and the byte order mark that a file or a
-//! variable brings along are left out. Older builds hashed a password as it came, so a log-in tries every form
-//! that may have been kept.
+//! New passwords follow RFC 8265's `OpaqueString`: NFC, all spaces mapped to U+0020, no control characters, case
+//! preserved. A trailing newline or byte order mark from a file or variable is stripped. Older versions hashed
+//! passwords unchanged, so a login tries every form that may be stored.
 
 use chat::{Rejection, limits};
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::super::Refusal;
 
-/// Hashes that one attempt to log in costs at most.
+/// Maximum hashes per login attempt.
 pub(super) const FORMS_MAX: usize = 6;
 
 const LINE_ENDS: [&str; 3] = ["\n", "\r\n", "\r"];
 
-/// A new password that was judged to be valid.
+/// A validated new password.
 pub(in crate::service) struct New {
     pub(super) given: String,
     /// The form that is hashed.
@@ -23,7 +22,7 @@ pub(in crate::service) struct New {
 }
 
 impl New {
-    /// Judges what was given.
+    /// Normalizes and validates a password.
     pub(in crate::service) fn of(given: String) -> Result<Self, Refusal> {
         let form = opaque(&given);
         if let Some((at, control)) = form.chars().enumerate().find(|(_, c)| c.is_control()) {
@@ -31,15 +30,15 @@ impl New {
             let message =
                 format!("character {place} of the password is the control character U+{code:04X}");
             let invalid = Refusal::from(Rejection::PasswordInvalid);
-            return Err(Refusal { message, hint: "leave it out".to_owned(), ..invalid });
+            return Err(Refusal { message, hint: "remove that character".to_owned(), ..invalid });
         }
         limits::password(&form)?;
         Ok(Self { given, form })
     }
 }
 
-/// Every form that an account may have of this password, the likeliest first. How many they are
-/// depends on the password alone, never on the account.
+/// Returns every form in which this password may be stored, most likely first. Their number depends only on the
+/// password, never on the account.
 pub(super) fn all_kept(given: &str) -> Vec<String> {
     let form = opaque(given);
     let mut forms = vec![form.clone()];
@@ -49,7 +48,7 @@ pub(super) fn all_kept(given: &str) -> Vec<String> {
             forms.push(older);
         }
     }
-    debug_assert!(forms.len() <= FORMS_MAX, "an attempt has a bounded price");
+    debug_assert!(forms.len() <= FORMS_MAX, "the cost of a login attempt is limited");
     forms
 }
 
@@ -58,7 +57,7 @@ fn opaque(given: &str) -> String {
     bare.chars().map(|c| if is_space(c) { ' ' } else { c }).nfc().collect()
 }
 
-/// Is this a space, of any width?
+/// Whether the character is a space of any width.
 fn is_space(c: char) -> bool {
     c.is_whitespace() && !c.is_control() && !matches!(c, '\u{2028}' | '\u{2029}')
 }
@@ -83,14 +82,14 @@ mod tests {
         ] {
             assert_eq!(form_of(given).unwrap(), clean, "{given:?}");
         }
-        // Spaces around a password, its case, and signs that only look alike are kept.
+        // Surrounding spaces, case and lookalike characters are preserved.
         for kept in [" Two Spaces ", "\u{ff21}BCDEFGH", "\u{fb01}sh and chips"] {
             assert_eq!(form_of(kept).unwrap(), kept);
         }
     }
 
     #[test]
-    fn what_cannot_be_a_password_is_named() {
+    fn invalid_passwords_are_rejected_with_a_reason() {
         let refused = form_of("correct\thorse").unwrap_err();
         assert_eq!(refused.code, "password_invalid");
         assert!(refused.message.contains("character 8") && refused.message.contains("U+0009"));
@@ -100,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn an_attempt_has_a_bounded_price() {
+    fn login_attempt_costs_a_limited_number_of_hashes() {
         let counts = [("correct horse", 4), ("correct horse\n", 4), ("Gr\u{fc}\u{df}e-2026", 5)];
         for (given, count) in counts {
             assert_eq!(all_kept(given).len(), count, "{given:?}");
