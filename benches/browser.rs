@@ -5,7 +5,9 @@
 //! clock.
 
 use anyhow::{Context, Result};
-use benches::{Bound, answered_list, is_full_run, percentile, say, say_against};
+use benches::{
+    Threshold, handled_list_request, is_full_run, percentile, report_line, report_target,
+};
 use serde_json::{Value, json};
 use tests::{
     browser::play,
@@ -21,7 +23,7 @@ const WARM_UP: usize = 20;
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let (messages, warm_up) = if is_full_run() { (MESSAGES, WARM_UP) } else { (3, 0) };
@@ -31,7 +33,7 @@ async fn main() -> Result<()> {
     let samples: Vec<f64> =
         found.as_array().into_iter().flatten().filter_map(Value::as_f64).collect();
     (samples.len() == messages).then_some(()).context("every message was measured")?;
-    say(&format!(
+    report_line(&format!(
         "browser to browser, {NODES} nodes, {messages} messages: p50 {:.0} ms, p99 {:.0} ms, worst \
          {:.0} ms",
         percentile(&samples, 500),
@@ -43,6 +45,6 @@ async fn main() -> Result<()> {
     let found = play(&mut cluster, "many", json!({"conversations": conversations})).await;
     let first = found["first"].as_f64().context("the web client was rendered")?;
     let what = format!("first paint with {conversations} conversations, ms");
-    say_against(&what, first, Bound::AtMost(500.0), "the best of five");
+    report_target(&what, first, Threshold::AtMost(500.0), "the best of five");
     Ok(())
 }

@@ -6,9 +6,9 @@ use std::{convert::Infallible, time::Duration};
 
 use anyhow::{Result, ensure};
 use benches::{
-    Bound, answered_list,
-    chatter::{Chatter, Town},
-    is_full_run, median, memory_bytes, millis, say, say_against,
+    Threshold, handled_list_request, is_full_run, median, memory_bytes, millis, report_line,
+    report_target,
+    synthetic_chat::{ChatGenerator, TeamShape},
 };
 use chat::{Command, Genesis, State};
 use rustix::time::{ClockId, clock_gettime};
@@ -29,28 +29,30 @@ struct Sizes {
 }
 
 fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let sizes = if is_full_run() { FULL } else { SMOKE };
-    let town = Town { accounts: sizes.accounts, channels: 100, interval_us: INTERVAL_US };
-    let (mut chatter, mut state) = (Chatter::after(0, town), State::new(Genesis::default()));
-    say("fold                            figure      bound            more");
-    fold(&mut chatter, &mut state, sizes.early)?;
-    let (early, early_bytes) = (chatter.messages(), memory_bytes("self", "VmRSS")?);
-    measure_speed(&mut chatter, &mut state, sizes.rounds)?;
-    fold(&mut chatter, &mut state, sizes.messages)?;
-    let each = (memory_bytes("self", "VmRSS")? - early_bytes) / (chatter.messages() - early) as f64;
+    let team = TeamShape { accounts: sizes.accounts, channels: 100, interval_us: INTERVAL_US };
+    let (mut generator, mut state) =
+        (ChatGenerator::after(0, team), State::new(Genesis::default()));
+    report_line("fold                            figure      bound            more");
+    fold(&mut generator, &mut state, sizes.early)?;
+    let (early, early_bytes) = (generator.messages(), memory_bytes("self", "VmRSS")?);
+    measure_speed(&mut generator, &mut state, sizes.rounds)?;
+    fold(&mut generator, &mut state, sizes.messages)?;
+    let each =
+        (memory_bytes("self", "VmRSS")? - early_bytes) / (generator.messages() - early) as f64;
     let more = format!("after the first {early}");
-    say_against("memory, B/message", each, Bound::AtMost(16.0), &more);
+    report_target("memory, B/message", each, Threshold::AtMost(16.0), &more);
     measure_checkpoint(&state, sizes.rounds)?;
-    measure_first_changes(&mut chatter, &mut state)
+    measure_first_changes(&mut generator, &mut state)
 }
 
 /// Applies commands until `messages` messages have been sent.
-fn fold(chatter: &mut Chatter, state: &mut State, messages: u64) -> Result<()> {
-    while chatter.messages() < messages {
-        let batch: Vec<_> = chatter.take(BATCH).collect();
+fn fold(generator: &mut ChatGenerator, state: &mut State, messages: u64) -> Result<()> {
+    while generator.messages() < messages {
+        let batch: Vec<_> = generator.take(BATCH).collect();
         apply(state, &batch)?;
     }
     Ok(())
@@ -65,16 +67,16 @@ fn apply(state: &mut State, batch: &[(u64, Command)]) -> Result<()> {
     Ok(())
 }
 
-fn measure_speed(chatter: &mut Chatter, state: &mut State, rounds: usize) -> Result<()> {
+fn measure_speed(generator: &mut ChatGenerator, state: &mut State, rounds: usize) -> Result<()> {
     let mut speeds = Vec::new();
     for _ in 0..rounds * 5 {
-        let batch: Vec<_> = chatter.take(BATCH).collect();
-        let (span, applied) = on_processor(|| apply(state, &batch));
+        let batch: Vec<_> = generator.take(BATCH).collect();
+        let (span, applied) = cpu_timed(|| apply(state, &batch));
         applied?;
         speeds.push(BATCH as f64 / span.as_secs_f64() / 1e3);
     }
-    let more = format!("at {} messages", chatter.messages());
-    say_against("1000 commands/s", median(&speeds), Bound::AtLeast(500.0), &more);
+    let more = format!("at {} messages", generator.messages());
+    report_target("1000 commands/s", median(&speeds), Threshold::AtLeast(500.0), &more);
     Ok(())
 }
 
@@ -82,45 +84,45 @@ fn measure_checkpoint(state: &State, rounds: usize) -> Result<()> {
     let (mut copied, mut written, mut read, mut lived) = (vec![], vec![], vec![], vec![]);
     let mut bytes = Vec::new();
     for _ in 0..rounds {
-        let (span, copy) = on_processor(|| state.clone());
+        let (span, copy) = cpu_timed(|| state.clone());
         copied.push(millis(span));
         bytes.clear();
         let mut sink = |piece: &[u8]| {
             bytes.extend_from_slice(piece);
             Ok::<_, Infallible>(())
         };
-        let (span, wrote) = on_processor(|| copy.write_checkpoint(&mut sink));
+        let (span, wrote) = cpu_timed(|| copy.write_checkpoint(&mut sink));
         wrote?;
         written.push(millis(span));
         let pieces = bytes.chunks(PIECE_BYTES).map(Ok::<_, Infallible>);
-        let (span, again) = on_processor(|| State::read_checkpoint(pieces));
+        let (span, again) = cpu_timed(|| State::read_checkpoint(pieces));
         ensure!(again? == copy, "the checkpoint does not round-trip");
         read.push(millis(span));
-        lived.push(millis(on_processor(|| copy.live().count()).0));
+        lived.push(millis(cpu_timed(|| copy.live().count()).0));
     }
     let size = format!("{:.0} MB", bytes.len() as f64 / 1e6);
-    say_against("copy, ms", median(&copied), Bound::AtMost(10.0), "");
-    say_against("write a checkpoint, ms", median(&written), Bound::AtMost(1_500.0), &size);
-    say_against("read a checkpoint, ms", median(&read), Bound::AtMost(1_500.0), &size);
-    say_against("list live entries, ms", median(&lived), Bound::AtMost(1_500.0), "");
+    report_target("copy, ms", median(&copied), Threshold::AtMost(10.0), "");
+    report_target("write a checkpoint, ms", median(&written), Threshold::AtMost(1_500.0), &size);
+    report_target("read a checkpoint, ms", median(&read), Threshold::AtMost(1_500.0), &size);
+    report_target("list live entries, ms", median(&lived), Threshold::AtMost(1_500.0), "");
     Ok(())
 }
 
 /// Measures copy-on-write stalls while a copy of the state is held.
-fn measure_first_changes(chatter: &mut Chatter, state: &mut State) -> Result<()> {
+fn measure_first_changes(generator: &mut ChatGenerator, state: &mut State) -> Result<()> {
     let copy = state.clone();
     let mut worst = Duration::ZERO;
-    for entry in chatter.take(BATCH) {
-        let (span, applied) = on_processor(|| apply(state, &[entry]));
+    for entry in generator.take(BATCH) {
+        let (span, applied) = cpu_timed(|| apply(state, &[entry]));
         applied?;
         worst = worst.max(span);
     }
     drop(copy);
-    say_against("slowest after a copy, ms", millis(worst), Bound::AtMost(10.0), "");
+    report_target("slowest after a copy, ms", millis(worst), Threshold::AtMost(10.0), "");
     Ok(())
 }
 
-fn on_processor<T>(work: impl FnOnce() -> T) -> (Duration, T) {
+fn cpu_timed<T>(work: impl FnOnce() -> T) -> (Duration, T) {
     let now = || {
         let now = clock_gettime(ClockId::ThreadCPUTime);
         Duration::from_secs(now.tv_sec.unsigned_abs())

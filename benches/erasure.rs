@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use benches::{Bound, answered_list, files_bytes, is_full_run, say_against};
+use benches::{Threshold, files_bytes, handled_list_request, is_full_run, report_target};
 use chat::limits::TEXT_BYTES_MAX;
 use chatctl::{Client, Outgoing};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -23,7 +23,7 @@ const IN_FLIGHT: usize = 64;
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let (small, large) =
@@ -32,9 +32,9 @@ async fn main() -> Result<()> {
     let each = share_left(small, SMALL_BYTES, small).await? * SMALL_BYTES as f64;
     let bound = 1.2 * SMALL_BYTES as f64 + IDS_BYTES;
     let more = format!("1.2 times the text, and {IDS_BYTES} for author, time and ids");
-    say_against("256-byte text, B", each, Bound::AtMost(bound), &more);
+    report_target("256-byte text, B", each, Threshold::AtMost(bound), &more);
     let share = share_left(large, TEXT_BYTES_MAX, 2).await?;
-    say_against("half of 1 GiB deleted", share, Bound::AtMost(1.15), "of the live bytes");
+    report_target("half of 1 GiB deleted", share, Threshold::AtMost(1.15), "of the live bytes");
     Ok(())
 }
 

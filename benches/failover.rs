@@ -9,7 +9,9 @@
 //! optionally followed by the number of repetitions.
 
 use anyhow::Result;
-use benches::{Bound, answered_list, is_full_run, millis, percentile, say, say_against};
+use benches::{
+    Threshold, handled_list_request, is_full_run, millis, percentile, report_line, report_target,
+};
 use tests::{
     cluster::Programs,
     failover::{Talk, Wait},
@@ -22,10 +24,10 @@ const TIMES_EACH_PAIR: usize = 10;
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
-    say(&format!("{:<26} {:>10}      {:<8} {:<7}", "milliseconds", "measured", "mark", ""));
+    report_line(&format!("{:<26} {:>10}      {:<8} {:<7}", "milliseconds", "measured", "mark", ""));
     if is_asked("leader") {
         for nodes in [3, 5] {
             leaders(nodes, repetitions(KILLS)).await;
@@ -79,14 +81,14 @@ impl Waits {
     }
 
     /// Prints the percentile over all clients, followed by the breakdown.
-    fn say(&self, name: &str, per_mille: usize, mark: f64) {
+    fn report_line(&self, name: &str, per_mille: usize, mark: f64) {
         let of = |waits: &[f64]| percentile(waits, per_mille);
         let more = format!(
             "clients of the node(s) that failed {:.0}, of the others {:.0}",
             of(&self.hit),
             of(&self.spared)
         );
-        say_against(name, of(&self.all()), Bound::AtMost(mark), &more);
+        report_target(name, of(&self.all()), Threshold::AtMost(mark), &more);
     }
 }
 
@@ -98,10 +100,10 @@ async fn leaders(nodes: usize, kills: usize) {
         waits.add(&[leader], talk.kill(&[leader]).await);
         talk.mend(&[leader]).await;
     }
-    waits.say(&format!("kill -9 of {nodes}, p50"), 500, 250.0);
-    waits.say(&format!("kill -9 of {nodes}, p99"), 990, 500.0);
+    waits.report_line(&format!("kill -9 of {nodes}, p50"), 500, 250.0);
+    waits.report_line(&format!("kill -9 of {nodes}, p99"), 990, 500.0);
     let messages = talk.check().await;
-    say(&format!(
+    report_line(&format!(
         "  {kills} kills; worst {:.0} ms; {messages} messages, 0 lost, 0 doubled",
         percentile(&waits.all(), 1_000)
     ));
@@ -115,9 +117,9 @@ async fn stops(nodes: usize, stops: usize) {
         waits.add(&[leader], gaps);
         talk.mend(&[leader]).await;
     }
-    waits.say(&format!("SIGTERM of {nodes}, worst gap"), 1_000, 100.0);
+    waits.report_line(&format!("SIGTERM of {nodes}, worst gap"), 1_000, 100.0);
     let messages = talk.check().await;
-    say(&format!(
+    report_line(&format!(
         "  {stops} stops; median gap {:.0} ms; {messages} messages, 0 failed, 0 lost, 0 doubled",
         percentile(&waits.all(), 500)
     ));
@@ -134,9 +136,9 @@ async fn pairs(times: usize) {
             }
         }
     }
-    waits.say("pairs of 5, worst", 1_000, 1_000.0);
+    waits.report_line("pairs of 5, worst", 1_000, 1_000.0);
     let messages = talk.check().await;
-    say(&format!(
+    report_line(&format!(
         "  10 pairs, {times} times each; median {:.0} ms; {messages} messages, 0 lost, 0 doubled",
         percentile(&waits.all(), 500)
     ));

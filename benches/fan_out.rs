@@ -19,8 +19,8 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use benches::{
-    Bound, answered_list, is_full_run, memory_bytes, millis, payload, percentile, plain, say,
-    say_against,
+    Threshold, handled_list_request, is_full_run, memory_bytes, millis, payload, percentile,
+    report_line, report_target, socket_baseline,
 };
 use chatctl::Client;
 use futures_util::{SinkExt as _, StreamExt as _, TryStreamExt as _, stream};
@@ -42,7 +42,7 @@ const CONNECTS_AT_ONCE: usize = 32;
 /// Descriptors that a process needs besides its sockets.
 const FILES_ELSE: u64 = 256;
 /// Whatever is not delivered within this time after the last message counts as lost.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Ticks of a process's clock in `/proc/PID/stat`, per second.
 const CPU_TICKS_PER_S: f64 = 100.0;
 
@@ -59,7 +59,7 @@ struct Plan {
 }
 
 /// Delivery statistics of all subscribers.
-struct Heard {
+struct Deliveries {
     start: Instant,
     /// Indexed by `seq` - 1: the time of the last delivery, in nanoseconds since `start`.
     last_ns: Vec<AtomicU64>,
@@ -70,7 +70,7 @@ struct Heard {
 
 /// The sender's timestamps for a message.
 #[derive(Clone, Copy)]
-struct Told {
+struct SendTimes {
     sent: Instant,
     acknowledged: Instant,
 }
@@ -83,7 +83,7 @@ struct Usage {
 }
 
 fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let plan = Plan::asked()?;
@@ -95,13 +95,13 @@ fn main() -> Result<()> {
 
 async fn measure(plan: Plan) -> Result<()> {
     let cluster = Cluster::start(PROGRAMS, NODES).await;
-    let door = Door::of(&cluster)?;
+    let endpoint = Endpoint::of(&cluster)?;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await?;
     let tokens = tokens(&cluster, plan.accounts).await?;
     let before = usage(&cluster)?;
-    let heard = Arc::new(Heard::new(plan.messages));
-    let sockets = connect_all(&door, &tokens, plan.subscribers).await?;
+    let heard = Arc::new(Deliveries::new(plan.messages));
+    let sockets = connect_all(&endpoint, &tokens, plan.subscribers).await?;
     let listening: Vec<_> = sockets
         .into_iter()
         .map(|socket| tokio::spawn(listen(socket, Arc::clone(&heard))))
@@ -109,7 +109,7 @@ async fn measure(plan: Plan) -> Result<()> {
     let idle = usage(&cluster)?;
     let begun = Instant::now();
     // Use a separate thread, so that subscribers do not delay the sender.
-    let told = spawn_blocking(move || speak(&door, &owner, plan)).await??;
+    let told = spawn_blocking(move || speak(&endpoint, &owner, plan)).await??;
     wait_for(&heard, plan).await;
     let spoken = begun.elapsed();
     let after = usage(&cluster)?;
@@ -121,7 +121,7 @@ async fn measure(plan: Plan) -> Result<()> {
     report_writes(plan, &idle, &after)?;
     let missing = plan.subscribers * plan.messages - heard.deliveries.load(Ordering::Relaxed);
     let broken = heard.broken.load(Ordering::Relaxed);
-    say(&format!("{missing} lost, {broken} repeated or out of order"));
+    report_line(&format!("{missing} lost, {broken} repeated or out of order"));
     ensure!(missing == 0 && broken == 0, "messages were lost, repeated or reordered");
     Ok(())
 }
@@ -174,12 +174,12 @@ async fn tokens(cluster: &Cluster, count: usize) -> Result<Vec<String>> {
 
 /// The nodes' addresses and the TLS configuration.
 #[derive(Clone)]
-struct Door {
+struct Endpoint {
     nodes: Vec<SocketAddr>,
     tls: Arc<rustls::ClientConfig>,
 }
 
-impl Door {
+impl Endpoint {
     fn of(cluster: &Cluster) -> Result<Self> {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(cluster.ca())?)?;
@@ -211,19 +211,19 @@ impl Door {
     }
 }
 
-async fn connect_all(door: &Door, tokens: &[String], count: usize) -> Result<Vec<Socket>> {
-    let places = (0..count).map(|number| door.enter(number, &tokens[number % tokens.len()]));
+async fn connect_all(endpoint: &Endpoint, tokens: &[String], count: usize) -> Result<Vec<Socket>> {
+    let places = (0..count).map(|number| endpoint.enter(number, &tokens[number % tokens.len()]));
     stream::iter(places).buffer_unordered(CONNECTS_AT_ONCE).try_collect().await
 }
 
-impl Heard {
+impl Deliveries {
     fn new(messages: usize) -> Self {
         let last_ns = std::iter::repeat_with(AtomicU64::default).take(messages).collect();
         let (deliveries, broken) = <(AtomicUsize, AtomicUsize)>::default();
         Self { start: Instant::now(), last_ns, deliveries, broken }
     }
 
-    fn hear(&self, seq: usize) {
+    fn receive(&self, seq: usize) {
         let now_ns = u64::try_from(self.start.elapsed().as_nanos()).unwrap_or(u64::MAX);
         if let Some(last_ns) = seq.checked_sub(1).and_then(|place| self.last_ns.get(place)) {
             last_ns.fetch_max(now_ns, Ordering::Relaxed);
@@ -233,14 +233,14 @@ impl Heard {
 }
 
 /// Receives frames until aborted or disconnected.
-async fn listen(mut socket: Socket, heard: Arc<Heard>) {
+async fn listen(mut socket: Socket, heard: Arc<Deliveries>) {
     let mut next = 1;
     while let Some(Ok(frame)) = socket.next().await {
         let Frame::Text(text) = frame else { continue };
         let Some(seq) = seq_of(&text) else { continue };
         if seq == next {
             next += 1;
-            heard.hear(seq);
+            heard.receive(seq);
         } else {
             heard.broken.fetch_add(1, Ordering::Relaxed);
         }
@@ -255,10 +255,10 @@ fn seq_of(frame: &str) -> Option<usize> {
 }
 
 /// Sends at a fixed rate without waiting for responses. Returns each message's timestamps, indexed by `seq` - 1.
-fn speak(door: &Door, owner: &Client, plan: Plan) -> Result<Vec<Told>> {
+fn speak(endpoint: &Endpoint, owner: &Client, plan: Plan) -> Result<Vec<SendTimes>> {
     runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let token = owner.token().context("the owner has a token")?;
-        let (mut sink, mut stream) = door.enter(0, &token).await?.split();
+        let (mut sink, mut stream) = endpoint.enter(0, &token).await?.split();
         let texts: Vec<String> = (0..plan.messages).map(text).collect();
         let keys: Vec<String> = texts.iter().map(|_| owner.request_id().to_string()).collect();
         let mut pace = interval(Duration::from_secs(1) / u32::try_from(plan.rate_per_s)?);
@@ -282,7 +282,7 @@ fn speak(door: &Door, owner: &Client, plan: Plan) -> Result<Vec<Told>> {
                     let Some((key, seq)) = answer(&frame)? else { continue };
                     let sent = under_way.remove(&key).context("a response matches a request")?;
                     *told.get_mut(seq - 1).context("a `seq` of what was sent")? =
-                        Some(Told { sent, acknowledged: now });
+                        Some(SendTimes { sent, acknowledged: now });
                     answers += 1;
                 }
             }
@@ -311,8 +311,8 @@ fn answer(frame: &Frame) -> Result<Option<(String, usize)>> {
     Ok(Some((key.to_owned(), usize::try_from(seq)?)))
 }
 
-async fn wait_for(heard: &Heard, plan: Plan) {
-    let deadline = Instant::now() + PATIENCE;
+async fn wait_for(heard: &Deliveries, plan: Plan) {
+    let deadline = Instant::now() + TIMEOUT;
     let mut pause = interval(Duration::from_millis(10));
     while heard.deliveries.load(Ordering::Relaxed) < plan.subscribers * plan.messages
         && Instant::now() < deadline
@@ -321,18 +321,18 @@ async fn wait_for(heard: &Heard, plan: Plan) {
     }
 }
 
-fn report(plan: Plan, heard: &Heard, told: &[Told], spoken: Duration) {
+fn report(plan: Plan, heard: &Deliveries, told: &[SendTimes], spoken: Duration) {
     let last = |place: usize| {
         heard.start + Duration::from_nanos(heard.last_ns[place].load(Ordering::Relaxed))
     };
-    let since = |begin: fn(&Told) -> Instant| -> Vec<f64> {
+    let since = |begin: fn(&SendTimes) -> Instant| -> Vec<f64> {
         let ends = told.iter().enumerate();
         ends.map(|(place, told)| millis(last(place).saturating_duration_since(begin(told))))
             .collect()
     };
     let acknowledged: Vec<f64> =
         told.iter().map(|told| millis(told.acknowledged.duration_since(told.sent))).collect();
-    say(&format!(
+    report_line(&format!(
         "{} subscribers ({} accounts) on {NODES} nodes, {} messages of {TEXT_BYTES} bytes at {}/s, \
          {:.0} deliveries/s",
         plan.subscribers,
@@ -341,14 +341,14 @@ fn report(plan: Plan, heard: &Heard, told: &[Told], spoken: Duration) {
         plan.rate_per_s,
         heard.deliveries.load(Ordering::Relaxed) as f64 / spoken.as_secs_f64(),
     ));
-    say("from .. to                       p50 ms   p99 ms   max ms");
+    report_line("from .. to                       p50 ms   p99 ms   max ms");
     for (name, samples) in [
         ("acknowledgement .. last delivery", since(|told| told.acknowledged)),
         ("send .. last delivery           ", since(|told| told.sent)),
         ("send .. acknowledgement         ", acknowledged),
     ] {
         let [p50, p99, max] = [500, 990, 1_000].map(|place| percentile(&samples, place));
-        say(&format!("{name} {p50:>6.1} {p99:>8.1} {max:>8.1}"));
+        report_line(&format!("{name} {p50:>6.1} {p99:>8.1} {max:>8.1}"));
     }
 }
 
@@ -357,7 +357,7 @@ fn report_nodes(plan: Plan, [before, idle, after]: [&[Usage]; 3], spoken: Durati
     let per_subscriber = |usage: &[Usage]| {
         (total(usage) - total(before)).max(0.0) / 1_024.0 / plan.subscribers as f64
     };
-    say(&format!(
+    report_line(&format!(
         "memory per subscriber: {:.0} KiB connected, {:.0} KiB after the run",
         per_subscriber(idle),
         per_subscriber(after),
@@ -370,7 +370,7 @@ fn report_nodes(plan: Plan, [before, idle, after]: [&[Usage]; 3], spoken: Durati
             format!("{:.0}%", 100.0 * seconds / spoken.as_secs_f64())
         })
         .collect();
-    say(&format!("CPU of the nodes, of one core: {}", cpu.join(" ")));
+    report_line(&format!("CPU of the nodes, of one core: {}", cpu.join(" ")));
 }
 
 /// Compares the CPU time of a delivery with that of a plaintext write of the same size.
@@ -380,12 +380,12 @@ fn report_writes(plan: Plan, idle: &[Usage], after: &[Usage]) -> Result<()> {
     let deliveries = (plan.subscribers * plan.messages) as f64;
     let each_us = ticks as f64 / CPU_TICKS_PER_S * 1e6 / deliveries;
     // A frame has the text, its author, time and ids.
-    let plain_us = plain::write_us(plan.subscribers, 2 * TEXT_BYTES)?;
+    let plain_us = socket_baseline::write_us(plan.subscribers, 2 * TEXT_BYTES)?;
     let more = format!("{each_us:.1} us against {plain_us:.1} us");
-    say_against(
+    report_target(
         "CPU time per delivery / plain write",
         each_us / plain_us,
-        Bound::AtMost(2.0),
+        Threshold::AtMost(2.0),
         &more,
     );
     Ok(())

@@ -10,7 +10,8 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use benches::{
-    Bound, answered_list, is_full_run, memory_bytes, millis, percentile, say, say_against,
+    Threshold, handled_list_request, is_full_run, memory_bytes, millis, percentile, report_line,
+    report_target,
 };
 use chatctl::{Client, Outgoing};
 use reqwest::{Method, StatusCode};
@@ -29,14 +30,14 @@ const ROUNDS: usize = 5;
 /// The interval between messages.
 const SEND_EVERY: Duration = Duration::from_millis(10);
 /// The interval between memory samples.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 const LONG_TEXT_BYTES: usize = 4_000;
 const SETTLE: Duration = Duration::from_secs(3);
 const MIB: usize = 1 << 20;
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let mut asked = std::env::args().skip(1).filter_map(|argument| argument.parse().ok());
@@ -67,14 +68,14 @@ async fn main() -> Result<()> {
     stop.send_replace(true);
     let waits = talking.await??;
     let mib = bytes / MIB;
-    say_against(
+    report_target(
         &format!("{mib} MiB up, s"),
         percentile(&spans, 1_000),
-        Bound::AtMost(3.0),
+        Threshold::AtMost(3.0),
         "the slowest",
     );
     let more = format!("of {} sends meanwhile; p50 {:.1}", waits.len(), percentile(&waits, 500));
-    say_against("send p99, ms", percentile(&waits, 990), Bound::AtMost(30.0), &more);
+    report_target("send p99, ms", percentile(&waits, 990), Threshold::AtMost(30.0), &more);
 
     if cluster.ids().len() > 1 {
         through_a_failover(&mut cluster, &owner, &courier, bytes).await?;
@@ -86,7 +87,7 @@ async fn main() -> Result<()> {
         let mut sending = pin!(courier.send(&file));
         let id = loop {
             most = most.max(most_memory(&cluster)?);
-            if let Ok(id) = timeout(LOOK_EVERY, &mut sending).await {
+            if let Ok(id) = timeout(SAMPLE_INTERVAL, &mut sending).await {
                 break id;
             }
         };
@@ -94,14 +95,14 @@ async fn main() -> Result<()> {
         courier.post("#general", "", &[&id]).await;
     }
     let more = format!("after {} MiB of files; {before:.0} with texts alone", all / MIB);
-    say_against("memory above, MiB", most - before, Bound::AtMost(64.0), &more);
+    report_target("memory above, MiB", most - before, Threshold::AtMost(64.0), &more);
     cluster.kill_all(&cluster.ids());
     let begun = Instant::now();
     cluster.spawn_all().await;
-    say_against(
+    report_target(
         "serving after kill -9, s",
         begun.elapsed().as_secs_f64(),
-        Bound::AtMost(2.0),
+        Threshold::AtMost(2.0),
         "all nodes",
     );
     Ok(())
@@ -140,12 +141,12 @@ async fn through_a_failover(
     let id = sending.await?;
     let took = begun.elapsed().as_secs_f64();
     ensure!(courier.get(&id).await == file, "the file is whole");
-    say(&format!("{} MiB up while the leader is killed: {took:.1} s, whole", bytes / MIB));
+    report_line(&format!("{} MiB up while the leader is killed: {took:.1} s, whole", bytes / MIB));
     let (begun, file) = (Instant::now(), noise("one dead", bytes));
     let id = courier.send(&file).await;
     let took = begun.elapsed().as_secs_f64();
     ensure!(courier.get(&id).await == file, "the file is whole");
-    say(&format!("{} MiB up while it stays dead: {took:.1} s, whole", bytes / MIB));
+    report_line(&format!("{} MiB up while it stays dead: {took:.1} s, whole", bytes / MIB));
     cluster.spawn(leader);
     cluster.ready(leader).await;
     Ok(())

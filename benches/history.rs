@@ -16,7 +16,9 @@ use std::{
 };
 
 use anyhow::Result;
-use benches::{Bound, answered_list, is_full_run, millis, percentile, say, say_against};
+use benches::{
+    Threshold, handled_list_request, is_full_run, millis, percentile, report_line, report_target,
+};
 use chatctl::{Client, HistoryQuery, Load, Outgoing, Target};
 use tests::cluster::{Cluster, Programs};
 use tokio::{
@@ -36,7 +38,7 @@ const WINDOW: Duration = Duration::from_millis(500);
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let asked = std::env::args().skip(1).find_map(|argument| argument.parse().ok());
@@ -45,8 +47,8 @@ async fn main() -> Result<()> {
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await?;
     let took = fill(&owner, messages).await?;
-    say(&format!("{messages} messages in {:.0} s", took.as_secs_f64()));
-    say(&format!("{:<26} {:>10}      {:<8} {:<7}", "", "measured", "mark", ""));
+    report_line(&format!("{messages} messages in {:.0} s", took.as_secs_f64()));
+    report_line(&format!("{:<26} {:>10}      {:<8} {:<7}", "", "measured", "mark", ""));
     pages(&cluster, &owner, messages).await?;
     lose_a_disk(&mut cluster, &owner, messages).await?;
     come_back(&mut cluster, &owner, BEHIND.min(messages)).await
@@ -94,19 +96,19 @@ async fn pages(cluster: &Cluster, owner: &Client, messages: u64) -> Result<()> {
         waits.push(millis(begun.elapsed()));
     }
     let more = format!("ms; p50 {:.2}, with the client's part", percentile(&waits, 500));
-    say_against("page of 50, p99", percentile(&waits, 990), Bound::AtMost(5.0), &more);
+    report_target("page of 50, p99", percentile(&waits, 990), Threshold::AtMost(5.0), &more);
     Ok(())
 }
 
 /// Clients that send at a fixed rate through the unaffected nodes.
-struct Offering {
+struct SteadyLoad {
     ends: Arc<AtomicBool>,
     clients: JoinSet<()>,
     /// The end time and acknowledgement count of each window.
     windows: JoinHandle<Vec<(Instant, u64)>>,
 }
 
-impl Offering {
+impl SteadyLoad {
     fn start(cluster: &Cluster, owner: &Client) -> Self {
         let (acknowledged, ends) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(false)));
         let mut clients = JoinSet::new();
@@ -158,7 +160,7 @@ async fn lose_a_disk(cluster: &mut Cluster, owner: &Client, messages: u64) -> Re
     cluster.kill(3);
     cluster.wipe(3);
     owner.replace_node(3, None).await?;
-    let offering = Offering::start(cluster, owner);
+    let offering = SteadyLoad::start(cluster, owner);
     // Measure the baseline rate before the node returns.
     tokio::time::sleep(4 * WINDOW).await;
     let begun = Instant::now();
@@ -166,7 +168,7 @@ async fn lose_a_disk(cluster: &mut Cluster, owner: &Client, messages: u64) -> Re
     cluster.ready(3).await;
     let took = begun.elapsed().as_secs_f64();
     let mark = if messages > BEHIND { 8.0 } else { 2.0 };
-    say_against("lost disk, s", took, Bound::AtMost(mark), "until the node is ready again");
+    report_target("lost disk, s", took, Threshold::AtMost(mark), "until the node is ready again");
     tokio::time::sleep(2 * WINDOW).await;
     let windows = offering.stop().await?;
     let rate = |count: u64| count as f64 / WINDOW.as_secs_f64();
@@ -174,7 +176,7 @@ async fn lose_a_disk(cluster: &mut Cluster, owner: &Client, messages: u64) -> Re
     let before = before.iter().map(|(_, count)| rate(*count)).fold(0.0, f64::max);
     let least = after.iter().map(|(_, count)| rate(*count)).fold(f64::INFINITY, f64::min);
     let more = format!("of {before:.0} sends/s before");
-    say_against("least rate meanwhile", least / before, Bound::AtLeast(0.5), &more);
+    report_target("least rate meanwhile", least / before, Threshold::AtLeast(0.5), &more);
     Ok(())
 }
 
@@ -187,6 +189,6 @@ async fn come_back(cluster: &mut Cluster, owner: &Client, behind: u64) -> Result
     cluster.ready(3).await;
     let took = begun.elapsed().as_secs_f64();
     let more = format!("{behind} messages behind");
-    say_against("restart, s", took, Bound::AtMost(1.0), &more);
+    report_target("restart, s", took, Threshold::AtMost(1.0), &more);
     Ok(())
 }

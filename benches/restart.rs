@@ -10,7 +10,8 @@ use std::{
 
 use anyhow::{Result, ensure};
 use benches::{
-    Bound, answered_list, files_bytes, is_full_run, memory_bytes, say, say_against, town_log,
+    Threshold, files_bytes, handled_list_request, is_full_run, memory_bytes, report_line,
+    report_target, synthetic_log,
 };
 use tests::cluster::{Cluster, Programs};
 
@@ -19,11 +20,11 @@ const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
 const SPACING_BYTES: u64 = 96 << 20;
 const ROUNDS: usize = 5;
 /// The timeout for setup steps.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let asked = std::env::args().skip(1).find_map(|argument| argument.parse().ok());
@@ -33,10 +34,13 @@ async fn main() -> Result<()> {
     ensure!(cluster.terminate(1).await == Some(0), "the node shuts down cleanly");
     let data = cluster.node_dir(1).join("data");
     let goes_on = |said, since| said < messages || since < spacing / 10 * 9;
-    town_log::write(&data, spacing, goes_on, |_, command| command)?;
+    synthetic_log::write(&data, spacing, goes_on, |_, command| command)?;
     let written = files_bytes(&data, &["seg-"])?;
     let took = serving_again(&mut cluster).await?;
-    say(&format!("{messages} messages; read for the first time in {:.1} s", took.as_secs_f64()));
+    report_line(&format!(
+        "{messages} messages; read for the first time in {:.1} s",
+        took.as_secs_f64()
+    ));
     if is_full_run() {
         purged(&data, written / 2).await?;
     }
@@ -49,8 +53,8 @@ async fn main() -> Result<()> {
     }
     let worst = |samples: &[f64]| samples.iter().copied().fold(0.0, f64::max);
     let more = format!("the slowest of {}", waits.len());
-    say_against("serving after kill -9, s", worst(&waits), Bound::AtMost(2.0), &more);
-    say_against("anonymous memory, MiB", worst(&held), Bound::AtMost(400.0), "the most");
+    report_target("serving after kill -9, s", worst(&waits), Threshold::AtMost(2.0), &more);
+    report_target("anonymous memory, MiB", worst(&held), Threshold::AtMost(400.0), "the most");
     Ok(())
 }
 
@@ -61,7 +65,7 @@ async fn serving_again(cluster: &mut Cluster) -> Result<Duration> {
     let begun = Instant::now();
     cluster.spawn(1);
     while !http.get(&ready).send().await.is_ok_and(|answer| answer.status().is_success()) {
-        ensure!(begun.elapsed() < PATIENCE, "the node does not serve");
+        ensure!(begun.elapsed() < TIMEOUT, "the node does not serve");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     Ok(begun.elapsed())
@@ -71,7 +75,7 @@ async fn serving_again(cluster: &mut Cluster) -> Result<Duration> {
 async fn purged(dir: &Path, bytes_max: u64) -> Result<()> {
     let begun = Instant::now();
     while files_bytes(dir, &["seg-"])? > bytes_max {
-        ensure!(begun.elapsed() < PATIENCE, "the log is not purged");
+        ensure!(begun.elapsed() < TIMEOUT, "the log is not purged");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     Ok(())

@@ -13,8 +13,8 @@ use std::{
 
 use anyhow::{Result, ensure};
 use benches::{
-    Bound, answered_list, files_bytes, is_full_run, median, memory_bytes, millis, percentile, say,
-    say_against, town_log,
+    Threshold, files_bytes, handled_list_request, is_full_run, median, memory_bytes, millis,
+    percentile, report_line, report_target, synthetic_log,
 };
 use chat::{Action, Body, Command};
 use chatctl::{Client, SearchQuery, Target};
@@ -90,7 +90,7 @@ fn numbers(index: u64) -> impl Iterator<Item = usize> {
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let file = std::env::args().skip(1).find(|argument| !argument.starts_with("--"));
@@ -107,50 +107,56 @@ async fn main() -> Result<()> {
     ensure!(cluster.terminate(1).await == Some(0), "the node shuts down cleanly");
     let data = cluster.node_dir(1).join("data");
     let mut text_bytes = 0;
-    let last = town_log::write(
+    let last = synthetic_log::write(
         &data,
         SPACING_BYTES,
         |said, _| said < messages,
         |index, command| {
-            let (command, bytes) = saying(command, &language.text(index));
+            let (command, bytes) = with_body(command, &language.text(index));
             text_bytes += bytes;
             command
         },
     )?;
-    say(&format!("{messages} messages with {} MiB of text", text_bytes >> 20));
-    let (folder, kinds) = (data.join("search"), kinds(&language, last));
+    report_line(&format!("{messages} messages with {} MiB of text", text_bytes >> 20));
+    let (directory, kinds) = (data.join("search"), kinds(&language, last));
 
-    start(&mut cluster, &folder, Index::Missing).await?;
-    let scanned = look_slowly(&owner, &kinds, "no index").await?;
+    start(&mut cluster, &directory, Index::Missing).await?;
+    let scanned = run_unindexed_searches(&owner, &kinds, "no index").await?;
     // All other work of the first start is done by now.
-    restart(&mut cluster, &folder, Index::Missing).await?;
-    let without = most_memory(&cluster, &folder).await?;
-    restart(&mut cluster, &folder, Index::Anew).await?;
-    let more = (most_memory(&cluster, &folder).await? - without) / f64::from(1 << 20);
-    say_against("memory while it builds, MiB", more, Bound::AtMost(50.0), "more than without");
-    let share = files_bytes(&folder, &[""])? as f64 / text_bytes as f64;
+    restart(&mut cluster, &directory, Index::Missing).await?;
+    let without = most_memory(&cluster, &directory).await?;
+    restart(&mut cluster, &directory, Index::Rebuild).await?;
+    let more = (most_memory(&cluster, &directory).await? - without) / f64::from(1 << 20);
+    report_target(
+        "memory while it builds, MiB",
+        more,
+        Threshold::AtMost(50.0),
+        "more than without",
+    );
+    let share = files_bytes(&directory, &[""])? as f64 / text_bytes as f64;
     let share_max = if language.has_spaces() { 0.2 } else { 0.4 };
-    say_against("index, share of the text", share, Bound::AtMost(share_max), "");
+    report_target("index, share of the text", share, Threshold::AtMost(share_max), "");
     for ((name, query), scanned) in kinds.iter().zip(&scanned) {
         let bound = if *name == "phrase of common words" { 2_000.0 } else { 50.0 };
-        let found = look(&owner, name, query, (rounds(ROUNDS), bound)).await?;
+        let found = run_searches(&owner, name, query, (rounds(ROUNDS), bound)).await?;
         ensure!(found.starts_with(scanned), "{name}: the index finds other messages than a scan");
     }
-    restart(&mut cluster, &folder, Index::Anew).await?;
-    let building = look_slowly(&owner, &kinds, "building").await?;
+    restart(&mut cluster, &directory, Index::Rebuild).await?;
+    let building = run_unindexed_searches(&owner, &kinds, "building").await?;
     ensure!(building == scanned, "half an index finds other messages than a scan");
 
     owner.create_channel("appends", false, None).await?;
     let mut ratios = Vec::new();
     for _ in 0..rounds(ROUNDS_APPENDS) {
-        restart(&mut cluster, &folder, Index::Missing).await?;
+        restart(&mut cluster, &directory, Index::Missing).await?;
         let without = appends_per_s(&owner).await?;
-        restart(&mut cluster, &folder, Index::Anew).await?;
+        restart(&mut cluster, &directory, Index::Rebuild).await?;
         ratios.push(appends_per_s(&owner).await? / without);
     }
-    let is_building = (files_bytes(&folder, &[""])? as f64) < share * text_bytes as f64;
-    let more = if is_building { "of without" } else { "but the index was complete before they ended" };
-    say_against("appends while it builds", median(&ratios), Bound::AtLeast(0.95), more);
+    let is_building = (files_bytes(&directory, &[""])? as f64) < share * text_bytes as f64;
+    let more =
+        if is_building { "of without" } else { "but the index was complete before they ended" };
+    report_target("appends while it builds", median(&ratios), Threshold::AtLeast(0.95), more);
     Ok(())
 }
 
@@ -165,18 +171,18 @@ enum Index {
     /// No index, and none can be built, because a file has the directory's name.
     Missing,
     /// No index, so the node builds it.
-    Anew,
+    Rebuild,
 }
 
-async fn restart(cluster: &mut Cluster, folder: &Path, index: Index) -> Result<()> {
+async fn restart(cluster: &mut Cluster, directory: &Path, index: Index) -> Result<()> {
     ensure!(cluster.terminate(1).await == Some(0), "the node shuts down cleanly");
-    start(cluster, folder, index).await
+    start(cluster, directory, index).await
 }
 
-async fn start(cluster: &mut Cluster, folder: &Path, index: Index) -> Result<()> {
-    if folder.is_dir() { fs::remove_dir_all(folder) } else { fs::remove_file(folder) }?;
+async fn start(cluster: &mut Cluster, directory: &Path, index: Index) -> Result<()> {
+    if directory.is_dir() { fs::remove_dir_all(directory) } else { fs::remove_file(directory) }?;
     if index == Index::Missing {
-        fs::write(folder, "")?;
+        fs::write(directory, "")?;
     }
     cluster.spawn(1);
     cluster.ready(1).await;
@@ -184,21 +190,25 @@ async fn start(cluster: &mut Cluster, folder: &Path, index: Index) -> Result<()>
 }
 
 /// Runs a few searches of each kind without a complete index.
-async fn look_slowly(reader: &Client, kinds: &[(&str, Asked)], when: &str) -> Result<Vec<Found>> {
+async fn run_unindexed_searches(
+    reader: &Client,
+    kinds: &[(&str, QueryGenerator)],
+    when: &str,
+) -> Result<Vec<ResultIds>> {
     let mut found = Vec::new();
     for (name, query) in kinds {
         let name = format!("{name}, {when}");
-        found.push(look(reader, &name, query, (rounds(ROUNDS_WITHOUT), 2_000.0)).await?);
+        found.push(run_searches(reader, &name, query, (rounds(ROUNDS_WITHOUT), 2_000.0)).await?);
     }
     Ok(found)
 }
 
 /// Returns the node's peak memory use until the index stops growing.
-async fn most_memory(cluster: &Cluster, folder: &Path) -> Result<f64> {
+async fn most_memory(cluster: &Cluster, directory: &Path) -> Result<f64> {
     let (mut bytes, mut quiet, mut most) = (0, Instant::now(), 0.0_f64);
     while quiet.elapsed() < Duration::from_millis(if is_full_run() { 6_000 } else { 200 }) {
         most = most.max(memory_bytes(&cluster.pid(1).to_string(), "RssAnon")?);
-        let now = if folder.is_dir() { files_bytes(folder, &[""])? } else { 0 };
+        let now = if directory.is_dir() { files_bytes(directory, &[""])? } else { 0 };
         if now != bytes {
             (bytes, quiet) = (now, Instant::now());
         }
@@ -226,13 +236,13 @@ async fn appends_per_s(sender: &Client) -> Result<f64> {
 }
 
 /// Generates a different query for each round.
-type Asked = Box<dyn Fn(usize) -> String>;
+type QueryGenerator = Box<dyn Fn(usize) -> String>;
 
 /// The ids of the first results of each round.
-type Found = Vec<Vec<u64>>;
+type ResultIds = Vec<Vec<u64>>;
 
 /// The kinds of searches, each with its name.
-fn kinds(language: &Language, last: u64) -> Vec<(&'static str, Asked)> {
+fn kinds(language: &Language, last: u64) -> Vec<(&'static str, QueryGenerator)> {
     let at = move |round: usize| last / 2 + 7_919 * round as u64 % (last / 2);
     if let Language::Lines(_) = language {
         let has_spaces = language.has_spaces();
@@ -250,7 +260,7 @@ fn kinds(language: &Language, last: u64) -> Vec<(&'static str, Asked)> {
                 });
                 pieces.next().unwrap_or_default()
             };
-            Box::new(piece) as Asked
+            Box::new(piece) as QueryGenerator
         };
         return vec![("two letters", piece(2)), ("four letters", piece(4))];
     }
@@ -277,13 +287,13 @@ fn kinds(language: &Language, last: u64) -> Vec<(&'static str, Asked)> {
 }
 
 /// Runs `rounds` searches, each until the first page is full or the results end.
-async fn look(
+async fn run_searches(
     reader: &Client,
     name: &str,
     query: &dyn Fn(usize) -> String,
     (rounds, bound): (usize, f64),
-) -> Result<Found> {
-    let (mut waits, mut results) = (Vec::new(), Found::new());
+) -> Result<ResultIds> {
+    let (mut waits, mut results) = (Vec::new(), ResultIds::new());
     for round in 0..rounds {
         let text = query(round);
         let mut search = SearchQuery { text, limit: Some(PAGE), ..SearchQuery::default() };
@@ -301,12 +311,17 @@ async fn look(
     }
     let each = results.iter().map(Vec::len).sum::<usize>() / rounds;
     let more = format!("ms; p50 {:.1}, {each} results each", percentile(&waits, 500));
-    say_against(&format!("{name}, p99"), percentile(&waits, 990), Bound::AtMost(bound), &more);
+    report_target(
+        &format!("{name}, p99"),
+        percentile(&waits, 990),
+        Threshold::AtMost(bound),
+        &more,
+    );
     Ok(results)
 }
 
 /// Replaces a command's message body, if it has one, and returns the body's size.
-fn saying(command: Command, said: &str) -> (Command, u64) {
+fn with_body(command: Command, said: &str) -> (Command, u64) {
     let Body::Act { account, session, action } = command.body().clone() else {
         return (command, 0);
     };

@@ -12,7 +12,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use benches::{Bound, answered_list, is_full_run, millis, percentile, say, say_against};
+use benches::{
+    Threshold, handled_list_request, is_full_run, millis, percentile, report_line, report_target,
+};
 use tests::{cluster::Programs, failover::Talk};
 use tokio::time::sleep;
 
@@ -25,10 +27,10 @@ const PARTS: [&str; 3] = ["together", "apart", "five"];
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
-    say(&format!("{:<26} {:>10}      {:<8} {:<7}", "milliseconds", "measured", "mark", ""));
+    report_line(&format!("{:<26} {:>10}      {:<8} {:<7}", "milliseconds", "measured", "mark", ""));
     let second = Duration::from_secs(1);
     if is_asked("together") {
         let talk = Talk::start_together(PROGRAMS, 3).await;
@@ -91,9 +93,24 @@ async fn walk(
     }
     let worst = |waits: &[f64]| percentile(waits, 1_000);
     let median = |waits: &[f64]| format!("median {:.0}", percentile(waits, 500));
-    say_against(&format!("{name}, 1st"), worst(&first), Bound::AtMost(500.0), &median(&first));
-    say_against(&format!("{name}, later"), worst(&later), Bound::AtMost(1_500.0), &median(&later));
-    say_against(&format!("{name}, back"), worst(&back), Bound::AtMost(10_000.0), &median(&back));
+    report_target(
+        &format!("{name}, 1st"),
+        worst(&first),
+        Threshold::AtMost(500.0),
+        &median(&first),
+    );
+    report_target(
+        &format!("{name}, later"),
+        worst(&later),
+        Threshold::AtMost(1_500.0),
+        &median(&later),
+    );
+    report_target(
+        &format!("{name}, back"),
+        worst(&back),
+        Threshold::AtMost(10_000.0),
+        &median(&back),
+    );
     let messages = talk.check().await;
-    say(&format!("  {times} times; {messages} messages, 0 lost, 0 doubled"));
+    report_line(&format!("  {times} times; {messages} messages, 0 lost, 0 doubled"));
 }

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use benches::{
-    answered_list, is_full_run, median, say,
+    handled_list_request, is_full_run, median, report_line,
     wal::{Counts, Figures, Limit, Shape, WORKLOADS, Workload, run_log, run_raw, run_raw_direct},
 };
 
@@ -17,16 +17,16 @@ use benches::{
 const PAIRS: usize = 9;
 
 fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let limit = Limit::new(is_full_run());
     let pairs = if is_full_run() { PAIRS } else { 1 };
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-    say(
+    report_line(
         "                                     log / raw loop   log       log/raw CPU  flushes  written",
     );
-    say(
+    report_line(
         "workload                 log entries/s buffer direct  p50/p99 us  us per entry  /append  /payload",
     );
     for workload in WORKLOADS {
@@ -70,7 +70,7 @@ fn compare(dir: &Path, workload: Workload, shape: Shape, limit: Limit, pairs: us
         Shape::Writers => workload.name.to_owned(),
         Shape::Tasks => workload.name.replace("writers", "tasks"),
     };
-    say(&format!(
+    report_line(&format!(
         "{:<24} {:>13.0} {:>6} {:>6} {:>6.0}/{:<6.0} {:>5.2}/{:<6.2} {:>7.3} {:>8.3}",
         name,
         of(&logs, |figures| figures.per_second),

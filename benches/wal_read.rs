@@ -7,11 +7,11 @@ use std::{fs::File, os::unix::fs::FileExt, path::Path, time::Instant};
 
 use anyhow::{Context, Result, ensure};
 use benches::{
-    Bound, answered_list,
-    filled::{
+    Threshold,
+    filled_log::{
         Cache, Fill, Random, fill_log, open, raw_scan, read_through, set_cache, used_segments,
     },
-    is_full_run, median, percentile, say, say_against, time,
+    handled_list_request, is_full_run, median, percentile, report_line, report_target, time,
 };
 use wal::Reader;
 
@@ -30,11 +30,11 @@ struct Sizes {
 }
 
 fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let sizes = if is_full_run() { FULL } else { SMOKE };
-    say("read back                       ratio      bound            log and raw");
+    report_line("read back                       ratio      bound            log and raw");
     for entry_bytes in ENTRY_BYTES {
         let fill = Fill { payload_bytes: sizes.batches * 64 * entry_bytes, entry_bytes, batch: 64 };
         let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
@@ -45,10 +45,10 @@ fn main() -> Result<()> {
                 is_mapped: name == "warm",
             };
             let name = format!("all, {entry_bytes} B, {name}");
-            read_all(dir.path(), (fill, state), sizes.pairs, (&name, Bound::AtLeast(bound)))?;
+            read_all(dir.path(), (fill, state), sizes.pairs, (&name, Threshold::AtLeast(bound)))?;
         }
         let name = format!("one at random, {entry_bytes} B");
-        read_points(dir.path(), fill, &sizes, (&name, Bound::AtMost(2.0)))?;
+        read_points(dir.path(), fill, &sizes, (&name, Threshold::AtMost(2.0)))?;
     }
     Ok(())
 }
@@ -65,7 +65,7 @@ fn read_all(
     dir: &Path,
     (fill, State { cache, is_mapped }): (Fill, State),
     pairs: usize,
-    (name, bound): (&str, Bound),
+    (name, bound): (&str, Threshold),
 ) -> Result<()> {
     let (mut log_speed, mut raw_speed, mut ratio) = (Vec::new(), Vec::new(), Vec::new());
     let files = used_segments(dir)?;
@@ -87,11 +87,16 @@ fn read_all(
         ratio.push(through / raw);
     }
     let more = format!("{:.0} and {:.0} MB/s", median(&log_speed), median(&raw_speed));
-    say_against(name, median(&ratio), bound, &more);
+    report_target(name, median(&ratio), bound, &more);
     Ok(())
 }
 
-fn read_points(dir: &Path, fill: Fill, sizes: &Sizes, (name, bound): (&str, Bound)) -> Result<()> {
+fn read_points(
+    dir: &Path,
+    fill: Fill,
+    sizes: &Sizes,
+    (name, bound): (&str, Threshold),
+) -> Result<()> {
     set_cache(dir, Cache::Warm)?;
     let (log, _) = open(dir)?;
     let reader = log.reader();
@@ -114,7 +119,7 @@ fn read_points(dir: &Path, fill: Fill, sizes: &Sizes, (name, bound): (&str, Boun
     log.close()?;
     let (p50, raw, p99) = (median(&log_p50), median(&raw_p50), median(&p99));
     let more = format!("p50 {p50:.2} and {raw:.2} us, p99 {p99:.2} us");
-    say_against(name, median(&ratio), bound, &more);
+    report_target(name, median(&ratio), bound, &more);
     Ok(())
 }
 

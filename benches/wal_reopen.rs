@@ -7,9 +7,9 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 use benches::{
-    Bound, answered_list,
-    filled::{Cache, Fill, batch, fill_log, open, raw_scan, set_cache, used_segments},
-    is_full_run, median, millis, payload, say, say_against, time,
+    Threshold,
+    filled_log::{Cache, Fill, batch, fill_log, open, raw_scan, set_cache, used_segments},
+    handled_list_request, is_full_run, median, millis, payload, report_line, report_target, time,
 };
 use bytes::Bytes;
 use wal::{Op, TailVerdict};
@@ -42,7 +42,7 @@ const CASES: [Case; 4] = [
 ];
 
 fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let (fill, rounds) = if is_full_run() { (FULL, ROUNDS) } else { (SMOKE, 1) };
@@ -65,13 +65,13 @@ fn main() -> Result<()> {
             raw.push(millis(span));
         }
     }
-    say("reopen                      median ms      bound   scanned MiB");
+    report_line("reopen                      median ms      bound   scanned MiB");
     for ((case, took), scanned) in CASES.iter().zip(&took).zip(&scanned) {
-        let bound = Bound::AtMost(case.bound_ms);
-        say_against(case.name, median(took), bound, &format!("{:.1}", median(scanned)));
+        let bound = Threshold::AtMost(case.bound_ms);
+        report_target(case.name, median(took), bound, &format!("{:.1}", median(scanned)));
     }
-    say(&format!("raw read of all, warm      {:>10.1}", median(&raw[0])));
-    say(&format!("raw read of all, cold      {:>10.1}", median(&raw[1])));
+    report_line(&format!("raw read of all, warm      {:>10.1}", median(&raw[0])));
+    report_line(&format!("raw read of all, cold      {:>10.1}", median(&raw[1])));
     Ok(())
 }
 

@@ -8,9 +8,9 @@ use std::fs;
 
 use anyhow::{Context, Result};
 use benches::{
-    Bound, answered_list,
-    filled::{Fill, fill_log, used_segments},
-    is_full_run, say, say_against,
+    Threshold,
+    filled_log::{Fill, fill_log, used_segments},
+    handled_list_request, is_full_run, report_line, report_target,
 };
 
 const MIB: usize = 1024 * 1024;
@@ -30,11 +30,11 @@ const CASES: [Case; 4] = [
 ];
 
 fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let batches = if is_full_run() { 8_000 } else { 40 };
-    say("space                      on disk/payload   bound");
+    report_line("space                      on disk/payload   bound");
     for case in CASES {
         let Case { entry_bytes, batch, bound } = case;
         let payload_bytes = (batches * batch * entry_bytes).min(512 * MIB);
@@ -52,8 +52,8 @@ fn main() -> Result<()> {
         let ratio = on_disk as f64 / payload as f64;
         let name = format!("{entry_bytes} B in batches of {batch}");
         match bound {
-            Some(bound) => say_against(&name, ratio, Bound::AtMost(bound), &more),
-            None => say(&format!("{name:<26} {ratio:>10.2} {more:>56}")),
+            Some(bound) => report_target(&name, ratio, Threshold::AtMost(bound), &more),
+            None => report_line(&format!("{name:<26} {ratio:>10.2} {more:>56}")),
         }
     }
     Ok(())

@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use benches::sends::{Sender, Wire};
+use benches::load_client::{Sender, Wire};
 use tempfile::TempDir;
 use tests::cluster::free_ports;
 
@@ -173,7 +173,7 @@ impl Wire for Puts {
         Ok(&self.call)
     }
 
-    fn hear(&mut self, bytes: &[u8]) -> Result<(bool, usize)> {
+    fn receive(&mut self, bytes: &[u8]) -> Result<(bool, usize)> {
         let (mut acknowledged, mut at) = (false, 0);
         while let Some([_, high, low, kind, flags, ..]) =
             bytes[at..].first_chunk::<FRAME_HEAD_BYTES>()

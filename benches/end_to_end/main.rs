@@ -9,8 +9,8 @@
 //!
 //! `--peers` adds the comparison, with `[--rounds N]` interleaved rounds.
 
+mod baseline;
 mod etcd;
-mod floor;
 mod nats;
 mod ours;
 mod peers;
@@ -19,8 +19,9 @@ use std::{fs, time::Duration};
 
 use anyhow::{Context as _, Result};
 use benches::{
-    Bound, answered_list, is_full_run, percentile, say, say_against,
-    sends::{Sender, Sends, Wire, send_for},
+    Threshold, handled_list_request, is_full_run,
+    load_client::{Sender, Sends, Wire, send_for},
+    percentile, report_line, report_target,
 };
 use tests::cluster::Programs;
 use tokio::task::spawn_blocking;
@@ -39,28 +40,28 @@ const TICK_US: f64 = 10_000.0;
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    if answered_list() {
+    if handled_list_request() {
         return Ok(());
     }
     let full = is_full_run();
-    let beside = std::env::args().any(|argument| argument == "--peers");
+    let with_peers = std::env::args().any(|argument| argument == "--peers");
     let usual = if !full {
         "4"
-    } else if beside {
+    } else if with_peers {
         "1,64,512"
     } else {
         "64,512"
     };
-    let counts = asked("--clients").unwrap_or_else(|| usual.to_owned());
+    let counts = option("--clients").unwrap_or_else(|| usual.to_owned());
     let counts = counts.split(',').map(str::parse).collect::<Result<Vec<usize>, _>>()?;
     let seconds =
-        asked("--seconds").map_or(Ok(if full { 8.0 } else { 0.05 }), |text| text.parse())?;
+        option("--seconds").map_or(Ok(if full { 8.0 } else { 0.05 }), |text| text.parse())?;
     let span = Duration::from_secs_f64(seconds);
-    let node = asked("--node").map_or(PROGRAMS.node, |path| path.leak());
+    let node = option("--node").map_or(PROGRAMS.node, |path| path.leak());
     let most = counts.iter().copied().max().unwrap_or(1).max(2);
     let ours = Ours::start(Programs { node }, most).await?;
-    if beside {
-        let rounds = asked("--rounds").map_or(Ok(3), |text| text.parse())?;
+    if with_peers {
+        let rounds = option("--rounds").map_or(Ok(3), |text| text.parse())?;
         // The compared servers exit with the thread that starts them.
         return peers::compare(ours, &counts, span, rounds);
     }
@@ -68,20 +69,20 @@ async fn main() -> Result<()> {
 }
 
 /// Returns the value of a command-line option.
-fn asked(name: &str) -> Option<String> {
+fn option(name: &str) -> Option<String> {
     std::env::args().skip_while(|argument| argument != name).nth(1)
 }
 
 fn measure(ours: &Ours, counts: &[usize], span: Duration) -> Result<()> {
-    say(HEAD);
+    report_line(HEAD);
     for (name, place) in [("1, at the leader", 0), ("1, elsewhere", 1)] {
-        let Row { p50, .. } = told(name, ours.row(place..place + 1, span)?);
-        say_against(&format!("  {name}, p50 ms"), p50, Bound::AtMost(ONE_MARK_MS), "");
+        let Row { p50, .. } = print_row(name, ours.row(place..place + 1, span)?);
+        report_target(&format!("  {name}, p50 ms"), p50, Threshold::AtMost(ONE_MARK_MS), "");
     }
     for count in counts {
-        let Row { per_s, .. } = told(&count.to_string(), ours.row(0..*count, span)?);
+        let Row { per_s, .. } = print_row(&count.to_string(), ours.row(0..*count, span)?);
         if let Some((_, mark)) = MARKS_PER_S.iter().find(|(of, _)| of == count) {
-            say_against(&format!("  {count}, sends/s"), per_s, Bound::AtLeast(*mark), "");
+            report_target(&format!("  {count}, sends/s"), per_s, Threshold::AtLeast(*mark), "");
         }
     }
     Ok(())
@@ -126,9 +127,9 @@ impl Row {
     }
 }
 
-fn told(name: &str, row: Row) -> Row {
+fn print_row(name: &str, row: Row) -> Row {
     let Row { per_s, p50, p99, nodes_us, clients_us } = row;
-    say(&format!(
+    report_line(&format!(
         "{name:<22} {per_s:>7.0} {p50:>8.2} {p99:>8.2} {nodes_us:>23.1} {clients_us:>8.1}"
     ));
     row

@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use benches::sends::{Sender, Wire};
+use benches::load_client::{Sender, Wire};
 use tempfile::TempDir;
 use tests::cluster::free_ports;
 
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The response timeout.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 const STREAM: &str = r#"{"name":"chat","subjects":["chat.*"],"storage":"file","retention":"limits","num_replicas":3}"#;
 
 /// A running cluster.
@@ -56,9 +56,11 @@ impl Nats {
         let servers = (0..NODES).map(start).collect::<Result<Vec<_>>>()?;
         let mut nodes: Vec<SocketAddr> =
             clients.iter().map(|port| SocketAddr::from(([127, 0, 0, 1], *port))).collect();
-        until("NATS does not create the stream", || asked(nodes[0], "$JS.API.STREAM.CREATE.chat", STREAM))?;
+        until("NATS does not create the stream", || {
+            request(nodes[0], "$JS.API.STREAM.CREATE.chat", STREAM)
+        })?;
         let leader = until("the stream has no leader", || {
-            let info = asked(nodes[0], "$JS.API.STREAM.INFO.chat", "")?;
+            let info = request(nodes[0], "$JS.API.STREAM.INFO.chat", "")?;
             let (_, name) = info.split_once("\"leader\":\"n").context("no leader yet")?;
             Ok(name.split('"').next().context("a name ends")?.parse::<usize>()?)
         })?;
@@ -87,7 +89,7 @@ impl Peer for Nats {
 /// Opens a connection and returns it with its reply subject.
 fn connected(node: SocketAddr) -> Result<(TcpStream, String)> {
     let mut stream = TcpStream::connect(node)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
     // Two connections to different servers may have the same port here.
     let inbox = format!("_INBOX.{}-{}", node.port(), stream.local_addr()?.port());
     let hello = format!("CONNECT {{\"verbose\":false}}\r\nSUB {inbox} 1\r\nPING\r\n");
@@ -107,7 +109,7 @@ fn publish(subject: &str, inbox: &str, text: &str) -> Vec<u8> {
 }
 
 /// Sends a `JetStream` API request and returns the response.
-fn asked(node: SocketAddr, subject: &str, question: &str) -> Result<String> {
+fn request(node: SocketAddr, subject: &str, question: &str) -> Result<String> {
     let (mut stream, inbox) = connected(node)?;
     stream.write_all(&publish(subject, &inbox, question))?;
     let mut heard = Vec::new();
@@ -130,7 +132,7 @@ impl Wire for Publishes {
         Ok(&self.0)
     }
 
-    fn hear(&mut self, bytes: &[u8]) -> Result<(bool, usize)> {
+    fn receive(&mut self, bytes: &[u8]) -> Result<(bool, usize)> {
         let (answer, taken) = answer(bytes)?;
         Ok((answer.is_some(), taken))
     }

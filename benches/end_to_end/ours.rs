@@ -3,7 +3,7 @@
 use std::{net::SocketAddr, ops::Range, time::Duration};
 
 use anyhow::{Context as _, Result};
-use benches::{payload, sends::Sender};
+use benches::{load_client::Sender, payload};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tests::cluster::{Cluster, PASSWORD, Programs};
 
@@ -13,12 +13,12 @@ use crate::{NODES, Row, TEXT_BYTES};
 const SIGN_UPS_AT_ONCE: usize = 8;
 
 /// A client's node address and token.
-type Door = (SocketAddr, String);
+type Endpoint = (SocketAddr, String);
 
 /// A running cluster.
 pub(crate) struct Ours {
     /// The first is at the leader, the second at a follower.
-    doors: Vec<Door>,
+    endpoints: Vec<Endpoint>,
     pids: Vec<u32>,
     /// Stops the nodes when dropped.
     _cluster: Cluster,
@@ -39,16 +39,16 @@ impl Ours {
         let leader = cluster.leader(&owner).await;
         let mut order = cluster.ids();
         order.sort_by_key(|id| *id != leader);
-        let doors = doors(&cluster, &order, clients).await?;
+        let endpoints = endpoints(&cluster, &order, clients).await?;
         let pids = cluster.ids().into_iter().map(|id| cluster.pid(id)).collect();
-        Ok(Self { doors, pids, _cluster: cluster })
+        Ok(Self { endpoints, pids, _cluster: cluster })
     }
 
     /// Measures the clients in this range.
     pub(crate) fn row(&self, clients: Range<usize>, span: Duration) -> Result<Row> {
         let text = text();
-        let open = |(node, token): &Door| Sender::open(*node, token, "@owner", &text);
-        let senders = self.doors[clients].iter().map(open).collect::<Result<Vec<_>>>()?;
+        let open = |(node, token): &Endpoint| Sender::open(*node, token, "@owner", &text);
+        let senders = self.endpoints[clients].iter().map(open).collect::<Result<Vec<_>>>()?;
         Row::measured(senders, &self.pids, span)
     }
 }
@@ -59,7 +59,7 @@ pub(crate) fn text() -> String {
 }
 
 /// Registers `count` clients, spread over the nodes.
-async fn doors(cluster: &Cluster, order: &[u64], count: usize) -> Result<Vec<Door>> {
+async fn endpoints(cluster: &Cluster, order: &[u64], count: usize) -> Result<Vec<Endpoint>> {
     let make = |number: usize| async move {
         let id = order[number % order.len()];
         let client = cluster.client(&[id]);

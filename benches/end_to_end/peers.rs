@@ -16,14 +16,14 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
-use benches::{Bound, median, say, say_against};
+use benches::{Threshold, median, report_line, report_target};
 
-use crate::{HEAD, Row, etcd::Etcd, floor, nats::Nats, ours::Ours, told};
+use crate::{HEAD, Row, baseline, etcd::Etcd, nats::Nats, ours::Ours, print_row};
 
 /// The startup timeout.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// The polling interval during startup.
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Target throughput relative to etcd and NATS, by number of clients.
 const MARKS: [(usize, [f64; 2]); 3] = [(1, [2.5, 1.0]), (64, [5.0, 1.1]), (512, [5.5, 1.0])];
 
@@ -46,7 +46,7 @@ impl Peer for Ours {
 
 /// Prints the table.
 pub(crate) fn compare(ours: Ours, counts: &[usize], span: Duration, rounds: usize) -> Result<()> {
-    floor::tell()?;
+    baseline::tell()?;
     let mut systems: Vec<Box<dyn Peer>> = vec![Box::new(ours)];
     let mut marks = Vec::new();
     match Etcd::start() {
@@ -54,16 +54,16 @@ pub(crate) fn compare(ours: Ours, counts: &[usize], span: Duration, rounds: usiz
             systems.push(Box::new(etcd));
             marks.push(0);
         }
-        Err(error) => say(&format!("skipping etcd: {error:#}")),
+        Err(error) => report_line(&format!("skipping etcd: {error:#}")),
     }
     match Nats::start() {
         Ok(nats) => {
             systems.push(Box::new(nats));
             marks.push(1);
         }
-        Err(error) => say(&format!("skipping NATS: {error:#}")),
+        Err(error) => report_line(&format!("skipping NATS: {error:#}")),
     }
-    say(HEAD);
+    report_line(HEAD);
     for &count in counts {
         let mut rows: Vec<Vec<Row>> = vec![Vec::new(); systems.len()];
         for round in 0..rounds {
@@ -71,7 +71,7 @@ pub(crate) fn compare(ours: Ours, counts: &[usize], span: Duration, rounds: usiz
             for turn in 0..systems.len() {
                 let at = (turn + round) % systems.len();
                 let name = format!("{count}, {}", systems[at].name());
-                rows[at].push(told(&name, systems[at].row(count, span)?));
+                rows[at].push(print_row(&name, systems[at].row(count, span)?));
             }
         }
         let bounds = MARKS.iter().find(|(of, _)| *of == count).map(|(_, bounds)| bounds);
@@ -81,8 +81,8 @@ pub(crate) fn compare(ours: Ours, counts: &[usize], span: Duration, rounds: usiz
             let name = format!("  {count}: {} / {}", systems[0].name(), systems[at].name());
             let ratio = median(&ratios);
             match bounds {
-                Some(bounds) => say_against(&name, ratio, Bound::AtLeast(bounds[*mark]), ""),
-                None => say(&format!("{name:<26} {ratio:>10.2}")),
+                Some(bounds) => report_target(&name, ratio, Threshold::AtLeast(bounds[*mark]), ""),
+                None => report_line(&format!("{name:<26} {ratio:>10.2}")),
             }
         }
     }
@@ -118,17 +118,17 @@ impl Drop for Server {
 /// Finds a binary on the `PATH`, or downloads and unpacks its Debian package.
 pub(crate) fn program(package: &str, name: &str) -> Result<PathBuf> {
     let installed = env::var_os("PATH").into_iter().flat_map(|path| {
-        env::split_paths(&path).map(|folder| folder.join(name)).collect::<Vec<_>>()
+        env::split_paths(&path).map(|directory| directory.join(name)).collect::<Vec<_>>()
     });
     if let Some(found) = installed.into_iter().find(|path| path.is_file()) {
         return Ok(found);
     }
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("peers").join(package);
-    let inside = ["usr/bin", "usr/sbin"].map(|bin| folder.join(bin).join(name));
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("peers").join(package);
+    let inside = ["usr/bin", "usr/sbin"].map(|bin| directory.join(bin).join(name));
     if !inside.iter().any(|path| path.is_file()) {
-        fs::create_dir_all(&folder)?;
+        fs::create_dir_all(&directory)?;
         let script = format!("apt-get download {package} && dpkg-deb -x {package}_*.deb .");
-        let output = Command::new("sh").args(["-c", &script]).current_dir(&folder).output()?;
+        let output = Command::new("sh").args(["-c", &script]).current_dir(&directory).output()?;
         let said = String::from_utf8_lossy(&output.stderr);
         ensure!(output.status.success(), "cannot download the package {package}: {}", said.trim());
     }
@@ -142,8 +142,8 @@ pub(crate) fn until<T>(what: &str, mut ask: impl FnMut() -> Result<T>) -> Result
     loop {
         match ask() {
             Ok(answer) => return Ok(answer),
-            Err(error) if begun.elapsed() > PATIENCE => return Err(error.context(what.to_owned())),
-            Err(_) => park_timeout(LOOK_AGAIN),
+            Err(error) if begun.elapsed() > TIMEOUT => return Err(error.context(what.to_owned())),
+            Err(_) => park_timeout(POLL_INTERVAL),
         }
     }
 }
@@ -151,7 +151,7 @@ pub(crate) fn until<T>(what: &str, mut ask: impl FnMut() -> Result<T>) -> Result
 /// Sends a small HTTP POST request and returns the response.
 pub(crate) fn post(node: SocketAddr, path: &str, body: &str) -> Result<String> {
     let mut stream = TcpStream::connect(node)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
     let length = body.len();
     write!(
         stream,

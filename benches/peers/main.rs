@@ -20,9 +20,9 @@ use std::{
 
 use anyhow::Result;
 use benches::{
-    Bound,
-    filled::Fill,
-    is_full_run, median, say, say_against,
+    Threshold,
+    filled_log::Fill,
+    is_full_run, median, report_line, report_target,
     wal::{Figures, Limit, WORKLOADS, Workload, run_raw},
 };
 
@@ -104,7 +104,7 @@ fn main() -> Result<()> {
             appends(dir.path(), workload, limit, rounds, bounds)?;
         }
         let in_memory = tempfile::tempdir_in(TMPFS)?;
-        say("\non tmpfs, where nothing is flushed");
+        report_line("\non tmpfs, where nothing is flushed");
         appends(in_memory.path(), WORKLOADS[0], limit, rounds, [None; 3])?;
     }
     if is_asked("stored") {
@@ -133,12 +133,12 @@ fn appends(
             figures[at].push(systems[at].run(fresh.path(), workload, limit)?);
         }
     }
-    say(&format!("\n{:<26} entries/s   p50/p99 us   CPU us/entry", workload.name));
+    report_line(&format!("\n{:<26} entries/s   p50/p99 us   CPU us/entry", workload.name));
     let of = |at: usize, value: fn(&Figures) -> f64| {
         median(&figures[at].iter().map(value).collect::<Vec<_>>())
     };
     for (at, system) in systems.iter().enumerate() {
-        say(&format!(
+        report_line(&format!(
             "{:<26} {:>9.0} {:>6.0}/{:<6.0} {:>12.2}",
             system.name(),
             of(at, |figures| figures.per_second),
@@ -154,13 +154,13 @@ fn appends(
                 pairs.map(|(ours, peer)| ours.per_second / peer.per_second).collect();
             let name = format!("{} / {}", systems[ours].name(), systems[peer].name());
             match bound {
-                Some(bound) => say_against(&name, median(&ratios), Bound::AtLeast(bound), ""),
-                None => say(&format!("{name:<26} {:>10.2}", median(&ratios))),
+                Some(bound) => report_target(&name, median(&ratios), Threshold::AtLeast(bound), ""),
+                None => report_line(&format!("{name:<26} {:>10.2}", median(&ratios))),
             }
         }
         if workload.writers > 1 {
             let name = format!("{} CPU us", systems[ours].name());
-            say_against(&name, of(ours, |figures| figures.cpu_us), Bound::AtMost(CPU_US_MAX), "");
+            report_target(&name, of(ours, |figures| figures.cpu_us), Threshold::AtMost(CPU_US_MAX), "");
         }
     }
     Ok(())

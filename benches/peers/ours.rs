@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 use benches::{
-    filled::{Fill, fill_log, open, read_through},
+    filled_log::{Fill, fill_log, open, read_through},
     wal::{Figures, Limit, Shape, Workload, run_log},
 };
 use wal::{Log, Reader};

@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use benches::{
-    filled::Fill,
+    filled_log::Fill,
     payload,
     wal::{Append, Figures, Limit, Workload, run},
 };

@@ -4,8 +4,8 @@ use std::{fs, path::Path, time::Instant};
 
 use anyhow::{Result, ensure};
 use benches::{
-    filled::{Cache, Fill, Random, set_cache, used_bytes},
-    is_full_run, median, millis, percentile, say, time,
+    filled_log::{Cache, Fill, Random, set_cache, used_bytes},
+    is_full_run, median, millis, percentile, report_line, time,
 };
 
 use crate::System;
@@ -46,7 +46,7 @@ pub fn compare(dir: &Path, systems: &[&dyn System], rounds: usize) -> Result<()>
             round(*system, dir.path(), fill, samples)?;
         }
     }
-    say(
+    report_line(
         "\nfilled, 1 KiB          reopen warm/cold ms   read all warm/cold MB/s   one p50/p99 us   space",
     );
     for ((system, of), space) in systems.iter().zip(&samples).zip(space) {
@@ -57,7 +57,7 @@ pub fn compare(dir: &Path, systems: &[&dyn System], rounds: usize) -> Result<()>
         };
         let reopen = format!("{:.1}/{:.1}", median(&of.reopen_warm_ms), median(&of.reopen_cold_ms));
         let point = format!("{:.2}/{:.2}", median(&of.point_us), median(&of.point_p99_us));
-        say(&format!("{:<22} {reopen:>19} {all:>25} {point:>16} {space:>7.3}", system.name()));
+        report_line(&format!("{:<22} {reopen:>19} {all:>25} {point:>16} {space:>7.3}", system.name()));
     }
     Ok(())
 }

@@ -4,11 +4,11 @@
 //! - the same seed produces the same bytes;
 //! - compared figures are measured interleaved, in one run on one machine, so quote their ratios.
 
-pub mod chatter;
-pub mod filled;
-pub mod plain;
-pub mod sends;
-pub mod town_log;
+pub mod filled_log;
+pub mod load_client;
+pub mod socket_baseline;
+pub mod synthetic_chat;
+pub mod synthetic_log;
 pub mod wal;
 
 use std::{
@@ -27,17 +27,17 @@ pub fn is_full_run() -> bool {
 
 /// Handles a test runner's `--list` request. Returns whether there was one.
 #[must_use]
-pub fn answered_list() -> bool {
+pub fn handled_list_request() -> bool {
     let has = |wanted: &str| std::env::args().any(|argument| argument == wanted);
     if has("--list") && !has("--ignored") {
-        say("smoke: test");
+        report_line("smoke: test");
     }
     has("--list")
 }
 
 /// Prints a line of the report.
 #[expect(clippy::print_stdout, reason = "a benchmark's report is its output")]
-pub fn say(line: &str) {
+pub fn report_line(line: &str) {
     println!("{line}");
 }
 
@@ -115,7 +115,7 @@ pub fn millis(span: Duration) -> f64 {
 
 /// The target for a measurement.
 #[derive(Clone, Copy, Debug)]
-pub enum Bound {
+pub enum Threshold {
     /// This or more.
     AtLeast(f64),
     /// This or less.
@@ -123,15 +123,15 @@ pub enum Bound {
 }
 
 /// Prints a measurement with its target. A smoke run does not check the target.
-pub fn say_against(name: &str, value: f64, bound: Bound, more: &str) {
+pub fn report_target(name: &str, value: f64, bound: Threshold, more: &str) {
     let (sign, limit, holds) = match bound {
-        Bound::AtLeast(limit) => (">=", limit, value >= limit),
-        Bound::AtMost(limit) => ("<=", limit, value <= limit),
+        Threshold::AtLeast(limit) => (">=", limit, value >= limit),
+        Threshold::AtMost(limit) => ("<=", limit, value <= limit),
     };
     let verdict = match (is_full_run(), holds) {
         (false, _) => "smoke",
         (true, true) => "holds",
         (true, false) => "MISSED",
     };
-    say(&format!("{name:<26} {value:>10.2} {sign:>4} {limit:<8} {verdict:<7} {more}"));
+    report_line(&format!("{name:<26} {value:>10.2} {sign:>4} {limit:<8} {verdict:<7} {more}"));
 }

@@ -92,7 +92,7 @@ impl Election {
     #[must_use]
     pub fn deadline(&self) -> Micros {
         match &self.state {
-            State::Follower(_) if !self.may_stand() => NEVER,
+            State::Follower(_) if !self.may_campaign() => NEVER,
             State::Follower(follower) => follower.campaign_at,
             State::PreCandidate(asking) => asking.ask_again_at,
             State::Candidate(asking) => asking.ask_again_at.min(asking.give_up_at),
@@ -384,7 +384,7 @@ impl Election {
     }
 
     fn handed_over(&mut self, now: Micros, effects: &mut Effects) {
-        if self.may_stand() && self.role() != Role::Leader {
+        if self.may_campaign() && self.role() != Role::Leader {
             self.stand(now, true, effects);
         }
     }
@@ -421,9 +421,9 @@ impl Election {
             leader.heard.retain(|node, _| electorate.contains(*node));
         }
         self.electorate = electorate;
-        let (alone, may_stand) = (self.is_alone(), self.may_stand());
+        let (alone, may_campaign) = (self.is_alone(), self.may_campaign());
         match &mut self.state {
-            State::PreCandidate(_) | State::Candidate(_) if !may_stand => {
+            State::PreCandidate(_) | State::Candidate(_) if !may_campaign => {
                 self.follow_nobody(now, NEVER);
             }
             State::Follower(follower) if alone => follower.campaign_at = now,
@@ -523,7 +523,10 @@ impl Election {
         let newer = hard_state.term > self.hard_state.term;
         let first_vote =
             hard_state.term == self.hard_state.term && self.hard_state.voted_for.is_none();
-        assert!(newer || first_vote, "the term never decreases, and a vote never changes within a term");
+        assert!(
+            newer || first_vote,
+            "the term never decreases, and a vote never changes within a term"
+        );
         self.hard_state = hard_state;
         effects.push(Effect::Persist(hard_state));
     }
@@ -548,7 +551,7 @@ impl Election {
     }
 
     /// Whether this node may campaign on its own initiative.
-    fn may_stand(&self) -> bool {
+    fn may_campaign(&self) -> bool {
         self.electable && self.electorate.contains(self.me.node)
     }
 

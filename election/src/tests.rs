@@ -1,8 +1,8 @@
 //! Election tests, which compare exact effect sequences, and exhaustive quorum tests.
 
-mod ballots;
 mod quorums;
 mod timing;
+mod votes;
 
 use std::{vec, vec::Vec};
 

@@ -4,7 +4,7 @@ use crate::Micros;
 
 /// The election timeout as a multiple of round-trip time plus fsync latency. An election itself needs a few of
 /// each.
-const PACES: u64 = 10;
+const LATENCY_FACTOR: u64 = 10;
 
 /// Upper limit of the adaptive election timeout, however high the measured latency.
 const TIMEOUT_MAX: Micros = Micros::from_millis(500);
@@ -74,10 +74,11 @@ impl Timer {
     pub(crate) fn set_pace(&mut self, rtt: Micros, fsync: Micros) -> bool {
         let configured = self.configured.election_timeout;
         let max = TIMEOUT_MAX.max(configured);
-        let needed = Micros(rtt.plus(fsync).0.saturating_mul(PACES)).clamp(configured, max);
-        let roomy = Micros(needed.0.saturating_add(needed.0 / 8)).min(max);
+        let needed =
+            Micros(rtt.plus(fsync).0.saturating_mul(LATENCY_FACTOR)).clamp(configured, max);
+        let with_headroom = Micros(needed.0.saturating_add(needed.0 / 8)).min(max);
         let current = self.timing.election_timeout;
-        let wanted = if needed == configured { configured } else { roomy };
+        let wanted = if needed == configured { configured } else { with_headroom };
         let is_slower = needed > current;
         let is_quicker = wanted < Micros(current.0 / 4 * 3);
         if !is_slower && !is_quicker {

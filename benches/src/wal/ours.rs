@@ -96,7 +96,10 @@ fn run_tasks(log: Log, workload: Workload, limit: Limit) -> Result<Figures> {
             begun.push(Instant::now());
             let number = begun.len() as u64 + 1;
             let entry = Entry::new(number, 1, EntryKind::Command, data.clone());
-            writer.submit(number, Op::Append(vec![entry])).ok().context("the writer's queue is full")?;
+            writer
+                .submit(number, Op::Append(vec![entry]))
+                .ok()
+                .context("the writer's queue is full")?;
         }
         let durable = told.recv().context("the log failed")?;
         let now = Instant::now();

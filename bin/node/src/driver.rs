@@ -14,19 +14,19 @@
 //!           └────────────────────────────────────────────────────────────────────┘
 //! ```
 
+mod checkpoint;
+mod commit_notify;
 pub(crate) mod damage;
 mod error;
 pub(crate) mod fence;
 pub(crate) mod fetch;
 mod fork;
-mod history;
 pub(crate) mod line;
 mod load;
-mod measure;
 pub(crate) mod memory;
-mod notice;
 pub(crate) mod proof;
 pub(crate) mod space;
+mod stats;
 
 use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 
@@ -46,18 +46,18 @@ use tokio::{
 
 pub use self::error::CoreError;
 use self::{
+    commit_notify::CommitNotifier,
     fetch::{Fetch, Fetched, Fetches},
     line::Line,
     load::Load,
-    memory::{Remembered, last_words, tell_of_older},
-    notice::Notices,
+    memory::{Remembered, log_rollback, on_fatal},
     proof::Proofs,
 };
 use crate::{
     clock::Clock,
-    fold::{Answer, Fold, Refused, Turn, deliver},
+    fold::{Fold, Refused, Responder, Turn, deliver},
     history::{History, answers::Answers},
-    metrics::{Metrics, Recent},
+    metrics::{LatencyWindow, Metrics},
     peers::{CoreStatus, Reports},
 };
 
@@ -72,7 +72,7 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub(crate) enum Request {
     /// Appends a command to the log. Responds once it is applied or refused.
-    Propose { body: Bytes, answer: Answer },
+    Propose { body: Bytes, answer: Responder },
     /// Requests the read index for a linearizable read. Responds with `None` if no leader could be confirmed.
     Read { answer: oneshot::Sender<Option<u64>> },
     /// Changes the cluster configuration. Responds once the change is committed or refused.
@@ -141,33 +141,33 @@ pub(crate) struct Driver {
     durable: Ticket,
     /// Messages that wait for durability, by ticket.
     held: BTreeMap<Ticket, Vec<(VoterId, Lane, Message)>>,
-    proposals: BTreeMap<ProposalId, Answer>,
+    proposals: BTreeMap<ProposalId, Responder>,
     changes: BTreeMap<ProposalId, oneshot::Sender<Outcome>>,
     /// Proposals committed in this iteration. The fold responds to them.
-    committed: Vec<(u64, Answer)>,
+    committed: Vec<(u64, Responder)>,
     /// The commit index last passed to the fold.
-    told: Index,
+    notified_commit: Index,
     reads: BTreeMap<ReadId, oneshot::Sender<Option<u64>>>,
-    goal_read: Option<ReadId>,
+    ready_read: Option<ReadId>,
     next_id: u64,
     load: Load,
-    notices: Notices,
+    commit_notifier: CommitNotifier,
     /// Report intervals since the last report.
     unreported: u32,
-    round_trips: Recent,
+    round_trips: LatencyWindow,
     /// Report intervals since the core last received RTT and fsync latencies.
-    unpaced: u32,
-    known: damage::Known,
-    past: history::Past,
+    since_latency_update: u32,
+    known: damage::LoggedProblems,
+    checkpoints: checkpoint::CheckpointSchedule,
     halted: Option<Halt>,
 }
 
 impl Driver {
     pub(crate) fn new(parts: Parts) -> Self {
         let view = parts.view.borrow().clone();
-        let known = damage::Known::new(parts.reader.faulty());
-        let past = history::Past::new(&parts.reader);
-        let told = view.commit;
+        let known = damage::LoggedProblems::new(parts.reader.faulty());
+        let checkpoints = checkpoint::CheckpointSchedule::new(&parts.reader);
+        let notified_commit = view.commit;
         Self {
             parts,
             view,
@@ -178,17 +178,17 @@ impl Driver {
             proposals: BTreeMap::new(),
             changes: BTreeMap::new(),
             committed: Vec::new(),
-            told,
+            notified_commit,
             reads: BTreeMap::new(),
-            goal_read: None,
+            ready_read: None,
             next_id: 1,
-            load: Load::new(told),
-            notices: Notices::default(),
+            load: Load::new(notified_commit),
+            commit_notifier: CommitNotifier::default(),
             unreported: 0,
-            round_trips: Recent::default(),
-            unpaced: 0,
+            round_trips: LatencyWindow::default(),
+            since_latency_update: 0,
             known,
-            past,
+            checkpoints,
             halted: None,
         }
     }
@@ -199,7 +199,7 @@ impl Driver {
     /// The log failed or the core halted. In both cases the process must send nothing more.
     pub(crate) async fn run(mut self) -> Result<(), CoreError> {
         if let Err(error) = self.turns().await {
-            return Err(last_words(error).await);
+            return Err(on_fatal(error).await);
         }
         self.parts.remembered.close(self.parts.replica.seen()).await;
         let line = self.parts.line;
@@ -209,7 +209,7 @@ impl Driver {
 
     async fn turns(&mut self) -> Result<(), CoreError> {
         self.renew_entropy();
-        self.give(Input::Wake);
+        self.push_input(Input::Wake);
         self.on_space();
         self.perform()?;
         let mut report = tokio::time::interval(REPORT_INTERVAL);
@@ -218,7 +218,7 @@ impl Driver {
         // it would fire late, is cheaper than resetting it every time, despite occasional spurious wakeups.
         let mut alarm = pin!(sleep(Duration::ZERO));
         loop {
-            let deadline = self.parts.replica.deadline().min(self.notices.deadline());
+            let deadline = self.parts.replica.deadline().min(self.commit_notifier.deadline());
             let wake = Instant::from_std(self.parts.clock.instant(deadline));
             if alarm.is_elapsed() || wake < alarm.deadline() {
                 alarm.as_mut().reset(wake);
@@ -232,7 +232,7 @@ impl Driver {
                 }
                 Ok(()) = self.parts.space.changed() => self.on_space(),
                 Some(event) = self.parts.peer_events.recv() => self.on_peer(event),
-                Some(proof) = self.parts.proofs.answer() => self.give(proof),
+                Some(proof) = self.parts.proofs.answer() => self.push_input(proof),
                 Some(fetched) = self.parts.fetched.recv() => self.on_fetched(fetched)?,
                 Some(request) = self.parts.requests.recv() => {
                     if self.on_request(request) {
@@ -240,18 +240,18 @@ impl Driver {
                     }
                 }
                 _ = report.tick() => {
-                    self.look_for_damage()?;
+                    self.check_corruption()?;
                     self.compare_hashes()?;
-                    self.look_at_history();
+                    self.schedule_checkpoint();
                     self.renew_entropy();
                     self.record_forks();
-                    self.ask_for_goal();
+                    self.request_ready_index();
                     self.report();
                     let clock_ahead_s = self.parts.clock.median_ahead_s();
                     self.parts.remembered.keep_time(self.parts.clock.trusted_us());
                     self.parts.remembered.keep(self.parts.replica.seen(), clock_ahead_s);
-                    self.load.look(self.view.commit);
-                    self.notices.look(self.load.is_steady());
+                    self.load.sample(self.view.commit);
+                    self.commit_notifier.sample(self.load.is_steady());
                 }
             }
             if self.load.is_high() {
@@ -266,10 +266,10 @@ impl Driver {
             // queued.
             let now = self.parts.clock.now().monotonic;
             if now >= self.parts.replica.deadline() {
-                self.give(Input::Wake);
+                self.push_input(Input::Wake);
             }
             self.perform()?;
-            while let Some((to, notice)) = self.notices.due(now) {
+            while let Some((to, notice)) = self.commit_notifier.due(now) {
                 self.send(to, notice.lane(), notice);
             }
         }
@@ -299,13 +299,13 @@ impl Driver {
     }
 
     /// Queues an input. The core receives all inputs of an iteration as one batch.
-    fn give(&mut self, input: Input) {
+    fn push_input(&mut self, input: Input) {
         self.inputs.push(input);
     }
 
     fn on_space(&mut self) {
         self.view.room = *self.parts.space.borrow_and_update();
-        self.give(Input::Space(self.view.room));
+        self.push_input(Input::Space(self.view.room));
     }
 
     fn on_durable(&mut self) -> Result<(), CoreError> {
@@ -315,7 +315,7 @@ impl Driver {
             Durability::Failed(reason) => return Err(CoreError::LogFailed(reason)),
         };
         self.durable = self.durable.max(upto);
-        self.give(Input::Durable(self.durable));
+        self.push_input(Input::Durable(self.durable));
         let waiting = self.held.split_off(&Ticket(self.durable.0 + 1));
         for (to, lane, message) in
             std::mem::replace(&mut self.held, waiting).into_values().flatten()
@@ -331,7 +331,7 @@ impl Driver {
             Err(wal::Error::Faulty { .. } | wal::Error::Purged { .. }) => Vec::new(),
             read => read?,
         };
-        self.give(Input::Fetched { fetch, entries });
+        self.push_input(Input::Fetched { fetch, entries });
         Ok(())
     }
 
@@ -344,18 +344,18 @@ impl Driver {
         match event {
             quic::Event::Message { from, message } => {
                 if matches!(message, Message::Bind { .. }) {
-                    self.parts.reports.knocked(from);
+                    self.parts.reports.join_requested(from);
                 }
-                tell_of_older(from.node, &message);
-                self.notices.heard(from, &message);
-                self.give(Input::Message { from, message });
+                log_rollback(from.node, &message);
+                self.commit_notifier.on_message(from, &message);
+                self.push_input(Input::Message { from, message });
             }
             quic::Event::Report { from, .. } | quic::Event::Given { from, .. }
                 if !self.trusts(from) => {}
             // A node that has lost its checkpoints skips the history comparison and verifies what it receives.
             quic::Event::Want { from, .. } if self.is_forked(from) => {}
             quic::Event::Report { from, bytes } => self.on_report(from, &bytes),
-            quic::Event::OldProtocol { from } => self.give(Input::OldProtocol(from)),
+            quic::Event::OldProtocol { from } => self.push_input(Input::OldProtocol(from)),
             quic::Event::Twin { by } => self.halted = Some(Halt::Twin { by }),
             quic::Event::GenesisQuestion { from } => {
                 let genesis = Packet::Genesis(self.parts.genesis.clone());
@@ -373,13 +373,13 @@ impl Driver {
                             self.send(voter, Lane::Control, greeting);
                         }
                         self.parts.reports.connected(voter);
-                        let proves = self.parts.proofs.meet(voter);
-                        self.give(proves);
+                        let proves = self.parts.proofs.on_connected(voter);
+                        self.push_input(proves);
                     }
                     LinkEvent::Lost | LinkEvent::SteppedDown => self.parts.reports.lost(peer),
                 }
                 tracing::debug!(%peer, ?event, "link");
-                self.give(Input::Link { peer, event });
+                self.push_input(Input::Link { peer, event });
             }
         }
     }
@@ -390,20 +390,20 @@ impl Driver {
             Request::Propose { body, answer } => {
                 let id = ProposalId(self.fresh_id());
                 self.proposals.insert(id, answer);
-                self.give(Input::Propose { id, body });
+                self.push_input(Input::Propose { id, body });
             }
             Request::Read { answer } => {
                 let id = ReadId(self.fresh_id());
                 self.reads.insert(id, answer);
-                self.give(Input::Read { id });
+                self.push_input(Input::Read { id });
             }
             Request::Reconfigure { change, answer } => {
                 let id = ProposalId(self.fresh_id());
                 self.changes.insert(id, answer);
-                self.give(Input::Reconfigure { id, change });
+                self.push_input(Input::Reconfigure { id, change });
             }
-            Request::Drain { node, undo } => self.give(Input::Drain { node, undo }),
-            Request::Leave => self.give(Input::Leave),
+            Request::Drain { node, undo } => self.push_input(Input::Drain { node, undo }),
+            Request::Leave => self.push_input(Input::Leave),
             Request::Stop => return true,
         }
         false
@@ -427,9 +427,10 @@ impl Driver {
         }
         // While operations are in the overflow queue, log readers may miss an entry or see one that was
         // overwritten.
-        let seen = if self.parts.line.is_seen() { self.view.commit } else { self.told };
-        if seen > self.told || !self.committed.is_empty() {
-            self.told = seen;
+        let seen =
+            if self.parts.line.is_drained() { self.view.commit } else { self.notified_commit };
+        if seen > self.notified_commit || !self.committed.is_empty() {
+            self.notified_commit = seen;
             self.parts.fold.commit(seen.0, self.committed.drain(..), &self.parts.turn)?;
         }
         self.view.level = self.parts.replica.level();
@@ -451,7 +452,7 @@ impl Driver {
             Effect::Send { to, lane, message, after } => {
                 if after > self.durable {
                     self.held.entry(after).or_default().push((to, lane, message));
-                } else if let Some(message) = self.notices.pass(now, to, message) {
+                } else if let Some(message) = self.commit_notifier.pass(now, to, message) {
                     self.send(to, lane, message);
                 }
             }
@@ -469,7 +470,7 @@ impl Driver {
                 let asked = Fetch { name: fetch, first, last, bytes_max };
                 if !self.parts.fetches.ask(asked) {
                     // An empty result makes the core retry later.
-                    self.give(Input::Fetched { fetch, entries: Vec::new() });
+                    self.push_input(Input::Fetched { fetch, entries: Vec::new() });
                 }
             }
             Effect::Transfer { from } => {
@@ -490,17 +491,17 @@ impl Driver {
 
     /// Requests the index that this node must apply before it is ready: the commit index when it first knew a
     /// leader.
-    fn ask_for_goal(&mut self) {
-        if self.view.goal.is_none() && self.view.leader.is_some() && self.goal_read.is_none() {
+    fn request_ready_index(&mut self) {
+        if self.view.goal.is_none() && self.view.leader.is_some() && self.ready_read.is_none() {
             let id = ReadId(self.fresh_id());
-            self.goal_read = Some(id);
-            self.give(Input::Read { id });
+            self.ready_read = Some(id);
+            self.push_input(Input::Read { id });
         }
     }
 
     fn answer_read(&mut self, id: ReadId, index: Option<u64>) {
-        if self.goal_read == Some(id) {
-            self.goal_read = None;
+        if self.ready_read == Some(id) {
+            self.ready_read = None;
             self.view.goal = index.map(Index);
         }
         if let Some(answer) = self.reads.remove(&id) {

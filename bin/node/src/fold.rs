@@ -10,9 +10,9 @@
 //!   checkpoint;
 //! - a response or event is sent only after the state reflects it.
 
-mod ears;
+mod body_reader;
 pub(crate) mod kept;
-mod texts;
+mod subscribers;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -28,14 +28,14 @@ use wal::{Entry, EntryKind, Reader};
 
 pub use self::kept::{Live, Missed};
 pub(crate) use self::{
-    ears::Ear,
-    texts::{Texts, TextsError, Wanted, texts_at},
+    body_reader::{BodyError, BodyReader, BodySelection, bodies_at},
+    subscribers::Subscriber,
 };
-use self::{ears::Ears, kept::Kept};
+use self::{kept::EventBuffer, subscribers::Subscribers};
 use crate::{
     clock::Clock,
     history::{History, Start, StateError, level_of},
-    metrics::Folding,
+    metrics::FoldMetrics,
     peers::MARKS_MAX,
 };
 
@@ -45,7 +45,7 @@ const RECENT_OUTCOMES_MAX: usize = 16_384;
 /// Maximum bytes read from the log per batch.
 const READ_BYTES_MAX: usize = 1 << 20;
 /// Largest batch that is applied inline rather than on the fold thread.
-const AT_ONCE_ENTRIES_MAX: u64 = 256;
+const INLINE_ENTRIES_MAX: u64 = 256;
 /// Entries applied under one write lock, so that readers never wait long.
 const APPLY_ENTRIES_MAX: usize = 256;
 /// Minimum weight of an entry toward the next checkpoint. A restart replays everything after the newest checkpoint,
@@ -53,7 +53,7 @@ const APPLY_ENTRIES_MAX: usize = 256;
 const ENTRY_BYTES_MIN: usize = 256;
 /// Divisor for the weight of file chunks. Without it, two large uploads would force a state transfer on any node
 /// that was down for ten seconds.
-const PIECE_SHARE: usize = 4;
+const CHUNK_WEIGHT_DIVISOR: usize = 4;
 /// Interval at which the idle thread checks for a stop request.
 const STOP_CHECK: Duration = Duration::from_millis(200);
 
@@ -62,7 +62,7 @@ const REPAIR_CHECK: Duration = Duration::from_millis(20);
 /// Number of entries between state hash comparisons.
 const MARK_EVERY: u64 = 1_024;
 /// The response channel of a proposal. Dropping it means that the outcome is unknown.
-pub(crate) type Answer = oneshot::Sender<Result<Submitted, Refused>>;
+pub(crate) type Responder = oneshot::Sender<Result<Submitted, Refused>>;
 
 /// The reason why a proposal has no outcome.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -91,7 +91,7 @@ pub(crate) struct Fold {
     /// The newest applied index.
     applied: watch::Sender<u64>,
     clock: Arc<Clock>,
-    metrics: Folding,
+    metrics: FoldMetrics,
 }
 
 /// The apply lock: only its holder may apply entries.
@@ -109,7 +109,7 @@ pub(crate) struct Source {
 
 /// Inputs for scheduling the next checkpoint.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Urgency {
+pub(crate) struct CheckpointUrgency {
     /// The last checkpoint entry that was applied.
     pub(crate) last: u64,
     /// Bytes of the log since that checkpoint; a small entry counts as [`ENTRY_BYTES_MIN`].
@@ -124,20 +124,20 @@ struct Progress {
     applied: u64,
     stop: bool,
     /// The newest applied entries; the last of them is `applied`.
-    recent: VecDeque<Past>,
-    events: Kept,
-    ears: Ears,
-    answers: BTreeMap<u64, Answer>,
+    recent: VecDeque<RecentEntry>,
+    events: EventBuffer,
+    subscribers: Subscribers,
+    answers: BTreeMap<u64, Responder>,
     /// The running hash of the state at `applied`.
     hash: u64,
     /// The most recent indexes at which nodes compare state, ascending, with their hashes.
     marks: VecDeque<(u64, u64)>,
-    urgency: Urgency,
+    urgency: CheckpointUrgency,
 }
 
 /// The outcome and hash of a recently applied entry.
 #[derive(Clone, Copy, Debug)]
-struct Past {
+struct RecentEntry {
     /// `None` if the entry is not a command.
     outcome: Option<chat::Outcome>,
     /// The running state hash after the entry.
@@ -154,7 +154,7 @@ struct Applied {
 
 impl Fold {
     /// Creates a fold that resumes from a checkpoint.
-    pub(crate) fn new(start: &Start, clock: Arc<Clock>, metrics: Folding) -> Self {
+    pub(crate) fn new(start: &Start, clock: Arc<Clock>, metrics: FoldMetrics) -> Self {
         let state = start.state.clone();
         let index = state.applied();
         let (applied, _) = watch::channel(index);
@@ -163,8 +163,12 @@ impl Fold {
             commit: index,
             applied: index,
             hash: state.hash(),
-            events: Kept::after_missing(index),
-            urgency: Urgency { last: index, log_bytes: 0, due_us: state.checkpoint_due_us() },
+            events: EventBuffer::after_missing(index),
+            urgency: CheckpointUrgency {
+                last: index,
+                log_bytes: 0,
+                due_us: state.checkpoint_due_us(),
+            },
             ..Progress::default()
         };
         Self {
@@ -185,7 +189,7 @@ impl Fold {
     pub(crate) fn commit(
         &self,
         index: u64,
-        answers: impl IntoIterator<Item = (u64, Answer)>,
+        answers: impl IntoIterator<Item = (u64, Responder)>,
         turn: &Turn,
     ) -> Result<(), StateError> {
         let mut progress = self.progress();
@@ -200,9 +204,9 @@ impl Fold {
             return Ok(());
         }
         progress.commit = index;
-        let is_little = index - progress.applied <= AT_ONCE_ENTRIES_MAX;
+        let is_small = index - progress.applied <= INLINE_ENTRIES_MAX;
         drop(progress);
-        if is_little && let Ok(mut source) = turn.try_lock() {
+        if is_small && let Ok(mut source) = turn.try_lock() {
             self.advance(&mut source)?;
         }
         if self.applied() < index {
@@ -243,7 +247,7 @@ impl Fold {
     }
 
     /// Returns the inputs for scheduling the next checkpoint.
-    pub(crate) fn urgency(&self) -> Urgency {
+    pub(crate) fn urgency(&self) -> CheckpointUrgency {
         self.progress().urgency
     }
 
@@ -253,13 +257,13 @@ impl Fold {
     }
 
     /// Subscribes `account` to events after `cursor`.
-    pub(crate) fn listen(&self, account: AccountId, cursor: u64) -> Ear {
-        self.progress().ears.open(account, cursor)
+    pub(crate) fn subscribe(&self, account: AccountId, cursor: u64) -> Subscriber {
+        self.progress().subscribers.open(account, cursor)
     }
 
     /// Removes a subscription.
-    pub(crate) fn hush(&self, ear: &Ear) {
-        self.progress().ears.close(ear);
+    pub(crate) fn unsubscribe(&self, subscriber: &Subscriber) {
+        self.progress().subscribers.close(subscriber);
     }
 
     /// Returns up to `count_max` events after `cursor` that may be visible to the subscriber, and advances `cursor`
@@ -267,28 +271,31 @@ impl Fold {
     ///
     /// # Errors
     /// Some of the events are no longer buffered.
-    pub(crate) fn hear(
+    pub(crate) fn poll_events(
         &self,
-        ear: &Ear,
+        subscriber: &Subscriber,
         cursor: &mut u64,
         count_max: usize,
     ) -> Result<Option<Vec<Live>>, Missed> {
-        let Some(first) = ear.first() else { return Ok(None) };
+        let Some(first) = subscriber.first() else { return Ok(None) };
         let progress = self.progress();
         let after = first.saturating_sub(1).max(*cursor);
-        let (events, upto) =
-            progress.events.among(after + 1..=ear.last(), ear.account(), count_max)?;
+        let (events, upto) = progress.events.among(
+            after + 1..=subscriber.last(),
+            subscriber.account(),
+            count_max,
+        )?;
         let upto = upto.unwrap_or_else(|| progress.applied.max(after));
         *cursor = upto;
         let is_more = upto < progress.applied;
-        ear.heard(is_more.then_some(upto + 1));
+        subscriber.mark_polled(is_more.then_some(upto + 1));
         Ok(Some(events))
     }
 
     /// Returns the index up to which the subscriber has received everything, or `None` if events are pending.
-    pub(crate) fn quiet_upto(&self, ear: &Ear) -> Option<u64> {
+    pub(crate) fn delivered_upto(&self, subscriber: &Subscriber) -> Option<u64> {
         let progress = self.progress();
-        ear.first().is_none().then_some(progress.applied)
+        subscriber.first().is_none().then_some(progress.applied)
     }
 
     /// Stops [`Fold::run`].
@@ -370,7 +377,8 @@ impl Fold {
                     EntryKind::Command => {}
                     EntryKind::NoOp | EntryKind::Config => source.head.record(entry),
                     EntryKind::Checkpoint => {
-                        urgency = Urgency { last: entry.index, ..Urgency::default() };
+                        urgency =
+                            CheckpointUrgency { last: entry.index, ..CheckpointUrgency::default() };
                         // The clone is cheap: it shares all unchanged data with the live state.
                         let (state, head) = (state.clone(), source.head.clone());
                         let at = EntryId { index: Index(entry.index), term: Term(entry.term) };
@@ -386,9 +394,9 @@ impl Fold {
         Ok(())
     }
 
-    fn publish(&self, entries: &[Entry], done: Vec<Applied>, urgency: Urgency) {
+    fn publish(&self, entries: &[Entry], done: Vec<Applied>, urgency: CheckpointUrgency) {
         let mut answers = Vec::with_capacity(done.len());
-        let mut calls = Vec::new();
+        let mut wakeups = Vec::new();
         let mut progress = self.progress();
         progress.urgency = urgency;
         for (entry, Applied { outcome, hash, concern, event }) in entries.iter().zip(done) {
@@ -402,7 +410,7 @@ impl Fold {
             if progress.recent.len() == RECENT_OUTCOMES_MAX {
                 progress.recent.pop_front();
             }
-            progress.recent.push_back(Past { outcome, hash });
+            progress.recent.push_back(RecentEntry { outcome, hash });
             progress.hash = hash;
             if index.is_multiple_of(MARK_EVERY) {
                 progress.marks.push_back((index, hash));
@@ -415,7 +423,7 @@ impl Fold {
                 Concern::Only(two) => Some(two),
                 Concern::Everyone => None,
             };
-            progress.ears.call(index, only_for, &mut calls);
+            progress.subscribers.call(index, only_for, &mut wakeups);
             if let Some(event) = event {
                 progress.events.keep(event, only_for, &entry.payload[STAMP_BYTES..]);
             }
@@ -426,7 +434,7 @@ impl Fold {
         for (answer, submitted) in answers {
             deliver(answer, Ok(submitted));
         }
-        for call in calls {
+        for call in wakeups {
             call.wake();
         }
         self.applied.send_replace(applied);
@@ -438,7 +446,7 @@ impl Fold {
 }
 
 impl Progress {
-    fn recent(&self, index: u64) -> Option<Past> {
+    fn recent(&self, index: u64) -> Option<RecentEntry> {
         let back = usize::try_from(self.applied.checked_sub(index)?).ok()?;
         let place = self.recent.len().checked_sub(back + 1)?;
         self.recent.get(place).copied()
@@ -482,7 +490,7 @@ pub(crate) fn command_of(entry: &Entry) -> Result<(u64, chat::Command), StateErr
 fn weight(entry: &Entry, command: Option<&(u64, chat::Command)>) -> usize {
     let bytes = entry.payload.len() + ENTRY_OVERHEAD_BYTES;
     let is_piece = command.is_some_and(|(_, it)| matches!(it.body(), chat::Body::Piece(_)));
-    (if is_piece { bytes / PIECE_SHARE } else { bytes }).max(ENTRY_BYTES_MIN)
+    (if is_piece { bytes / CHUNK_WEIGHT_DIVISOR } else { bytes }).max(ENTRY_BYTES_MIN)
 }
 
 fn apply_one(

@@ -15,9 +15,9 @@
 pub(crate) mod answers;
 mod compaction;
 mod error;
-mod mend;
-mod pull;
-mod start;
+mod load;
+mod repair;
+mod transfer_client;
 
 use std::{
     collections::VecDeque,
@@ -34,11 +34,11 @@ use tokio::sync::Notify;
 pub(crate) use wal::Store;
 use wal::{Entry, Purger, RottenPart};
 
-use self::compaction::Sifting;
+use self::compaction::CompactionPlan;
 pub use self::error::StateError;
 pub(crate) use self::{
-    pull::{ANSWER_MAX, sift},
-    start::Start,
+    load::Start,
+    transfer_client::{ANSWER_MAX, sift},
 };
 use crate::peers::Reports;
 
@@ -46,9 +46,9 @@ use crate::peers::Reports;
 /// stays full.
 const STATES_MAX: usize = 4;
 /// Maximum corrupt parts queued for repair.
-const ROTTEN_MAX: usize = 64;
+const CORRUPT_PARTS_MAX: usize = 64;
 /// Pause after a disk-full error.
-const ROOM_PAUSE: Duration = Duration::from_secs(1);
+const DISK_FULL_PAUSE: Duration = Duration::from_secs(1);
 /// Delay before retrying a checkpoint after a disk-full error.
 const CHECKPOINT_PAUSE: Duration = Duration::from_secs(5);
 /// Initial backoff after no connected node could repair a part.
@@ -64,7 +64,7 @@ pub(crate) struct History {
 
 #[derive(Debug)]
 struct Shared {
-    desk: Mutex<Desk>,
+    queue: Mutex<JobQueue>,
     /// Signalled when the job queue changes.
     changed: Condvar,
     renewed: Notify,
@@ -73,7 +73,7 @@ struct Shared {
 
 /// Pending jobs of the worker.
 #[derive(Debug, Default)]
-struct Desk {
+struct JobQueue {
     stops: bool,
     /// States to checkpoint, oldest first. Each stays queued until it is written.
     states: VecDeque<Arc<Start>>,
@@ -82,7 +82,7 @@ struct Desk {
     transfer: Option<(VoterId, Committed)>,
     /// A peer whose checkpoint belongs to a forked history, until the driver collects it.
     fork: Option<(VoterId, Fork)>,
-    rotten: VecDeque<RottenPart>,
+    corrupt: VecDeque<RottenPart>,
     /// Corrupt parts that no node could repair at the last attempt.
     lacking: VecDeque<RottenPart>,
     /// The request in flight. `given` receives its response.
@@ -96,7 +96,7 @@ enum Job {
     Keep(Arc<Start>),
     Erase,
     Transfer { from: VoterId, committed: Committed },
-    Mend(RottenPart),
+    Repair(RottenPart),
 }
 
 /// The worker's dependencies.
@@ -114,11 +114,11 @@ pub(crate) struct Keeper {
     parts: Parts,
     shared: Arc<Shared>,
     /// The most recent compaction plan.
-    sifting: Option<Sifting>,
+    plan: Option<CompactionPlan>,
     /// Before this time no checkpoint is written.
     keep_at: Instant,
     /// Earliest time at which failed repairs are retried.
-    mend_at: Instant,
+    repair_at: Instant,
     /// The next repair backoff.
     pause: Duration,
 }
@@ -130,15 +130,15 @@ impl History {
         let bytes = parts.store.archive.checkpoints().first().map_or(0, |kept| kept.bytes);
         let history = Self::with([Arc::new(start)].into(), bytes);
         let shared = Arc::clone(&history.shared);
-        let (keep_at, mend_at) = (Instant::now(), Instant::now());
-        (history, Keeper { parts, shared, sifting: None, keep_at, mend_at, pause: LOST_PAUSE_MIN })
+        let (keep_at, repair_at) = (Instant::now(), Instant::now());
+        (history, Keeper { parts, shared, plan: None, keep_at, repair_at, pause: LOST_PAUSE_MIN })
     }
 
     fn with(states: VecDeque<Arc<Start>>, checkpoint_bytes: u64) -> Self {
-        let desk = Mutex::new(Desk { states, ..Desk::default() });
+        let queue = Mutex::new(JobQueue { states, ..JobQueue::default() });
         let checkpoint_bytes = AtomicU64::new(checkpoint_bytes);
         let (changed, renewed) = (Condvar::new(), Notify::new());
-        Self { shared: Arc::new(Shared { desk, changed, renewed, checkpoint_bytes }) }
+        Self { shared: Arc::new(Shared { queue, changed, renewed, checkpoint_bytes }) }
     }
 
     /// A history without a thread, for tests.
@@ -149,51 +149,51 @@ impl History {
 
     /// Queues a state for checkpointing. It must be newer than all earlier ones.
     pub(crate) fn keep(&self, state: Start) {
-        let mut desk = self.shared.desk();
-        if desk.states.len() == STATES_MAX
+        let mut queue = self.shared.queue();
+        if queue.states.len() == STATES_MAX
             // The first state may be in progress. Of the rest, keep the newest, which drive erasure.
-            && let Some(older) = desk.states.remove(1)
+            && let Some(older) = queue.states.remove(1)
         {
             let index = older.at.index;
             tracing::warn!(%index, "skipping a checkpoint because the disk is too slow");
         }
-        desk.states.push_back(Arc::new(state));
+        queue.states.push_back(Arc::new(state));
         self.shared.changed.notify_all();
     }
 
     /// Starts a state transfer, preferably from `from`, unless one is in progress.
     pub(crate) fn transfer(&self, from: VoterId, committed: impl FnOnce() -> Committed) {
-        self.shared.desk().transfer.get_or_insert_with(|| (from, committed()));
+        self.shared.queue().transfer.get_or_insert_with(|| (from, committed()));
         self.shared.changed.notify_all();
     }
 
     /// Returns the peer whose checkpoint turned out to belong to another history, once.
     pub(crate) fn take_fork(&self) -> Option<(VoterId, Fork)> {
-        self.shared.desk().fork.take()
+        self.shared.queue().fork.take()
     }
 
     /// Delivers a peer's response. Stale responses are dropped.
     pub(crate) fn given(&self, given: Given) {
-        let mut desk = self.shared.desk();
-        if desk.asked.take_if(|want| want.is_answered_by(&given)).is_some() {
-            desk.given = Some(given);
+        let mut queue = self.shared.queue();
+        if queue.asked.take_if(|want| want.is_answered_by(&given)).is_some() {
+            queue.given = Some(given);
             self.shared.changed.notify_all();
         }
     }
 
     /// Queues a corrupt part for repair. If the queue is full the part is dropped, and the scrub finds it again.
     pub(crate) fn mend(&self, part: RottenPart) {
-        let mut desk = self.shared.desk();
-        let has_room = desk.rotten.len() + desk.lacking.len() < ROTTEN_MAX;
-        if has_room && !desk.rotten.contains(&part) && !desk.lacking.contains(&part) {
-            desk.rotten.push_back(part);
+        let mut queue = self.shared.queue();
+        let has_capacity = queue.corrupt.len() + queue.lacking.len() < CORRUPT_PARTS_MAX;
+        if has_capacity && !queue.corrupt.contains(&part) && !queue.lacking.contains(&part) {
+            queue.corrupt.push_back(part);
             self.shared.changed.notify_all();
         }
     }
 
     /// Whether a state transfer is in progress.
     pub(crate) fn is_transferring(&self) -> bool {
-        self.shared.desk().transfer.is_some()
+        self.shared.queue().transfer.is_some()
     }
 
     /// Waits until a transferred checkpoint is ahead of the log. The node must then restart.
@@ -208,7 +208,7 @@ impl History {
 
     /// Stops the worker after its current step.
     pub(crate) fn stop(&self) {
-        self.shared.desk().stops = true;
+        self.shared.queue().stops = true;
         self.shared.changed.notify_all();
     }
 }
@@ -223,11 +223,11 @@ impl Keeper {
             let done = match job {
                 Job::Keep(state) => self.keep(&state),
                 Job::Erase => self.erase(),
-                Job::Mend(part) => self.mend(part),
+                Job::Repair(part) => self.repair(part),
                 Job::Transfer { from, committed } => match self.renew(from, committed) {
                     Ok(true) => return Ok(()),
                     renewed => {
-                        self.shared.desk().transfer = None;
+                        self.shared.queue().transfer = None;
                         renewed.map(drop)
                     }
                 },
@@ -243,7 +243,7 @@ impl Keeper {
                         "no disk space for checkpoints and history; retrying later"
                     );
                     self.keep_at = Instant::now() + CHECKPOINT_PAUSE;
-                    self.rest(ROOM_PAUSE);
+                    self.rest(DISK_FULL_PAUSE);
                 }
                 done => done?,
             }
@@ -253,34 +253,34 @@ impl Keeper {
 
     /// Blocks until a job is due. Returns `None` when stopped.
     fn next_job(&self) -> Option<Job> {
-        let mut desk = self.shared.desk();
-        while !desk.stops {
-            let erase_at = self.sifting.as_ref().and_then(|sifting| sifting.erase_at);
-            let (now, keep_at) = (Instant::now(), desk.states.front().map(|_| self.keep_at));
+        let mut queue = self.shared.queue();
+        while !queue.stops {
+            let erase_at = self.plan.as_ref().and_then(|plan| plan.erase_at);
+            let (now, keep_at) = (Instant::now(), queue.states.front().map(|_| self.keep_at));
             if keep_at.is_some_and(|due| due <= now) {
-                return desk.states.front().cloned().map(Job::Keep);
+                return queue.states.front().cloned().map(Job::Keep);
             } else if erase_at.is_some_and(|due| due <= now) {
                 return Some(Job::Erase);
-            } else if let Some((from, committed)) = desk.transfer.clone() {
+            } else if let Some((from, committed)) = queue.transfer.clone() {
                 return Some(Job::Transfer { from, committed });
-            } else if let Some(part) = desk.rotten.pop_front() {
-                return Some(Job::Mend(part));
-            } else if self.mend_at <= now
-                && let Some(part) = desk.lacking.pop_front()
+            } else if let Some(part) = queue.corrupt.pop_front() {
+                return Some(Job::Repair(part));
+            } else if self.repair_at <= now
+                && let Some(part) = queue.lacking.pop_front()
             {
-                return Some(Job::Mend(part));
+                return Some(Job::Repair(part));
             }
-            let mend_at = desk.lacking.front().map(|_| self.mend_at);
-            let due = keep_at.into_iter().chain(erase_at).chain(mend_at).min();
+            let repair_at = queue.lacking.front().map(|_| self.repair_at);
+            let due = keep_at.into_iter().chain(erase_at).chain(repair_at).min();
             let span = due.map_or(Duration::MAX, |due| due.saturating_duration_since(now));
-            desk = self.shared.wait(desk, span);
+            queue = self.shared.wait(queue, span);
         }
         None
     }
 
     /// Runs a state transfer. Returns whether the node must restart.
     fn renew(&mut self, from: VoterId, committed: Committed) -> Result<bool, StateError> {
-        let is_renewed = !self.do_without_lost()? && self.pull(from, committed)?;
+        let is_renewed = !self.purge_corrupt()? && self.download_checkpoint(from, committed)?;
         if is_renewed {
             self.shared.renewed.notify_one();
         }
@@ -296,7 +296,7 @@ impl Keeper {
         if start.at.index.0 >= newest {
             self.follow(&start.state)?;
         }
-        self.shared.desk().states.pop_front();
+        self.shared.queue().states.pop_front();
         Ok(())
     }
 
@@ -317,7 +317,7 @@ impl Keeper {
     }
 
     fn stops(&self) -> bool {
-        self.shared.desk().stops
+        self.shared.queue().stops
     }
 
     /// Returns the next retry time and doubles the backoff.
@@ -330,9 +330,9 @@ impl Keeper {
     /// Sleeps for `span` or until stopped.
     fn rest(&self, span: Duration) {
         let until = Instant::now() + span;
-        let mut desk = self.shared.desk();
-        while !desk.stops && Instant::now() < until {
-            desk = self.shared.wait(desk, until.saturating_duration_since(Instant::now()));
+        let mut queue = self.shared.queue();
+        while !queue.stops && Instant::now() < until {
+            queue = self.shared.wait(queue, until.saturating_duration_since(Instant::now()));
         }
     }
 }
@@ -343,13 +343,17 @@ pub(crate) fn level_of(entry: &Entry) -> u16 {
 }
 
 impl Shared {
-    fn desk(&self) -> MutexGuard<'_, Desk> {
-        self.desk.lock().unwrap_or_else(PoisonError::into_inner)
+    fn queue(&self) -> MutexGuard<'_, JobQueue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits up to `span` for the queue to change.
-    fn wait<'a>(&self, desk: MutexGuard<'a, Desk>, span: Duration) -> MutexGuard<'a, Desk> {
-        self.changed.wait_timeout(desk, span).unwrap_or_else(PoisonError::into_inner).0
+    fn wait<'a>(
+        &self,
+        queue: MutexGuard<'a, JobQueue>,
+        span: Duration,
+    ) -> MutexGuard<'a, JobQueue> {
+        self.changed.wait_timeout(queue, span).unwrap_or_else(PoisonError::into_inner).0
     }
 }
 
@@ -366,8 +370,8 @@ mod tests {
             state.at.index = election::Index(index);
             history.keep(state);
         }
-        let desk = history.shared.desk();
-        let waiting: Vec<u64> = desk.states.iter().map(|state| state.at.index.0).collect();
+        let queue = history.shared.queue();
+        let waiting: Vec<u64> = queue.states.iter().map(|state| state.at.index.0).collect();
         assert_eq!(waiting, [1, 7, 8, 9]);
     }
 }

@@ -14,9 +14,9 @@ mod clients;
 mod core;
 mod disk;
 mod fold;
+mod health;
+mod latency_window;
 mod process;
-mod recent;
-mod standing;
 
 use std::sync::Arc;
 
@@ -30,11 +30,11 @@ use self::process::Process;
 pub(crate) use self::{
     certificates::{Certificates, ChainSummary},
     clients::{Clients, InUse, Open},
-    core::{Core, Waiting},
+    core::{Core, QueueLengths},
     disk::{Disk, TimedIo},
-    fold::Folding,
-    recent::Recent,
-    standing::Stands,
+    fold::FoldMetrics,
+    health::HealthMetrics,
+    latency_window::LatencyWindow,
 };
 
 /// The media type of [`Metrics::text`].
@@ -50,9 +50,9 @@ pub(crate) struct Metrics {
     /// Consensus and the driver.
     pub(crate) core: Core,
     /// The cluster as a whole.
-    pub(crate) stands: Stands,
+    pub(crate) health: HealthMetrics,
     /// The fold.
-    pub(crate) fold: Folding,
+    pub(crate) fold: FoldMetrics,
     /// The client API.
     pub(crate) clients: Clients,
     /// The certificates in use.
@@ -66,8 +66,8 @@ impl Metrics {
         let process = Process::register(&mut registry);
         let disk = Disk::register(&mut registry);
         let core = Core::register(&mut registry);
-        let stands = Stands::register(&mut registry);
-        let fold = Folding::register(&mut registry);
+        let health = HealthMetrics::register(&mut registry);
+        let fold = FoldMetrics::register(&mut registry);
         let clients = Clients::register(&mut registry);
         let certificates = Certificates::register(&mut registry);
         Self {
@@ -76,7 +76,7 @@ impl Metrics {
             certificates,
             disk,
             core,
-            stands,
+            health,
             fold,
             clients,
         }

@@ -5,12 +5,12 @@
 
 pub(crate) mod certificate;
 mod core_status;
+mod divergence;
 pub(crate) mod failover;
 mod forks;
-mod judgement;
-mod scene;
-pub(crate) mod standing;
-mod words;
+pub(crate) mod health;
+mod health_summary;
+mod voter_view;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -26,12 +26,12 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::forks::ForkView;
-pub(crate) use self::{core_status::CoreStatus, judgement::Judgement, scene::Votes};
+pub(crate) use self::{core_status::CoreStatus, divergence::HashComparison, voter_view::Votes};
 use self::{
+    divergence::compare_hashes,
     failover::{FailoverReport, FenceStatus},
     forks::ReportedFork,
-    judgement::judge,
-    standing::Standing,
+    health::ClusterHealth,
 };
 use crate::{
     clock::{ClockGap, TimesStand},
@@ -48,7 +48,7 @@ const COPIES_OF_FILE: u64 = 3;
 /// A node counts as reachable for this long after its last report.
 const REACHABLE_FOR: Duration = Duration::from_millis(1_000);
 /// A non-member is listed as joining for this long after its last admission request.
-const KNOCKED_FOR: Duration = Duration::from_secs(5);
+const JOINING_FOR: Duration = Duration::from_secs(5);
 
 /// A node's status report.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -70,13 +70,13 @@ pub(crate) struct Report {
     /// Fields added since the first release. They are encoded last, so that each version can read the prefix it
     /// knows.
     #[serde(skip)]
-    later: Later,
+    extension: ReportExtension,
 }
 
 /// The tail of a report, which older nodes do not send.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
-struct Later {
-    room: Option<ReportedRoom>,
+struct ReportExtension {
+    disk_space: Option<ReportedDiskSpace>,
     votes: Option<Votes>,
     /// The voters that the node receives nothing from. Encoded after all fields of earlier releases.
     #[serde(skip)]
@@ -94,7 +94,7 @@ struct Later {
 
 /// The node's free disk space level.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
-enum ReportedRoom {
+enum ReportedDiskSpace {
     Enough,
     Low,
     None,
@@ -102,7 +102,7 @@ enum ReportedRoom {
 
 /// Values that are sent with a report but change too often to trigger one.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct Aside {
+pub(crate) struct VolatileStats {
     /// Leader only: the median of the cluster's clocks, in microseconds since 1970.
     pub(crate) clock_us: Option<u64>,
     /// The sender's durable watermark.
@@ -124,13 +124,13 @@ enum ReportedRole {
 pub(crate) struct Reports {
     me: NodeId,
     began: Instant,
-    nodes: Mutex<BTreeMap<NodeId, Heard>>,
+    nodes: Mutex<BTreeMap<NodeId, PeerRecord>>,
     /// The nodes that requested admission, with their stores and the time of their last request.
-    knocked: Mutex<BTreeMap<NodeId, (StoreId, Instant)>>,
+    join_requested: Mutex<BTreeMap<NodeId, (StoreId, Instant)>>,
 }
 
 #[derive(Debug, Default)]
-struct Heard {
+struct PeerRecord {
     voter: Option<VoterId>,
     /// When the current link came up.
     linked: Option<Instant>,
@@ -281,26 +281,26 @@ impl Report {
             draining,
             faulty: 0,
             mark,
-            later: Later {
-                room: Some(match view.room {
-                    Room::Enough => ReportedRoom::Enough,
-                    Room::Low => ReportedRoom::Low,
-                    Room::None => ReportedRoom::None,
+            extension: ReportExtension {
+                disk_space: Some(match view.room {
+                    Room::Enough => ReportedDiskSpace::Enough,
+                    Room::Low => ReportedDiskSpace::Low,
+                    Room::None => ReportedDiskSpace::None,
                 }),
-                ..Later::default()
+                ..ReportExtension::default()
             },
         }
     }
 
     /// Adds the voter information and the voters that this node receives nothing from.
-    pub(crate) fn knowing(mut self, votes: Votes, apart: Vec<u64>) -> Self {
-        (self.later.votes, self.later.apart) = (Some(votes), apart);
+    pub(crate) fn with_votes(mut self, votes: Votes, apart: Vec<u64>) -> Self {
+        (self.extension.votes, self.extension.apart) = (Some(votes), apart);
         self
     }
 
     /// Adds the free space above the reserve.
-    pub(crate) const fn sparing(mut self, bytes: u64) -> Self {
-        self.later.spare = Some(bytes / SPARE_BYTES);
+    pub(crate) const fn with_spare_bytes(mut self, bytes: u64) -> Self {
+        self.extension.spare = Some(bytes / SPARE_BYTES);
         self
     }
 
@@ -310,24 +310,28 @@ impl Report {
     }
 
     /// Encodes the report together with the volatile values.
-    pub(crate) fn encode(&self, aside: Aside) -> Bytes {
-        let whole = postcard::to_allocvec(&(self, &self.later, aside.clock_us)).and_then(|bytes| {
-            let bytes = aside.disk.unwrap_or_default().append_to(bytes);
-            let bytes = postcard::to_extend(&(&self.later.apart, self.later.spare), bytes)?;
-            postcard::to_extend(
-                &(&self.later.failover, aside.own_clock_us, &self.later.forks),
-                bytes,
-            )
-        });
+    pub(crate) fn encode(&self, volatile: VolatileStats) -> Bytes {
+        let whole =
+            postcard::to_allocvec(&(self, &self.extension, volatile.clock_us)).and_then(|bytes| {
+                let bytes = volatile.disk.unwrap_or_default().append_to(bytes);
+                let bytes =
+                    postcard::to_extend(&(&self.extension.apart, self.extension.spare), bytes)?;
+                postcard::to_extend(
+                    &(&self.extension.failover, volatile.own_clock_us, &self.extension.forks),
+                    bytes,
+                )
+            });
         // Plain numbers and a short text always encode.
         whole.unwrap_or_default().into()
     }
 
     /// Decodes a peer's report. Older versions send fewer fields, and newer ones may send more.
-    fn decode(bytes: &[u8]) -> Option<(Self, Aside)> {
+    fn decode(bytes: &[u8]) -> Option<(Self, VolatileStats)> {
         let (report, rest) = postcard::take_from_bytes::<Self>(bytes).ok()?;
-        let Ok(((later, clock_us), rest)) = postcard::take_from_bytes::<(Later, _)>(rest) else {
-            return Some((report, Aside::default()));
+        let Ok(((extension, clock_us), rest)) =
+            postcard::take_from_bytes::<(ReportExtension, _)>(rest)
+        else {
+            return Some((report, VolatileStats::default()));
         };
         let (disk, rest) = Seen::read_from(rest).unzip();
         let apart = rest.and_then(|rest| postcard::take_from_bytes(rest).ok());
@@ -335,15 +339,15 @@ impl Report {
         let (spare, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let ((failover, own_clock_us, forks), _newer) =
             postcard::take_from_bytes(rest).unwrap_or_default();
-        let later = Later { apart, spare, failover, forks, ..later };
-        Some((Self { later, ..report }, Aside { clock_us, disk, own_clock_us }))
+        let extension = ReportExtension { apart, spare, failover, forks, ..extension };
+        Some((Self { extension, ..report }, VolatileStats { clock_us, disk, own_clock_us }))
     }
 }
 
 impl Reports {
     pub(crate) fn new(me: NodeId) -> Self {
         let began = Instant::now();
-        Self { me, began, nodes: Mutex::default(), knocked: Mutex::default() }
+        Self { me, began, nodes: Mutex::default(), join_requested: Mutex::default() }
     }
 
     /// Stores this node's own report.
@@ -352,7 +356,7 @@ impl Reports {
     }
 
     /// Whether `report` differs from this node's last report.
-    pub(crate) fn is_news(&self, report: &Report) -> bool {
+    pub(crate) fn has_changed(&self, report: &Report) -> bool {
         let nodes = self.nodes();
         let told = nodes.get(&self.me).and_then(|heard| heard.report.as_ref());
         told.is_none_or(|(told, _)| told != report)
@@ -368,14 +372,14 @@ impl Reports {
     /// The link to a peer was lost: it is not reachable until it reports again.
     pub(crate) fn lost(&self, node: NodeId) {
         if let Some(heard) = self.nodes().get_mut(&node) {
-            *heard = Heard { last: heard.last, ..Heard::default() };
+            *heard = PeerRecord { last: heard.last, ..PeerRecord::default() };
         }
     }
 
     /// Stores a peer's report and returns its volatile values. An undecodable report is ignored, since it may come
     /// from a newer version.
-    pub(crate) fn heard(&self, node: NodeId, bytes: &[u8]) -> Option<Aside> {
-        let (report, aside) = Report::decode(bytes)?;
+    pub(crate) fn heard(&self, node: NodeId, bytes: &[u8]) -> Option<VolatileStats> {
+        let (report, volatile) = Report::decode(bytes)?;
         let mut nodes = self.nodes();
         let heard = nodes.entry(node).or_default();
         if report.mark.0 > 0 && heard.marks.back() != Some(&report.mark) {
@@ -386,31 +390,31 @@ impl Reports {
         }
         let now = Instant::now();
         (heard.report, heard.last) = (Some((report, now)), Some(now));
-        Some(aside)
+        Some(volatile)
     }
 
     /// Compares this node's state hashes with those that `voters` reported.
-    pub(crate) fn judge(&self, own: &[(u64, u64)], voters: &[NodeId]) -> Judgement {
+    pub(crate) fn compare_hashes(&self, own: &[(u64, u64)], voters: &[NodeId]) -> HashComparison {
         let nodes = self.nodes();
         let at = |node: NodeId, index: u64| {
             let marks = &nodes.get(&node)?.marks;
             marks.iter().rev().find(|mark| mark.0 == index).map(|mark| mark.1)
         };
-        let judgements = own.iter().rev().map(|&(index, hash)| {
+        let comparisons = own.iter().rev().map(|&(index, hash)| {
             let reported: Vec<u64> = voters
                 .iter()
                 .filter_map(|node| if *node == self.me { Some(hash) } else { at(*node, index) })
                 .collect();
-            judge(index, hash, &reported, voters.len())
+            compare_hashes(index, hash, &reported, voters.len())
         });
-        judgements.max_by_key(Judgement::severity).unwrap_or(Judgement::Agrees)
+        comparisons.max_by_key(HashComparison::severity).unwrap_or(HashComparison::Agrees)
     }
 
     /// Records a request to bind a store. The sender may not be a member yet.
-    pub(crate) fn knocked(&self, id: VoterId) {
-        let mut knocked = self.knocked.lock().unwrap_or_else(PoisonError::into_inner);
-        knocked.retain(|_, (_, when)| when.elapsed() < KNOCKED_FOR);
-        knocked.insert(id.node, (id.store, Instant::now()));
+    pub(crate) fn join_requested(&self, id: VoterId) {
+        let mut join_requested = self.join_requested.lock().unwrap_or_else(PoisonError::into_inner);
+        join_requested.retain(|_, (_, when)| when.elapsed() < JOINING_FOR);
+        join_requested.insert(id.node, (id.store, Instant::now()));
     }
 
     /// Whether the node reports that it is draining. `None` if it has not reported.
@@ -421,24 +425,24 @@ impl Reports {
     }
 
     /// Returns a reachable node that lacks the disk space for a file of this size, if any.
-    pub(crate) fn lacks_room_for(&self, bytes: u64, config: &ClusterConfig) -> Option<NodeId> {
+    pub(crate) fn lacks_space_for(&self, bytes: u64, config: &ClusterConfig) -> Option<NodeId> {
         let nodes = self.nodes();
         let is_short = |member: &&Member| {
             let report = nodes.get(&member.node).and_then(|heard| heard.report.as_ref());
             let recent = report.filter(|(_, when)| when.elapsed() < REACHABLE_FOR);
-            let spare = recent.and_then(|(report, _)| report.later.spare);
+            let spare = recent.and_then(|(report, _)| report.extension.spare);
             spare.is_some_and(|spare| spare * SPARE_BYTES < bytes.saturating_mul(COPIES_OF_FILE))
         };
         config.voters.iter().chain(&config.learners).find(is_short).map(|member| member.node)
     }
 
     /// The peers to report to.
-    pub(crate) fn audience(&self) -> Vec<VoterId> {
+    pub(crate) fn connected_peers(&self) -> Vec<VoterId> {
         self.nodes().values().filter_map(|heard| heard.voter).collect()
     }
 
     /// Builds the cluster status.
-    pub(crate) fn picture(&self, cluster: &str, view: &CoreStatus) -> ClusterView {
+    pub(crate) fn cluster_status(&self, cluster: &str, view: &CoreStatus) -> ClusterView {
         let nodes = self.nodes();
         let recent = |member: &Member| {
             let heard = nodes.get(&member.node)?;
@@ -451,29 +455,29 @@ impl Reports {
             || view.config.voters.iter().chain(&view.config.learners).chain(&view.config.known);
         let commit =
             members().filter_map(recent).map(|report| report.commit).fold(view.commit.0, u64::max);
-        let scene = self.scene(&nodes, view);
-        let standing = scene.standing();
-        let Standing { serves, copies, survives, ready_in_s, needs, summary, .. } = standing;
+        let voter_view = self.voter_view(&nodes, view);
+        let health = voter_view.health();
+        let ClusterHealth { serves, copies, survives, ready_in_s, needs, summary, .. } = health;
         let forks = forks::known(&nodes, &view.config);
         ClusterView {
             cluster: cluster.to_owned(),
             leader: view.leader.map(|node| node.0),
             term: view.term.0,
-            mode: scene.voting.mode_name(),
+            mode: voter_view.voting.mode_name(),
             level: view.level,
             survives,
             ready_in_s,
             serves,
             needs,
-            lost_disks: scene.lost_disks.clone(),
-            needs_recovery: standing.needs_recovery,
+            lost_disks: voter_view.lost_disks.clone(),
+            needs_recovery: health.needs_recovery,
             copies,
             summary: forks::with_warning(summary, &forks),
             forks,
             nodes: members()
                 .map(|member| NodeView {
-                    part: part(&view.config, &scene.voting.voters, member),
-                    ..node_view(member, recent(member), (view.term, commit))
+                    part: part(&view.config, &voter_view.voting.voters, member),
+                    ..node_view(member, recent(member), view.term, commit)
                 })
                 .collect(),
             joiners: self.joiners(&view.config),
@@ -486,13 +490,13 @@ impl Reports {
     }
 
     /// Returns the cluster's health as far as this node knows.
-    pub(super) fn standing(&self, view: &CoreStatus) -> Standing {
-        self.scene(&self.nodes(), view).standing()
+    pub(super) fn health(&self, view: &CoreStatus) -> ClusterHealth {
+        self.voter_view(&self.nodes(), view).health()
     }
 
     fn joiners(&self, config: &ClusterConfig) -> Vec<u64> {
-        let knocked = self.knocked.lock().unwrap_or_else(PoisonError::into_inner);
-        let recent = knocked.iter().filter(|(_, (_, when))| when.elapsed() < KNOCKED_FOR);
+        let join_requested = self.join_requested.lock().unwrap_or_else(PoisonError::into_inner);
+        let recent = join_requested.iter().filter(|(_, (_, when))| when.elapsed() < JOINING_FOR);
         let waits = |node: NodeId, store: StoreId| {
             config.member(node).is_none_or(|member| is_other(member, store))
         };
@@ -500,7 +504,7 @@ impl Reports {
         waiting.map(|(node, _)| node.0).collect()
     }
 
-    fn nodes(&self) -> MutexGuard<'_, BTreeMap<NodeId, Heard>> {
+    fn nodes(&self) -> MutexGuard<'_, BTreeMap<NodeId, PeerRecord>> {
         self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -511,7 +515,7 @@ fn is_other(member: &Member, store: StoreId) -> bool {
 }
 
 /// Builds a member's status, relative to the newest known term and commit index.
-fn node_view(member: &Member, report: Option<&Report>, (term, commit): (Term, u64)) -> NodeView {
+fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) -> NodeView {
     let role = match report.map(|report| report.role) {
         None => "absent",
         // A leader of an older term is deposed, though it may not know yet.
@@ -523,7 +527,7 @@ fn node_view(member: &Member, report: Option<&Report>, (term, commit): (Term, u6
         Some(ReportedRole::Learner) => "learner",
     };
     let applied = report.map_or(0, |report| report.applied);
-    let failover = report.and_then(|report| report.later.failover.as_ref());
+    let failover = report.and_then(|report| report.extension.failover.as_ref());
     NodeView {
         id: member.node.0,
         role,
@@ -535,10 +539,10 @@ fn node_view(member: &Member, report: Option<&Report>, (term, commit): (Term, u6
         applied,
         durable: report.map_or(0, |report| report.durable),
         faulty: report.map_or(0, |report| report.faulty),
-        room: report.and_then(|report| report.later.room).map(|room| match room {
-            ReportedRoom::Enough => "enough",
-            ReportedRoom::Low => "low",
-            ReportedRoom::None => "none",
+        room: report.and_then(|report| report.extension.disk_space).map(|space| match space {
+            ReportedDiskSpace::Enough => "enough",
+            ReportedDiskSpace::Low => "low",
+            ReportedDiskSpace::None => "none",
         }),
         lag: commit.saturating_sub(applied),
         version: report.map_or_else(String::new, |report| report.version.clone()),
@@ -564,8 +568,9 @@ fn part(config: &ClusterConfig, voters: &[u64], member: &Member) -> &'static str
 }
 
 /// Returns the nodes whose last report matches the predicate.
-fn reported(nodes: &BTreeMap<NodeId, Heard>, is_such: impl Fn(&Report) -> bool) -> Vec<u64> {
-    let told = |heard: &Heard| heard.report.as_ref().is_some_and(|(report, _)| is_such(report));
+fn reported(nodes: &BTreeMap<NodeId, PeerRecord>, is_such: impl Fn(&Report) -> bool) -> Vec<u64> {
+    let told =
+        |heard: &PeerRecord| heard.report.as_ref().is_some_and(|(report, _)| is_such(report));
     nodes.iter().filter(|(_, heard)| told(heard)).map(|(node, _)| node.0).collect()
 }
 

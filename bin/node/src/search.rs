@@ -11,15 +11,15 @@
 
 mod builder;
 mod excerpt;
-mod folded;
 mod index;
-mod part;
+mod normalize;
 pub(crate) mod query;
+mod segment;
 mod terms;
 
 pub(crate) use self::{
     builder::{IndexThread, Sources},
     excerpt::excerpt,
-    index::{Hints, TextIndex},
-    query::{Filters, Mistake, Query, Words},
+    index::{CandidateFilter, TextIndex},
+    query::{Filters, Query, QueryError, Words},
 };

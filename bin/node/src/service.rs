@@ -14,35 +14,35 @@
 //! - resource limits are enforced here, once for all gateways.
 
 mod account;
-mod age;
+mod avatar_emoji;
 mod backup;
 pub(crate) mod budget;
-mod call;
-mod change;
 mod channel;
-mod face;
+mod context;
+mod error;
 mod failover;
 mod file;
 pub(crate) mod follow;
 mod gateway;
+mod health;
+mod membership;
 mod mention;
 mod message;
-mod pace;
+mod message_actions;
 mod password;
-mod past;
+mod point_in_time;
 mod read;
-mod refusal;
 mod retention;
 mod search;
 mod session;
 mod setting;
 pub(crate) mod shares;
-mod standing;
+mod staleness;
 mod submit;
-mod talk;
 mod team;
 pub(crate) mod throttle;
 mod upload;
+mod upload_pacing;
 pub(crate) mod verify;
 
 use std::{
@@ -55,20 +55,20 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
 pub use self::{
     account::{Account, Opened},
-    call::{Call, Freshness},
     channel::ChangeChannel,
+    context::{Call, Freshness},
+    error::{Kind, ServiceError, ServiceError as Refusal},
     file::{Download, FileStanding},
     follow::{Following, Happened, Told},
     gateway::{Gateway, GatewayError},
     message::{Conversation, Draft, History as HistoryPage, Sent, channel, user},
-    refusal::{Kind, Refusal},
     search::{Found, Search},
     session::Caller,
     setting::{ChangeSettings, Settings},
     team::{ChangeUser, Link, NewInvite},
     upload::Upload,
 };
-use self::{age::Age, change::ChangeError, read::ReadError, submit::SubmitError};
+use self::{membership::ChangeError, read::ReadError, staleness::Staleness, submit::SubmitError};
 use crate::{
     clock::Clock,
     config::{Limits, size},
@@ -132,22 +132,22 @@ pub(crate) struct Parts {
 /// State shared by all requests of all gateways.
 #[derive(Debug)]
 struct Shared {
-    age: Age,
+    age: Staleness,
     passwords: password::Passwords,
-    throttle: throttle::Throttle,
-    room: budget::Room,
-    rates: budget::Rates,
+    throttle: throttle::LoginThrottle,
+    in_flight: budget::ByteBudget,
+    rates: budget::RateLimiter,
     shares: shares::AccountShares,
     backups: budget::Places,
     uploads: budget::Places,
     uploaders: budget::Shares<chat::AccountId>,
-    pace: pace::Pace,
+    pace: upload_pacing::UploadPacer,
     searches: search::Searches,
     index: TextIndex,
     /// Allows one point-in-time read at a time.
-    past_turn: shares::FairLock,
+    point_in_time_lock: shares::FairLock,
     /// Held while a session renewal is in flight.
-    keep_turn: Arc<Semaphore>,
+    renewal_permit: Arc<Semaphore>,
     certificate_fault: Mutex<Option<String>>,
 }
 
@@ -155,20 +155,20 @@ impl Service {
     pub(crate) fn of(parts: Parts) -> Self {
         let limits = &parts.limits;
         let shared = Shared {
-            age: Age::default(),
+            age: Staleness::default(),
             passwords: password::Passwords::new(limits),
-            throttle: throttle::Throttle::new(limits, parts.metrics.clients.clone()),
-            room: budget::Room::new(size(limits.in_flight_bytes)),
-            rates: budget::Rates::new(limits.requests_per_s),
+            throttle: throttle::LoginThrottle::new(limits, parts.metrics.clients.clone()),
+            in_flight: budget::ByteBudget::new(size(limits.in_flight_bytes)),
+            rates: budget::RateLimiter::new(limits.requests_per_s),
             shares: shares::AccountShares::new(limits),
             backups: budget::Places::new(BACKUPS_MAX),
             uploads: budget::Places::new(UPLOADS_MAX),
             uploaders: budget::Shares::new(UPLOADS_OF_ONE_MAX),
-            pace: pace::Pace::default(),
+            pace: upload_pacing::UploadPacer::default(),
             searches: search::Searches::new(),
             index: TextIndex::default(),
-            past_turn: shares::FairLock::default(),
-            keep_turn: Arc::new(Semaphore::new(1)),
+            point_in_time_lock: shares::FairLock::default(),
+            renewal_permit: Arc::new(Semaphore::new(1)),
             certificate_fault: Mutex::default(),
         };
         Self { inner: Arc::new(parts), shared: Arc::new(shared) }
@@ -178,15 +178,15 @@ impl Service {
     ///
     /// # Errors
     /// The node is at its limit of in-flight bytes.
-    pub fn room(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Refusal> {
-        self.shared.room.take(bytes)
+    pub fn room(&self, bytes: usize) -> Result<OwnedSemaphorePermit, ServiceError> {
+        self.shared.in_flight.take(bytes)
     }
 
     /// Counts a request against the account's rate limit.
     ///
     /// # Errors
     /// The rate limit is exceeded.
-    pub fn count(&self, caller: Caller) -> Result<(), Refusal> {
+    pub fn count(&self, caller: Caller) -> Result<(), ServiceError> {
         self.shared.rates.count(caller.account.0)
     }
 
@@ -223,9 +223,9 @@ impl Service {
     /// Returns this node's metrics in the `OpenMetrics` text format. Works without a leader.
     pub(crate) fn metrics_text(&self) -> String {
         let metrics = self.metrics();
-        let Shared { room, passwords, .. } = &*self.shared;
+        let Shared { in_flight, passwords, .. } = &*self.shared;
         metrics.clients.uses(InUse {
-            in_flight_bytes: room.taken(),
+            in_flight_bytes: in_flight.taken(),
             hashes_running: passwords.running(),
             hashes_waiting: passwords.waiting(),
         });

@@ -173,7 +173,11 @@ fn timeouts_adapt_to_latency_within_limits() {
     assert_eq!(patience(&mut node, 10_000, 10_000), 225_000, "and an eighth more");
     assert_eq!(node.election.timing().quorum_silence, Micros(450_000), "all in proportion");
     assert_eq!(patience(&mut node, 12_000, 10_500), 225_000, "which is enough for this");
-    assert_eq!(patience(&mut node, 10_000, 6_000), 225_000, "a small drop in latency changes nothing");
+    assert_eq!(
+        patience(&mut node, 10_000, 6_000),
+        225_000,
+        "a small drop in latency changes nothing"
+    );
     assert_eq!(patience(&mut node, 9_000, 5_000), 150_000, "a large drop does");
     assert_eq!(patience(&mut node, 40_000, 40_000), 500_000, "the timeout is capped");
     assert_eq!(patience(&mut node, u64::MAX, u64::MAX), 500_000);

@@ -11,14 +11,14 @@ use replication::{Input, Status, Unread};
 use wal::{FaultyKind, FaultyRange};
 
 use super::{CoreError, Driver};
-use crate::peers::Judgement;
+use crate::peers::HashComparison;
 
 /// Time that nodes may disagree without a majority for any state before they all stop.
 const SPLIT_MAX: Duration = Duration::from_secs(5);
 
 /// Problems that were already logged, so that each is logged once.
 #[derive(Debug, Default)]
-pub(super) struct Known {
+pub(super) struct LoggedProblems {
     faulty: Vec<FaultyRange>,
     /// Entries that no node could provide.
     unread: Vec<Unread>,
@@ -28,7 +28,7 @@ pub(super) struct Known {
     split: Option<Instant>,
 }
 
-impl Known {
+impl LoggedProblems {
     pub(super) const fn new(faulty: Vec<FaultyRange>) -> Self {
         Self { faulty, unread: Vec::new(), given_up: None, split: None }
     }
@@ -45,9 +45,9 @@ pub(crate) fn count(ranges: &[FaultyRange]) -> u64 {
 
 impl Driver {
     /// Reports newly found corruption to the core.
-    pub(super) fn look_for_damage(&mut self) -> Result<(), CoreError> {
+    pub(super) fn check_corruption(&mut self) -> Result<(), CoreError> {
         // With operations in the overflow queue the core is ahead of the log, so the two cannot be compared.
-        if !self.parts.line.is_seen() {
+        if !self.parts.line.is_drained() {
             return Ok(());
         }
         let ranges = self.parts.reader.faulty();
@@ -61,19 +61,22 @@ impl Driver {
         if now == 0 {
             tracing::info!("the log is repaired");
         } else if now > before {
-            tracing::error!(entries = now, "part of the log is unreadable; requesting it from other nodes");
+            tracing::error!(
+                entries = now,
+                "part of the log is unreadable; requesting it from other nodes"
+            );
         }
         self.known.faulty.clone_from(&ranges);
-        self.give(Input::Damaged { ranges });
+        self.push_input(Input::Damaged { ranges });
         Ok(())
     }
 
     /// Logs, once, the entries that no node can read and those that were abandoned.
-    pub(super) fn tell_of_loss(&mut self, status: &Status) {
+    pub(super) fn log_lost_entries(&mut self, status: &Status) {
         if status.unread != self.known.unread {
             let is_alone = status.config.voters.len() == 1;
             for lost in &status.unread {
-                tracing::error!("{}", said_of(lost, is_alone));
+                tracing::error!("{}", describe_unreadable(lost, is_alone));
             }
             self.known.unread.clone_from(&status.unread);
         }
@@ -91,10 +94,10 @@ impl Driver {
     /// Checks this node's state hashes against those of its peers.
     pub(super) fn compare_hashes(&mut self) -> Result<(), CoreError> {
         let voters: Vec<_> = self.view.config.voters.iter().map(|member| member.node).collect();
-        match self.parts.reports.judge(&self.parts.fold.marks(), &voters) {
-            Judgement::Agrees => self.known.split = None,
-            Judgement::Odd { index } => return Err(CoreError::OddState { index }),
-            Judgement::Split { index } => {
+        match self.parts.reports.compare_hashes(&self.parts.fold.marks(), &voters) {
+            HashComparison::Agrees => self.known.split = None,
+            HashComparison::Diverged { index } => return Err(CoreError::OddState { index }),
+            HashComparison::Split { index } => {
                 let since = self.known.split.get_or_insert_with(Instant::now);
                 if since.elapsed() >= SPLIT_MAX {
                     return Err(CoreError::SplitState { index });
@@ -106,7 +109,7 @@ impl Driver {
 }
 
 /// Describes entries that no node can read, and the fix. A sole voter cannot lead until its log is repaired.
-fn said_of(Unread { first, last, asked }: &Unread, is_alone: bool) -> String {
+fn describe_unreadable(Unread { first, last, asked }: &Unread, is_alone: bool) -> String {
     let what = match last {
         Some(last) if last == first => format!("entry {first}"),
         Some(last) => format!("entries {first} to {last}"),
@@ -144,11 +147,14 @@ mod tests {
             (lost(7, Some(Index(7))), "entry 7 cannot be read here"),
             (lost(7, None), "entries from 7 on, if there were any, cannot be read here"),
         ] {
-            let said = said_of(&lost, false);
+            let said = describe_unreadable(&lost, false);
             assert!(said.starts_with(start) && said.contains("(asked: 2, 3)"), "{said}");
-            let said = said_of(&lost, true);
+            let said = describe_unreadable(&lost, true);
             assert!(said.contains("nor by any node that responds (asked: 2, 3)"), "{said}");
-            assert!(said.ends_with("`node recover` creates a new cluster from the remaining data"), "{said}");
+            assert!(
+                said.ends_with("`node recover` creates a new cluster from the remaining data"),
+                "{said}"
+            );
         }
     }
 }

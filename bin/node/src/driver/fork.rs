@@ -9,7 +9,7 @@ use crate::genesis::random_u128;
 impl Driver {
     /// Gives the core fresh random bits for the next epoch id.
     pub(super) fn renew_entropy(&mut self) {
-        self.give(Input::Entropy(random_u128()));
+        self.push_input(Input::Entropy(random_u128()));
     }
 
     /// Whether this peer's history was found to agree on the current link. The core may not have seen the latest
@@ -29,7 +29,7 @@ impl Driver {
     /// those that no longer exist.
     pub(super) fn record_forks(&mut self) {
         if let Some((from, fork)) = self.parts.history.take_fork() {
-            self.give(Input::ForkedCheckpoint { from, fork });
+            self.push_input(Input::ForkedCheckpoint { from, fork });
         }
         for (disk, fork) in self.parts.replica.forks() {
             // The peer's reports describe another history, and it must not be asked for repairs.
@@ -49,7 +49,7 @@ impl Driver {
             self.parts.remembered.set_fork(disk, None);
             self.parts.reports.connected(disk);
         }
-        self.parts.metrics.stands.forks.set(self.parts.reports.fork_count(&self.view.config));
+        self.parts.metrics.health.forks.set(self.parts.reports.fork_count(&self.view.config));
     }
 }
 

@@ -45,7 +45,7 @@ impl Line {
     }
 
     /// Whether the overflow queue is empty, so that readers see every submitted operation.
-    pub(crate) fn is_seen(&self) -> bool {
+    pub(crate) fn is_drained(&self) -> bool {
         self.waiting.is_empty()
     }
 
@@ -88,17 +88,17 @@ mod tests {
         let mut line = Line::new(Writer::spawn(log, Box::new(on_durable)).unwrap());
         line.submit(Ticket(1), append(1));
         assert_eq!(durable.recv().unwrap(), 1);
-        assert!(line.is_seen());
+        assert!(line.is_drained());
         for index in 2..=4 {
             line.submit(Ticket(index), append(index));
         }
-        assert!(!line.is_seen());
+        assert!(!line.is_drained());
         assert_eq!(reader.bounds(), (1, 2), "one fits, two wait");
-        for (upto, is_seen) in [(2, false), (3, true)] {
+        for (upto, is_drained) in [(2, false), (3, true)] {
             go_on.send(()).unwrap();
             assert_eq!(durable.recv().unwrap(), upto);
             line.advance();
-            assert_eq!((reader.bounds().1, line.is_seen()), (upto + 1, is_seen));
+            assert_eq!((reader.bounds().1, line.is_drained()), (upto + 1, is_drained));
         }
         go_on.send(()).unwrap();
         go_on.send(()).unwrap();

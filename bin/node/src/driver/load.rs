@@ -25,7 +25,7 @@ impl Load {
     }
 
     /// Samples the commit index.
-    pub(super) fn look(&mut self, commit: Index) {
+    pub(super) fn sample(&mut self, commit: Index) {
         self.entries = commit.0 - self.commit.0;
         self.commit = commit;
     }
@@ -47,11 +47,11 @@ mod tests {
     fn load_is_high_only_while_above_the_threshold() {
         let mut load = Load::new(Index(7));
         for (commit, is_high) in [(207, false), (408, true), (608, false), (608, false)] {
-            load.look(Index(commit));
+            load.sample(Index(commit));
             assert_eq!(load.is_high(), is_high, "at {commit}");
         }
         for (commit, is_steady) in [(633, false), (659, true)] {
-            load.look(Index(commit));
+            load.sample(Index(commit));
             assert_eq!(load.is_steady(), is_steady, "at {commit}");
         }
     }

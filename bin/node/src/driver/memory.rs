@@ -20,7 +20,7 @@ const CLOCKS_DIFFER_S: u64 = 2;
 /// An idle node stores the time at this interval.
 const STORE_TIME_EVERY_US: u64 = 600_000_000;
 /// Time allowed for sent messages to leave the process.
-const LAST_WORDS: Duration = Duration::from_millis(50);
+const HALT_FLUSH_DELAY: Duration = Duration::from_millis(50);
 
 /// The watermarks and the thread that persists them.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub(crate) struct Remembered {
     memory: Memory,
     /// `None` if there is no file or a write failed. Writing is not retried until the next start.
     writer: Option<Writer>,
-    is_news: bool,
+    has_changed: bool,
     /// Report intervals since the file was last written.
     unwritten: u32,
     /// The value of `memory.last_ran_us` that last caused a write.
@@ -44,8 +44,8 @@ struct Writer {
 
 impl Remembered {
     pub(crate) fn new((file, memory): (Option<MemoryFile>, Memory)) -> Self {
-        let writer = file.and_then(|file| Writer::start(file).map_err(complain).ok());
-        Self { memory, writer, is_news: false, unwritten: 0, stored_time_us: 0 }
+        let writer = file.and_then(|file| Writer::start(file).map_err(log_write_failure).ok());
+        Self { memory, writer, has_changed: false, unwritten: 0, stored_time_us: 0 }
     }
 
     /// Returns the greeting for a peer: the last known watermark of its store.
@@ -54,21 +54,21 @@ impl Remembered {
     }
 
     pub(super) fn hear(&mut self, from: VoterId, seen: Seen) {
-        self.is_news |= self.memory.hear(from, seen);
+        self.has_changed |= self.memory.hear(from, seen);
     }
 
     /// Records that the node runs at this time. It is stored with the next write.
     pub(super) fn keep_time(&mut self, time_us: u64) {
         self.memory.last_ran_us = time_us;
         if time_us.abs_diff(self.stored_time_us) >= STORE_TIME_EVERY_US {
-            (self.stored_time_us, self.is_news) = (time_us, true);
+            (self.stored_time_us, self.has_changed) = (time_us, true);
         }
     }
 
     /// Records that a disk holds another history, or that it does not. Returns whether that is new.
     pub(super) fn set_fork(&mut self, disk: VoterId, differs_at: Option<Index>) -> bool {
         let is_new = self.memory.set_fork(disk, differs_at);
-        self.is_news |= is_new;
+        self.has_changed |= is_new;
         is_new
     }
 
@@ -82,18 +82,18 @@ impl Remembered {
         // Correct clocks differ by less than this, so smaller changes are ignored.
         if clock_ahead_s.abs_diff(self.memory.clock_ahead_s) > CLOCKS_DIFFER_S {
             self.memory.clock_ahead_s = clock_ahead_s;
-            self.is_news = true;
+            self.has_changed = true;
         }
         if own.held > self.memory.committed {
             self.memory.committed = own.held;
-            self.is_news = true;
+            self.has_changed = true;
         }
         self.unwritten += 1;
-        if self.is_news && self.unwritten >= WRITE_EVERY {
+        if self.has_changed && self.unwritten >= WRITE_EVERY {
             let writer = self.writer.as_ref();
             // While the disk is busy, the next report tries again.
             if writer.is_none_or(|writer| writer.states.try_send(self.memory.clone()).is_ok()) {
-                (self.is_news, self.unwritten) = (false, 0);
+                (self.has_changed, self.unwritten) = (false, 0);
             }
         }
     }
@@ -117,7 +117,7 @@ impl Writer {
         let (states, news) = sync_channel::<Memory>(1);
         let write = move || {
             if let Some(error) = news.iter().find_map(|memory| file.write(&memory).err()) {
-                complain(error);
+                log_write_failure(error);
             }
         };
         let thread = thread::Builder::new().name("seen".to_owned()).spawn(write)?;
@@ -127,20 +127,20 @@ impl Writer {
 
 /// Logs a write failure. The WAL is on the same disk, and its error explains the fix.
 #[expect(clippy::needless_pass_by_value, reason = "the error is consumed here")]
-fn complain(error: io::Error) {
+fn log_write_failure(error: io::Error) {
     tracing::warn!(%error, "cannot save the peers' watermarks; not retrying until the next start");
 }
 
 /// After a consensus halt, waits for the messages that explain it to reach the peers.
-pub(super) async fn last_words(error: CoreError) -> CoreError {
+pub(super) async fn on_fatal(error: CoreError) -> CoreError {
     if matches!(error, CoreError::Halted { .. }) {
-        sleep(LAST_WORDS).await;
+        sleep(HALT_FLUSH_DELAY).await;
     }
     error
 }
 
 /// Logs an error if the message shows that this node's store was rolled back.
-pub(super) fn tell_of_older(peer: NodeId, message: &Message) {
+pub(super) fn log_rollback(peer: NodeId, message: &Message) {
     if let Message::Lacks { held } = message {
         tracing::error!(
             %peer,

@@ -37,18 +37,18 @@ pub(crate) struct Proofs {
     watched: BTreeMap<NodeId, Arc<Watched>>,
     /// Nodes that have been connected at least once.
     met: BTreeSet<NodeId>,
-    asked: Option<Asked>,
+    asked: Option<FenceRequest>,
     answers: mpsc::Sender<Input>,
     answered: mpsc::Receiver<Input>,
 }
 
 #[derive(Debug)]
-struct Asked {
+struct FenceRequest {
     task: JoinHandle<()>,
-    held: Option<Arc<Held>>,
+    held: Option<Arc<HeldLock>>,
 }
 
-impl Drop for Asked {
+impl Drop for FenceRequest {
     /// Cancels the task, which kills a running fence command.
     fn drop(&mut self) {
         self.task.abort();
@@ -57,7 +57,7 @@ impl Drop for Asked {
 
 /// A peer's lock, polled and then held for as long as the proof is needed.
 #[derive(Debug)]
-struct Held {
+struct HeldLock {
     lock: Arc<Watched>,
     is_wanted: Mutex<bool>,
 }
@@ -85,7 +85,7 @@ impl Proofs {
     }
 
     /// Checks that a newly connected peer holds its lock. Returns the fencing methods now available.
-    pub(super) fn meet(&mut self, peer: VoterId) -> Input {
+    pub(super) fn on_connected(&mut self, peer: VoterId) -> Input {
         self.met.insert(peer.node);
         if let Some(directory) = self.directories.get(&peer.node) {
             match Watched::open(directory, peer.store) {
@@ -144,20 +144,21 @@ impl Proofs {
         let answers = self.answers.clone();
         self.asked = match (self.watched.get(&node), &self.fencer) {
             (Some(lock), _) => {
-                let held = Arc::new(Held { lock: Arc::clone(lock), is_wanted: Mutex::new(true) });
+                let held =
+                    Arc::new(HeldLock { lock: Arc::clone(lock), is_wanted: Mutex::new(true) });
                 let task = tokio::spawn(Arc::clone(&held).watch(node, answers).boxed());
-                Some(Asked { task, held: Some(held) })
+                Some(FenceRequest { task, held: Some(held) })
             }
             (None, Some(fencer)) => {
                 let task = tokio::spawn(switch_off(Arc::clone(fencer), node, answers).boxed());
-                Some(Asked { task, held: None })
+                Some(FenceRequest { task, held: None })
             }
             (None, None) => None,
         };
     }
 }
 
-impl Held {
+impl HeldLock {
     async fn watch(self: Arc<Self>, node: NodeId, answers: mpsc::Sender<Input>) {
         while !self.is_off() {
             tokio::time::sleep(TRY_EVERY).await;

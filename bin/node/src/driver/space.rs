@@ -22,14 +22,14 @@ use tokio::{
 use crate::metrics::Disk;
 
 /// Polling interval. The reserve is far larger than what the log writes in this time.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The free space monitor.
 pub(crate) struct Space {
     free_bytes: Arc<dyn Fn() -> io::Result<u64> + Send + Sync>,
     reserve_bytes: u64,
     metrics: Disk,
-    look_interval: Duration,
+    poll_interval: Duration,
 }
 
 impl Space {
@@ -43,21 +43,21 @@ impl Space {
             free_bytes: Arc::new(free_bytes),
             reserve_bytes,
             metrics,
-            look_interval: LOOK_INTERVAL,
+            poll_interval: POLL_INTERVAL,
         }
     }
 
     /// Checks now, then keeps polling until all receivers are dropped.
     pub(crate) fn watch(self) -> watch::Receiver<Room> {
         let seen = (self.free_bytes)();
-        let first = seen.map_or(Room::Enough, |free_bytes| self.room(free_bytes));
+        let first = seen.map_or(Room::Enough, |free_bytes| self.level(free_bytes));
         let (sender, receiver) = watch::channel(first);
-        tokio::spawn(self.look(sender).boxed());
+        tokio::spawn(self.poll(sender).boxed());
         receiver
     }
 
-    async fn look(self, sender: watch::Sender<Room>) {
-        let mut looks = interval(self.look_interval);
+    async fn poll(self, sender: watch::Sender<Room>) {
+        let mut looks = interval(self.poll_interval);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
@@ -68,7 +68,7 @@ impl Space {
             // Poll on a blocking thread, so that a hung disk stalls only this task.
             let seen = tokio::task::spawn_blocking(move || see()).await;
             match seen {
-                Ok(Ok(free_bytes)) => self.tell(free_bytes, &sender),
+                Ok(Ok(free_bytes)) => self.publish(free_bytes, &sender),
                 // Keep the last known value.
                 Ok(Err(error)) => tracing::warn!(%error, "cannot determine the free disk space"),
                 Err(_panic) => return,
@@ -76,30 +76,30 @@ impl Space {
         }
     }
 
-    fn tell(&self, free_bytes: u64, sender: &watch::Sender<Room>) {
-        let room = self.room(free_bytes);
+    fn publish(&self, free_bytes: u64, sender: &watch::Sender<Room>) {
+        let level = self.level(free_bytes);
         sender.send_if_modified(|before| {
-            let is_news = *before != room;
+            let has_changed = *before != level;
             let reserve_bytes = self.reserve_bytes;
-            match room {
-                Room::Enough if is_news => {
+            match level {
+                Room::Enough if has_changed => {
                     tracing::info!(free_bytes, "enough free space again: accepting writes");
                 }
-                Room::Low | Room::None if is_news => tracing::warn!(
+                Room::Low | Room::None if has_changed => tracing::warn!(
                     free_bytes,
                     reserve_bytes,
-                    ?room,
+                    room = ?level,
                     "too little free space: writes are refused until there is more \
                      (storage.reserve_bytes)"
                 ),
                 Room::Enough | Room::Low | Room::None => {}
             }
-            *before = room;
-            is_news
+            *before = level;
+            has_changed
         });
     }
 
-    fn room(&self, free_bytes: u64) -> Room {
+    fn level(&self, free_bytes: u64) -> Room {
         self.metrics.free.set(free_bytes);
         if free_bytes >= self.reserve_bytes {
             Room::Enough
@@ -134,13 +134,13 @@ mod tests {
             free_bytes: Arc::new(free_bytes),
             reserve_bytes: RESERVE_BYTES,
             metrics: Metrics::new().disk,
-            look_interval: Duration::from_millis(1),
+            poll_interval: Duration::from_millis(1),
         }
         .watch()
     }
 
-    async fn becomes(space: &mut watch::Receiver<Room>, room: Room) {
-        let told = timeout(Duration::from_secs(10), space.wait_for(|now| *now == room));
+    async fn becomes(space: &mut watch::Receiver<Room>, level: Room) {
+        let told = timeout(Duration::from_secs(10), space.wait_for(|now| *now == level));
         drop(told.await.expect("the level changes in time").expect("the monitor is running"));
     }
 
@@ -149,7 +149,7 @@ mod tests {
         let disk = Arc::new(AtomicU64::new(RESERVE_BYTES));
         let mut space = watched(&disk);
         assert_eq!(*space.borrow_and_update(), Room::Enough, "the reserve itself is enough");
-        for (free_bytes, room) in [
+        for (free_bytes, level) in [
             (RESERVE_BYTES - 1, Room::Low),
             (RESERVE_BYTES / 2, Room::Low),
             (RESERVE_BYTES / 2 - 1, Room::None),
@@ -157,7 +157,7 @@ mod tests {
             (RESERVE_BYTES, Room::Enough),
         ] {
             disk.store(free_bytes, Ordering::Relaxed);
-            becomes(&mut space, room).await;
+            becomes(&mut space, level).await;
         }
     }
 

@@ -9,7 +9,7 @@ use chat::{AccountId, Command, Event};
 
 /// Maximum buffered events. A subscriber is disconnected if an event is evicted before it has read it.
 pub(crate) const EVENTS_KEPT_MAX: usize = 8_192;
-/// Maximum buffered bytes, as counted by [`kept_bytes`].
+/// Maximum buffered bytes, as counted by [`buffered_bytes`].
 const EVENTS_KEPT_BYTES_MAX: usize = 32 << 20;
 /// Per-event overhead, in addition to the command's size.
 const EVENT_BYTES_MIN: usize = 512;
@@ -41,7 +41,7 @@ pub struct Missed {
 
 /// The buffer of recent events.
 #[derive(Debug)]
-pub(crate) struct Kept {
+pub(crate) struct EventBuffer {
     count_max: usize,
     bytes_max: usize,
     /// The index of the newest evicted event.
@@ -60,18 +60,18 @@ impl Live {
         Command::decode(&self.command).expect("the fold already decoded it")
     }
 
-    fn may_be_heard_by(&self, account: AccountId) -> bool {
+    fn may_be_visible_to(&self, account: AccountId) -> bool {
         self.only_for.is_none_or(|only| only.contains(&account))
     }
 }
 
-impl Default for Kept {
+impl Default for EventBuffer {
     fn default() -> Self {
         Self::new(EVENTS_KEPT_MAX, EVENTS_KEPT_BYTES_MAX)
     }
 }
 
-impl Kept {
+impl EventBuffer {
     fn new(count_max: usize, bytes_max: usize) -> Self {
         let (events, block) = (VecDeque::new(), BytesMut::new());
         Self { count_max, bytes_max, dropped: 0, other_dropped: 0, events, bytes: 0, block }
@@ -88,12 +88,12 @@ impl Kept {
             self.block = BytesMut::with_capacity(BLOCK_BYTES.max(command.len()));
         }
         self.block.extend_from_slice(command);
-        self.bytes += kept_bytes(command.len());
+        self.bytes += buffered_bytes(command.len());
         let command = self.block.split().freeze();
         self.events.push_back(Live { index: event.index(), event, only_for, command });
         while self.events.len() > self.count_max || self.bytes > self.bytes_max {
             let Some(dropped) = self.events.pop_front() else { break };
-            self.bytes -= kept_bytes(dropped.command.len());
+            self.bytes -= buffered_bytes(dropped.command.len());
             self.dropped = dropped.index;
             if !matches!(dropped.event, Event::Message { .. }) {
                 self.other_dropped = dropped.index;
@@ -113,16 +113,16 @@ impl Kept {
         if cursor < self.dropped {
             return Err(Missed { upto: self.dropped, others: cursor < self.other_dropped });
         }
-        let asked = self.events.range(self.place_after(cursor)..);
+        let asked = self.events.range(self.position_after(cursor)..);
         let asked = asked.take_while(|event| event.index <= *indexes.end());
-        let mut heard = asked.filter(|event| event.may_be_heard_by(account));
+        let mut heard = asked.filter(|event| event.may_be_visible_to(account));
         let events = heard.by_ref().take(count_max).cloned().collect();
         Ok((events, heard.next().map(|event| event.index - 1)))
     }
 
     /// Returns the position of the first event after `cursor`. Nearly every entry has an event, so counting back
     /// from the newest usually finds it.
-    fn place_after(&self, cursor: u64) -> usize {
+    fn position_after(&self, cursor: u64) -> usize {
         let back = self.events.back().map_or(0, |newest| newest.index.saturating_sub(cursor));
         let guess = self.events.len().saturating_sub(usize::try_from(back).unwrap_or(usize::MAX));
         if self.events.get(guess).is_none_or(|event| event.index > cursor) {
@@ -132,7 +132,7 @@ impl Kept {
     }
 }
 
-const fn kept_bytes(command_bytes: usize) -> usize {
+const fn buffered_bytes(command_bytes: usize) -> usize {
     command_bytes + EVENT_BYTES_MIN
 }
 
@@ -151,14 +151,14 @@ mod tests {
     const COMMAND: &[u8] = &[7; 100];
     const ANN: AccountId = AccountId(1);
 
-    fn indexes(kept: &Kept, cursor: u64, count_max: usize) -> Vec<u64> {
+    fn indexes(kept: &EventBuffer, cursor: u64, count_max: usize) -> Vec<u64> {
         let (events, _) = kept.among(cursor + 1..=u64::MAX, ANN, count_max).unwrap();
         events.iter().map(|live| live.index).collect()
     }
 
     #[test]
     fn count_limit_is_exact() {
-        let mut kept = Kept::new(3, usize::MAX);
+        let mut kept = EventBuffer::new(3, usize::MAX);
         // The odd entries have no event.
         for index in [2, 4, 6] {
             kept.keep(message(index), None, COMMAND);
@@ -174,15 +174,15 @@ mod tests {
 
     #[test]
     fn byte_limit_is_exact() {
-        for (bytes_max, left) in [(3 * kept_bytes(100), 3), (3 * kept_bytes(100) - 1, 2)] {
-            let mut kept = Kept::new(usize::MAX, bytes_max);
+        for (bytes_max, left) in [(3 * buffered_bytes(100), 3), (3 * buffered_bytes(100) - 1, 2)] {
+            let mut kept = EventBuffer::new(usize::MAX, bytes_max);
             for index in 1..=3 {
                 kept.keep(message(index), None, COMMAND);
             }
             assert_eq!(kept.events.len(), left);
-            assert_eq!(kept.bytes, left * kept_bytes(100));
+            assert_eq!(kept.bytes, left * buffered_bytes(100));
         }
-        let mut kept = Kept::new(usize::MAX, 10);
+        let mut kept = EventBuffer::new(usize::MAX, 10);
         kept.keep(message(1), None, COMMAND);
         assert_eq!((kept.events.len(), kept.bytes), (0, 0), "an oversized event is not buffered");
         assert_eq!(kept.among(1..=u64::MAX, ANN, 9).unwrap_err().upto, 1);
@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn lag_reports_whether_non_message_events_were_missed() {
-        let mut kept = Kept::new(1, usize::MAX);
+        let mut kept = EventBuffer::new(1, usize::MAX);
         let channel = Event::Channel { index: 2, conversation: CONVERSATION };
         for event in [message(1), channel, message(3), message(4)] {
             kept.keep(event, None, COMMAND);
@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn events_are_filtered_by_account() {
-        let mut kept = Kept::default();
+        let mut kept = EventBuffer::default();
         for (index, two) in [(1, [1, 2]), (2, [2, 3]), (3, [2, 1]), (4, [3, 3])] {
             kept.keep(message(index), Some(two.map(AccountId)), COMMAND);
         }
@@ -210,8 +210,16 @@ mod tests {
         assert_eq!(indexes(&kept, 0, 9), [1, 3, 5]);
         let (events, before_next) = kept.among(1..=u64::MAX, ANN, 1).unwrap();
         assert_eq!((events.len(), before_next), (1, Some(2)));
-        assert_eq!(kept.among(4..=u64::MAX, AccountId(4), 1).unwrap().1, None, "there are no more events");
-        assert_eq!(kept.among(2..=4, ANN, 9).unwrap().0.len(), 1, "events after the range are excluded");
+        assert_eq!(
+            kept.among(4..=u64::MAX, AccountId(4), 1).unwrap().1,
+            None,
+            "there are no more events"
+        );
+        assert_eq!(
+            kept.among(2..=4, ANN, 9).unwrap().0.len(),
+            1,
+            "events after the range are excluded"
+        );
     }
 
     #[test]
@@ -221,7 +229,7 @@ mod tests {
             let body = Body::Act { account: ANN, session: SessionId(1), action };
             Command::new(RequestId::new(1, index.into()), body)
         };
-        let mut kept = Kept::default();
+        let mut kept = EventBuffer::default();
         for index in 1..=2_000 {
             kept.keep(message(index), None, &command(index).encode());
         }

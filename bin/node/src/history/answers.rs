@@ -1,7 +1,7 @@
 //! Serves state transfer requests on a separate thread, so that the driver never blocks on the disk.
 //!
 //! Invariants:
-//! - at most [`QUESTIONS_MAX`] requests are queued, and a peer whose request is dropped retries;
+//! - at most [`REQUESTS_MAX`] requests are queued, and a peer whose request is dropped retries;
 //! - a response fits the lane;
 //! - the thread is busy at most half of the time.
 
@@ -20,7 +20,7 @@ use replication::{Lane, MEMBERS_MAX, Want, answer, codec::Packet, quic::Transpor
 use super::Store;
 
 /// Maximum queued requests: one per peer.
-const QUESTIONS_MAX: usize = MEMBERS_MAX;
+const REQUESTS_MAX: usize = MEMBERS_MAX;
 
 /// Handle to the server thread, which exits when this is dropped.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ pub(crate) struct Answers(SyncSender<(VoterId, Want)>);
 impl Answers {
     /// Starts the thread.
     pub(crate) fn start(store: Store, transport: Arc<Transport>) -> std::io::Result<Self> {
-        let (asks, asked) = sync_channel(QUESTIONS_MAX);
+        let (asks, asked) = sync_channel(REQUESTS_MAX);
         thread::Builder::new()
             .name("answers".to_owned())
             .spawn(move || run(&store, &transport, &asked))?;
@@ -38,7 +38,7 @@ impl Answers {
 
     /// Queues a peer's request.
     pub(crate) fn ask(&self, from: VoterId, want: Want) {
-        let _no_room = self.0.try_send((from, want));
+        let _queue_full = self.0.try_send((from, want));
     }
 }
 

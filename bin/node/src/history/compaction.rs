@@ -12,13 +12,13 @@ const STEP_BYTES: usize = 1 << 20;
 
 /// The entries that are live as of the newest checkpoint, and the erasure deadline.
 #[derive(Debug)]
-pub(super) struct Sifting {
+pub(super) struct CompactionPlan {
     sieve: Sieve,
     /// Deadline for erasing all dead entries, or `None` if none remain.
     pub(super) erase_at: Option<Instant>,
 }
 
-impl Sifting {
+impl CompactionPlan {
     pub(super) fn live(&self) -> &IndexSet {
         &self.sieve.live
     }
@@ -33,16 +33,16 @@ impl Keeper {
         self.pause = LOST_PAUSE_MIN;
         // Each of the two checkpoints has already used up a quarter of the erasure period.
         let within = Duration::from_micros(state.erase_within_us() / 4);
-        let before = self.sifting.as_ref().and_then(|sifting| sifting.erase_at);
+        let before = self.plan.as_ref().and_then(|plan| plan.erase_at);
         let erase_at = Some(sooner(before, Instant::now() + within));
-        self.sifting = Some(Sifting { sieve, erase_at });
+        self.plan = Some(CompactionPlan { sieve, erase_at });
         self.compact_again()
     }
 
     /// Purges corrupt entries before the newest checkpoint, fetching the live ones from other nodes. Returns false
     /// if that failed and a newer checkpoint, with fewer live entries, is needed.
-    pub(super) fn do_without_lost(&mut self) -> Result<bool, StateError> {
-        let Some(Sifting { sieve, .. }) = &self.sifting else { return Ok(false) };
+    pub(super) fn purge_corrupt(&mut self) -> Result<bool, StateError> {
+        let Some(CompactionPlan { sieve, .. }) = &self.plan else { return Ok(false) };
         let live_at = sieve.live_at;
         let lost = self.parts.store.reader.faulty();
         if lost.first().is_none_or(|range| range.last > live_at) {
@@ -54,9 +54,9 @@ impl Keeper {
 
     /// Erases all dead entries from the disk.
     pub(super) fn erase(&mut self) -> Result<(), StateError> {
-        let Some(Sifting { sieve, .. }) = &self.sifting else { return Ok(()) };
+        let Some(CompactionPlan { sieve, .. }) = &self.plan else { return Ok(()) };
         let is_whole = self.compact(sieve.upto, true)?;
-        if let Some(Sifting { erase_at, .. }) = &mut self.sifting {
+        if let Some(CompactionPlan { erase_at, .. }) = &mut self.plan {
             *erase_at = None;
         }
         self.again_unless(is_whole);
@@ -66,14 +66,14 @@ impl Keeper {
     /// Schedules a retry if a live entry was unreadable.
     fn again_unless(&mut self, is_whole: bool) {
         let again_at = (!is_whole).then(|| self.later());
-        if let Some(Sifting { erase_at, .. }) = &mut self.sifting {
+        if let Some(CompactionPlan { erase_at, .. }) = &mut self.plan {
             *erase_at = erase_at.iter().copied().chain(again_at).min();
         }
     }
 
     /// Compacts again according to the newest checkpoint.
     pub(super) fn compact_again(&mut self) -> Result<(), StateError> {
-        let Some(Sifting { sieve, .. }) = &self.sifting else { return Ok(()) };
+        let Some(CompactionPlan { sieve, .. }) = &self.plan else { return Ok(()) };
         let is_whole = self.compact(sieve.upto, false)?;
         self.again_unless(is_whole);
         Ok(())
@@ -84,7 +84,7 @@ impl Keeper {
     fn compact(&mut self, upto: u64, erases: bool) -> Result<bool, StateError> {
         let Store { archive, reader } = self.parts.store.clone();
         let is_whole = loop {
-            let Some(Sifting { sieve, .. }) = &self.sifting else { return Ok(true) };
+            let Some(CompactionPlan { sieve, .. }) = &self.plan else { return Ok(true) };
             let mut compaction = archive.compact(&reader, Sieve { upto, erases, ..sieve.clone() });
             let mut begun = Instant::now();
             while compaction.step(STEP_BYTES)? {
@@ -97,7 +97,7 @@ impl Keeper {
             }
             let lost = compaction.lost();
             let is_whole = lost.next(0).is_none();
-            if is_whole || !self.mend_lost(lost)? {
+            if is_whole || !self.repair_lost(lost)? {
                 break is_whole;
             }
         };

@@ -41,7 +41,7 @@ pub(crate) struct Core {
 #[derive(Clone, Debug, Default)]
 struct Peers {
     /// The peers that currently have metric series.
-    told: Arc<Mutex<BTreeSet<u64>>>,
+    exported: Arc<Mutex<BTreeSet<u64>>>,
     connected: Family<PeerLabel, Level>,
     round_trip: Family<PeerLabel, Seconds>,
     lag: Family<PeerLabel, Level>,
@@ -49,7 +49,7 @@ struct Peers {
 
 /// The driver's queue lengths.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Waiting {
+pub(crate) struct QueueLengths {
     /// Bytes queued for the WAL writer.
     pub(crate) queue_bytes: usize,
     /// Operations in the writer's queue and the overflow queue.
@@ -121,7 +121,11 @@ impl Core {
             lag: level(registry, "applied_lag_entries", "Entries committed but not yet applied"),
             durable: level(registry, "durable_index", "Highest log index fsynced on this node"),
             last: level(registry, "last_index", "Last log index on this node"),
-            elections_started: counter(registry, "elections_started", "Elections started by this node"),
+            elections_started: counter(
+                registry,
+                "elections_started",
+                "Elections started by this node",
+            ),
             elections_won: counter(registry, "elections_won", "Elections won by this node"),
             leader_changes: counter(registry, "leader_changes", "Leader changes seen by this node"),
             proposals,
@@ -131,7 +135,11 @@ impl Core {
                 "Pending proposals from this node's clients",
             ),
             queue_bytes: bytes(registry, "log_queue", "Bytes queued for the WAL writer"),
-            queue_ops: level(registry, "log_queue_operations", "Operations queued for the WAL writer"),
+            queue_ops: level(
+                registry,
+                "log_queue_operations",
+                "Operations queued for the WAL writer",
+            ),
             messages,
             peers: Peers::register(registry),
         }
@@ -194,7 +202,7 @@ impl Core {
     pub(crate) fn sample(
         &self,
         status: &Status,
-        waiting: Waiting,
+        waiting: QueueLengths,
         round_trip: impl Fn(NodeId) -> Option<Duration>,
     ) {
         for (name, role) in [
@@ -249,14 +257,14 @@ impl Peers {
     /// Removes the series of former members, whose stale values would otherwise alert forever.
     fn keep(&self, peers: &[PeerStatus]) {
         let members: BTreeSet<u64> = peers.iter().map(|peer| peer.node.0).collect();
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        for &peer in told.difference(&members) {
+        let mut exported = self.exported.lock().unwrap_or_else(PoisonError::into_inner);
+        for &peer in exported.difference(&members) {
             let label = PeerLabel { peer };
             self.connected.remove(&label);
             self.round_trip.remove(&label);
             self.lag.remove(&label);
         }
-        *told = members;
+        *exported = members;
     }
 
     /// Unknown values are removed, because a stale value would look current.

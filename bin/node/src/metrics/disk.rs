@@ -18,7 +18,7 @@ use prometheus_client::{
 };
 use wal::{File, FileLayer, Io, IoLayer, Op, Reader, ScrubStep};
 
-use super::{Level, Recent, SECONDS, Seconds, bytes, count, counter, float, level};
+use super::{LatencyWindow, Level, SECONDS, Seconds, bytes, count, counter, float, level};
 
 /// Buckets for bytes per write, from one sector to the largest batch.
 const WRITE_BYTES: [f64; 8] =
@@ -34,18 +34,18 @@ pub(crate) struct Disk {
     write: Histogram,
     entries: Histogram,
     submitted: Arc<Mutex<VecDeque<(u64, usize)>>>,
-    recent: Arc<Mutex<Recent>>,
+    recent: Arc<Mutex<LatencyWindow>>,
     /// Free space on the data directory's file system.
     pub(crate) free: Level,
     /// The scrub.
-    pub(crate) scrub: Scrubbing,
-    recovery: Recovering,
+    pub(crate) scrub: ScrubMetrics,
+    recovery: RecoveryMetrics,
     segments: Segments,
 }
 
 /// Scrub metrics.
 #[derive(Clone, Debug)]
-pub(crate) struct Scrubbing {
+pub(crate) struct ScrubMetrics {
     read: Counter,
     passes: Counter,
     errors: Counter,
@@ -53,7 +53,7 @@ pub(crate) struct Scrubbing {
 
 /// The cost of opening the log.
 #[derive(Clone, Debug)]
-struct Recovering {
+struct RecoveryMetrics {
     duration: Seconds,
     read: Level,
 }
@@ -98,8 +98,8 @@ impl Disk {
             submitted: Arc::default(),
             recent: Arc::default(),
             free,
-            scrub: Scrubbing::register(registry),
-            recovery: Recovering::register(registry),
+            scrub: ScrubMetrics::register(registry),
+            recovery: RecoveryMetrics::register(registry),
             segments: Segments::register(registry),
         }
     }
@@ -141,7 +141,7 @@ impl Disk {
         self.recent().p99(Instant::now())
     }
 
-    fn recent(&self) -> std::sync::MutexGuard<'_, Recent> {
+    fn recent(&self) -> std::sync::MutexGuard<'_, LatencyWindow> {
         self.recent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -150,14 +150,18 @@ impl Disk {
     }
 }
 
-impl Scrubbing {
+impl ScrubMetrics {
     fn register(registry: &mut Registry) -> Self {
         let read = Counter::default();
         let help = "Bytes read by the scrub to detect corruption";
         registry.register_with_unit("scrub_read", help, Unit::Bytes, read.clone());
         Self {
             read,
-            passes: counter(registry, "scrub_passes", "Completed scrub passes over all full segments"),
+            passes: counter(
+                registry,
+                "scrub_passes",
+                "Completed scrub passes over all full segments",
+            ),
             errors: counter(registry, "scrub_errors", "Corrupt locations found by the scrub"),
         }
     }
@@ -170,7 +174,7 @@ impl Scrubbing {
     }
 }
 
-impl Recovering {
+impl RecoveryMetrics {
     fn register(registry: &mut Registry) -> Self {
         let duration = Seconds::default();
         let help = "Time to open the log at startup";

@@ -17,7 +17,7 @@ const HELD_SECONDS: [f64; 12] = [
 
 /// Fold metrics.
 #[derive(Clone, Debug)]
-pub(crate) struct Folding {
+pub(crate) struct FoldMetrics {
     batch: Histogram,
     entries: Counter,
     accounts: Level,
@@ -28,7 +28,7 @@ pub(crate) struct Folding {
     file_bytes_max: Level,
 }
 
-impl Folding {
+impl FoldMetrics {
     pub(super) fn register(registry: &mut Registry) -> Self {
         let help = "Time for which the state was locked to apply a batch of entries";
         Self {
@@ -39,7 +39,11 @@ impl Folding {
             conversations: level(registry, "conversations", "Channels and direct conversations"),
             files: level(registry, "files", "Files, including uploads in progress"),
             file_bytes: bytes(registry, "files_size", "Total size of all files"),
-            file_bytes_max: bytes(registry, "files_size_max", "Quota for the total size of all files"),
+            file_bytes_max: bytes(
+                registry,
+                "files_size_max",
+                "Quota for the total size of all files",
+            ),
         }
     }
 

@@ -6,8 +6,8 @@ use election::{EntryId, Index, Micros, NodeId, StoreId, Term, VoterId};
 use replication::{ClusterConfig, Mode, Outcome, PeerStatus, Refusal, Role, Status};
 use wal::{Entry, EntryKind, Io, Log, Op, Options, RealIo};
 
-use super::{Metrics, TimedIo, Waiting};
-use crate::peers::standing::Standing;
+use super::{Metrics, QueueLengths, TimedIo};
+use crate::peers::health::ClusterHealth;
 
 /// The value of a sample, by its whole name and labels.
 fn sample(text: &str, name: &str) -> f64 {
@@ -163,7 +163,10 @@ fn log_syncs_are_timed_separately_from_preallocation() {
     log.close().unwrap();
     let closed = metrics.text();
     assert!((syncs(&closed, "segment") - syncs(&after, "segment")).abs() < 0.5, "{closed}");
-    assert!((syncs(&closed, "footer") - 1.0).abs() < 0.5, "footer syncs have their own label: {closed}");
+    assert!(
+        (syncs(&closed, "footer") - 1.0).abs() < 0.5,
+        "footer syncs have their own label: {closed}"
+    );
 }
 
 /// The status of the leader of a pair.
@@ -206,7 +209,7 @@ fn status() -> Status {
 #[test]
 fn leader_exports_series_for_each_peer() {
     let metrics = Metrics::new();
-    let waiting = Waiting { queue_bytes: 7, queue_ops: 2, proposals: 1 };
+    let waiting = QueueLengths { queue_bytes: 7, queue_ops: 2, proposals: 1 };
     let tell = |status: &Status| {
         metrics.core.sample(status, waiting, |_| Some(Duration::from_millis(2)));
         metrics.text()
@@ -247,9 +250,9 @@ fn fault_tolerance_is_exported_per_voter() {
     let told = |voters: &[u64], survives: &[u64]| {
         let survives = survives.iter().map(|node| vec![*node]).collect();
         let voters = voters.to_vec();
-        let standing =
-            Standing { voters, survives, copies: 2, serves: true, ..Standing::default() };
-        metrics.stands.sample(&standing, 3);
+        let health =
+            ClusterHealth { voters, survives, copies: 2, serves: true, ..ClusterHealth::default() };
+        metrics.health.sample(&health, 3);
         metrics.text()
     };
     let text = told(&[2, 3], &[2]);
@@ -270,8 +273,8 @@ fn fault_tolerance_is_exported_per_voter() {
 #[test]
 fn shipped_alerts_use_existing_metrics() {
     let metrics = Metrics::new();
-    metrics.core.sample(&status(), Waiting::default(), |_| None);
-    metrics.stands.sample(&Standing { voters: vec![1], ..Standing::default() }, 1);
+    metrics.core.sample(&status(), QueueLengths::default(), |_| None);
+    metrics.health.sample(&ClusterHealth { voters: vec![1], ..ClusterHealth::default() }, 1);
     metrics.certificates.set_public(super::ChainSummary { expires_s: 1, is_complete: true });
     metrics.clients.answered("GET", "/v1/me", 503, Duration::ZERO);
     let dir = tempfile::tempdir().unwrap();

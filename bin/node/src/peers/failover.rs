@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::ToSchema;
 
-use super::{Heard, Report, Reports};
+use super::{PeerRecord, Report, Reports};
 use crate::clock::ClockGap;
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
@@ -74,14 +74,14 @@ impl Report {
         failover: FailoverReport,
         clock_gap: Option<ClockGap>,
     ) -> Self {
-        self.later.failover = Some(FailoverReport { clock_gap, ..failover });
+        self.extension.failover = Some(FailoverReport { clock_gap, ..failover });
         self
     }
 }
 
-impl Heard {
+impl PeerRecord {
     fn failover(&self) -> Option<&FailoverReport> {
-        self.report.as_ref()?.0.later.failover.as_ref()
+        self.report.as_ref()?.0.extension.failover.as_ref()
     }
 }
 
@@ -93,7 +93,11 @@ impl Reports {
 
     /// The longest heartbeat interval of the connected nodes, including this one.
     pub(crate) fn slowest_heartbeat_ms(&self) -> Option<u64> {
-        self.nodes().values().filter_map(Heard::failover).map(|report| report.heartbeat_ms).max()
+        self.nodes()
+            .values()
+            .filter_map(PeerRecord::failover)
+            .map(|report| report.heartbeat_ms)
+            .max()
     }
 
     /// Whether a peer reported after `until` over a link that was up at `since`, so that it has not restarted.
@@ -106,7 +110,7 @@ impl Reports {
 
 /// The reported fence failures against members of the cluster.
 pub(super) fn failed_fences(
-    nodes: &BTreeMap<NodeId, Heard>,
+    nodes: &BTreeMap<NodeId, PeerRecord>,
     config: &ClusterConfig,
 ) -> Vec<FailedFence> {
     let mut failed = Vec::new();

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::ToSchema;
 
-use super::{Heard, Report, Reports};
+use super::{PeerRecord, Report, Reports};
 
 /// A disk that the reporting node found to hold another history.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
@@ -36,7 +36,7 @@ impl Report {
             store: disk.store.0,
             index: index.0,
         };
-        self.later.forks = forks.map(reported).collect();
+        self.extension.forks = forks.map(reported).collect();
         self
     }
 }
@@ -49,13 +49,13 @@ impl Reports {
 }
 
 /// The forks that any node reports. One ends when its disk is replaced or its node is removed.
-pub(super) fn known(nodes: &BTreeMap<NodeId, Heard>, config: &ClusterConfig) -> Vec<ForkView> {
+pub(super) fn known(nodes: &BTreeMap<NodeId, PeerRecord>, config: &ClusterConfig) -> Vec<ForkView> {
     let reports = nodes.values().filter_map(|heard| heard.report.as_ref());
     let is_member = |fork: &&ReportedFork| {
         let member = config.member(NodeId(fork.node));
         member.is_some_and(|member| member.store == Some(StoreId(fork.store)))
     };
-    let forks = reports.flat_map(|(report, _)| &report.later.forks).filter(is_member);
+    let forks = reports.flat_map(|(report, _)| &report.extension.forks).filter(is_member);
     let by_node: BTreeMap<u64, u64> = forks.map(|fork| (fork.node, fork.index)).collect();
     by_node.into_iter().map(|(node, index)| ForkView { node, index }).collect()
 }

@@ -16,40 +16,49 @@ fn report() -> Report {
         level: 1,
         faulty: 0,
         mark: (256, 9),
-        later: Later::default(),
+        extension: ReportExtension::default(),
     }
 }
 
 #[test]
 fn reports_are_compatible_across_versions() {
-    let low =
-        Report { later: Later { room: Some(ReportedRoom::Low), ..Later::default() }, ..report() };
-    let aside = Aside { clock_us: Some(7), disk: Some(Seen::default()), own_clock_us: None };
-    let low = low.sparing(40 * SPARE_BYTES + 7);
-    let newer = [&low.encode(aside)[..], &[1, 2, 3]].concat();
-    assert_eq!(Report::decode(&low.encode(aside)), Some((low.clone(), aside)));
+    let low = Report {
+        extension: ReportExtension {
+            disk_space: Some(ReportedDiskSpace::Low),
+            ..ReportExtension::default()
+        },
+        ..report()
+    };
+    let volatile =
+        VolatileStats { clock_us: Some(7), disk: Some(Seen::default()), own_clock_us: None };
+    let low = low.with_spare_bytes(40 * SPARE_BYTES + 7);
+    let newer = [&low.encode(volatile)[..], &[1, 2, 3]].concat();
+    assert_eq!(Report::decode(&low.encode(volatile)), Some((low.clone(), volatile)));
     assert_eq!(
         Report::decode(&newer),
-        Some((low.clone(), aside)),
+        Some((low.clone(), volatile)),
         "unknown trailing fields are ignored"
     );
-    let before = low.encode(aside);
-    let older = Report { later: Later { spare: None, ..low.later.clone() }, ..low.clone() };
+    let before = low.encode(volatile);
+    let older = Report {
+        extension: ReportExtension { spare: None, ..low.extension.clone() },
+        ..low.clone()
+    };
     // Two bytes for the free space, and one each for the absent failover report, clock and forks.
-    assert_eq!(Report::decode(&before[..before.len() - 5]), Some((older, aside)));
-    assert_eq!(Report::decode(&before[..before.len() - 3]), Some((low.clone(), aside)), "0.2.0");
+    assert_eq!(Report::decode(&before[..before.len() - 5]), Some((older, volatile)));
+    assert_eq!(Report::decode(&before[..before.len() - 3]), Some((low.clone(), volatile)), "0.2.0");
     let newest = low.clone().with_failover(FailoverReport::default(), None);
-    let timed = Aside { own_clock_us: Some(9), ..aside };
+    let timed = VolatileStats { own_clock_us: Some(9), ..volatile };
     assert!(newest.encode(timed).starts_with(&before[..before.len() - 3]));
     assert_eq!(Report::decode(&newest.encode(timed)), Some((newest, timed)));
     // This is what the first release sends, and how it reads today's report.
     let first = postcard::to_allocvec(&report()).unwrap();
     assert_eq!(
         Report::decode(&first),
-        Some((report(), Aside::default())),
+        Some((report(), VolatileStats::default())),
         "missing trailing fields get defaults"
     );
-    assert!(low.encode(aside).starts_with(&first));
+    assert!(low.encode(volatile).starts_with(&first));
     assert_eq!(Report::decode(&first[..first.len() - 1]), None);
 }
 
@@ -64,11 +73,16 @@ fn node_without_space_for_a_file_is_found_while_reachable() {
     };
     let voters = vec![member(1), member(2)];
     let config = ClusterConfig::genesis(voters, replication::Settings::default());
-    reports.own(report().sparing(1 << 30));
-    assert_eq!(reports.lacks_room_for(1 << 20, &config), None, "unknown free space does not block uploads");
-    reports.heard(NodeId(2), &report().sparing(SPARE_BYTES).encode(Aside::default()));
-    assert_eq!(reports.lacks_room_for(1 << 20, &config), None);
-    assert_eq!(reports.lacks_room_for(SPARE_BYTES, &config), Some(NodeId(2)));
+    reports.own(report().with_spare_bytes(1 << 30));
+    assert_eq!(
+        reports.lacks_space_for(1 << 20, &config),
+        None,
+        "unknown free space does not block uploads"
+    );
+    reports
+        .heard(NodeId(2), &report().with_spare_bytes(SPARE_BYTES).encode(VolatileStats::default()));
+    assert_eq!(reports.lacks_space_for(1 << 20, &config), None);
+    assert_eq!(reports.lacks_space_for(SPARE_BYTES, &config), Some(NodeId(2)));
     reports.lost(NodeId(2));
-    assert_eq!(reports.lacks_room_for(SPARE_BYTES, &config), None);
+    assert_eq!(reports.lacks_space_for(SPARE_BYTES, &config), None);
 }

@@ -12,8 +12,8 @@ const MORE: char = '…';
 /// Returns the excerpt as strings that alternate between context and match. Concatenated they give the text,
 /// trimmed at both ends.
 pub(crate) fn excerpt(words: &Words, text: &str) -> Vec<String> {
-    let places = words.places(text);
-    let first = places.first().map_or(0, |place| place.start);
+    let match_ranges = words.match_ranges(text);
+    let first = match_ranges.first().map_or(0, |place| place.start);
     let start = text.get(..first).unwrap_or_default();
     let start = start.char_indices().rev().take(BEFORE_CHARS).last().map_or(first, |(at, _)| at);
     // Do not replace text that is shorter than the ellipsis.
@@ -22,7 +22,7 @@ pub(crate) fn excerpt(words: &Words, text: &str) -> Vec<String> {
     let cut = shown.char_indices().nth(CHARS_MAX).map_or(text.len(), |(at, _)| start + at);
     let (mut parts, mut at) = (Vec::new(), start);
     let mut end = cut;
-    for place in places.into_iter().take_while(|place| place.start < cut) {
+    for place in match_ranges.into_iter().take_while(|place| place.start < cut) {
         let part = |from, to| text.get(from..to).unwrap_or_default().to_owned();
         parts.push(part(at, place.start));
         parts.push(part(place.start, place.end));

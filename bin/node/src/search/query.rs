@@ -13,7 +13,7 @@ use std::ops::Range;
 
 use chat::{Target, Wanted, limits};
 
-use super::folded::{Class, Folded, Origin, class, fold};
+use super::normalize::{Class, Normalized, Origin, class, normalize};
 use crate::clock::utc::from_rfc3339;
 
 /// Maximum query length.
@@ -49,7 +49,7 @@ pub(crate) struct Filters<'a> {
 
 /// The reason why a query is invalid.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub(crate) enum Mistake {
+pub(crate) enum QueryError {
     /// It has no words and no filters.
     #[error("the search is empty")]
     Empty,
@@ -79,7 +79,7 @@ pub(crate) enum Mistake {
     Date(&'static str, String),
 }
 
-impl Mistake {
+impl QueryError {
     /// Returns advice on fixing the query.
     pub(crate) fn hint(&self) -> &'static str {
         match self {
@@ -99,7 +99,7 @@ impl Mistake {
 
 /// A token of the raw query.
 #[derive(Debug, Eq, PartialEq)]
-enum Part<'a> {
+enum Token<'a> {
     Word(&'a str),
     /// Quoted text.
     Phrase(&'a str),
@@ -112,7 +112,7 @@ const fn is_quote(c: char) -> bool {
 }
 
 /// Consumes the next token.
-fn next_part<'a>(text: &mut &'a str) -> Option<Part<'a>> {
+fn next_token<'a>(text: &mut &'a str) -> Option<Token<'a>> {
     let rest = text.trim_start();
     let first = rest.chars().next()?;
     let is_end: fn(char) -> bool = if is_quote(first) { is_quote } else { char::is_whitespace };
@@ -121,39 +121,39 @@ fn next_part<'a>(text: &mut &'a str) -> Option<Part<'a>> {
     let (inside, behind) = body.split_at(found.map_or(body.len(), |(at, _)| at));
     if !is_quote(first) {
         *text = behind;
-        return Some(Part::Word(inside));
+        return Some(Token::Word(inside));
     }
     *text = found.map_or("", |(_, end)| behind.split_at(end.len_utf8()).1);
-    Some(if found.is_some() { Part::Phrase(inside) } else { Part::Begun(inside) })
+    Some(if found.is_some() { Token::Phrase(inside) } else { Token::Begun(inside) })
 }
 
 impl Query {
     /// Parses a query together with filters that were given as separate parameters.
-    pub(crate) fn parse(text: &str, beside: Filters<'_>) -> Result<Self, Mistake> {
+    pub(crate) fn parse(text: &str, parameters: Filters<'_>) -> Result<Self, QueryError> {
         if text.len() > QUERY_BYTES_MAX {
-            return Err(Mistake::TooLong);
+            return Err(QueryError::TooLong);
         }
-        let mut filters = beside;
+        let mut filters = parameters;
         let mut words = Words::default();
         let (mut rest, mut has_part, mut has_filter) = (text, false, false);
-        while let Some(part) = next_part(&mut rest) {
-            if let Part::Word(word) = part
+        while let Some(token) = next_token(&mut rest) {
+            if let Token::Word(word) = token
                 && let Some((name, value)) = filter_of(word)
             {
                 filters.set(name, value)?;
                 continue;
             }
             has_part = true;
-            words.add(&part);
+            words.add(&token);
             if words.0.len() > WORDS_MAX {
-                return Err(Mistake::TooMany);
+                return Err(QueryError::TooMany);
             }
         }
         let wanted = filters.wanted()?;
         has_filter |= wanted != Wanted::default();
         match (words.0.is_empty(), has_part, has_filter) {
-            (true, true, _) => Err(Mistake::NoLetter(text.trim().to_owned())),
-            (true, false, false) => Err(Mistake::Empty),
+            (true, true, _) => Err(QueryError::NoLetter(text.trim().to_owned())),
+            (true, false, false) => Err(QueryError::Empty),
             _ => Ok(Self { words, wanted }),
         }
     }
@@ -167,29 +167,29 @@ fn filter_of(word: &str) -> Option<(&'static str, &str)> {
 }
 
 impl<'a> Filters<'a> {
-    fn set(&mut self, name: &'static str, value: &'a str) -> Result<(), Mistake> {
+    fn set(&mut self, name: &'static str, value: &'a str) -> Result<(), QueryError> {
         let place = match name {
             "in" => &mut self.to,
             "from" => &mut self.author,
             "before" => &mut self.before,
             _ => &mut self.after,
         };
-        if place.replace(value).is_some() { Err(Mistake::Twice(name)) } else { Ok(()) }
+        if place.replace(value).is_some() { Err(QueryError::Twice(name)) } else { Ok(()) }
     }
 
-    fn wanted(self) -> Result<Wanted, Mistake> {
+    fn wanted(self) -> Result<Wanted, QueryError> {
         let given = |name, value: Option<&'a str>| match value.map(str::trim) {
-            Some("") => Err(Mistake::Missing(name)),
+            Some("") => Err(QueryError::Missing(name)),
             value => Ok(value),
         };
         let author = given("from", self.author)?.map(|name| {
             let bare = chat::plain::name(name, '@');
-            limits::name(bare).map_err(|_invalid| Mistake::Author(name.to_owned()))
+            limits::name(bare).map_err(|_invalid| QueryError::Author(name.to_owned()))
         });
         let to = given("in", self.to)?.map(|to| {
             let is_bare = !to.starts_with(['@', '#']);
             let target = if is_bare { Target::parse(&format!("#{to}")) } else { Target::parse(to) };
-            target.map_err(|_invalid| Mistake::Place(to.to_owned()))
+            target.map_err(|_invalid| QueryError::Place(to.to_owned()))
         });
         let date = |name, value| given(name, value)?.map(|value| date(name, value)).transpose();
         Ok(Wanted {
@@ -202,17 +202,19 @@ impl<'a> Filters<'a> {
 }
 
 /// Parses a timestamp, or a date as midnight UTC, into microseconds.
-fn date(name: &'static str, value: &str) -> Result<u64, Mistake> {
+fn date(name: &'static str, value: &str) -> Result<u64, QueryError> {
     let moment = from_rfc3339(value).or_else(|| from_rfc3339(&format!("{value}T00:00:00Z")));
-    moment.ok_or_else(|| Mistake::Date(name, value.to_owned()))
+    moment.ok_or_else(|| QueryError::Date(name, value.to_owned()))
 }
 
 impl Words {
     /// Adds a word or phrase, unless it has no searchable characters.
-    fn add(&mut self, part: &Part<'_>) {
-        let (Part::Word(text) | Part::Phrase(text) | Part::Begun(text)) = *part;
-        let mut needles: Needles =
-            Folded::of(text).each().filter_map(|folded| needle(part, folded)).collect();
+    fn add(&mut self, token: &Token<'_>) {
+        let (Token::Word(text) | Token::Phrase(text) | Token::Begun(text)) = *token;
+        let mut needles: Needles = Normalized::of(text)
+            .each()
+            .filter_map(|normalized| needle(token, normalized))
+            .collect();
         needles.dedup();
         if !needles.is_empty() && !self.0.contains(&needles) {
             self.0.push(needles);
@@ -234,27 +236,30 @@ impl Words {
         if self.0.is_empty() {
             return true;
         }
-        let folded = Folded::of(text);
-        let is_in = |needle: &String| folded.each().any(|text| text.contains(needle.as_str()));
+        let normalized = Normalized::of(text);
+        let is_in = |needle: &String| normalized.each().any(|text| text.contains(needle.as_str()));
         self.0.iter().all(|needles| needles.iter().any(is_in))
     }
 
     /// Returns the byte ranges of the matches in `text`, sorted and disjoint.
-    pub(crate) fn places(&self, text: &str) -> Vec<Range<usize>> {
-        let mut places = Vec::new();
+    pub(crate) fn match_ranges(&self, text: &str) -> Vec<Range<usize>> {
+        let mut match_ranges = Vec::new();
         for spelled in [false, true] {
             let mut origins = Vec::new();
-            let (folded, has_other) = fold(text, spelled, |origin| origins.push(origin));
-            let found =
-                self.0.iter().flatten().flat_map(|needle| folded.match_indices(needle.as_str()));
-            places.extend(found.filter_map(|(at, found)| place(&origins, at, found)));
+            let (normalized, has_other) = normalize(text, spelled, |origin| origins.push(origin));
+            let found = self
+                .0
+                .iter()
+                .flatten()
+                .flat_map(|needle| normalized.match_indices(needle.as_str()));
+            match_ranges.extend(found.filter_map(|(at, found)| place(&origins, at, found)));
             if !has_other {
                 break;
             }
         }
-        places.sort_unstable_by_key(|place| (place.start, place.end));
+        match_ranges.sort_unstable_by_key(|place| (place.start, place.end));
         let mut apart: Vec<Range<usize>> = Vec::new();
-        for place in places {
+        for place in match_ranges {
             match apart.last_mut().filter(|last| place.start <= last.end) {
                 Some(last) => last.end = last.end.max(place.end),
                 None => apart.push(place),
@@ -265,15 +270,15 @@ impl Words {
 }
 
 /// Returns the substring to find in normalized text, or `None` if the token has no searchable characters.
-fn needle(part: &Part<'_>, folded: &str) -> Option<String> {
-    let bare = folded.trim();
+fn needle(token: &Token<'_>, normalized: &str) -> Option<String> {
+    let bare = normalized.trim();
     let (first, last) = (bare.chars().next()?, bare.chars().next_back()?);
     let is_free = |c| class(c) == Class::Free;
-    let is_inside = matches!(part, Part::Word(_))
+    let is_inside = matches!(token, Token::Word(_))
         && !bare.contains(' ')
         && bare.chars().count() >= INSIDE_CHARS_MIN;
     let before = if is_free(first) || is_inside { "" } else { " " };
-    let behind = if is_free(last) || !matches!(part, Part::Phrase(_)) { "" } else { " " };
+    let behind = if is_free(last) || !matches!(token, Token::Phrase(_)) { "" } else { " " };
     Some(format!("{before}{bare}{behind}"))
 }
 
@@ -291,7 +296,7 @@ mod tests {
 
     use super::*;
 
-    fn parse(text: &str) -> Result<Query, Mistake> {
+    fn parse(text: &str) -> Result<Query, QueryError> {
         Query::parse(text, Filters::default())
     }
 
@@ -363,8 +368,8 @@ mod tests {
         assert_eq!(wanted.to, Some(Target::channel("general")));
         assert_eq!(wanted.from_us, from_rfc3339("2026-01-31T00:00:00Z").unwrap());
         assert_eq!(wanted.until_us, from_rfc3339("2026-02-01T11:00:00Z").unwrap());
-        let beside = Filters { to: Some("@bob"), ..Filters::default() };
-        assert_eq!(Query::parse("", beside).unwrap().wanted.to, Some(Target::user("bob")));
+        let parameters = Filters { to: Some("@bob"), ..Filters::default() };
+        assert_eq!(Query::parse("", parameters).unwrap().wanted.to, Some(Target::user("bob")));
         // An unknown prefix is not a filter.
         assert_eq!(parse("https://example.org").unwrap().wanted, Wanted::default());
     }
@@ -386,12 +391,12 @@ mod tests {
             (&"a".repeat(QUERY_BYTES_MAX + 1), "the search is longer than 1024 bytes"),
             (&many, "the search has more than 16 words and phrases"),
         ] {
-            let mistake = parse(query).unwrap_err();
-            assert_eq!(mistake.to_string(), told);
-            assert!(!mistake.hint().is_empty());
+            let error = parse(query).unwrap_err();
+            assert_eq!(error.to_string(), told);
+            assert!(!error.hint().is_empty());
         }
-        let beside = Filters { author: Some("ann"), ..Filters::default() };
-        assert_eq!(Query::parse("from:bob", beside), Err(Mistake::Twice("from")));
+        let parameters = Filters { author: Some("ann"), ..Filters::default() };
+        assert_eq!(Query::parse("from:bob", parameters), Err(QueryError::Twice("from")));
     }
 
     #[test]
@@ -405,9 +410,9 @@ mod tests {
             ("strasse", "Hauptstraße", "Haupt[straße]"),
             ("an ann", "Ann", "[Ann]"),
         ] {
-            let places = parse(query).unwrap().words.places(text);
+            let match_ranges = parse(query).unwrap().words.match_ranges(text);
             let mut shown = text.to_owned();
-            for place in places.iter().rev() {
+            for place in match_ranges.iter().rev() {
                 shown.insert(place.end, ']');
                 shown.insert(place.start, '[');
             }
@@ -423,10 +428,10 @@ mod tests {
             text in "[a-cÄuüße\u{308} 会议]{0,12}|\\PC{0,40}",
         ) {
             let Ok(Query { words, .. }) = parse(&query) else { return Ok(()) };
-            let places = words.places(&text);
-            prop_assert!(places.iter().all(|place| text.get(place.clone()).is_some_and(|it| !it.is_empty())));
+            let match_ranges = words.match_ranges(&text);
+            prop_assert!(match_ranges.iter().all(|place| text.get(place.clone()).is_some_and(|it| !it.is_empty())));
             if words.are_in(&text) && !words.0.is_empty() {
-                prop_assert!(!places.is_empty());
+                prop_assert!(!match_ranges.is_empty());
             }
         }
 

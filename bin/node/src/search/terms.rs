@@ -9,21 +9,21 @@
 
 use super::{
     Words,
-    folded::{Class, Folded, class},
+    normalize::{Class, Normalized, class},
 };
 
 /// Maximum term length. Longer words are split into terms that overlap by half.
 const TERM_CHARS: usize = 32;
 
 /// The delimiter around each term in a term list.
-pub(super) const EDGE: char = '\n';
+pub(super) const DELIMITER: char = '\n';
 
 /// A substring of the term list, with a delimiter where a term must start or end.
 pub(super) type Pattern = String;
 
 /// Calls `each` for every term of the text, including duplicates.
 pub(super) fn terms(text: &str, mut each: impl FnMut(&str)) {
-    for text in Folded::of(text).each() {
+    for text in Normalized::of(text).each() {
         for word in text.split(' ').filter(|word| !word.is_empty()) {
             if is_free(word) {
                 pairs(word).for_each(&mut each);
@@ -90,10 +90,10 @@ fn of_needle(needle: &str) -> Vec<Pattern> {
             patterns.push(match (is_begun, is_ended) {
                 // A substring of up to half a term fits entirely in one term, and a word's suffix is in its last
                 // term.
-                (false, true) if count <= TERM_CHARS / 2 => format!("{word}{EDGE}"),
+                (false, true) if count <= TERM_CHARS / 2 => format!("{word}{DELIMITER}"),
                 (false, _) => first(TERM_CHARS / 2),
-                (true, true) if count <= TERM_CHARS => format!("{EDGE}{word}{EDGE}"),
-                (true, _) => format!("{EDGE}{}", first(TERM_CHARS)),
+                (true, true) if count <= TERM_CHARS => format!("{DELIMITER}{word}{DELIMITER}"),
+                (true, _) => format!("{DELIMITER}{}", first(TERM_CHARS)),
             });
         }
     }
@@ -108,10 +108,10 @@ mod tests {
     use crate::search::{Filters, Query};
 
     fn listed(text: &str) -> String {
-        let mut list = String::from(EDGE);
+        let mut list = String::from(DELIMITER);
         terms(text, |term| {
             list.push_str(term);
-            list.push(EDGE);
+            list.push(DELIMITER);
         });
         list
     }

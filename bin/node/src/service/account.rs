@@ -8,8 +8,8 @@ use chat::{
 };
 
 use super::{
-    Call, Caller, Refusal,
-    call::{page, wrong_answer},
+    Call, Caller, ServiceError,
+    context::{page, unexpected_result},
     password,
     session::fresh_token,
     team::token_in,
@@ -63,24 +63,24 @@ impl Call {
         request: RequestId,
         from: IpAddr,
         (name, password, invite): (&str, String, Option<&str>),
-    ) -> Result<Opened, Refusal> {
+    ) -> Result<Opened, ServiceError> {
         let name = new_name(name)?;
-        let password = password::New::of(password)?;
-        let desk = &self.service.shared;
-        let attempt = desk.throttle.registration(from)?;
+        let password = password::NewPassword::of(password)?;
+        let shared = &self.service.shared;
+        let attempt = shared.throttle.registration(from)?;
         let invite = invite.map(|invite| token_hash(token_in(invite)));
         // Do not hash a password for a registration that would be rejected anyway.
         self.barrier().await?;
-        if let Err(rejection) = self.peek(|state| state.may_register(&name, invite)) {
+        if let Err(rejection) = self.read_untracked(|state| state.may_register(&name, invite)) {
             attempt.failed();
             return Err(rejection.into());
         }
-        let known = self.peek(|state| Some(state.password_hash(&name)?.phc.to_owned()));
-        let password_hash = desk.passwords.hash(password, request.salt(), known).await?;
+        let known = self.read_untracked(|state| Some(state.password_hash(&name)?.phc.to_owned()));
+        let password_hash = shared.passwords.hash(password, request.salt(), known).await?;
         let (token, token_hash) = fresh_token()?;
         let body = chat::Register { name: name.clone(), password_hash, invite, token_hash };
         let accepted = match self.submit(&Command::new(request, Body::Register(body))).await {
-            Err(refusal) if refusal.is_of_client() => {
+            Err(refusal) if refusal.is_client_error() => {
                 attempt.failed();
                 return Err(refusal);
             }
@@ -88,7 +88,7 @@ impl Call {
         };
         drop(attempt);
         let Answer::Registered { role, expires_us, .. } = accepted.answer else {
-            return Err(wrong_answer(&accepted));
+            return Err(unexpected_result(&accepted));
         };
         let (display_name, status, picture) = (None, None, None);
         let account = Account { name, role, unread: 0, display_name, status, picture };
@@ -104,19 +104,19 @@ impl Call {
         request: RequestId,
         from: IpAddr,
         (name, password): (&str, &str),
-    ) -> Result<Opened, Refusal> {
+    ) -> Result<Opened, ServiceError> {
         let name = plain::name(name, '@');
-        let desk = &self.service.shared;
-        let attempt = desk.throttle.attempt(name, from)?;
+        let shared = &self.service.shared;
+        let attempt = shared.throttle.attempt(name, from)?;
         self.barrier().await?;
         let known = limits::name(name).ok().and_then(|name| {
-            self.peek(|state| {
+            self.read_untracked(|state| {
                 let found = state.password_hash(&name)?;
                 Some((found.account, found.generation, found.phc.to_owned()))
             })
         });
         let phc = known.as_ref().map(|(_, _, phc)| phc.clone());
-        let is_right = desk.passwords.verify(password, phc).await?;
+        let is_right = shared.passwords.verify(password, phc).await?;
         let Some((account, password_generation, _)) = known.filter(|_| is_right) else {
             attempt.failed();
             return Err(Rejection::BadCredentials.into());
@@ -126,7 +126,7 @@ impl Call {
         let body = chat::Login { account, password_generation, token_hash };
         let accepted = self.submit(&Command::new(request, Body::Login(body))).await?;
         let Answer::LoggedIn { expires_us, .. } = accepted.answer else {
-            return Err(wrong_answer(&accepted));
+            return Err(unexpected_result(&accepted));
         };
         Ok(self.opened(self.account(account)?, token, expires_us))
     }
@@ -135,11 +135,15 @@ impl Call {
     ///
     /// # Errors
     /// The session has ended, or the write timed out.
-    pub async fn open_token(&self, caller: Caller, request: RequestId) -> Result<Opened, Refusal> {
+    pub async fn open_token(
+        &self,
+        caller: Caller,
+        request: RequestId,
+    ) -> Result<Opened, ServiceError> {
         let (token, token_hash) = fresh_token()?;
-        let accepted = self.act(caller, request, Action::OpenToken { token_hash }).await?;
+        let accepted = self.execute(caller, request, Action::OpenToken { token_hash }).await?;
         let Answer::TokenOpened { expires_us, .. } = accepted.answer else {
-            return Err(wrong_answer(&accepted));
+            return Err(unexpected_result(&accepted));
         };
         Ok(self.opened(self.account(caller.account)?, token, expires_us))
     }
@@ -153,15 +157,15 @@ impl Call {
         caller: Caller,
         request: RequestId,
         session: SessionId,
-    ) -> Result<(), Refusal> {
-        self.act(caller, request, Action::Logout { session }).await.map(drop)
+    ) -> Result<(), ServiceError> {
+        self.execute(caller, request, Action::Logout { session }).await.map(drop)
     }
 
     /// Returns the caller's account.
     ///
     /// # Errors
     /// The account is deleted.
-    pub fn me(&self, caller: Caller) -> Result<Account, Refusal> {
+    pub fn me(&self, caller: Caller) -> Result<Account, ServiceError> {
         self.account(caller.account)
     }
 
@@ -175,10 +179,10 @@ impl Call {
         caller: Caller,
         request: RequestId,
         (password, erase_messages): (&str, bool),
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ServiceError> {
         let (password_generation, _) = self.verified(caller, request, password).await?;
         let action = Action::DeleteAccount { password_generation, erase_messages };
-        self.act(caller, request, action).await.map(drop)
+        self.execute(caller, request, action).await.map(drop)
     }
 
     /// Changes the password and ends all other sessions.
@@ -190,20 +194,20 @@ impl Call {
         caller: Caller,
         request: RequestId,
         (old, new): (&str, String),
-    ) -> Result<(), Refusal> {
-        let new = password::New::of(new)?;
+    ) -> Result<(), ServiceError> {
+        let new = password::NewPassword::of(new)?;
         let (password_generation, phc) = self.verified(caller, request, old).await?;
         let passwords = &self.service.shared.passwords;
         let password_hash = passwords.hash(new, request.salt(), Some(phc)).await?;
         let action = Action::SetPassword { password_generation, password_hash };
-        self.act(caller, request, action).await.map(drop)
+        self.execute(caller, request, action).await.map(drop)
     }
 
     /// Returns all of the caller's sessions, oldest first.
     #[must_use]
     pub fn sessions(&self, caller: Caller) -> Vec<SessionView> {
         let now_us = self.service.clock_us();
-        self.look(|state| state.sessions(caller.account, now_us))
+        self.read_state(|state| state.sessions(caller.account, now_us))
     }
 
     /// Lists accounts by name, including deleted ones.
@@ -215,9 +219,9 @@ impl Call {
         glob: &str,
         after: Option<&str>,
         limit: Option<usize>,
-    ) -> Result<AccountPage, Refusal> {
+    ) -> Result<AccountPage, ServiceError> {
         let (glob, limit) = (plain::name(glob, '@'), page(limit)?);
-        Ok(self.look(|state| state.accounts(glob, after, limit))?)
+        Ok(self.read_state(|state| state.accounts(glob, after, limit))?)
     }
 
     pub(super) fn opened(&self, account: Account, token: String, expires_us: u64) -> Opened {
@@ -225,9 +229,9 @@ impl Call {
         Opened { account, token, expires_us, lasts_us }
     }
 
-    pub(super) fn account(&self, id: chat::AccountId) -> Result<Account, Refusal> {
+    pub(super) fn account(&self, id: chat::AccountId) -> Result<Account, ServiceError> {
         let now_us = self.service.clock_us();
-        let found = self.look(|state| {
+        let found = self.read_state(|state| {
             let view = state.account(id)?;
             let chat::AccountView { name, role, display_name, picture, .. } = view;
             let (unread, status) = (state.unread(id), state.status(id, now_us));
@@ -242,19 +246,19 @@ impl Call {
         caller: Caller,
         request: RequestId,
         password: &str,
-    ) -> Result<(u32, String), Refusal> {
+    ) -> Result<(u32, String), ServiceError> {
         self.barrier().await?;
-        let known = self.peek(|state| {
+        let known = self.read_untracked(|state| {
             let name = state.name(caller.account)?;
             let known = state.password_hash(&name)?;
             Some((name, known.phc.to_owned(), known.generation))
         });
         let (name, phc, generation) = known.ok_or(Rejection::SessionEnded)?;
-        let desk = &self.service.shared;
-        let attempt = desk.throttle.attempt_again(&name)?;
-        let is_right = desk.passwords.verify(password, Some(phc.clone())).await?;
+        let shared = &self.service.shared;
+        let attempt = shared.throttle.attempt_again(&name)?;
+        let is_right = shared.passwords.verify(password, Some(phc.clone())).await?;
         // A retried password change carries the old password. It gets the original outcome and has no effect.
-        if is_right || self.peek(|state| state.remembers(caller.account, request)) {
+        if is_right || self.read_untracked(|state| state.remembers(caller.account, request)) {
             Ok((generation, phc))
         } else {
             attempt.failed();
@@ -264,6 +268,7 @@ impl Call {
 }
 
 /// Validates and lowercases a new name. The error identifies the offending character, which may be invisible.
-pub(super) fn new_name(name: &str) -> Result<String, Refusal> {
-    limits::name(name).map_err(|rejection| Refusal::from(rejection).at(plain::not_of_name(name)))
+pub(super) fn new_name(name: &str) -> Result<String, ServiceError> {
+    limits::name(name)
+        .map_err(|rejection| ServiceError::from(rejection).at(plain::not_of_name(name)))
 }

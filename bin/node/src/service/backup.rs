@@ -4,11 +4,11 @@ use bytes::Bytes;
 use chat::{Role, limits::ACCESS_LEVEL};
 use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking};
 
-use super::{Call, Caller, ReadError, Refusal, Service};
+use super::{Call, Caller, ReadError, Service, ServiceError};
 use crate::{
     backup::{Head, Writer},
     errors::chain,
-    fold::{Texts, TextsError, Wanted},
+    fold::{BodyError, BodyReader, BodySelection},
 };
 
 /// Approximate size of the chunks that are sent.
@@ -20,7 +20,7 @@ pub(crate) struct Backup {
     head: Head,
     settings: Option<replication::Settings>,
     state: chat::State,
-    texts: Texts,
+    texts: BodyReader,
     _place: OwnedSemaphorePermit,
 }
 
@@ -32,7 +32,7 @@ pub(crate) enum BackupFailed<E> {
     NotTaken(#[source] E),
     /// Some message bodies are unreadable.
     #[error(transparent)]
-    Texts(#[from] TextsError),
+    BodyReader(#[from] BodyError),
 }
 
 impl Call {
@@ -41,15 +41,19 @@ impl Call {
     ///
     /// # Errors
     /// The caller is not an owner, another backup is running, or part of the log is corrupt.
-    pub(crate) async fn backup(&self, caller: Caller, with_files: bool) -> Result<Backup, Refusal> {
-        self.must_be(caller, Role::Owner).await?;
+    pub(crate) async fn backup(
+        &self,
+        caller: Caller,
+        with_files: bool,
+    ) -> Result<Backup, ServiceError> {
+        self.require_role(caller, Role::Owner).await?;
         let place = self.service.shared.backups.take().ok_or_else(|| {
-            Refusal::unavailable("busy", "another backup is in progress on this node")
+            ServiceError::unavailable("busy", "another backup is in progress on this node")
         })?;
         let service = self.service.clone();
         let begun = spawn_blocking(move || service.backup(place, with_files)).await;
         let backup = begun.map_err(|_panic| {
-            Refusal::unavailable("unavailable", "this node cannot make a backup now")
+            ServiceError::unavailable("unavailable", "this node cannot make a backup now")
         })??;
         self.shows(backup.index());
         Ok(backup)
@@ -59,8 +63,8 @@ impl Call {
 impl Service {
     /// Takes the snapshot. Visits every message, so it must not run on a thread that serves clients.
     fn backup(&self, place: OwnedSemaphorePermit, with_files: bool) -> Result<Backup, ReadError> {
-        let wanted = if with_files { Wanted::All } else { Wanted::WithoutFiles };
-        let begun = self.inner.fold.texts_after(&self.inner.store, 0, wanted);
+        let wanted = if with_files { BodySelection::All } else { BodySelection::WithoutFiles };
+        let begun = self.inner.fold.bodies_after(&self.inner.store, 0, wanted);
         let (state, texts) = begun.map_err(|error| ReadError::Log(chain(&error)))?;
         let head = Head {
             index: texts.at().index.0,

@@ -9,18 +9,18 @@ use std::{
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::Refusal;
+use super::ServiceError;
 
 const WINDOW: Duration = Duration::from_secs(1);
 
 /// A limit on the bytes of in-flight requests.
 #[derive(Clone, Debug)]
-pub(super) struct Room {
+pub(super) struct ByteBudget {
     bytes: Arc<Semaphore>,
     bytes_max: usize,
 }
 
-impl Room {
+impl ByteBudget {
     pub(crate) fn new(bytes_max: usize) -> Self {
         let bytes_max = bytes_max.min(Semaphore::MAX_PERMITS);
         Self { bytes: Arc::new(Semaphore::new(bytes_max)), bytes_max }
@@ -32,11 +32,13 @@ impl Room {
     }
 
     /// Reserves `bytes` until the permit is dropped.
-    pub(crate) fn take(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Refusal> {
+    pub(crate) fn take(&self, bytes: usize) -> Result<OwnedSemaphorePermit, ServiceError> {
         u32::try_from(bytes)
             .ok()
             .and_then(|bytes| Arc::clone(&self.bytes).try_acquire_many_owned(bytes).ok())
-            .ok_or_else(|| Refusal::unavailable("busy", "this node is handling too many requests"))
+            .ok_or_else(|| {
+                ServiceError::unavailable("busy", "this node is handling too many requests")
+            })
     }
 }
 
@@ -114,7 +116,7 @@ impl<K: Ord> Drop for Share<K> {
 
 /// Fixed-window rate limiter for requests per account and second. A limit of 0 disables it.
 #[derive(Clone, Debug)]
-pub(super) struct Rates {
+pub(super) struct RateLimiter {
     per_second: u64,
     window: Arc<Mutex<Window>>,
 }
@@ -126,18 +128,18 @@ struct Window {
     taken: BTreeMap<u64, u64>,
 }
 
-impl Rates {
+impl RateLimiter {
     pub(crate) fn new(per_second: u64) -> Self {
         let window = Window { since: Instant::now(), taken: BTreeMap::new() };
         Self { per_second, window: Arc::new(Mutex::new(window)) }
     }
 
     /// Counts one request of an account.
-    pub(crate) fn count(&self, account: u64) -> Result<(), Refusal> {
+    pub(crate) fn count(&self, account: u64) -> Result<(), ServiceError> {
         self.count_at(account, Instant::now())
     }
 
-    fn count_at(&self, account: u64, now: Instant) -> Result<(), Refusal> {
+    fn count_at(&self, account: u64, now: Instant) -> Result<(), ServiceError> {
         if self.per_second == 0 {
             return Ok(());
         }
@@ -148,7 +150,7 @@ impl Rates {
         }
         let taken = window.taken.entry(account).or_default();
         if *taken >= self.per_second {
-            return Err(Refusal::too_fast(
+            return Err(ServiceError::too_fast(
                 "rate limit exceeded: too many requests per second from this account",
             ));
         }
@@ -163,16 +165,16 @@ mod tests {
 
     #[test]
     fn byte_budget_rejects_when_full_and_recovers() {
-        let room = Room::new(10);
-        let held = room.take(10).unwrap();
-        assert_eq!(room.take(1).unwrap_err().code, "busy");
+        let in_flight = ByteBudget::new(10);
+        let held = in_flight.take(10).unwrap();
+        assert_eq!(in_flight.take(1).unwrap_err().code, "busy");
         drop(held);
-        drop(room.take(10).unwrap());
+        drop(in_flight.take(10).unwrap());
     }
 
     #[test]
     fn rate_limit_is_per_account_and_resets_each_second() {
-        let rates = Rates::new(2);
+        let rates = RateLimiter::new(2);
         let start = Instant::now();
         rates.count_at(1, start).unwrap();
         rates.count_at(1, start).unwrap();
@@ -195,7 +197,7 @@ mod tests {
 
     #[test]
     fn zero_disables_the_rate_limit() {
-        let rates = Rates::new(0);
+        let rates = RateLimiter::new(0);
         for _ in 0..1000 {
             rates.count(1).unwrap();
         }

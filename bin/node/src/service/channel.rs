@@ -5,7 +5,7 @@ use chat::{
     limits, plain,
 };
 
-use super::{Call, Caller, Refusal, account::new_name, call::page, team::known_user};
+use super::{Call, Caller, ServiceError, account::new_name, context::page, team::known_user};
 
 /// Changes to a channel. `None` leaves a field unchanged.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -32,14 +32,14 @@ impl Call {
         caller: Caller,
         request: RequestId,
         (channel, change): (&str, ChangeChannel),
-    ) -> Result<ChannelView, Refusal> {
+    ) -> Result<ChannelView, ServiceError> {
         let ChangeChannel { name, topic, archived, for_newcomers, keep } = change;
         let channel = named(channel)?;
         let name = name.as_deref().map(|name| new_name(plain::name(name, '#'))).transpose()?;
         let topic = topic.map(|topic| topic.trim_end_matches(['\r', '\n']).to_owned());
         let now = name.clone().unwrap_or_else(|| channel.clone());
         let change = SetChannel { channel, name, topic, archived, for_newcomers, keep };
-        self.act_in_team(caller, request, TeamAct::SetChannel(change)).await?;
+        self.execute_team_action(caller, request, TeamAct::SetChannel(change)).await?;
         self.channel(caller, &now)
     }
 
@@ -52,10 +52,10 @@ impl Call {
         caller: Caller,
         request: RequestId,
         (channel, user): (&str, &str),
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ServiceError> {
         let (channel, user) = (named(channel)?, known_user(user)?);
         let act = TeamAct::RemoveMember { channel, user };
-        self.act_in_team(caller, request, act).await.map(drop)
+        self.execute_team_action(caller, request, act).await.map(drop)
     }
 
     /// Grants or revokes the channel moderator role.
@@ -67,10 +67,10 @@ impl Call {
         caller: Caller,
         request: RequestId,
         (channel, user, runs): (&str, &str, bool),
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ServiceError> {
         let (channel, user) = (named(channel)?, known_user(user)?);
         let act = TeamAct::SetRunner { channel, user, runs };
-        self.act_in_team(caller, request, act).await.map(drop)
+        self.execute_team_action(caller, request, act).await.map(drop)
     }
 
     /// Creates a channel with the caller as a member.
@@ -82,12 +82,12 @@ impl Call {
         caller: Caller,
         request: RequestId,
         (name, topic, private): (&str, &str, bool),
-    ) -> Result<ChannelView, Refusal> {
+    ) -> Result<ChannelView, ServiceError> {
         let name = new_name(name)?;
         let topic = topic.trim_end_matches(['\r', '\n']).to_owned();
         limits::topic(&topic)?;
         let action = Action::CreateChannel { name: name.clone(), private, topic };
-        self.act(caller, request, action).await?;
+        self.execute(caller, request, action).await?;
         self.channel(caller, &name)
     }
 
@@ -100,9 +100,9 @@ impl Call {
         caller: Caller,
         request: RequestId,
         channel: &str,
-    ) -> Result<ChannelView, Refusal> {
+    ) -> Result<ChannelView, ServiceError> {
         let channel = named(channel)?;
-        self.act(caller, request, Action::Join { channel: channel.clone() }).await?;
+        self.execute(caller, request, Action::Join { channel: channel.clone() }).await?;
         self.channel(caller, &channel)
     }
 
@@ -115,8 +115,8 @@ impl Call {
         caller: Caller,
         request: RequestId,
         channel: &str,
-    ) -> Result<(), Refusal> {
-        self.act(caller, request, Action::Leave { channel: named(channel)? }).await.map(drop)
+    ) -> Result<(), ServiceError> {
+        self.execute(caller, request, Action::Leave { channel: named(channel)? }).await.map(drop)
     }
 
     /// Permanently deletes a channel with its messages and files.
@@ -128,9 +128,9 @@ impl Call {
         caller: Caller,
         request: RequestId,
         channel: &str,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ServiceError> {
         let act = TeamAct::DeleteChannel { channel: named(channel)? };
-        self.act_in_team(caller, request, act).await.map(drop)
+        self.execute_team_action(caller, request, act).await.map(drop)
     }
 
     /// Adds a user to a channel.
@@ -142,18 +142,18 @@ impl Call {
         caller: Caller,
         request: RequestId,
         (channel, user): (&str, &str),
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ServiceError> {
         let (channel, user) = (named(channel)?, known_user(user)?);
-        self.act(caller, request, Action::Invite { channel, user }).await.map(drop)
+        self.execute(caller, request, Action::Invite { channel, user }).await.map(drop)
     }
 
     /// Returns a channel.
     ///
     /// # Errors
     /// It does not exist or is not visible to the caller.
-    pub fn channel(&self, caller: Caller, channel: &str) -> Result<ChannelView, Refusal> {
+    pub fn channel(&self, caller: Caller, channel: &str) -> Result<ChannelView, ServiceError> {
         let channel = named(channel)?;
-        Ok(self.look(|state| state.channel(caller.account, &channel))?)
+        Ok(self.read_state(|state| state.channel(caller.account, &channel))?)
     }
 
     /// Lists public channels and the caller's private channels by name.
@@ -166,9 +166,9 @@ impl Call {
         glob: &str,
         after: Option<&str>,
         limit: Option<usize>,
-    ) -> Result<ChannelPage, Refusal> {
+    ) -> Result<ChannelPage, ServiceError> {
         let (glob, limit) = (plain::name(glob, '#'), page(limit)?);
-        Ok(self.look(|state| state.channels(caller.account, glob, after, limit))?)
+        Ok(self.read_state(|state| state.channels(caller.account, glob, after, limit))?)
     }
 
     /// Lists the members of a channel by name.
@@ -181,9 +181,9 @@ impl Call {
         channel: &str,
         after: Option<&str>,
         limit: Option<usize>,
-    ) -> Result<MemberPage, Refusal> {
+    ) -> Result<MemberPage, ServiceError> {
         let (limit, channel) = (page(limit)?, named(channel)?);
-        Ok(self.look(|state| state.members(caller.account, &channel, after, limit))?)
+        Ok(self.read_state(|state| state.members(caller.account, &channel, after, limit))?)
     }
 }
 

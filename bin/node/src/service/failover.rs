@@ -6,7 +6,7 @@ use chat::{RequestId, Role};
 use election::{Micros, NodeId};
 use replication::{Setting, Settings, Timing};
 
-use super::{Call, Caller, ChangeError, Kind, Refusal, Service};
+use super::{Call, Caller, ChangeError, Kind, Service, ServiceError};
 use crate::driver::fence::DrillRunning;
 
 impl Service {
@@ -18,7 +18,7 @@ impl Service {
     }
 
     /// Refuses a new delay that healthy nodes would exceed between two heartbeats.
-    pub(super) fn check_against_heartbeat(&self, setting: Setting) -> Result<(), Refusal> {
+    pub(super) fn check_against_heartbeat(&self, setting: Setting) -> Result<(), ServiceError> {
         let (name, delay) = match setting {
             Setting::DeadAfter(delay) => ("dead_after", delay),
             Setting::SoloAfter(delay) => ("solo_after", delay),
@@ -28,7 +28,7 @@ impl Service {
         if delay >= least || current.with(setting) == current {
             return Ok(());
         }
-        Err(Refusal::new(
+        Err(ServiceError::new(
             Kind::OutOfBounds,
             "delay_too_short",
             format!(
@@ -45,8 +45,8 @@ impl Call {
     ///
     /// # Errors
     /// The caller lacks the permission, or there is no quorum.
-    pub async fn cluster_settings(&self, caller: Caller) -> Result<(Settings, u64), Refusal> {
-        self.must_be(caller, Role::Admin).await?;
+    pub async fn cluster_settings(&self, caller: Caller) -> Result<(Settings, u64), ServiceError> {
+        self.require_role(caller, Role::Admin).await?;
         let settings = self.service.inner.core.borrow().config.settings;
         Ok((settings, self.service.min_delay().0 / 1_000))
     }
@@ -62,8 +62,8 @@ impl Call {
         caller: Caller,
         node: NodeId,
         request: RequestId,
-    ) -> Result<(NodeId, u64), Refusal> {
-        self.must_be(caller, Role::Admin).await?;
+    ) -> Result<(NodeId, u64), ServiceError> {
+        self.require_role(caller, Role::Admin).await?;
         let parts = &self.service.inner;
         let me = parts.me;
         if parts.core.borrow().config.member(node).is_none() {
@@ -71,7 +71,7 @@ impl Call {
         }
         if node == me {
             let message = format!("node {me} cannot fence itself");
-            return Err(Refusal::new(
+            return Err(ServiceError::new(
                 Kind::Conflict,
                 "fence_self",
                 message,
@@ -81,12 +81,12 @@ impl Call {
         let fencer = parts.fencer.as_ref().ok_or_else(|| {
             let message = format!("node {me} has no fence command");
             let hint = "set `fence` under [cluster] in its node.toml, and restart it";
-            Refusal::new(Kind::Conflict, "fence_not_configured", message, hint)
+            ServiceError::new(Kind::Conflict, "fence_not_configured", message, hint)
         })?;
         let drill = fencer.start_drill(node, request, Arc::clone(&parts.reports));
         let drill = drill.map_err(|DrillRunning| {
             let message = format!("node {me} is already running a fence drill");
-            Refusal::new(Kind::Conflict, "fence_running", message, "wait until it has ended")
+            ServiceError::new(Kind::Conflict, "fence_running", message, "wait until it has ended")
         })?;
         tracing::info!(
             account = caller.account.0,
@@ -102,8 +102,8 @@ impl Call {
     ///
     /// # Errors
     /// The caller is not an owner, or there is no quorum.
-    pub async fn confirm_time(&self, caller: Caller) -> Result<(NodeId, bool, u64), Refusal> {
-        self.must_be(caller, Role::Owner).await?;
+    pub async fn confirm_time(&self, caller: Caller) -> Result<(NodeId, bool, u64), ServiceError> {
+        self.require_role(caller, Role::Owner).await?;
         let clock = &self.service.inner.clock;
         let had_gap = clock.confirm();
         tracing::info!(account = caller.account.0, had_gap, "an owner confirmed the clock");

@@ -9,10 +9,10 @@ use chat::{
 };
 
 use super::{
-    Call, Caller, Refusal,
+    Call, Caller, ServiceError,
     budget::Share,
-    call::{command_of, page, wrong_answer},
-    refusal::Kind,
+    context::{command_of, page, unexpected_result},
+    error::Kind,
     upload::piece_of,
 };
 
@@ -53,27 +53,27 @@ impl Call {
         caller: Caller,
         request: RequestId,
         about: NewFile,
-    ) -> Result<FileStanding, Refusal> {
+    ) -> Result<FileStanding, ServiceError> {
         limits::file(&about)?;
         let bytes = about.bytes;
-        self.peek(|state| state.may_begin_file(caller.account, request))?;
+        self.read_untracked(|state| state.may_begin_file(caller.account, request))?;
         self.check_disks(bytes)?;
-        let begun = self.act(caller, request, Action::File(FileAct::Begin(about))).await;
-        let accepted = begun.map_err(|refusal| self.with_bounds(refusal, bytes))?;
+        let begun = self.execute(caller, request, Action::File(FileAct::Begin(about))).await;
+        let accepted = begun.map_err(|refusal| self.with_size_limit(refusal, bytes))?;
         let Answer::FileBegun { file } = accepted.answer else {
-            return Err(wrong_answer(&accepted));
+            return Err(unexpected_result(&accepted));
         };
         self.file(caller, file)
     }
 
     /// Checks that every reachable node has space for the whole file.
-    fn check_disks(&self, bytes: u64) -> Result<(), Refusal> {
+    fn check_disks(&self, bytes: u64) -> Result<(), ServiceError> {
         let parts = &self.service.inner;
         let config = Arc::clone(&parts.core.borrow().config);
-        let Some(node) = parts.reports.lacks_room_for(bytes, &config) else { return Ok(()) };
+        let Some(node) = parts.reports.lacks_space_for(bytes, &config) else { return Ok(()) };
         let message =
-            format!("the disk of node {} has no room for a file of {bytes} bytes", node.0);
-        Err(Refusal::new(
+            format!("node {} lacks the disk space for a file of {}", node.0, format_size(bytes));
+        Err(ServiceError::new(
             Kind::Unavailable,
             "disk_full",
             message,
@@ -82,10 +82,10 @@ impl Call {
     }
 
     /// Adds the size limit to a "file too large" error.
-    fn with_bounds(&self, refusal: Refusal, bytes: u64) -> Refusal {
-        let FileUsage { limits, .. } = self.peek(State::file_usage);
+    fn with_size_limit(&self, refusal: ServiceError, bytes: u64) -> ServiceError {
+        let FileUsage { limits, .. } = self.read_untracked(State::file_usage);
         let is_of_size = refusal.code == Rejection::FileTooLarge.code();
-        let place = is_of_size.then(|| format!("{} bytes at most, not {bytes}", limits.file_bytes));
+        let place = is_of_size.then(|| size_against_limit(bytes, limits.file_bytes));
         refusal.at(place)
     }
 
@@ -93,7 +93,7 @@ impl Call {
     ///
     /// # Errors
     /// It does not exist or is not visible to the caller.
-    pub fn file(&self, caller: Caller, file: FileId) -> Result<FileStanding, Refusal> {
+    pub fn file(&self, caller: Caller, file: FileId) -> Result<FileStanding, ServiceError> {
         let FileSource { view, received, .. } = self.source(caller, file)?;
         Ok(FileStanding { about: view, received })
     }
@@ -101,7 +101,7 @@ impl Call {
     /// Looks up a file under the current permissions. A point-in-time read also requires that the caller could read
     /// it at that index.
     fn source(&self, caller: Caller, file: FileId) -> Result<FileSource, Rejection> {
-        let source = self.look(|state| state.file(caller.account, file))?;
+        let source = self.read_state(|state| state.file(caller.account, file))?;
         if self.past.is_none() {
             return Ok(source);
         }
@@ -115,7 +115,7 @@ impl Call {
     ///
     /// # Errors
     /// There is no such file, or this node cannot read its log.
-    pub async fn file_version(&self, caller: Caller, file: FileId) -> Result<u128, Refusal> {
+    pub async fn file_version(&self, caller: Caller, file: FileId) -> Result<u128, ServiceError> {
         let source = self.source(caller, file)?;
         let Some(&last) = source.pieces.last() else { return Ok(0) };
         let command = self.service.commands(vec![last]).await?.remove(&last);
@@ -138,19 +138,19 @@ impl Call {
         caller: Caller,
         file: FileId,
         metadata: String,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ServiceError> {
         let is_missing = self.unsent_file(caller, file).is_some_and(|it| it.metadata.is_empty());
         if !is_missing || self.service.inner.core.borrow().level < limits::ACCESS_LEVEL {
             return Ok(());
         }
         let action = Action::File(FileAct::SetMetadata { file, metadata });
-        self.act(caller, self.service.request_id()?, action).await.map(drop)
+        self.execute(caller, self.service.request_id()?, action).await.map(drop)
     }
 
     /// Returns the team's maximum file size in bytes, as this node knows it.
     #[must_use]
     pub fn file_bytes_max(&self) -> u64 {
-        self.peek(State::file_usage).limits.file_bytes
+        self.read_untracked(State::file_usage).limits.file_bytes
     }
 
     /// Starts downloading a byte range of a file.
@@ -162,7 +162,7 @@ impl Call {
         caller: Caller,
         file: FileId,
         range: Range<u64>,
-    ) -> Result<Download, Refusal> {
+    ) -> Result<Download, ServiceError> {
         let source = self.source(caller, file)?;
         if source.received < source.view.bytes {
             return Err(Rejection::FileNotWhole.into());
@@ -192,10 +192,13 @@ impl Call {
         &self,
         caller: Caller,
         file: FileId,
-    ) -> Result<(Picture, Vec<u8>), Refusal> {
+    ) -> Result<(Picture, Vec<u8>), ServiceError> {
         let source = self.source(caller, file)?;
         let (Some(picture), Some(index)) = (source.view.preview, source.preview) else {
-            return Err(Refusal::not_found("the file has no thumbnail", "request the file itself"));
+            return Err(ServiceError::not_found(
+                "the file has no thumbnail",
+                "request the file itself",
+            ));
         };
         Ok((picture, self.piece(file, index).await?))
     }
@@ -209,7 +212,7 @@ impl Call {
         caller: Caller,
         file: FileId,
         (picture, bytes): (Picture, &[u8]),
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ServiceError> {
         if !(1..=PIECE_BYTES_MAX).contains(&bytes.len()) {
             return Err(Rejection::FileInvalid.into());
         }
@@ -227,7 +230,7 @@ impl Call {
         caller: Caller,
         request: RequestId,
         file: FileId,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ServiceError> {
         self.submit(&command_of(caller, request, Action::File(FileAct::Drop { file })))
             .await
             .map(drop)
@@ -241,12 +244,12 @@ impl Call {
         &self,
         caller: Caller,
         limit: Option<usize>,
-    ) -> Result<(FileUsage, Vec<LargeFile>), Refusal> {
+    ) -> Result<(FileUsage, Vec<LargeFile>), ServiceError> {
         self.barrier().await?;
         let limit = page(limit)?;
         let found =
             |state: &State| Ok((state.file_usage(), state.largest_files(caller.account, limit)?));
-        self.look(found).map_err(|rejection: Rejection| rejection.into())
+        self.read_state(found).map_err(|rejection: Rejection| rejection.into())
     }
 
     /// Sets the size limits and retention of files.
@@ -258,17 +261,17 @@ impl Call {
         caller: Caller,
         request: RequestId,
         change: SetFileLimits,
-    ) -> Result<(), Refusal> {
-        self.act(caller, request, Action::File(FileAct::SetLimits(change))).await.map(drop)
+    ) -> Result<(), ServiceError> {
+        self.execute(caller, request, Action::File(FileAct::SetLimits(change))).await.map(drop)
     }
 
     /// Reads the file chunk in entry `index`.
-    pub(super) async fn piece(&self, file: FileId, index: u64) -> Result<Vec<u8>, Refusal> {
+    pub(super) async fn piece(&self, file: FileId, index: u64) -> Result<Vec<u8>, ServiceError> {
         Ok(self.pieces(file, &[index]).await?.pop().unwrap_or_default())
     }
 
     /// Reads the file chunks in these entries.
-    async fn pieces(&self, file: FileId, indexes: &[u64]) -> Result<Vec<Vec<u8>>, Refusal> {
+    async fn pieces(&self, file: FileId, indexes: &[u64]) -> Result<Vec<Vec<u8>>, ServiceError> {
         let mut commands = self.service.commands(indexes.to_vec()).await?;
         let pieces = indexes.iter().map(|index| match commands.remove(index) {
             Some(Command::V1(chat::CommandV1 { body: Body::Piece(piece), .. }))
@@ -278,7 +281,7 @@ impl Call {
             }
             // It was deleted just now, its disk lost it before the cluster was recovered, or the entry belongs to
             // another history and so to another file.
-            Some(_) | None => Err(Refusal::from(Rejection::NoSuchFile)),
+            Some(_) | None => Err(ServiceError::from(Rejection::NoSuchFile)),
         });
         pieces.collect()
     }
@@ -289,7 +292,7 @@ impl Download {
     ///
     /// # Errors
     /// The caller has lost access to the file, or this node cannot read its log.
-    pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Refusal> {
+    pub async fn next(&mut self) -> Result<Option<Vec<u8>>, ServiceError> {
         let next: Vec<u64> = self.pieces.by_ref().take(READ_PIECES).collect();
         if self.left == 0 || next.is_empty() {
             return Ok(None);
@@ -307,11 +310,48 @@ impl Download {
     fn check_access(&self) -> Result<(), Rejection> {
         let Caller { account, session } = self.caller;
         let now_us = self.call.service.clock_us();
-        self.call.peek(|state| {
+        self.call.read_untracked(|state| {
             if !state.is_session(account, session, now_us) {
                 return Err(Rejection::SessionEnded);
             }
             state.file(account, self.file).map(drop)
         })
+    }
+}
+
+/// Describes a file's size and the limit, in exact bytes if both would round to the same figure.
+fn size_against_limit(bytes: u64, limit: u64) -> String {
+    let (size, allowed) = (format_size(bytes), format_size(limit));
+    if size == allowed {
+        return format!("this file is {bytes} bytes; the limit is {limit} bytes");
+    }
+    format!("this file is {size}; the limit is {allowed}")
+}
+
+/// Formats a size in binary units with at most one decimal, such as "25 MB" or "1.5 KB".
+fn format_size(bytes: u64) -> String {
+    let units = [(1 << 30, "GB"), (1 << 20, "MB"), (1 << 10, "KB")];
+    let Some((unit, name)) = units.into_iter().find(|(unit, _)| bytes >= *unit) else {
+        return format!("{bytes} bytes");
+    };
+    match (bytes / unit, bytes % unit * 10 / unit) {
+        (whole, 0) => format!("{whole} {name}"),
+        (whole, tenths) => format!("{whole}.{tenths} {name}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::size_against_limit;
+
+    #[test]
+    fn size_error_uses_readable_units_that_differ() {
+        for (bytes, limit, text) in [
+            (30 << 20, 25 << 20, "this file is 30 MB; the limit is 25 MB"),
+            (1_536, 1_000, "this file is 1.5 KB; the limit is 1000 bytes"),
+            (1_025, 1_024, "this file is 1025 bytes; the limit is 1024 bytes"),
+        ] {
+            assert_eq!(size_against_limit(bytes, limit), text);
+        }
     }
 }

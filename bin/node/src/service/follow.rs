@@ -13,8 +13,8 @@ use chat::{
     FileId, MessageId, MessageView, Posted, State, TalkAct, TeamAct,
 };
 
-use super::{Call, Caller, Refusal, refusal::Kind};
-use crate::fold::{Ear, Live, Missed};
+use super::{Call, Caller, ServiceError, error::Kind};
+use crate::fold::{Live, Missed, Subscriber};
 
 /// Messages read from the log at a time during replay.
 pub(crate) const REPLAY_PAGE: usize = 128;
@@ -141,13 +141,13 @@ pub enum Told<T> {
 pub struct Following {
     call: Call,
     caller: Caller,
-    ear: Ear,
+    subscriber: Subscriber,
     /// Events up to this index were handed to the gateway.
     given: u64,
     /// Events up to this index were written to the client or are not visible to it.
     cursor: u64,
     /// Whether some events were handed out but not yet written.
-    is_telling: bool,
+    has_unwritten: bool,
 }
 
 impl Call {
@@ -155,14 +155,25 @@ impl Call {
     ///
     /// # Errors
     /// The cursor is beyond the end of the log, or no leader could be confirmed in time.
-    pub async fn follow(&self, caller: Caller, after: Option<u64>) -> Result<Following, Refusal> {
+    pub async fn follow(
+        &self,
+        caller: Caller,
+        after: Option<u64>,
+    ) -> Result<Following, ServiceError> {
         let now = self.barrier().await?;
         let cursor = after.unwrap_or(now);
         if cursor > now {
             return Err(ahead(cursor, now));
         }
-        let ear = self.service.inner.fold.listen(caller.account, cursor);
-        Ok(Following { call: self.clone(), caller, ear, given: cursor, cursor, is_telling: false })
+        let subscriber = self.service.inner.fold.subscribe(caller.account, cursor);
+        Ok(Following {
+            call: self.clone(),
+            caller,
+            subscriber,
+            given: cursor,
+            cursor,
+            has_unwritten: false,
+        })
     }
 }
 
@@ -170,16 +181,16 @@ impl Following {
     /// Returns the cursor from which a later subscription resumes.
     #[must_use]
     pub fn cursor(&self) -> u64 {
-        if self.is_telling {
+        if self.has_unwritten {
             return self.cursor;
         }
-        let quiet = self.call.service.inner.fold.quiet_upto(&self.ear);
+        let quiet = self.call.service.inner.fold.delivered_upto(&self.subscriber);
         self.cursor.max(self.given).max(quiet.unwrap_or_default())
     }
 
     /// Returns the range of events that are no longer buffered, if any. Pass it to [`replay`](Self::replay).
     pub fn missed(&mut self) -> Option<Missed> {
-        self.hear(0).err()
+        self.poll_events(0).err()
     }
 
     /// Reads the next missed messages from the log, or none at the end. Call [`written`](Self::written) with the id
@@ -187,9 +198,10 @@ impl Following {
     ///
     /// # Errors
     /// The session has ended, or this node cannot read its log.
-    pub async fn replay(&mut self, missed: Missed) -> Result<Vec<MessageView>, Refusal> {
-        let mut page =
-            self.look(|state| state.messages_after(self.caller.account, self.cursor, REPLAY_PAGE))?;
+    pub async fn replay(&mut self, missed: Missed) -> Result<Vec<MessageView>, ServiceError> {
+        let mut page = self.read_state(|state| {
+            state.messages_after(self.caller.account, self.cursor, REPLAY_PAGE)
+        })?;
         page.retain(|place| place.id.0 <= missed.upto);
         if page.is_empty() {
             self.written(missed.upto);
@@ -205,7 +217,7 @@ impl Following {
     /// The subscriber lagged and events were evicted.
     pub async fn next(&mut self, count_max: usize) -> Result<Vec<Live>, Missed> {
         poll_fn(|context| {
-            self.ear.wakes(context.waker());
+            self.subscriber.register_waker(context.waker());
             self.ready(count_max).transpose().map_or(Poll::Pending, Poll::Ready)
         })
         .await
@@ -216,13 +228,13 @@ impl Following {
     /// # Errors
     /// The subscriber lagged and events were evicted.
     pub fn ready(&mut self, count_max: usize) -> Result<Option<Vec<Live>>, Missed> {
-        let events = self.hear(count_max)?;
-        self.is_telling |= events.is_some();
+        let events = self.poll_events(count_max)?;
+        self.has_unwritten |= events.is_some();
         Ok(events)
     }
 
-    fn hear(&mut self, count_max: usize) -> Result<Option<Vec<Live>>, Missed> {
-        self.call.service.inner.fold.hear(&self.ear, &mut self.given, count_max)
+    fn poll_events(&mut self, count_max: usize) -> Result<Option<Vec<Live>>, Missed> {
+        self.call.service.inner.fold.poll_events(&self.subscriber, &mut self.given, count_max)
     }
 
     /// Resolves events into their form for this account, each with its index. `known` looks up the gateway's cached
@@ -235,18 +247,19 @@ impl Following {
         &self,
         events: &[Live],
         known: impl Fn(u64) -> Option<T> + Send,
-    ) -> Result<Vec<(u64, Told<T>)>, Refusal> {
+    ) -> Result<Vec<(u64, Told<T>)>, ServiceError> {
         let reader = self.caller.account;
-        let found: Vec<_> = self
-            .look(|state| events.iter().map(|live| told(state, reader, live, &known)).collect())?;
+        let found: Vec<_> = self.read_state(|state| {
+            events.iter().map(|live| told(state, reader, live, &known)).collect()
+        })?;
         let mut all = Vec::with_capacity(events.len());
         for (live, found) in events.iter().zip(found) {
             let told = match found {
-                Found::Told(told) => told,
-                Found::Now(place) => Box::pin(self.now(live, place)).await?,
+                Resolved::Ready(told) => told,
+                Resolved::Edited(place) => Box::pin(self.resolve_edited(live, place)).await?,
             };
             if matches!(live.event, Event::ChannelDeleted { .. }) {
-                let left = self.call.peek(|state| left_by_deletion(state, reader, live));
+                let left = self.call.read_untracked(|state| left_by_deletion(state, reader, live));
                 all.extend(
                     left.map(|what| (live.index, Told::Happened { what, is_for_all: false })),
                 );
@@ -257,10 +270,10 @@ impl Following {
     }
 
     /// Resolves an event whose message was edited later, reading the current body from the log.
-    async fn now<T>(&self, live: &Live, place: Posted) -> Result<Told<T>, Refusal> {
+    async fn resolve_edited<T>(&self, live: &Live, place: Posted) -> Result<Told<T>, ServiceError> {
         let reader = self.caller.account;
         let message = self.call.messages(reader, &[place]).await?.pop();
-        let what = self.call.peek(|state| happened(state, reader, live, || message));
+        let what = self.call.read_untracked(|state| happened(state, reader, live, || message));
         Ok(what.map_or(Told::Nothing, |what| Told::Happened { what, is_for_all: false }))
     }
 
@@ -271,24 +284,24 @@ impl Following {
 
     /// Confirms that all events handed out were written.
     pub fn all_written(&mut self) {
-        self.is_telling = false;
+        self.has_unwritten = false;
     }
 
     /// Checks that the session is still valid.
     ///
     /// # Errors
     /// It has ended.
-    pub fn check_session(&self) -> Result<(), Refusal> {
-        self.look(|_| ())
+    pub fn check_session(&self) -> Result<(), ServiceError> {
+        self.read_state(|_| ())
     }
 
     /// Reads the state, unless the session has ended.
-    fn look<T>(&self, look: impl FnOnce(&State) -> T) -> Result<T, Refusal> {
+    fn read_state<T>(&self, look: impl FnOnce(&State) -> T) -> Result<T, ServiceError> {
         let Caller { account, session } = self.caller;
         let now_us = self.call.service.clock_us();
-        self.call.peek(|state| {
+        self.call.read_untracked(|state| {
             if !state.is_session(account, session, now_us) {
-                return Err(Refusal::session_ended());
+                return Err(ServiceError::session_ended());
             }
             Ok(look(state))
         })
@@ -297,15 +310,15 @@ impl Following {
 
 impl Drop for Following {
     fn drop(&mut self) {
-        self.call.service.inner.fold.hush(&self.ear);
+        self.call.service.inner.fold.unsubscribe(&self.subscriber);
     }
 }
 
 /// The result of resolving an event against the state.
-enum Found<T> {
-    Told(Told<T>),
+enum Resolved<T> {
+    Ready(Told<T>),
     /// The message was edited after this event, so its current body must be read.
-    Now(Posted),
+    Edited(Posted),
 }
 
 fn told<T>(
@@ -313,15 +326,15 @@ fn told<T>(
     reader: AccountId,
     live: &Live,
     known: &impl Fn(u64) -> Option<T>,
-) -> Found<T> {
+) -> Resolved<T> {
     if !state.sees(reader, &live.event) {
-        return Found::Told(Told::Nothing);
+        return Resolved::Ready(Told::Nothing);
     }
     let place = live.event.message().and_then(|(id, seq)| state.posted(reader, id, seq));
     if let Some(place) = place
         && place.body.is_some_and(|body| body != live.index)
     {
-        return Found::Now(place);
+        return Resolved::Edited(place);
     }
     let is_for_all = is_same_for_all(state, live, place.as_ref());
     let is_as_sent = place.is_some_and(|it| it.author == reader && it.body == Some(live.index));
@@ -330,28 +343,28 @@ fn told<T>(
         && !place.is_some_and(|place| state.has_expired_files(&place))
         && let Some(known) = known(live.index)
     {
-        return Found::Told(Told::Known(known));
+        return Resolved::Ready(Told::Known(known));
     }
     let message = || {
         let place = place?;
         state.view(reader, &place, place.body.map(|_this| live.command()).as_ref())
     };
     let what = happened(state, reader, live, message);
-    Found::Told(what.map_or(Told::Nothing, |what| Told::Happened { what, is_for_all }))
+    Resolved::Ready(what.map_or(Told::Nothing, |what| Told::Happened { what, is_for_all }))
 }
 
 /// Whether the event looks the same to all subscribers, now and later. It may not: each side has its own name for a
 /// DM, a message may be hidden for one user, and a deleted account loses its name.
 fn is_same_for_all(state: &State, live: &Live, place: Option<&Posted>) -> bool {
-    let is_by_somebody = place.is_some_and(|place| !state.is_deleted(place.author));
+    let has_author = place.is_some_and(|place| !state.is_deleted(place.author));
     match live.event {
         Event::Message { conversation, .. } | Event::Edited { conversation, .. } => {
-            is_by_somebody
+            has_author
                 && place.is_some_and(|place| place.body.is_some())
                 && state.is_channel(conversation)
         }
         Event::Deleted { conversation, only_for, .. } => {
-            is_by_somebody && only_for.is_none() && state.is_channel(conversation)
+            has_author && only_for.is_none() && state.is_channel(conversation)
         }
         Event::Reaction { conversation, account, .. } => {
             state.is_channel(conversation) && !state.is_deleted(account)
@@ -484,8 +497,8 @@ fn reaction(
     })
 }
 
-fn ahead(cursor: u64, now: u64) -> Refusal {
-    Refusal::new(
+fn ahead(cursor: u64, now: u64) -> ServiceError {
+    ServiceError::new(
         Kind::Conflict,
         "cursor_ahead",
         format!("the cursor {cursor} is beyond the log, which ends at {now}"),

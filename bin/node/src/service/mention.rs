@@ -207,7 +207,7 @@ mod tests {
         ] {
             assert_eq!(mentioned(code), (vec![], false), "{code:?}");
         }
-        for beside in [
+        for outside in [
             "`a` @bob `b`",
             "a ` @bob",
             "`` @bob `",
@@ -216,7 +216,7 @@ mod tests {
             "```a``` @bob",
             "~~@bob~~",
         ] {
-            assert_eq!(mentioned(beside), (vec!["bob"], false), "{beside:?}");
+            assert_eq!(mentioned(outside), (vec!["bob"], false), "{outside:?}");
         }
     }
 

@@ -9,9 +9,9 @@ use chat::{
 };
 
 use super::{
-    Call, Caller, Refusal,
-    call::{command_of, page, wrong_answer},
+    Call, Caller, ServiceError,
     channel::named,
+    context::{command_of, page, unexpected_result},
     mention::{self, Mentioned},
 };
 
@@ -79,12 +79,12 @@ impl Draft {
     ///
     /// # Errors
     /// `after_request` is not a valid request id.
-    pub fn action(&self) -> Result<Action, Refusal> {
+    pub fn action(&self) -> Result<Action, ServiceError> {
         Ok(self.actions()?.0)
     }
 
     /// Returns the action, and the one that older versions built from the same draft if it differs.
-    fn actions(&self) -> Result<(Action, Option<Action>), Refusal> {
+    fn actions(&self) -> Result<(Action, Option<Action>), ServiceError> {
         let text = plain::text(&self.text);
         // Older versions had no attachments.
         let has_another = text != self.text && self.files.is_empty();
@@ -93,7 +93,7 @@ impl Draft {
     }
 
     /// An oversized body is truncated to just over the limit, which is enough for the fold to reject it.
-    fn action_of(&self, text: &str) -> Result<Action, Refusal> {
+    fn action_of(&self, text: &str) -> Result<Action, ServiceError> {
         let end = text.floor_char_boundary(limits::TEXT_BYTES_MAX + char::MAX_LEN_UTF8);
         Ok(Action::Send {
             to: Target::parse_or_refused(&self.to),
@@ -114,10 +114,10 @@ impl Call {
         caller: Caller,
         request: RequestId,
         draft: &Draft,
-    ) -> impl Future<Output = Result<Sent, Refusal>> + Send + use<> {
+    ) -> impl Future<Output = Result<Sent, ServiceError>> + Send + use<> {
         let command = |action| command_of(caller, request, action);
         let offered = draft.actions().map(|(action, as_given)| {
-            let made = command(self.calling(action, &draft.files));
+            let made = command(self.resolve_mentions(action, &draft.files));
             (self.submit(&made), made, as_given.map(command).map(Box::new))
         });
         let call = self.clone();
@@ -139,14 +139,14 @@ impl Call {
     }
 
     /// Adds the attachments and, once every node supports them, the resolved mentions.
-    fn calling(&self, send: Action, files: &[FileId]) -> Action {
+    fn resolve_mentions(&self, send: Action, files: &[FileId]) -> Action {
         let Action::Send { to, text, reply_to, after_request } = send else { return send };
         if files.is_empty() && self.service.inner.core.borrow().level < limits::TALK_LEVEL {
             return Action::Send { to, text, reply_to, after_request };
         }
         let words = mention::words(&text);
         let find = |state: &State| mention::found(&words, |name| state.living_account(name));
-        let found = if words.is_empty() { Mentioned::default() } else { self.peek(find) };
+        let found = if words.is_empty() { Mentioned::default() } else { self.read_untracked(find) };
         let Mentioned { people: mentions, everyone } = found;
         let posting = Posting { to, text, reply_to, after_request, mentions, everyone };
         if files.is_empty() {
@@ -162,14 +162,14 @@ impl Call {
         &self,
         author: AccountId,
         command: Command,
-        accepted: Result<Accepted, Refusal>,
-    ) -> Result<Sent, Refusal> {
+        accepted: Result<Accepted, ServiceError>,
+    ) -> Result<Sent, ServiceError> {
         let accepted = accepted.map_err(|refusal| explained(refusal, command.text()))?;
         let Answer::Sent { conversation, seq, id, time_us } = accepted.answer else {
-            return Err(wrong_answer(&accepted));
+            return Err(unexpected_result(&accepted));
         };
         // On a retry the message may be at another log index, and may have been edited or deleted.
-        let found = self.peek(|state| {
+        let found = self.read_untracked(|state| {
             let place = state.posted(author, conversation, seq)?;
             let is_first = !accepted.repeated && place.body == Some(id.0);
             let message = || state.view(author, &place, Some(&command));
@@ -181,7 +181,8 @@ impl Call {
             None => None,
         };
         // The send succeeded even if its channel has been deleted since.
-        let deleted = || self.peek(|state| deleted_message(state, &command, (id, seq, time_us)));
+        let deleted =
+            || self.read_untracked(|state| deleted_message(state, &command, (id, seq, time_us)));
         let message = message.or_else(deleted).ok_or(Rejection::NoSuchMessage)?;
         Ok(Sent { message, is_repeated: accepted.repeated })
     }
@@ -195,7 +196,7 @@ impl Call {
         caller: Caller,
         request: RequestId,
         (message, text): (MessageId, &str),
-    ) -> Result<MessageView, Refusal> {
+    ) -> Result<MessageView, ServiceError> {
         let text = plain::text(text).into_owned();
         // The fold decides whether it may be empty.
         limits::caption(&text).map_err(|rejection| explained(rejection.into(), Some(&text)))?;
@@ -212,7 +213,7 @@ impl Call {
         caller: Caller,
         request: RequestId,
         message: MessageId,
-    ) -> Result<MessageView, Refusal> {
+    ) -> Result<MessageView, ServiceError> {
         self.change(caller, request, Action::Delete { message }).await
     }
 
@@ -222,15 +223,15 @@ impl Call {
         caller: Caller,
         request: RequestId,
         action: Action,
-    ) -> Result<MessageView, Refusal> {
-        let accepted = self.act(caller, request, action).await?;
+    ) -> Result<MessageView, ServiceError> {
+        let accepted = self.execute(caller, request, action).await?;
         let (Answer::Edited { conversation, seq, .. }
         | Answer::Deleted { conversation, seq, .. }
         | Answer::Changed { conversation, seq, .. }) = accepted.answer
         else {
-            return Err(wrong_answer(&accepted));
+            return Err(unexpected_result(&accepted));
         };
-        let place = self.peek(|state| state.posted(caller.account, conversation, seq));
+        let place = self.read_untracked(|state| state.posted(caller.account, conversation, seq));
         self.shown(caller.account, place.ok_or(Rejection::NoSuchMessage)?).await
     }
 
@@ -243,8 +244,8 @@ impl Call {
         caller: Caller,
         request: RequestId,
         (to, upto): (Target, u64),
-    ) -> Result<(), Refusal> {
-        self.act(caller, request, Action::Mark { to, upto }).await.map(drop)
+    ) -> Result<(), ServiceError> {
+        self.execute(caller, request, Action::Mark { to, upto }).await.map(drop)
     }
 
     /// Returns a page of a conversation's history.
@@ -256,9 +257,10 @@ impl Call {
         caller: Caller,
         to: &Target,
         (window, limit): (Window, Option<usize>),
-    ) -> Result<History, Refusal> {
+    ) -> Result<History, ServiceError> {
         let limit = page(limit)?;
-        let found = self.look(|state| state.history_with(caller.account, to, window, limit))?;
+        let found =
+            self.read_state(|state| state.history_with(caller.account, to, window, limit))?;
         self.with_texts(caller, found).await
     }
 
@@ -272,13 +274,17 @@ impl Call {
         to: &Target,
         seq: u64,
         (window, limit): (Window, Option<usize>),
-    ) -> Result<History, Refusal> {
+    ) -> Result<History, ServiceError> {
         let part = (window, page(limit)?);
-        let found = self.look(|state| state.thread(caller.account, to, seq, part))?;
+        let found = self.read_state(|state| state.thread(caller.account, to, seq, part))?;
         self.with_texts(caller, found).await
     }
 
-    async fn with_texts(&self, caller: Caller, found: chat::History) -> Result<History, Refusal> {
+    async fn with_texts(
+        &self,
+        caller: Caller,
+        found: chat::History,
+    ) -> Result<History, ServiceError> {
         let items = self.messages(caller.account, &found.items).await?;
         let chat::History { first, last, more_before, more_after, .. } = found;
         Ok(History { items, first, last, more_before, more_after })
@@ -293,9 +299,9 @@ impl Call {
         caller: Caller,
         after: Option<u64>,
         limit: Option<usize>,
-    ) -> Result<(Vec<Conversation>, Option<u64>), Refusal> {
+    ) -> Result<(Vec<Conversation>, Option<u64>), ServiceError> {
         let limit = page(limit)?;
-        let page = self.look(|state| state.inbox(caller.account, after, limit))?;
+        let page = self.read_state(|state| state.inbox(caller.account, after, limit))?;
         let places: Vec<Posted> = page.items.iter().filter_map(|item| item.last).collect();
         let mut last = self.messages(caller.account, &places).await?.into_iter().peekable();
         let items = page.items.into_iter().map(|item| Conversation {
@@ -314,12 +320,16 @@ impl Call {
     ///
     /// # Errors
     /// It does not exist or is not visible to the caller, or this node cannot read its log.
-    pub async fn message(&self, caller: Caller, id: MessageId) -> Result<MessageView, Refusal> {
-        let place = self.look(|state| state.message(caller.account, id))?;
+    pub async fn message(
+        &self,
+        caller: Caller,
+        id: MessageId,
+    ) -> Result<MessageView, ServiceError> {
+        let place = self.read_state(|state| state.message(caller.account, id))?;
         self.shown(caller.account, place).await
     }
 
-    async fn shown(&self, reader: AccountId, place: Posted) -> Result<MessageView, Refusal> {
+    async fn shown(&self, reader: AccountId, place: Posted) -> Result<MessageView, ServiceError> {
         let message = self.messages(reader, &[place]).await?.pop();
         Ok(message.ok_or(Rejection::NoSuchMessage)?)
     }
@@ -331,11 +341,11 @@ impl Call {
         &self,
         reader: AccountId,
         places: &[Posted],
-    ) -> Result<Vec<MessageView>, Refusal> {
+    ) -> Result<Vec<MessageView>, ServiceError> {
         if places.is_empty() {
             return Ok(Vec::new());
         }
-        let places = self.with_texts_of_now(reader, places);
+        let places = self.with_current_bodies(reader, places);
         let indexes = places.iter().filter_map(|place| place.body).collect();
         let commands = self.service.commands(indexes).await?;
         let state = self.service.inner.fold.state();
@@ -351,7 +361,7 @@ impl Call {
         drop(state);
         found.ok_or_else(|| {
             tracing::error!(?places, "a message's body is missing from the log");
-            Refusal::unavailable("unavailable", "this node cannot read its log now")
+            ServiceError::unavailable("unavailable", "this node cannot read its log now")
         })
     }
 }
@@ -384,7 +394,7 @@ fn deleted_message(
 }
 
 /// Adds the offending control character and its position to the error.
-fn explained(refusal: Refusal, text: Option<&str>) -> Refusal {
+fn explained(refusal: ServiceError, text: Option<&str>) -> ServiceError {
     let is_control = refusal.code == Rejection::TextControl.code();
     refusal.at(text.filter(|_| is_control).and_then(plain::control))
 }
@@ -393,7 +403,7 @@ fn explained(refusal: Refusal, text: Option<&str>) -> Refusal {
 ///
 /// # Errors
 /// The name is invalid.
-pub fn channel(name: &str) -> Result<Target, Refusal> {
+pub fn channel(name: &str) -> Result<Target, ServiceError> {
     Ok(Target::Channel(named(name)?))
 }
 
@@ -401,7 +411,7 @@ pub fn channel(name: &str) -> Result<Target, Refusal> {
 ///
 /// # Errors
 /// The name is invalid.
-pub fn user(name: &str) -> Result<Target, Refusal> {
+pub fn user(name: &str) -> Result<Target, ServiceError> {
     let name = limits::name(plain::name(name, '@'));
     Ok(name.map(Target::User).map_err(|_invalid| Rejection::NoSuchUser)?)
 }

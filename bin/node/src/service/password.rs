@@ -1,7 +1,7 @@
 //! Password hashing with Argon2id on the blocking pool, with limits on concurrency and queue length. An unknown
 //! account costs the same hashes and gets the same error as a wrong password.
 
-mod form;
+mod normalize;
 
 use std::sync::Arc;
 
@@ -11,15 +11,15 @@ use argon2::{
 };
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-pub(super) use self::form::New;
-use super::Refusal;
+pub(super) use self::normalize::NewPassword;
+use super::ServiceError;
 use crate::{
     allocator,
     config::{Limits, size},
 };
 
 /// Dummy hash for unknown accounts. No known password matches it.
-const HASH_OF_NOTHING: &str = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$\
+const DUMMY_HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$\
                                AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
 /// The password hasher and its limits. The Argon2id parameters are m = 19456 KiB, t = 2, p = 1.
@@ -59,11 +59,11 @@ impl Passwords {
     /// `known` is the account's current hash, if any.
     pub(super) async fn hash(
         &self,
-        password: New,
+        password: NewPassword,
         salt: [u8; 16],
         known: Option<String>,
-    ) -> Result<String, Refusal> {
-        let New { given, form } = password;
+    ) -> Result<String, ServiceError> {
+        let NewPassword { given, form } = password;
         let hashed = self.run(move || {
             // Older versions hashed passwords without normalizing them. If one of them executed this request, reuse
             // its hash, or the retry would count as a different request.
@@ -84,9 +84,9 @@ impl Passwords {
         &self,
         password: &str,
         hash: Option<String>,
-    ) -> Result<bool, Refusal> {
-        let forms = form::all_kept(password);
-        let hash = hash.unwrap_or_else(|| HASH_OF_NOTHING.to_owned());
+    ) -> Result<bool, ServiceError> {
+        let forms = normalize::stored_forms(password);
+        let hash = hash.unwrap_or_else(|| DUMMY_HASH.to_owned());
         self.run(move || {
             PasswordHash::new(&hash).is_ok_and(|parsed| {
                 let is_right = |form: &String| {
@@ -101,10 +101,10 @@ impl Passwords {
     async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, Refusal> {
+    ) -> Result<T, ServiceError> {
         let place = Arc::clone(&self.places)
             .try_acquire_owned()
-            .map_err(|_full| Refusal::too_fast("too many people are logging in at once"))?;
+            .map_err(|_full| ServiceError::too_fast("too many people are logging in at once"))?;
         let turn =
             Arc::clone(&self.running).acquire_owned().await.map_err(|closed| cannot(&closed))?;
         // The task owns the permits, so that they are held until the hash is done even if the client disconnects.
@@ -124,17 +124,17 @@ fn phc(password: &str, salt: [u8; 16]) -> argon2::password_hash::Result<Password
     Argon2::default().hash_password_with_salt(password.as_bytes(), &salt)
 }
 
-fn cannot(error: &dyn std::fmt::Display) -> Refusal {
+fn cannot(error: &dyn std::fmt::Display) -> ServiceError {
     tracing::error!(%error, "a password could not be hashed");
-    Refusal::unavailable("unavailable", "passwords cannot be checked on this node now")
+    ServiceError::unavailable("unavailable", "passwords cannot be checked on this node now")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    async fn hash(passwords: &Passwords, password: &str) -> Result<String, Refusal> {
-        passwords.hash(New::of(password.to_owned())?, [7; 16], None).await
+    async fn hash(passwords: &Passwords, password: &str) -> Result<String, ServiceError> {
+        passwords.hash(NewPassword::of(password.to_owned())?, [7; 16], None).await
     }
 
     #[tokio::test]
@@ -161,7 +161,7 @@ mod tests {
                 assert!(is_right, "{typed:?} opens {kept:?}");
             }
             let retried = passwords
-                .hash(New::of(kept.to_owned()).unwrap(), [7; 16], Some(known.clone()))
+                .hash(NewPassword::of(kept.to_owned()).unwrap(), [7; 16], Some(known.clone()))
                 .await;
             assert_eq!(retried.unwrap(), known, "a retry stays the same request");
         }
@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn an_unknown_account_costs_what_a_known_one_does() {
-        let nothing = PasswordHash::new(HASH_OF_NOTHING).unwrap();
+        let nothing = PasswordHash::new(DUMMY_HASH).unwrap();
         let real = phc("correct horse", [7; 16]).unwrap();
         assert_eq!((&nothing.algorithm, &nothing.params), (&real.algorithm, &real.params));
         let lengths = |hash: &PasswordHash| {

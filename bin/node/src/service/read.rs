@@ -12,10 +12,10 @@ use tokio::{
 };
 
 use super::{RETRY_PAUSE, Service};
-use crate::{driver::Request, errors::chain, fold::texts_at};
+use crate::{driver::Request, errors::chain, fold::bodies_at};
 
 /// Time allowed for in-flight entries to reach a node whose disk is full.
-const ON_ITS_WAY: Duration = Duration::from_millis(100);
+const IN_FLIGHT_GRACE: Duration = Duration::from_millis(100);
 
 /// The reason why a read failed.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -27,9 +27,7 @@ pub(crate) enum ReadError {
     #[error("{0}")]
     Down(Arc<str>),
     /// The local state did not reach the index before the deadline.
-    #[error(
-        "this node has applied the log up to {applied}, but the read requires index {wanted}"
-    )]
+    #[error("this node has applied the log up to {applied}, but the read requires index {wanted}")]
     Behind {
         /// The required index.
         wanted: u64,
@@ -89,14 +87,14 @@ impl Service {
         let reached = tokio::select! {
             biased;
             reached = reached => reached,
-            () = self.has_no_room_for(index) => None,
+            () = self.disk_full_before(index) => None,
         };
         reached.ok_or_else(|| ReadError::Behind { wanted: index, applied: self.applied_now() })
     }
 
     /// Completes if the entry is missing and the disk is full, so that the client can try another node.
-    async fn has_no_room_for(&self, index: u64) {
-        sleep(ON_ITS_WAY).await;
+    async fn disk_full_before(&self, index: u64) {
+        sleep(IN_FLIGHT_GRACE).await;
         let lacks = || self.inner.store.reader.bounds().1 < index;
         let mut core = self.inner.core.clone();
         if core.wait_for(|core| core.room == Room::None && lacks()).await.is_err() {
@@ -117,12 +115,12 @@ impl Service {
     }
 
     /// Confirms the state in the background of a stale read, to keep the reported staleness accurate.
-    pub fn refresh(&self, patience: Duration) {
+    pub fn refresh(&self, timeout: Duration) {
         if let Some(turn) = self.shared.age.turn() {
             let service = self.clone();
             tokio::spawn(
                 async move {
-                    if let Err(error) = service.barrier(Instant::now() + patience).await {
+                    if let Err(error) = service.barrier(Instant::now() + timeout).await {
                         tracing::debug!(%error, "cannot confirm that the state is current");
                     }
                     drop(turn);
@@ -138,7 +136,7 @@ impl Service {
         indexes: Vec<u64>,
     ) -> Result<BTreeMap<u64, Command>, ReadError> {
         let (store, history) = (self.inner.store.clone(), self.inner.history.clone());
-        let found = spawn_blocking(move || texts_at(&store, &history, indexes)).await;
+        let found = spawn_blocking(move || bodies_at(&store, &history, indexes)).await;
         let found = found.map_err(|error| ReadError::Log(error.to_string()))?;
         Ok(found.map_err(|error| ReadError::Log(chain(&error)))?.into_iter().collect())
     }

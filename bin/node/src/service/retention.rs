@@ -17,11 +17,11 @@ use tokio::{
 use super::{GatewayError, Service};
 
 /// Interval between checks for expired data.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum conversations examined while holding the state lock.
 const CONVERSATIONS_MAX: usize = 1_000;
 /// Timeout for one deletion.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Service {
     /// Deletes expired messages and files until `shutdown` is true.
@@ -36,7 +36,7 @@ impl Service {
                 continue;
             }
             tokio::select! {
-                () = sleep(LOOK_EVERY) => {}
+                () = sleep(POLL_INTERVAL) => {}
                 changed = shutdown.changed() => if changed.is_err() { break },
             }
         }
@@ -72,7 +72,7 @@ impl Service {
     async fn delete(&self, body: Body) -> bool {
         let Ok(request) = self.request_id() else { return false };
         let command = Command::new(request, body);
-        match self.submit(&command, Instant::now() + PATIENCE).await {
+        match self.submit(&command, Instant::now() + TIMEOUT).await {
             Ok(submitted) => submitted.outcome.is_ok(),
             Err(error) => {
                 tracing::debug!(%error, "cannot delete expired data; retrying later");

@@ -16,17 +16,17 @@ use tokio::{
 };
 
 use super::{
-    Call, Caller, ReadError, Refusal, Service,
+    Call, Caller, ReadError, Service, ServiceError,
     budget::Places,
-    call::page,
-    refusal::Kind,
+    context::page,
+    error::Kind,
     shares::{FairGuard, FairLock},
 };
 use crate::{
     errors::chain,
-    fold::texts_at,
+    fold::bodies_at,
     history::{History, Store},
-    search::{Filters, Hints, IndexThread, Mistake, Query, Sources, Words, excerpt},
+    search::{CandidateFilter, Filters, IndexThread, Query, QueryError, Sources, Words, excerpt},
 };
 
 /// Maximum searches that are running or queued.
@@ -73,25 +73,25 @@ pub struct Found {
 /// Concurrency limits for searches.
 #[derive(Debug)]
 pub(super) struct Searches {
-    line: Places,
+    queue: Places,
     /// Only one search reads at a time, which leaves a two-core machine one core for other requests.
     turns: FairLock,
 }
 
 impl Searches {
     pub(super) fn new() -> Self {
-        Self { line: Places::new(WAITING_MAX), turns: FairLock::default() }
+        Self { queue: Places::new(WAITING_MAX), turns: FairLock::default() }
     }
 }
 
-impl From<Mistake> for Refusal {
-    fn from(mistake: Mistake) -> Self {
-        Self::new(Kind::Malformed, "search_malformed", mistake.to_string(), mistake.hint())
+impl From<QueryError> for ServiceError {
+    fn from(error: QueryError) -> Self {
+        Self::new(Kind::Malformed, "search_malformed", error.to_string(), error.hint())
     }
 }
 
 impl Search {
-    fn query(&self) -> Result<Query, Mistake> {
+    fn query(&self) -> Result<Query, QueryError> {
         let Self { to, author, before, after, .. } = self;
         let [to, author, before, after] = [to, author, before, after].map(Option::as_deref);
         Query::parse(&self.text, Filters { to, author, before, after })
@@ -101,17 +101,17 @@ impl Search {
     ///
     /// # Errors
     /// The query is invalid.
-    pub fn check(&self) -> Result<(), Refusal> {
+    pub fn check(&self) -> Result<(), ServiceError> {
         Ok(self.query().map(drop)?)
     }
 }
 
 /// The state of a running search.
 #[derive(Debug)]
-struct Hunt {
+struct SearchCursor {
     walk: Walk,
     words: Words,
-    hints: Hints,
+    hints: CandidateFilter,
     limit: usize,
     /// Entries of the next step.
     entries: u64,
@@ -123,7 +123,7 @@ struct Hunt {
     history: History,
 }
 
-impl Hunt {
+impl SearchCursor {
     /// Runs one step. Returns whether the search is finished.
     fn step(&mut self) -> Result<bool, ReadError> {
         if self.ahead.is_empty() {
@@ -140,9 +140,9 @@ impl Hunt {
         let next: Vec<Passed> = self.ahead.drain(..count).collect();
         self.texts = TEXTS_MAX.min(self.texts * 4);
         let has_words = self.with_words(&next)?;
-        let room = self.limit - self.found.len();
+        let remaining = self.limit - self.found.len();
         let found = next.into_iter().filter(|passed| has_words.binary_search(&passed.body).is_ok());
-        self.found.extend(found.take(room));
+        self.found.extend(found.take(remaining));
         Ok(self.found.len() == self.limit)
     }
 
@@ -153,7 +153,7 @@ impl Hunt {
             indexes.sort_unstable();
             return Ok(indexes);
         }
-        let texts = texts_at(&self.store, &self.history, indexes);
+        let texts = bodies_at(&self.store, &self.history, indexes);
         let texts = texts.map_err(|error| ReadError::Log(chain(&error)))?;
         let found = texts
             .iter()
@@ -181,15 +181,15 @@ impl Service {
     /// Starts building the search index in the data directory. `log` is the log's unique id.
     pub(crate) fn start_index(&self, data_dir: PathBuf, log: u128) -> io::Result<IndexThread> {
         let core = self.inner.core.clone();
-        let (fold, goals) = (Arc::clone(&self.inner.fold), core.clone());
+        let (fold, status) = (Arc::clone(&self.inner.fold), core.clone());
         let sources = Sources {
             data_dir,
             log,
             fold: Arc::clone(&self.inner.fold),
             store: self.inner.store.clone(),
-            has_room: Box::new(move || core.borrow().room == Room::Enough),
+            has_space: Box::new(move || core.borrow().room == Room::Enough),
             is_ready: Box::new(move || {
-                goals.borrow().goal.is_some_and(|goal| fold.applied() >= goal.0)
+                status.borrow().goal.is_some_and(|goal| fold.applied() >= goal.0)
             }),
         };
         IndexThread::start(sources, self.shared.index.clone())
@@ -207,16 +207,16 @@ impl Call {
         &self,
         caller: Caller,
         asked: &Search,
-    ) -> Result<(Vec<Found>, Option<MessageId>), Refusal> {
+    ) -> Result<(Vec<Found>, Option<MessageId>), ServiceError> {
         let limit = page(asked.limit)?;
         let Query { words, wanted } = asked.query()?;
         let _slot = self.service.search_slot(caller)?;
-        let line = &self.service.shared.searches.line;
-        let _place = line
-            .take()
-            .ok_or_else(|| Refusal::unavailable("busy", "too many searches are queued on this node"))?;
+        let queue = &self.service.shared.searches.queue;
+        let _place = queue.take().ok_or_else(|| {
+            ServiceError::unavailable("busy", "too many searches are queued on this node")
+        })?;
         let walk = self.scan(caller.account, &wanted, asked.next)?;
-        let mut hunt = Hunt {
+        let mut cursor = SearchCursor {
             walk,
             hints: self.service.shared.index.hints(&words),
             words: words.clone(),
@@ -231,28 +231,28 @@ impl Call {
         loop {
             let turn = self.turn(caller).await?;
             let step = spawn_blocking(move || {
-                let is_over = hunt.step();
+                let is_over = cursor.step();
                 drop(turn);
-                (hunt, is_over)
+                (cursor, is_over)
             });
             let (after, is_over) = step.await.map_err(|error| ReadError::Log(error.to_string()))?;
-            hunt = after;
+            cursor = after;
             if is_over? {
                 break;
             }
         }
-        Ok((self.found(caller, &words, &hunt.found).await?, hunt.next()))
+        Ok((self.found(caller, &words, &cursor.found).await?, cursor.next()))
     }
 
     /// Waits for the turn to run one search step.
-    async fn turn(&self, caller: Caller) -> Result<FairGuard, Refusal> {
+    async fn turn(&self, caller: Caller) -> Result<FairGuard, ServiceError> {
         let turns = &self.service.shared.searches.turns;
         let turn = timeout_at(self.deadline, turns.lock(caller.account)).await;
         let turn = turn.ok().filter(|_| Instant::now() < self.deadline);
         let hint = "narrow the search to one conversation (`in:`) or a shorter period (`after:`)";
-        turn.ok_or_else(|| Refusal {
+        turn.ok_or_else(|| ServiceError {
             hint: hint.to_owned(),
-            ..Refusal::unavailable("too_slow", "the search timed out")
+            ..ServiceError::unavailable("too_slow", "the search timed out")
         })
     }
 
@@ -263,8 +263,8 @@ impl Call {
         caller: Caller,
         words: &Words,
         found: &[Passed],
-    ) -> Result<Vec<Found>, Refusal> {
-        let places: Vec<_> = self.peek(|state| {
+    ) -> Result<Vec<Found>, ServiceError> {
+        let places: Vec<_> = self.read_untracked(|state| {
             found.iter().filter_map(|passed| state.place_of(caller.account, passed)).collect()
         });
         let messages = self.messages(caller.account, &places).await?;

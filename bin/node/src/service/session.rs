@@ -9,7 +9,7 @@ use chat::{
 };
 use futures_util::FutureExt as _;
 
-use super::{Call, Refusal, Service, call::command_of};
+use super::{Call, Service, ServiceError, context::command_of};
 use crate::genesis::token_hash;
 
 const TOKEN_BYTES: usize = 32;
@@ -28,7 +28,7 @@ impl Service {
     ///
     /// # Errors
     /// The system's random number generator fails.
-    pub fn request_id(&self) -> Result<RequestId, Refusal> {
+    pub fn request_id(&self) -> Result<RequestId, ServiceError> {
         Ok(RequestId::new(self.clock_us() / 1000, u128::from_le_bytes(random()?)))
     }
 }
@@ -38,19 +38,19 @@ impl Call {
     ///
     /// # Errors
     /// The session has ended or never existed, or no leader could be confirmed in time.
-    pub async fn caller(&self, token: TokenHash) -> Result<Caller, Refusal> {
+    pub async fn caller(&self, token: TokenHash) -> Result<Caller, ServiceError> {
         if let Some(caller) = self.known(token) {
             return Ok(caller);
         }
         self.barrier().await?;
-        self.known(token).ok_or_else(Refusal::session_ended)
+        self.known(token).ok_or_else(ServiceError::session_ended)
     }
 
     /// Authenticates a token and counts the request against the account's rate limit.
     ///
     /// # Errors
     /// The rate limit is exceeded. See also [`caller`](Self::caller).
-    pub async fn counted(&self, token: TokenHash) -> Result<Caller, Refusal> {
+    pub async fn counted(&self, token: TokenHash) -> Result<Caller, ServiceError> {
         let caller = self.caller(token).await?;
         self.service.count(caller)?;
         self.keep(caller);
@@ -60,13 +60,14 @@ impl Call {
     /// Renews the session at most once a day, in the background. If that fails, a later request retries.
     fn keep(&self, caller: Caller) {
         let now_us = self.service.clock_us();
-        let used_us = self.peek(|state| state.session_used_us(caller.account, caller.session));
+        let used_us =
+            self.read_untracked(|state| state.session_used_us(caller.account, caller.session));
         let is_due = used_us.is_some_and(|used_us| now_us >= used_us.saturating_add(DAY_US));
         if !is_due || self.service.inner.core.borrow().level < TEAM_LEVEL {
             return;
         }
         let (Ok(turn), Ok(request)) = (
-            Arc::clone(&self.service.shared.keep_turn).try_acquire_owned(),
+            Arc::clone(&self.service.shared.renewal_permit).try_acquire_owned(),
             self.service.request_id(),
         ) else {
             return;
@@ -86,38 +87,43 @@ impl Call {
     /// Returns the time until the caller's session expires if it is not used again, in microseconds.
     #[must_use]
     pub fn session_lasts_us(&self, caller: Caller) -> u64 {
-        let used_us = self.peek(|state| state.session_used_us(caller.account, caller.session));
+        let used_us =
+            self.read_untracked(|state| state.session_used_us(caller.account, caller.session));
         let ends_us = used_us.map_or(0, |used_us| used_us.saturating_add(SESSION_LIFETIME_US));
         ends_us.saturating_sub(self.service.clock_us())
     }
 
     /// Requires at least this role. The check is linearizable, so it sees any earlier demotion.
-    pub(super) async fn must_be(&self, caller: Caller, role: Role) -> Result<(), Refusal> {
+    pub(super) async fn require_role(
+        &self,
+        caller: Caller,
+        role: Role,
+    ) -> Result<(), ServiceError> {
         self.barrier().await?;
-        let account = self.peek(|state| state.account(caller.account));
+        let account = self.read_untracked(|state| state.account(caller.account));
         let has = account.ok_or(Rejection::SessionEnded)?.role;
         if has >= role { Ok(()) } else { Err(Rejection::NotAllowed.into()) }
     }
 
     fn known(&self, token: TokenHash) -> Option<Caller> {
         let now_us = self.service.clock_us();
-        let (account, session, _) = self.peek(|state| state.session(&token, now_us))?;
+        let (account, session, _) = self.read_untracked(|state| state.session(&token, now_us))?;
         Some(Caller { account, session })
     }
 }
 
 /// Bytes from the system's generator.
-fn random<const N: usize>() -> Result<[u8; N], Refusal> {
+fn random<const N: usize>() -> Result<[u8; N], ServiceError> {
     let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map_err(|error| {
         tracing::error!(%error, "the system's random number generator failed");
-        Refusal::unavailable("unavailable", "this node cannot generate random bytes now")
+        ServiceError::unavailable("unavailable", "this node cannot generate random bytes now")
     })?;
     Ok(bytes)
 }
 
 /// Generates a token and its hash. Only the hash may enter the log.
-pub(super) fn fresh_token() -> Result<(String, TokenHash), Refusal> {
+pub(super) fn fresh_token() -> Result<(String, TokenHash), ServiceError> {
     let token = URL_SAFE_NO_PAD.encode(random::<TOKEN_BYTES>()?);
     let hash = token_hash(&token);
     Ok((token, hash))

@@ -2,7 +2,7 @@
 
 use chat::{Action, Keep, Registration, RequestId, Role, Setting, TeamAct, limits::SECOND_US};
 
-use super::{Call, Caller, Refusal, SubmitError, refusal::Kind};
+use super::{Call, Caller, ServiceError, SubmitError, error::Kind};
 
 /// Warning for open registration on an address that strangers can reach.
 const OPEN_TO_ALL: &str = "anyone who can reach this address can register and read all public channels: use `registration invite` to \
@@ -37,8 +37,8 @@ impl Call {
     ///
     /// # Errors
     /// The caller is neither.
-    pub async fn settings(&self, caller: Caller) -> Result<Settings, Refusal> {
-        self.must_be(caller, Role::Admin).await?;
+    pub async fn settings(&self, caller: Caller) -> Result<Settings, ServiceError> {
+        self.require_role(caller, Role::Admin).await?;
         Ok(self.settings_now())
     }
 
@@ -51,8 +51,8 @@ impl Call {
         caller: Caller,
         request: RequestId,
         ChangeSettings { registration, erase_within_s, keep }: ChangeSettings,
-    ) -> Result<Settings, Refusal> {
-        self.must_be(caller, Role::Admin).await?;
+    ) -> Result<Settings, ServiceError> {
+        self.require_role(caller, Role::Admin).await?;
         // Apply the changes that may be rejected first, so that a rejection changes nothing.
         let erase = erase_within_s.map(|seconds| {
             let within_us = seconds.saturating_mul(SECOND_US);
@@ -65,7 +65,7 @@ impl Call {
         });
         let later = retain.into_iter().map(|setting| Action::Team(TeamAct::Set(setting)));
         for (number, action) in (0..).zip(erase.into_iter().chain(later).chain(register)) {
-            let done = self.act(caller, sibling(request, number)?, action).await;
+            let done = self.execute(caller, sibling(request, number)?, action).await;
             done.map_err(|refusal| {
                 // `Unavailable` would wrongly claim that nothing was done.
                 let is_half_done = number > 0 && refusal.kind == Kind::Unavailable;
@@ -77,7 +77,7 @@ impl Call {
 
     fn settings_now(&self) -> Settings {
         let is_near = is_on_this_machine(&self.service.address());
-        self.look(|state| Settings {
+        self.read_state(|state| Settings {
             registration: state.registration(),
             erase_within_s: state.erase_within_us() / SECOND_US,
             retention_s: state.settings().retention_us.map(|us| us / SECOND_US),
@@ -93,7 +93,7 @@ fn is_on_this_machine(address: &str) -> bool {
 }
 
 /// Derives a deterministic id for a request's command with this number. Number 0 is the request's own id.
-pub(super) fn sibling(request: RequestId, number: u8) -> Result<RequestId, Refusal> {
+pub(super) fn sibling(request: RequestId, number: u8) -> Result<RequestId, ServiceError> {
     let mut bytes = request.bytes();
     bytes[15] ^= number;
     Ok(RequestId::from_bytes(bytes)?)

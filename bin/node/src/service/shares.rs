@@ -13,7 +13,7 @@ use chat::{AccountId, TokenHash};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
 use super::{
-    Caller, Kind, Refusal, Service,
+    Caller, Kind, Service, ServiceError,
     budget::{Share, Shares},
     throttle::neighbourhood,
 };
@@ -68,7 +68,7 @@ impl<K: Ord + Copy> InFlightLimit<K> {
         Self { requests: Shares::new(requests), bytes: Shares::new(bytes) }
     }
 
-    fn take(&self, key: K, bytes: usize, client: &str) -> Result<[Share<K>; 2], Refusal> {
+    fn take(&self, key: K, bytes: usize, client: &str) -> Result<[Share<K>; 2], ServiceError> {
         let request = self.requests.take(key).ok_or_else(|| {
             exceeded(client, &format!("{} unanswered requests", self.requests.limit()))
         })?;
@@ -88,7 +88,7 @@ impl Service {
         token: Option<TokenHash>,
         from: IpAddr,
         bytes: usize,
-    ) -> Result<InFlight, Refusal> {
+    ) -> Result<InFlight, ServiceError> {
         let now_us = self.clock_us();
         let session = token.and_then(|token| self.inner.fold.state().session(&token, now_us));
         if let Some((account, ..)) = session {
@@ -104,20 +104,20 @@ impl Service {
         &self,
         account: AccountId,
         bytes: usize,
-    ) -> Result<InFlight, Refusal> {
+    ) -> Result<InFlight, ServiceError> {
         let held = self.shared.shares.accounts.take(account, bytes, ACCOUNT)?;
         Ok(InFlight::Account { _held: held })
     }
 
-    pub(crate) fn websocket_slot(&self, caller: Caller) -> Result<Share<AccountId>, Refusal> {
+    pub(crate) fn websocket_slot(&self, caller: Caller) -> Result<Share<AccountId>, ServiceError> {
         slot(&self.shared.shares.websockets, caller, "open WebSockets")
     }
 
-    pub(super) fn search_slot(&self, caller: Caller) -> Result<Share<AccountId>, Refusal> {
+    pub(super) fn search_slot(&self, caller: Caller) -> Result<Share<AccountId>, ServiceError> {
         slot(&self.shared.shares.searches, caller, "parallel searches")
     }
 
-    pub(super) fn download_slot(&self, caller: Caller) -> Result<Share<AccountId>, Refusal> {
+    pub(super) fn download_slot(&self, caller: Caller) -> Result<Share<AccountId>, ServiceError> {
         slot(&self.shared.shares.downloads, caller, "parallel downloads")
     }
 }
@@ -128,13 +128,13 @@ fn slot(
     shares: &Shares<AccountId>,
     caller: Caller,
     resource: &str,
-) -> Result<Share<AccountId>, Refusal> {
+) -> Result<Share<AccountId>, ServiceError> {
     let share = shares.take(caller.account);
     share.ok_or_else(|| exceeded(ACCOUNT, &format!("{} {resource}", shares.limit())))
 }
 
-fn exceeded(client: &str, limit: &str) -> Refusal {
-    Refusal::new(
+fn exceeded(client: &str, limit: &str) -> ServiceError {
+    ServiceError::new(
         Kind::TooFast,
         "share_exceeded",
         format!("{client} may have at most {limit} on this node"),

@@ -44,7 +44,7 @@ pub(crate) enum SubmitError {
     #[error("the command is too large")]
     TooLarge,
     /// Nothing was done: some node does not support the command yet.
-    #[error("this is unavailable until all nodes are upgraded")]
+    #[error("not every node runs a version that supports this yet")]
     UpgradeUnderWay,
     /// The command may or may not take effect. A retry with the same request id finds out.
     #[error("the outcome is unknown")]
@@ -59,10 +59,10 @@ enum Attempt {
 }
 
 /// A command that was queued for the driver.
-struct Offered {
+struct QueuedProposal {
     /// Signals status changes since the command was queued.
     core: watch::Receiver<CoreStatus>,
-    line: Result<oneshot::Receiver<Result<Submitted, Refused>>, Attempt>,
+    receiver: Result<oneshot::Receiver<Result<Submitted, Refused>>, Attempt>,
 }
 
 impl Service {
@@ -91,13 +91,13 @@ impl Service {
 
     async fn follow_up(
         &self,
-        mut offered: Offered,
+        mut offered: QueuedProposal,
         body: &Bytes,
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
         let mut maybe_done = false;
         loop {
-            let error = match timeout_at(deadline, outcome(offered.line)).await {
+            let error = match timeout_at(deadline, outcome(offered.receiver)).await {
                 Ok(Attempt::Done(submitted)) => return Ok(submitted),
                 Ok(Attempt::Final(error)) if !maybe_done => return Err(error),
                 // An earlier attempt may yet take effect, whatever became of this one.
@@ -120,26 +120,28 @@ impl Service {
 
     /// Queues the command for the driver. Fails immediately while chat is down: waiting would not help, and another
     /// node may have newer information.
-    fn offer(&self, body: &Bytes) -> Result<Offered, Arc<str>> {
+    fn offer(&self, body: &Bytes) -> Result<QueuedProposal, Arc<str>> {
         let mut core = self.inner.core.clone();
         if let Some(down) = core.borrow_and_update().down.clone() {
             return Err(down);
         }
         let (answer, answered) = oneshot::channel();
         let request = Request::Propose { body: body.clone(), answer };
-        let line = match self.inner.requests.try_send(request) {
+        let receiver = match self.inner.requests.try_send(request) {
             Ok(()) => Ok(answered),
             Err(TrySendError::Full(_)) => {
                 Err(Attempt::Retry { unknown: false, error: SubmitError::Busy })
             }
             Err(TrySendError::Closed(_)) => Err(Attempt::Final(SubmitError::Unavailable)),
         };
-        Ok(Offered { core, line })
+        Ok(QueuedProposal { core, receiver })
     }
 }
 
-async fn outcome(line: Result<oneshot::Receiver<Result<Submitted, Refused>>, Attempt>) -> Attempt {
-    let answered = match line {
+async fn outcome(
+    receiver: Result<oneshot::Receiver<Result<Submitted, Refused>>, Attempt>,
+) -> Attempt {
+    let answered = match receiver {
         Ok(answered) => answered,
         Err(attempt) => return attempt,
     };

@@ -10,10 +10,10 @@ use chat::{
 };
 
 use super::{
-    Call, Caller, Opened, Refusal,
+    Call, Caller, Opened, ServiceError,
     account::Account,
-    call::{page, wrong_answer},
     channel::named,
+    context::{page, unexpected_result},
     password,
     session::fresh_token,
     setting::sibling,
@@ -71,7 +71,7 @@ impl Call {
         caller: Caller,
         request: RequestId,
         asked: NewInvite,
-    ) -> Result<(InviteView, Link), Refusal> {
+    ) -> Result<(InviteView, Link), ServiceError> {
         let lifetime_s = asked.lifetime_s.unwrap_or(INVITE_LIFETIME_S);
         let channels = asked.channels.iter().map(|name| named(name));
         let channels = channels.collect::<Result<Vec<_>, _>>()?;
@@ -82,11 +82,11 @@ impl Call {
             lifetime_us: lifetime_s.saturating_mul(SECOND_US),
             channels,
         };
-        let accepted = self.act_in_team(caller, request, act).await?;
+        let accepted = self.execute_team_action(caller, request, act).await?;
         let Answer::InviteMade { invite, expires_us } = accepted.answer else {
-            return Err(wrong_answer(&accepted));
+            return Err(unexpected_result(&accepted));
         };
-        let made = self.look(|state| state.invites(caller.account, 0))?;
+        let made = self.read_state(|state| state.invites(caller.account, 0))?;
         let made = made.into_iter().find(|view| view.id == invite);
         // On a late retry the invite may already be used up or revoked.
         let made = made.ok_or(Rejection::NoSuchInvite)?;
@@ -97,10 +97,10 @@ impl Call {
     ///
     /// # Errors
     /// The caller lacks the permission.
-    pub async fn invites(&self, caller: Caller) -> Result<Vec<InviteView>, Refusal> {
+    pub async fn invites(&self, caller: Caller) -> Result<Vec<InviteView>, ServiceError> {
         self.barrier().await?;
         let now_us = self.service.clock_us();
-        Ok(self.look(|state| state.invites(caller.account, now_us))?)
+        Ok(self.read_state(|state| state.invites(caller.account, now_us))?)
     }
 
     /// Revokes an invite.
@@ -112,8 +112,8 @@ impl Call {
         caller: Caller,
         request: RequestId,
         invite: InviteId,
-    ) -> Result<(), Refusal> {
-        self.act_in_team(caller, request, TeamAct::RevokeInvite { invite }).await.map(drop)
+    ) -> Result<(), ServiceError> {
+        self.execute_team_action(caller, request, TeamAct::RevokeInvite { invite }).await.map(drop)
     }
 
     /// Changes an account's role, or suspends or unsuspends it.
@@ -125,20 +125,22 @@ impl Call {
         caller: Caller,
         request: RequestId,
         (name, change): (&str, ChangeUser),
-    ) -> Result<AccountView, Refusal> {
+    ) -> Result<AccountView, ServiceError> {
         let user = known_user(name)?;
         let role = change.role.map(|role| TeamAct::SetRole { user: user.clone(), role });
         let suspend = |suspended| TeamAct::Suspend { user: user.clone(), suspended };
         let acts = role.into_iter().chain(change.suspended.map(suspend));
         let mut is_asked = false;
         for (act, request) in acts.zip([request, sibling(request, 1)?]) {
-            self.act_in_team(caller, request, act).await?;
+            self.execute_team_action(caller, request, act).await?;
             is_asked = true;
         }
         if !is_asked {
-            return Err(Refusal::malformed("specify a role, or whether the account is suspended"));
+            return Err(ServiceError::malformed(
+                "specify a role, or whether the account is suspended",
+            ));
         }
-        Ok(self.look(|state| state.account_named(&user)).ok_or(Rejection::NoSuchUser)?)
+        Ok(self.read_state(|state| state.account_named(&user)).ok_or(Rejection::NoSuchUser)?)
     }
 
     /// Creates a single-use password reset link for an account.
@@ -150,15 +152,16 @@ impl Call {
         caller: Caller,
         request: RequestId,
         name: &str,
-    ) -> Result<Link, Refusal> {
+    ) -> Result<Link, ServiceError> {
         let (token, token_hash) = fresh_token()?;
         let act = TeamAct::OpenReset { user: known_user(name)?, token_hash };
-        let accepted = self.act_in_team(caller, request, act).await?;
+        let accepted = self.execute_team_action(caller, request, act).await?;
         let Answer::ResetOpened { expires_us, .. } = accepted.answer else {
-            return Err(wrong_answer(&accepted));
+            return Err(unexpected_result(&accepted));
         };
         // A retry gets its first outcome even if the link has been revoked since. Do not return a dead link.
-        self.peek(|state| state.reset_link(&token_hash, 0)).ok_or(Rejection::NoSuchReset)?;
+        self.read_untracked(|state| state.reset_link(&token_hash, 0))
+            .ok_or(Rejection::NoSuchReset)?;
         Ok(self.link("reset", token, expires_us))
     }
 
@@ -171,9 +174,9 @@ impl Call {
         caller: Caller,
         request: RequestId,
         name: &str,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ServiceError> {
         let act = TeamAct::RevokeReset { user: known_user(name)? };
-        self.act_in_team(caller, request, act).await.map(drop)
+        self.execute_team_action(caller, request, act).await.map(drop)
     }
 
     /// Sets a new password with a reset link, ends all of the account's sessions, and creates a new one.
@@ -185,14 +188,14 @@ impl Call {
         request: RequestId,
         from: IpAddr,
         (link, password): (&str, String),
-    ) -> Result<Opened, Refusal> {
-        let password = password::New::of(password)?;
-        let desk = &self.service.shared;
-        let attempt = desk.throttle.registration(from)?;
+    ) -> Result<Opened, ServiceError> {
+        let password = password::NewPassword::of(password)?;
+        let shared = &self.service.shared;
+        let attempt = shared.throttle.registration(from)?;
         let link = token_hash(token_in(link));
         self.barrier().await?;
         let now_us = self.service.clock_us();
-        let known = self.peek(|state| {
+        let known = self.read_untracked(|state| {
             let account = state.reset_link(&link, now_us)?;
             let phc = state.password_hash(&state.name(account)?)?.phc.to_owned();
             Some((account, phc))
@@ -201,13 +204,13 @@ impl Call {
             attempt.failed();
             return Err(Rejection::ResetUnknown.into());
         };
-        let password_hash = desk.passwords.hash(password, request.salt(), Some(phc)).await?;
+        let password_hash = shared.passwords.hash(password, request.salt(), Some(phc)).await?;
         let (token, token_hash) = fresh_token()?;
         let reset = chat::Reset { account, link, password_hash, token_hash };
         let accepted = self.submit(&Command::new(request, Body::Reset(reset))).await?;
         drop(attempt);
         let Answer::LoggedIn { expires_us, .. } = accepted.answer else {
-            return Err(wrong_answer(&accepted));
+            return Err(unexpected_result(&accepted));
         };
         Ok(self.opened(self.account(account)?, token, expires_us))
     }
@@ -221,10 +224,10 @@ impl Call {
         caller: Caller,
         before: Option<u64>,
         limit: Option<usize>,
-    ) -> Result<(Vec<AuditView>, Option<u64>), Refusal> {
+    ) -> Result<(Vec<AuditView>, Option<u64>), ServiceError> {
         self.barrier().await?;
         let limit = page(limit)?;
-        let items = self.look(|state| state.audit_log(caller.account, before, limit))?;
+        let items = self.read_state(|state| state.audit_log(caller.account, before, limit))?;
         let next = items.last().map(|last| last.index).filter(|_| items.len() == limit);
         Ok((items, next))
     }
@@ -233,9 +236,9 @@ impl Call {
     ///
     /// # Errors
     /// The caller lacks the permission.
-    pub async fn usage(&self, caller: Caller) -> Result<Vec<Usage>, Refusal> {
+    pub async fn usage(&self, caller: Caller) -> Result<Vec<Usage>, ServiceError> {
         self.barrier().await?;
-        Ok(self.look(|state| state.usage(caller.account))?)
+        Ok(self.read_state(|state| state.usage(caller.account))?)
     }
 
     /// Sets the caller's display name and status. `None` leaves a value unchanged.
@@ -247,18 +250,18 @@ impl Call {
         caller: Caller,
         request: RequestId,
         (display_name, status): (Option<String>, Option<Status>),
-    ) -> Result<Account, Refusal> {
+    ) -> Result<Account, ServiceError> {
         let display_name = display_name.map(|name| name.trim().to_owned());
         let status = status.map(|status| Status { text: status.text.trim().to_owned(), ..status });
         let profile = SetProfile { display_name, status };
-        self.act_in_team(caller, request, TeamAct::SetProfile(profile)).await?;
+        self.execute_team_action(caller, request, TeamAct::SetProfile(profile)).await?;
         self.me(caller)
     }
 
     /// Returns the caller's preferences, which sync across their devices.
     #[must_use]
     pub fn preferences(&self, caller: Caller) -> BTreeMap<String, String> {
-        self.look(|state| {
+        self.read_state(|state| {
             let kept = state.preferences(caller.account);
             kept.map(|(key, value)| (key.clone(), value.clone())).collect()
         })
@@ -273,9 +276,9 @@ impl Call {
         caller: Caller,
         request: RequestId,
         (key, value): (String, String),
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ServiceError> {
         let act = TeamAct::SetPreference { key, value };
-        self.act_in_team(caller, request, act).await.map(drop)
+        self.execute_team_action(caller, request, act).await.map(drop)
     }
 
     /// Returns the group DM of the caller and these users, creating it if needed.
@@ -287,13 +290,14 @@ impl Call {
         caller: Caller,
         request: RequestId,
         users: &[String],
-    ) -> Result<ChannelView, Refusal> {
+    ) -> Result<ChannelView, ServiceError> {
         let users = users.iter().map(|user| known_user(user)).collect::<Result<_, _>>()?;
-        let accepted = self.act_in_team(caller, request, TeamAct::OpenGroup { users }).await?;
+        let accepted =
+            self.execute_team_action(caller, request, TeamAct::OpenGroup { users }).await?;
         let Answer::ChannelCreated { conversation } = accepted.answer else {
-            return Err(wrong_answer(&accepted));
+            return Err(unexpected_result(&accepted));
         };
-        let label = self.peek(|state| state.label(caller.account, conversation));
+        let label = self.read_untracked(|state| state.label(caller.account, conversation));
         self.channel(caller, &label.unwrap_or_default())
     }
 
@@ -306,18 +310,18 @@ impl Call {
         caller: Caller,
         request: RequestId,
         message: MessageId,
-    ) -> Result<MessageView, Refusal> {
-        self.act_in_team(caller, request, TeamAct::RemoveMessage { message }).await?;
+    ) -> Result<MessageView, ServiceError> {
+        self.execute_team_action(caller, request, TeamAct::RemoveMessage { message }).await?;
         self.message(caller, message).await
     }
 
-    pub(super) async fn act_in_team(
+    pub(super) async fn execute_team_action(
         &self,
         caller: Caller,
         request: RequestId,
         act: TeamAct,
-    ) -> Result<chat::Accepted, Refusal> {
-        self.act(caller, request, chat::Action::Team(act)).await
+    ) -> Result<chat::Accepted, ServiceError> {
+        self.execute(caller, request, chat::Action::Team(act)).await
     }
 
     /// Builds a link with the token in the URL fragment, which never reaches a server's log.

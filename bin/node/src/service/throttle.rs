@@ -18,7 +18,7 @@ use std::{
 use chat::TokenHash;
 
 use super::{
-    Refusal,
+    ServiceError,
     budget::{Share, Shares},
 };
 use crate::{
@@ -35,9 +35,9 @@ const WINDOW: Duration = Duration::from_secs(60);
 
 /// The login rate limiter.
 #[derive(Clone, Debug)]
-pub(super) struct Throttle {
-    names: Arc<Budgets<Name>>,
-    addresses: Arc<Budgets<IpAddr>>,
+pub(super) struct LoginThrottle {
+    names: Arc<TokenBuckets<Name>>,
+    addresses: Arc<TokenBuckets<IpAddr>>,
     /// Attempts in progress. An address gets half of the password hashing queue and a signed-in account a quarter,
     /// also when no attempt fails.
     address_slots: Shares<IpAddr>,
@@ -48,7 +48,7 @@ pub(super) struct Throttle {
 /// A username's bucket key. Signed-in clients have a separate bucket, so that anonymous attempts cannot exhaust it.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Name {
-    Stranger(TokenHash),
+    Anonymous(TokenHash),
     Session(TokenHash),
 }
 
@@ -56,7 +56,7 @@ enum Name {
 #[derive(Debug)]
 #[must_use = "a wrong password must be reported with `failed`"]
 pub(super) struct Attempt {
-    throttle: Throttle,
+    throttle: LoginThrottle,
     name: Option<Name>,
     address: Option<IpAddr>,
     is_wrong: bool,
@@ -66,37 +66,37 @@ pub(super) struct Attempt {
 
 /// One token bucket per key.
 #[derive(Debug)]
-struct Budgets<K> {
+struct TokenBuckets<K> {
     /// The refill interval per token, or `None` for no limit.
     pace: Option<Duration>,
     /// The time at which each key's bucket is full again.
-    whole_at: Mutex<BTreeMap<K, Instant>>,
+    full_at: Mutex<BTreeMap<K, Instant>>,
 }
 
-impl Throttle {
+impl LoginThrottle {
     pub(super) fn new(bounds: &Limits, metrics: Clients) -> Self {
         let hashes = size(bounds.password_hashes + bounds.password_queue);
         Self {
             address_slots: Shares::new(hashes.div_ceil(2)),
             account_slots: Shares::new(hashes.div_ceil(4)),
-            names: Arc::new(Budgets::new(bounds.failed_logins_per_name)),
-            addresses: Arc::new(Budgets::new(bounds.failed_logins_per_address)),
+            names: Arc::new(TokenBuckets::new(bounds.failed_logins_per_name)),
+            addresses: Arc::new(TokenBuckets::new(bounds.failed_logins_per_address)),
             metrics,
         }
     }
 
     /// Starts a login attempt, or fails with the time to wait.
-    pub(super) fn attempt(&self, name: &str, address: IpAddr) -> Result<Attempt, Refusal> {
-        self.attempt_at(Some(stranger(name)), Some(address), Instant::now())
+    pub(super) fn attempt(&self, name: &str, address: IpAddr) -> Result<Attempt, ServiceError> {
+        self.attempt_at(Some(anonymous(name)), Some(address), Instant::now())
     }
 
     /// Starts a registration. It costs a hash, so rejected ones count against the address.
-    pub(super) fn registration(&self, address: IpAddr) -> Result<Attempt, Refusal> {
+    pub(super) fn registration(&self, address: IpAddr) -> Result<Attempt, ServiceError> {
         self.attempt_at(None, Some(address), Instant::now())
     }
 
     /// Starts a password check for a client that is already signed in.
-    pub(super) fn attempt_again(&self, name: &str) -> Result<Attempt, Refusal> {
+    pub(super) fn attempt_again(&self, name: &str) -> Result<Attempt, ServiceError> {
         self.attempt_at(Some(Name::Session(token_hash(name))), None, Instant::now())
     }
 
@@ -105,12 +105,12 @@ impl Throttle {
         name: Option<Name>,
         address: Option<IpAddr>,
         now: Instant,
-    ) -> Result<Attempt, Refusal> {
+    ) -> Result<Attempt, ServiceError> {
         let address = address.map(neighbourhood);
         let refuse = |wait: Duration| {
             self.metrics.logins_throttled.inc();
             let message = "too many failed logins for this username or from this address";
-            Refusal { retry_after: Some(wait), ..Refusal::too_fast(message) }
+            ServiceError { retry_after: Some(wait), ..ServiceError::too_fast(message) }
         };
         if let Some(name) = name {
             self.names.take(name, now).map_err(refuse)?;
@@ -128,13 +128,13 @@ impl Throttle {
             self.addresses.take(address, now).map_err(refuse)?;
             attempt.address = Some(address);
             let slot = self.address_slots.take(address).ok_or_else(|| {
-                Refusal::too_fast("too many logins from this address are in progress")
+                ServiceError::too_fast("too many logins from this address are in progress")
             })?;
             attempt.address_slot = Some(slot);
         }
         if let Some(name @ Name::Session(_)) = name {
             let slot = self.account_slots.take(name).ok_or_else(|| {
-                Refusal::too_fast("too many password checks of this account are in progress")
+                ServiceError::too_fast("too many password checks of this account are in progress")
             })?;
             attempt.account_slot = Some(slot);
         }
@@ -143,8 +143,8 @@ impl Throttle {
 }
 
 /// Returns the bucket key of a username as an anonymous client typed it.
-fn stranger(name: &str) -> Name {
-    Name::Stranger(token_hash(&name.to_lowercase()))
+fn anonymous(name: &str) -> Name {
+    Name::Anonymous(token_hash(&name.to_lowercase()))
 }
 
 impl Attempt {
@@ -158,52 +158,51 @@ impl Drop for Attempt {
     fn drop(&mut self) {
         if !self.is_wrong {
             if let Some(name) = &self.name {
-                self.throttle.names.give_back(name);
+                self.throttle.names.refund(name);
             }
             if let Some(address) = &self.address {
-                self.throttle.addresses.give_back(address);
+                self.throttle.addresses.refund(address);
             }
         }
     }
 }
 
-impl<K: Ord + Copy> Budgets<K> {
+impl<K: Ord + Copy> TokenBuckets<K> {
     fn new(per_minute: u64) -> Self {
         let pace = u32::try_from(per_minute).ok().and_then(|count| WINDOW.checked_div(count));
-        Self { pace, whole_at: Mutex::default() }
+        Self { pace, full_at: Mutex::default() }
     }
 
     /// Takes a token, or returns the time until one is available.
     fn take(&self, key: K, now: Instant) -> Result<(), Duration> {
         let Some(pace) = self.pace else { return Ok(()) };
-        let mut keys = self.whole_at.lock().unwrap_or_else(PoisonError::into_inner);
-        let whole_at = keys.get(&key).map_or(now, |whole_at| now.max(*whole_at)) + pace;
-        let wait = whole_at.saturating_duration_since(now + WINDOW);
+        let mut keys = self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let full_at = keys.get(&key).map_or(now, |full_at| now.max(*full_at)) + pace;
+        let wait = full_at.saturating_duration_since(now + WINDOW);
         if !wait.is_zero() {
             return Err(wait);
         }
         if keys.len() >= KEYS_MAX && !keys.contains_key(&key) {
-            make_room(&mut keys, now);
+            evict(&mut keys, now);
         }
-        keys.insert(key, whole_at);
+        keys.insert(key, full_at);
         Ok(())
     }
 
-    fn give_back(&self, key: &K) {
+    fn refund(&self, key: &K) {
         let Some(pace) = self.pace else { return };
-        let mut keys = self.whole_at.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(whole_at) = keys.get_mut(key) {
-            *whole_at = whole_at.checked_sub(pace).unwrap_or(*whole_at);
+        let mut keys = self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(full_at) = keys.get_mut(key) {
+            *full_at = full_at.checked_sub(pace).unwrap_or(*full_at);
         }
     }
 }
 
 /// Evicts full buckets or, if there are none, the one closest to full.
-fn make_room<K: Ord + Copy>(keys: &mut BTreeMap<K, Instant>, now: Instant) {
-    keys.retain(|_, whole_at| *whole_at > now);
+fn evict<K: Ord + Copy>(keys: &mut BTreeMap<K, Instant>, now: Instant) {
+    keys.retain(|_, full_at| *full_at > now);
     if keys.len() >= KEYS_MAX
-        && let Some(soonest) =
-            keys.iter().min_by_key(|(_, whole_at)| **whole_at).map(|(key, _)| *key)
+        && let Some(soonest) = keys.iter().min_by_key(|(_, full_at)| **full_at).map(|(key, _)| *key)
     {
         keys.remove(&soonest);
     }
@@ -224,13 +223,13 @@ mod tests {
     use super::*;
     use crate::metrics::Metrics;
 
-    fn throttle(per_name: u64, per_address: u64) -> Throttle {
+    fn throttle(per_name: u64, per_address: u64) -> LoginThrottle {
         let bounds = Limits {
             failed_logins_per_name: per_name,
             failed_logins_per_address: per_address,
             ..Limits::default()
         };
-        Throttle::new(&bounds, Metrics::new().clients)
+        LoginThrottle::new(&bounds, Metrics::new().clients)
     }
 
     fn host(last: u8) -> IpAddr {
@@ -242,15 +241,16 @@ mod tests {
         let throttle = throttle(3, 1_000);
         let start = Instant::now();
         for last in 1..=3 {
-            throttle.attempt_at(Some(stranger("ann")), Some(host(last)), start).unwrap().failed();
+            throttle.attempt_at(Some(anonymous("ann")), Some(host(last)), start).unwrap().failed();
         }
-        let refusal = throttle.attempt_at(Some(stranger("Ann")), Some(host(4)), start).unwrap_err();
+        let refusal =
+            throttle.attempt_at(Some(anonymous("Ann")), Some(host(4)), start).unwrap_err();
         assert_eq!(refusal.code, "too_fast");
         assert_eq!(refusal.retry_after, Some(Duration::from_secs(20)));
-        drop(throttle.attempt_at(Some(stranger("bob")), Some(host(4)), start).unwrap());
+        drop(throttle.attempt_at(Some(anonymous("bob")), Some(host(4)), start).unwrap());
         let later = start + Duration::from_secs(20);
-        throttle.attempt_at(Some(stranger("ann")), Some(host(4)), later).unwrap().failed();
-        throttle.attempt_at(Some(stranger("ann")), Some(host(4)), later).unwrap_err();
+        throttle.attempt_at(Some(anonymous("ann")), Some(host(4)), later).unwrap().failed();
+        throttle.attempt_at(Some(anonymous("ann")), Some(host(4)), later).unwrap_err();
     }
 
     #[test]
@@ -258,10 +258,10 @@ mod tests {
         let throttle = throttle(1_000, 2);
         let start = Instant::now();
         for name in ["ann", "bob"] {
-            throttle.attempt_at(Some(stranger(name)), Some(host(1)), start).unwrap().failed();
+            throttle.attempt_at(Some(anonymous(name)), Some(host(1)), start).unwrap().failed();
         }
-        throttle.attempt_at(Some(stranger("carl")), Some(host(1)), start).unwrap_err();
-        drop(throttle.attempt_at(Some(stranger("carl")), Some(host(2)), start).unwrap());
+        throttle.attempt_at(Some(anonymous("carl")), Some(host(1)), start).unwrap_err();
+        drop(throttle.attempt_at(Some(anonymous("carl")), Some(host(2)), start).unwrap());
     }
 
     #[test]
@@ -280,20 +280,20 @@ mod tests {
         let throttle = throttle(1, 1);
         let start = Instant::now();
         for _ in 0..100 {
-            drop(throttle.attempt_at(Some(stranger("ann")), Some(host(1)), start).unwrap());
+            drop(throttle.attempt_at(Some(anonymous("ann")), Some(host(1)), start).unwrap());
         }
-        throttle.attempt_at(Some(stranger("ann")), Some(host(1)), start).unwrap().failed();
-        throttle.attempt_at(Some(stranger("ann")), Some(host(1)), start).unwrap_err();
+        throttle.attempt_at(Some(anonymous("ann")), Some(host(1)), start).unwrap().failed();
+        throttle.attempt_at(Some(anonymous("ann")), Some(host(1)), start).unwrap_err();
     }
 
     #[test]
     fn attempts_in_progress_count_until_they_end() {
         let throttle = throttle(1, 1);
         let start = Instant::now();
-        let under_way = throttle.attempt_at(Some(stranger("ann")), Some(host(1)), start).unwrap();
-        throttle.attempt_at(Some(stranger("ann")), Some(host(2)), start).unwrap_err();
+        let under_way = throttle.attempt_at(Some(anonymous("ann")), Some(host(1)), start).unwrap();
+        throttle.attempt_at(Some(anonymous("ann")), Some(host(2)), start).unwrap_err();
         drop(under_way);
-        drop(throttle.attempt_at(Some(stranger("ann")), Some(host(2)), start).unwrap());
+        drop(throttle.attempt_at(Some(anonymous("ann")), Some(host(2)), start).unwrap());
     }
 
     #[test]
@@ -314,7 +314,7 @@ mod tests {
         let throttle = throttle(0, 0);
         let start = Instant::now();
         for _ in 0..1_000 {
-            throttle.attempt_at(Some(stranger("ann")), Some(host(1)), start).unwrap().failed();
+            throttle.attempt_at(Some(anonymous("ann")), Some(host(1)), start).unwrap().failed();
         }
     }
 
@@ -323,16 +323,16 @@ mod tests {
         let throttle = throttle(2, 0);
         let start = Instant::now();
         for _ in 0..2 {
-            throttle.attempt_at(Some(stranger("ann")), Some(host(1)), start).unwrap().failed();
+            throttle.attempt_at(Some(anonymous("ann")), Some(host(1)), start).unwrap().failed();
         }
         for number in 0..KEYS_MAX + 10 {
             throttle
-                .attempt_at(Some(stranger(&number.to_string())), Some(host(1)), start)
+                .attempt_at(Some(anonymous(&number.to_string())), Some(host(1)), start)
                 .unwrap()
                 .failed();
         }
-        assert_eq!(throttle.names.whole_at.lock().unwrap().len(), KEYS_MAX);
-        throttle.attempt_at(Some(stranger("ann")), Some(host(1)), start).unwrap_err();
+        assert_eq!(throttle.names.full_at.lock().unwrap().len(), KEYS_MAX);
+        throttle.attempt_at(Some(anonymous("ann")), Some(host(1)), start).unwrap_err();
     }
 
     #[test]

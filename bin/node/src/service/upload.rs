@@ -12,7 +12,7 @@ use chat::{
 use futures_util::future::join_all;
 use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 
-use super::{Call, Caller, Refusal, budget::Share, pace::PIECES_MAX, refusal::Kind};
+use super::{Call, Caller, ServiceError, budget::Share, error::Kind, upload_pacing::PIECES_MAX};
 
 /// An upload in progress.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub struct Upload {
     from: u64,
     held: Vec<u8>,
     /// Timeout for one batch.
-    patience: Duration,
+    timeout: Duration,
     _places: (OwnedSemaphorePermit, Share<AccountId>),
 }
 
@@ -42,18 +42,20 @@ impl Call {
         caller: Caller,
         file: FileId,
         offset: Option<u64>,
-    ) -> Result<Upload, Refusal> {
-        let patience = self.deadline.saturating_duration_since(Instant::now());
-        let (shared, busy) = (&self.service.shared, |why| Refusal::unavailable("busy", why));
+    ) -> Result<Upload, ServiceError> {
+        let timeout = self.deadline.saturating_duration_since(Instant::now());
+        let (shared, busy) = (&self.service.shared, |why| ServiceError::unavailable("busy", why));
         let share = shared.uploaders.take(caller.account);
         let share = share.ok_or_else(|| busy("you have too many uploads in progress"))?;
-        let place =
-            shared.uploads.take().ok_or_else(|| busy("this node has too many uploads in progress"))?;
+        let place = shared
+            .uploads
+            .take()
+            .ok_or_else(|| busy("this node has too many uploads in progress"))?;
         self.barrier().await?;
-        let source = self.look(|state| state.file(caller.account, file))?;
+        let source = self.read_state(|state| state.file(caller.account, file))?;
         let (bytes, received) = (source.view.bytes, source.received);
         if offset.is_some_and(|offset| offset != received) {
-            let refusal = Refusal::from(Rejection::FileGap);
+            let refusal = ServiceError::from(Rejection::FileGap);
             return Err(refusal.at(Some(format!("{received} bytes received"))));
         }
         let full = PIECE_BYTES_MAX as u64;
@@ -72,7 +74,7 @@ impl Call {
             received,
             from,
             held,
-            patience,
+            timeout,
             _places: (place, share),
         })
     }
@@ -95,10 +97,10 @@ impl Upload {
     ///
     /// # Errors
     /// They exceed the declared size, or cannot be committed now.
-    pub async fn take(&mut self, bytes: &[u8]) -> Result<(), Refusal> {
+    pub async fn take(&mut self, bytes: &[u8]) -> Result<(), ServiceError> {
         let end = self.end() + bytes.len() as u64;
         if end > self.bytes {
-            return Err(Refusal::new(
+            return Err(ServiceError::new(
                 Kind::TooLarge,
                 "too_large",
                 format!("the upload exceeds its declared size of {} bytes", self.bytes),
@@ -116,7 +118,7 @@ impl Upload {
     ///
     /// # Errors
     /// They cannot be committed now.
-    pub async fn finish(mut self) -> Result<u64, Refusal> {
+    pub async fn finish(mut self) -> Result<u64, ServiceError> {
         while self.end() > self.received {
             self.step().await?;
         }
@@ -129,10 +131,10 @@ impl Upload {
 
     /// Commits the next batch of chunks. If one is lost, the following ones are rejected and sent again in the next
     /// batch.
-    async fn step(&mut self) -> Result<(), Refusal> {
+    async fn step(&mut self) -> Result<(), ServiceError> {
         let mut steps = self.call.service.shared.pace.turn().await;
         let begun = Instant::now();
-        let call = self.call.until(begun + self.patience);
+        let call = self.call.until(begun + self.timeout);
         let mut line = Vec::with_capacity(steps.pieces);
         let offsets = (self.from..).step_by(PIECE_BYTES_MAX);
         for (offset, bytes) in offsets.zip(self.held.chunks(PIECE_BYTES_MAX)).take(steps.pieces) {
@@ -149,7 +151,7 @@ impl Upload {
                 Ok(Accepted { answer: Answer::PieceAdded { upto, .. }, .. }) => {
                     self.received = self.received.max(upto);
                 }
-                Ok(other) => return Err(super::call::wrong_answer(&other)),
+                Ok(other) => return Err(super::context::unexpected_result(&other)),
                 Err(refusal) => refused = refused.or(Some(refusal)),
             }
         }

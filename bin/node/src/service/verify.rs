@@ -10,10 +10,10 @@ use sha2::{Digest, Sha256};
 use tokio::task::spawn_blocking;
 use wal::Entry;
 
-use super::{Call, Caller, ReadError, Refusal, Service};
+use super::{Call, Caller, ReadError, Service, ServiceError};
 use crate::{
     errors::chain,
-    fold::{TextsError, Wanted, command_of},
+    fold::{BodyError, BodySelection, command_of},
 };
 
 /// One request covers at most this many log indexes.
@@ -46,10 +46,10 @@ impl Call {
         caller: Caller,
         after: u64,
         upto: u64,
-    ) -> Result<BodyDigest, Refusal> {
-        self.must_be(caller, Role::Admin).await?;
+    ) -> Result<BodyDigest, ServiceError> {
+        self.require_role(caller, Role::Admin).await?;
         let permit = self.service.shared.backups.take().ok_or_else(|| {
-            Refusal::unavailable("busy", "this node is making a backup or is being verified")
+            ServiceError::unavailable("busy", "this node is making a backup or is being verified")
         })?;
         let service = self.service.clone();
         let digest = spawn_blocking(move || {
@@ -68,9 +68,9 @@ impl Service {
         &self,
         (after, upto): (u64, u64),
         bytes_max: usize,
-    ) -> Result<BodyDigest, TextsError> {
+    ) -> Result<BodyDigest, BodyError> {
         let (state, mut texts) =
-            self.inner.fold.texts_after(&self.inner.store, after, Wanted::All)?;
+            self.inner.fold.bodies_after(&self.inner.store, after, BodySelection::All)?;
         let mut upto = upto.min(state.applied());
         let messages: BTreeMap<u64, Posted> =
             state.bodies(after, upto).filter_map(|at| Some((at.body?, at))).collect();
@@ -112,10 +112,10 @@ fn is_body(state: &State, at: &Posted, entry: &Entry) -> bool {
 }
 
 /// Returns the index at or after which a read found corruption. `last` is the last readable entry.
-fn damaged_index(error: TextsError, last: u64) -> Result<u64, TextsError> {
+fn damaged_index(error: BodyError, last: u64) -> Result<u64, BodyError> {
     match error {
-        TextsError::Missing(index) | TextsError::Log(wal::Error::Faulty { index, .. }) => Ok(index),
-        TextsError::Log(wal::Error::Rotten { .. }) => Ok(last + 1),
-        TextsError::Log(_) | TextsError::Overtaken => Err(error),
+        BodyError::Missing(index) | BodyError::Log(wal::Error::Faulty { index, .. }) => Ok(index),
+        BodyError::Log(wal::Error::Rotten { .. }) => Ok(last + 1),
+        BodyError::Log(_) | BodyError::Overtaken => Err(error),
     }
 }

@@ -74,8 +74,8 @@ fn sources_of(dir: &TempDir, done: impl Iterator<Item = Body>) -> (Sources, wal:
     let start = Start { at, state, head: CheckpointHead::default() };
     let fold = Fold::new(&start, Arc::new(Clock::start()), Metrics::new().fold);
     let data_dir = dir.path().to_owned();
-    let (has_room, is_ready) = (Box::new(|| true), Box::new(|| true));
-    (Sources { data_dir, log: 5, fold: Arc::new(fold), store, has_room, is_ready }, log)
+    let (has_space, is_ready) = (Box::new(|| true), Box::new(|| true));
+    (Sources { data_dir, log: 5, fold: Arc::new(fold), store, has_space, is_ready }, log)
 }
 
 fn texts() -> Vec<String> {
@@ -107,13 +107,13 @@ fn words(query: &str) -> Words {
 }
 
 /// Returns the indexes of the candidate messages.
-fn worth(builder: &Builder, query: &str) -> Vec<u64> {
+fn candidates(builder: &Builder, query: &str) -> Vec<u64> {
     let mut hints = builder.index.hints(&words(query));
     (3..2_003).filter(|index| hints.may_hold(&(*index..=*index))).collect()
 }
 
 fn files(dir: &TempDir) -> Vec<PathBuf> {
-    let found = fs::read_dir(dir.path().join(FOLDER)).unwrap();
+    let found = fs::read_dir(dir.path().join(DIRECTORY)).unwrap();
     found.map(|entry| entry.unwrap().path()).collect()
 }
 
@@ -128,10 +128,10 @@ fn range_is_a_candidate_if_any_of_its_messages_is() {
     let (sources, _log) = sources(&dir, &texts(), &[]);
     let builder = built(sources);
     let mut hints = builder.index.hints(&words(SECRET));
-    let worth: Vec<u64> = (0..2_003).filter(|at| hints.may_hold(&(*at..=*at))).collect();
+    let candidates: Vec<u64> = (0..2_003).filter(|at| hints.may_hold(&(*at..=*at))).collect();
     for first in (0..2_003).step_by(97) {
         for last in (0..2_003).step_by(61) {
-            let has_one = worth.iter().any(|at| (first..=last).contains(at));
+            let has_one = candidates.iter().any(|at| (first..=last).contains(at));
             assert_eq!(hints.may_hold(&(first..=last)), has_one, "{first} to {last}");
         }
     }
@@ -143,10 +143,10 @@ fn index_rules_out_most_messages() {
     let dir = tempfile::tempdir().unwrap();
     let (sources, _log) = sources(&dir, &texts(), &[]);
     let builder = built(sources);
-    let found = worth(&builder, SECRET);
+    let found = candidates(&builder, SECRET);
     assert!(found.contains(&703) && found.len() < 300, "{} texts", found.len());
-    assert_eq!(worth(&builder, "words").len(), 2_000);
-    assert_eq!(worth(&builder, "nowhere").len(), 0);
+    assert_eq!(candidates(&builder, "words").len(), 2_000);
+    assert_eq!(candidates(&builder, "nowhere").len(), 0);
 }
 
 #[test]
@@ -158,8 +158,12 @@ fn no_segment_keeps_a_deleted_word() {
     let (after, _log) = sources(&dir, &texts(), &[703]);
     let builder = built(after);
     assert!(!has_secret(&dir));
-    assert_eq!(worth(&builder, SECRET).len(), 0);
-    assert_eq!(worth(&builder, "words").len(), 2_000, "the remaining messages are indexed again");
+    assert_eq!(candidates(&builder, SECRET).len(), 0);
+    assert_eq!(
+        candidates(&builder, "words").len(),
+        2_000,
+        "the remaining messages are indexed again"
+    );
 }
 
 #[test]
@@ -186,9 +190,9 @@ fn failed_segment_write_leaves_no_file() {
     let dir = tempfile::tempdir().unwrap();
     let (sources, _log) = sources(&dir, &texts(), &[]);
     let mut builder = opened(sources);
-    let first = dir.path().join(FOLDER).join(format!("1.{KIND}"));
+    let first = dir.path().join(DIRECTORY).join(format!("1.{EXTENSION}"));
     std::os::unix::fs::symlink("/dev/full", first).unwrap();
-    assert!(matches!(builder.work(), Err(Fault::Disk(_))));
+    assert!(matches!(builder.work(), Err(BuildError::Disk(_))));
     assert_eq!(files(&dir).len(), 0);
 }
 
@@ -219,7 +223,7 @@ proptest! {
             let (sources, _log) = sources_of(&dir, done.iter().cloned());
             let live: Vec<u64> = sources.fold.state().texts().collect();
             let stale = mem::replace(&mut index, built(sources).index);
-            prop_assert!(!index.parts().is_empty());
+            prop_assert!(!index.segments().is_empty());
             for (query, words) in queries.iter().map(|query| (query, words(query))) {
                 let mut hints = [stale.hints(&words), index.hints(&words)];
                 for at in &live {
@@ -265,10 +269,10 @@ fn valid_segments_are_reused_and_invalid_ones_rebuilt() {
     fs::write(&before[0], bytes).unwrap();
     let (damaged, _log) = start();
     let builder = built(damaged);
-    assert!(!builder.index.parts().is_empty());
-    assert_eq!(worth(&builder, "nowhere").len(), 0);
+    assert!(!builder.index.segments().is_empty());
+    assert_eq!(candidates(&builder, "nowhere").len(), 0);
     // A different chat with the same indexes.
     let others = texts().iter().map(|text| text.replace("many", "other")).collect::<Vec<_>>();
     let (other, _log) = sources(&dir, &others, &[]);
-    assert_eq!(worth(&built(other), "other").len(), 2_000);
+    assert_eq!(candidates(&built(other), "other").len(), 2_000);
 }

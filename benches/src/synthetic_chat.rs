@@ -1,0 +1,245 @@
+//! Deterministic generator of a synthetic team's chat commands.
+//!
+//! Invariants: the same parameters and seed give the same commands, and an empty chat accepts all of them in order.
+//! Ids are therefore known in advance: an object's id is the index of the entry that creates it.
+
+use chat::{
+    AccountId, Action, Body, Command, Login, MessageId, Register, RequestId, SessionId, Target,
+    limits::{DAY_US, SECOND_US},
+};
+
+use crate::filled_log::Random;
+
+/// 2026-01-01T00:00:00Z.
+const START_US: u64 = 1_767_225_600_000_000;
+const PHC: &str = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$\
+    AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
+/// Sessions are replaced after this time, before they expire at 30 days.
+const SESSION_US: u64 = 29 * DAY_US;
+/// The number of users that each user sends DMs to.
+const FRIENDS: u64 = 10;
+const TEXT: &str = "Shall we meet at the harbour at half past seven, or is that too early for you?";
+
+/// The size and message rate of the synthetic team.
+#[derive(Clone, Copy, Debug)]
+pub struct TeamShape {
+    /// The number of accounts.
+    pub accounts: u64,
+    /// Channels; each person is in a tenth of them.
+    pub channels: u64,
+    /// The mean interval between commands.
+    pub interval_us: u64,
+}
+
+/// An endless iterator of timestamped commands.
+#[derive(Debug)]
+pub struct ChatGenerator {
+    team: TeamShape,
+    random: Random,
+    /// The log index of the last command.
+    index: u64,
+    founded: u64,
+    clock_us: u64,
+    people: Vec<Person>,
+    /// The last message of each channel.
+    last: Vec<Option<MessageId>>,
+    /// Messages sent so far.
+    messages: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Person {
+    account: AccountId,
+    session: SessionId,
+    opened_us: u64,
+    /// Its last message, unless it is deleted.
+    last: Option<MessageId>,
+    /// The conversation of its last message.
+    at: Option<Place>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Place {
+    With(u64),
+    Channel(u64),
+}
+
+impl ChatGenerator {
+    /// Creates a generator for the entries after `index`.
+    #[must_use]
+    pub fn after(index: u64, team: TeamShape) -> Self {
+        let last = (0..team.channels).map(|_| None).collect();
+        Self {
+            team,
+            random: Random::default(),
+            index,
+            founded: 0,
+            clock_us: START_US,
+            people: Vec::new(),
+            last,
+            messages: 0,
+        }
+    }
+
+    /// Messages sent so far.
+    #[must_use]
+    pub const fn messages(&self) -> u64 {
+        self.messages
+    }
+
+    /// The index of the last entry.
+    #[must_use]
+    pub const fn index(&self) -> u64 {
+        self.index
+    }
+
+    /// Skips a log index, for an entry that is not generated here.
+    pub const fn pass(&mut self) {
+        self.index += 1;
+    }
+
+    /// Returns the next setup command: accounts, then channels, then memberships.
+    fn founding(&mut self) -> Option<Body> {
+        let TeamShape { accounts, channels, .. } = self.team;
+        let at = self.founded;
+        self.founded += 1;
+        if at < accounts {
+            let (account, session) = (AccountId(self.index), SessionId(self.index));
+            let opened_us = self.clock_us;
+            self.people.push(Person { account, session, opened_us, last: None, at: None });
+            let token_hash = self.token();
+            let (name, password_hash) = (person(at), PHC.to_owned());
+            return Some(Body::Register(Register {
+                name,
+                password_hash,
+                invite: None,
+                token_hash,
+            }));
+        }
+        let at = at - accounts;
+        if at < channels {
+            let name = channel(at);
+            let action = Action::CreateChannel { name, private: false, topic: String::new() };
+            return Some(self.act(at % accounts, action));
+        }
+        let at = at - channels;
+        let each = (channels / 10).max(1);
+        if at < accounts * each {
+            let (who, nth) = (at / each, at % each);
+            let channel = channel(joined(who, nth, channels));
+            return Some(self.act(who, Action::Join { channel }));
+        }
+        None
+    }
+
+    fn everyday(&mut self) -> Body {
+        let who = self.random.below(self.team.accounts);
+        let Person { account, opened_us, last, at, .. } = *self.person(who);
+        if self.clock_us > opened_us + SESSION_US {
+            let session = SessionId(self.index);
+            *self.person(who) = Person { account, session, opened_us: self.clock_us, last, at };
+            let token_hash = self.token();
+            return Body::Login(Login { account, password_generation: 0, token_hash });
+        }
+        let action = match (self.random.below(100), last) {
+            (0..10, _) if at.is_some() => {
+                Action::Mark { to: at.map_or(Target::Neither, Place::target), upto: u64::MAX }
+            }
+            (10..13, Some(message)) => Action::Edit { message, text: TEXT.to_owned() },
+            (13..15, Some(message)) => {
+                self.person(who).last = None;
+                Action::Delete { message }
+            }
+            _ => self.send(who),
+        };
+        self.act(who, action)
+    }
+
+    fn send(&mut self, who: u64) -> Action {
+        let (place, id) = (self.place(who), MessageId(self.index));
+        self.messages += 1;
+        let person = self.person(who);
+        (person.last, person.at) = (Some(id), Some(place));
+        let before = match place {
+            Place::With(_) => None,
+            Place::Channel(at) => self.last[narrow(at)].replace(id),
+        };
+        let reply_to = before.filter(|_| self.random.below(8) == 0);
+        let text = TEXT.split_at(10 + narrow(self.random.below(60))).0.to_owned();
+        Action::Send { to: place.target(), text, reply_to, after_request: None }
+    }
+
+    /// Picks the conversation of the next message of `who`, usually a channel.
+    fn place(&mut self, who: u64) -> Place {
+        let TeamShape { accounts, channels, .. } = self.team;
+        if self.random.below(10) < 4 {
+            return Place::With(
+                (who + 1 + self.random.below(FRIENDS.min(accounts - 1))) % accounts,
+            );
+        }
+        let each = (channels / 10).max(1);
+        Place::Channel(joined(who, self.random.below(each), channels))
+    }
+
+    fn act(&mut self, who: u64, action: Action) -> Body {
+        let Person { account, session, .. } = *self.person(who);
+        Body::Act { account, session, action }
+    }
+
+    fn person(&mut self, who: u64) -> &mut Person {
+        &mut self.people[narrow(who)]
+    }
+
+    fn token(&mut self) -> [u8; 32] {
+        let mut token = [0; 32];
+        for piece in token.chunks_mut(4) {
+            piece.copy_from_slice(&self.random.below(1 << 32).to_le_bytes()[..4]);
+        }
+        token
+    }
+}
+
+impl Iterator for ChatGenerator {
+    type Item = (u64, Command);
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.index += 1;
+        let body = match self.founding() {
+            Some(body) => body,
+            None => {
+                self.clock_us += 1 + self.random.below(2 * self.team.interval_us);
+                self.everyday()
+            }
+        };
+        let random = u128::from(self.index) << 32 | u128::from(self.random.below(1 << 32));
+        // The request was created shortly before it reached the log.
+        let made_us = self.clock_us - self.random.below(SECOND_US);
+        Some((self.clock_us, Command::new(RequestId::new(made_us / 1_000, random), body)))
+    }
+}
+
+impl Place {
+    fn target(self) -> Target {
+        match self {
+            Self::With(friend) => Target::user(&person(friend)),
+            Self::Channel(at) => Target::channel(&channel(at)),
+        }
+    }
+}
+
+fn narrow(number: u64) -> usize {
+    usize::try_from(number).unwrap_or(usize::MAX)
+}
+
+fn person(at: u64) -> String {
+    format!("person{at}")
+}
+
+fn channel(at: u64) -> String {
+    format!("channel{at}")
+}
+
+/// The `nth` channel of a person.
+fn joined(who: u64, nth: u64, channels: u64) -> u64 {
+    (who + nth * 7) % channels
+}

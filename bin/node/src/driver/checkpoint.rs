@@ -1,0 +1,66 @@
+//! Schedules checkpoints and tracks the start of the log.
+
+use std::time::{Duration, Instant};
+
+use election::{EntryId, Index, Term};
+use replication::{Input, Role};
+use wal::Reader;
+
+use super::Driver;
+use crate::fold::CheckpointUrgency;
+
+/// Time after which an unfulfilled checkpoint request is repeated.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// The last checkpoint request and log start that were passed to the core.
+#[derive(Debug)]
+pub(super) struct CheckpointSchedule {
+    /// The first entry that the log can hold.
+    first: u64,
+    /// The newest checkpoint at the time of the last request, and that time.
+    asked: Option<(u64, Instant)>,
+    /// The last log index at that time, or before this node became leader. The fold may still reach a checkpoint
+    /// entry up to here.
+    upto: u64,
+}
+
+impl CheckpointSchedule {
+    pub(super) fn new(reader: &Reader) -> Self {
+        let (first, upto) = reader.bounds();
+        Self { first, asked: None, upto }
+    }
+}
+
+impl Driver {
+    /// Requests a checkpoint if one is due, and reports log purges to the core.
+    pub(super) fn schedule_checkpoint(&mut self) {
+        let last = self.parts.reader.bounds().1;
+        let urgency = self.parts.fold.urgency();
+        let asked = self.checkpoints.asked.filter(|(before, _)| *before == urgency.last);
+        let has_asked = asked.is_some_and(|(_, when)| when.elapsed() < RETRY_AFTER);
+        if self.view.role != Role::Leader {
+            self.checkpoints.upto = last;
+        } else if !has_asked
+            && self.parts.fold.applied() >= self.checkpoints.upto
+            && self.is_due(urgency)
+        {
+            (self.checkpoints.asked, self.checkpoints.upto) =
+                (Some((urgency.last, Instant::now())), last);
+            self.push_input(Input::Checkpoint);
+        }
+        let first = self.parts.reader.bounds().0;
+        if first > self.checkpoints.first
+            && let Some(term) = self.parts.reader.term_of(first - 1)
+        {
+            self.checkpoints.first = first;
+            let base = EntryId { term: Term(term), index: Index(first - 1) };
+            self.push_input(Input::Purged { base });
+        }
+    }
+
+    /// Large checkpoints are taken less often, so that they never cause more writes than the log does.
+    fn is_due(&self, CheckpointUrgency { log_bytes, due_us, .. }: CheckpointUrgency) -> bool {
+        let enough = self.parts.checkpoint_bytes.max(self.parts.history.checkpoint_bytes());
+        log_bytes >= enough || due_us.is_some_and(|due| due <= self.parts.clock.right_us())
+    }
+}

@@ -1,0 +1,131 @@
+//! Driver statistics for the core and for metrics, and the reports exchanged with peers.
+
+use std::{sync::Arc, time::Duration};
+
+use election::{Index, Micros, VoterId};
+use replication::{Input, Lane, Status, codec::Packet};
+use tokio::time::Instant;
+
+use super::{Driver, damage};
+use crate::{
+    metrics::QueueLengths,
+    peers::{Report, VolatileStats, Votes},
+};
+
+/// Intervals after which an unchanged report is sent as a keepalive.
+const KEEPALIVE_INTERVALS: u32 = 4;
+/// Intervals between latency updates to the core.
+const LATENCY_UPDATE_INTERVALS: u32 = 20;
+
+impl Driver {
+    /// Handles a peer's report.
+    pub(super) fn on_report(&mut self, from: VoterId, bytes: &[u8]) {
+        let Some(volatile) = self.parts.reports.heard(from.node, bytes) else { return };
+        let VolatileStats { clock_us, disk, own_clock_us } = volatile;
+        let timeout_ms = self.parts.reports.fence_timeout_ms(from.node);
+        if let Some(input) = self.parts.proofs.peer_timeout(from.node, timeout_ms) {
+            self.push_input(input);
+        }
+        if let Some(peer_us) = own_clock_us {
+            self.parts.clock.heard_peer(peer_us);
+        }
+        if let Some(clock_us) = clock_us.filter(|_| self.view.leader == Some(from.node)) {
+            self.parts.clock.heard_median(clock_us);
+        }
+        if let Some(disk) = disk {
+            self.parts.remembered.hear(from, disk);
+        }
+    }
+
+    pub(super) fn report(&mut self) {
+        let status = self.parts.replica.status();
+        let clock_us = self.parts.replica.clock_us(self.parts.clock.now());
+        let clock_us = clock_us.filter(|median_us| self.parts.clock.own_median(*median_us));
+        self.parts.clock.look();
+        self.sample(&status);
+        self.measure(&status);
+        self.log_lost_entries(&status);
+        let (folded, mark) = (self.parts.fold.applied_and_hash(), self.parts.fold.newest_mark());
+        let votes = self.votes(&status);
+        let apart = self.parts.reports.apart(&votes, &status);
+        let report = Report::of(&self.view, (status.durable, status.draining), folded, mark)
+            .lacking(damage::count(&status.faulty))
+            .with_spare_bytes(
+                self.parts.metrics.disk.free.get().saturating_sub(self.parts.reserve_bytes),
+            )
+            .with_forks(self.parts.remembered.forks())
+            .with_votes(votes, apart)
+            .with_failover(self.parts.proofs.report(), self.parts.clock.gap());
+        self.unreported += 1;
+        if self.unreported >= KEEPALIVE_INTERVALS || self.parts.reports.has_changed(&report) {
+            self.unreported = 0;
+            self.broadcast(report, clock_us);
+        }
+        self.publish_health();
+    }
+
+    fn broadcast(&self, report: Report, clock_us: Option<u64>) {
+        let disk = Some(self.parts.replica.seen());
+        let own_clock_us = Some(self.parts.clock.unconfirmed_us());
+        let bytes = report.encode(VolatileStats { clock_us, disk, own_clock_us });
+        let connected_peers = self.parts.reports.connected_peers().into_iter();
+        for member in connected_peers.filter(|member| self.parts.replica.trusts(*member)) {
+            self.parts.transport.send(member, Lane::Control, Packet::Report(bytes.clone()));
+        }
+        self.parts.reports.own(report);
+    }
+
+    fn votes(&self, status: &Status) -> Votes {
+        let reader = &self.parts.reader;
+        let (first, _) = reader.bounds();
+        // Purged entries have at most the term of the log's base. Entries that are not yet readable have the
+        // current term.
+        let oldest = reader.term_of(first - 1).unwrap_or(0);
+        let term = |index: Index| {
+            let other = if index.0 < first { oldest } else { status.term.0 };
+            reader.term_of(index.0).unwrap_or(other)
+        };
+        let terms = (term(status.config_index), term(status.commit));
+        self.parts.reports.votes(status, terms, self.parts.clock.now().monotonic)
+    }
+
+    /// Publishes whether chat is available, so that clients immediately get an error with the fix when it is not.
+    fn publish_health(&mut self) {
+        let health = self.parts.reports.health(&self.view);
+        self.parts.metrics.health.sample(&health, self.view.config.target_size);
+        let down = (!health.needs.is_empty()).then_some(health.summary.as_str());
+        if self.view.down.as_deref() != down {
+            match down {
+                Some(down) => tracing::warn!("{down}"),
+                None => tracing::info!("chat is available again, or will be shortly"),
+            }
+            self.view.down = down.map(Arc::from);
+        }
+    }
+
+    /// Passes RTT and fsync latency to the core for its election timeouts. Uses the farthest peer, which may be the
+    /// next leader.
+    pub(super) fn measure(&mut self, status: &Status) {
+        let (now, connected) = (Instant::now().into_std(), status.peers.iter());
+        let connected = connected.filter(|peer| peer.connected);
+        let farthest = connected.filter_map(|peer| self.parts.transport.rtt(peer.node)).max();
+        if let Some(rtt) = farthest {
+            self.round_trips.add(now, rtt);
+        }
+        self.since_latency_update += 1;
+        if self.since_latency_update == LATENCY_UPDATE_INTERVALS {
+            self.since_latency_update = 0;
+            let micros =
+                |span: Duration| Micros(u64::try_from(span.as_micros()).unwrap_or(u64::MAX));
+            let rtt = micros(self.round_trips.p99(now));
+            let fsync = micros(self.parts.metrics.disk.sync_p99());
+            self.push_input(Input::Pace { rtt, fsync });
+        }
+    }
+
+    pub(super) fn sample(&self, status: &Status) {
+        let (queue_bytes, queue_ops) = self.parts.line.queued();
+        let waiting = QueueLengths { queue_bytes, queue_ops, proposals: self.proposals.len() };
+        self.parts.metrics.core.sample(status, waiting, |peer| self.parts.transport.rtt(peer));
+    }
+}

@@ -1,0 +1,80 @@
+//! Repairs corrupt parts of checkpoints and history files from other nodes.
+//!
+//! Invariant: live entries are never abandoned. An entry that no node can provide blocks compaction until a node
+//! that has it returns or the message is deleted. It is requested again with exponential backoff.
+
+use replication::Given;
+use wal::{IndexSet, RottenPart};
+
+use super::{Keeper, StateError};
+
+/// Largest corrupt range that is fetched immediately. Larger ranges are fetched when their file is rewritten.
+const IMMEDIATE_REPAIR_MAX: u64 = 4096;
+
+impl Keeper {
+    /// Repairs a part from a connected node, or schedules a retry.
+    pub(super) fn repair(&mut self, part: RottenPart) -> Result<(), StateError> {
+        let archive = &self.parts.store.archive;
+        let is_over = match part {
+            RottenPart::Chunk { id, .. } => {
+                !archive.checkpoints().contains(&id) || self.fetch(part, &IndexSet::default())?
+            }
+            RottenPart::Entries { first, last } => {
+                let known =
+                    self.plan.iter().filter(|_| last.saturating_sub(first) <= IMMEDIATE_REPAIR_MAX);
+                let live: IndexSet =
+                    known.flat_map(|plan| plan.live().range(first, last)).collect();
+                // Fetch small ranges immediately, because a client may be waiting for them.
+                let is_over = live.next(0).is_none() || self.fetch(part, &live)?;
+                if is_over {
+                    // Compaction rewrites the corrupt file and finds the missing live entries.
+                    self.compact_again()?;
+                }
+                is_over
+            }
+        };
+        if !is_over {
+            tracing::error!(?part, "no node can repair the corrupt data now; retrying later");
+            self.repair_at = self.later();
+            self.shared.queue().lacking.push_back(part);
+        }
+        Ok(())
+    }
+
+    /// Fetches live entries that compaction could not read. Returns whether any were repaired.
+    pub(super) fn repair_lost(&self, lost: &IndexSet) -> Result<bool, StateError> {
+        let mut has_come = false;
+        for (first, last) in replication::stretches(lost) {
+            if self.fetch(RottenPart::Entries { first, last }, lost)? {
+                has_come = true;
+            } else {
+                tracing::error!(
+                    first,
+                    last,
+                    "no node can repair these corrupt messages now; deleted messages stay on disk until the \
+                     corrupt ones are repaired or deleted"
+                );
+            }
+        }
+        Ok(has_come)
+    }
+
+    /// Repairs a checkpoint chunk, or the `lost` entries in a range, from the first connected node that has any of
+    /// it. Returns whether one did.
+    fn fetch(&self, part: RottenPart, lost: &IndexSet) -> Result<bool, StateError> {
+        for peer in self.parts.reports.connected_peers() {
+            let ask = |want| {
+                let mut given = self.ask(peer, want)?;
+                if let Given::History { entries, .. } = &mut given {
+                    entries.retain(|entry| lost.contains(entry.index));
+                }
+                Some(given)
+            };
+            if replication::mend(&self.parts.store.archive, part, ask)? > 0 {
+                tracing::info!(?part, %peer, "repaired corrupt data");
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

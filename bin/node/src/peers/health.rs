@@ -1,0 +1,350 @@
+//! Cluster health: the number of copies of a write, the failures that are currently tolerated, and the nodes to
+//! start when chat is down.
+//!
+//! Invariant: a failure that is reported as tolerated is tolerated. A failure here means that the process exits.
+//! While one of the last two voters is paused or partitioned, chat is unavailable.
+
+use std::collections::BTreeMap;
+
+use replication::{ClusterConfig, Mode};
+use serde::{Deserialize, Serialize};
+
+use super::{failover::FailedFence, health_summary};
+
+/// Silence after which a voter may be down. It normally responds every 50 ms.
+pub(super) const SILENT_MS: u64 = 200;
+/// Silence after which a voter is not expected back soon.
+pub(super) const GONE_MS: u64 = 1_000;
+/// Time from removing an unresponsive voter until the next failure is tolerated.
+const MOMENT_MS: u64 = 300;
+/// If removing an unresponsive voter is overdue by this much, something else is blocking it.
+const OVERDUE_MS: u64 = 2_000;
+
+/// The voters and quorum rules of a node's current configuration, as it reports them.
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+pub(super) struct Voting {
+    /// Term and index of the configuration entry. Configurations are ordered by this pair.
+    pub(super) at: (u64, u64),
+    mode: VotingMode,
+    pub(super) voters: Vec<u64>,
+    auto_shrink: bool,
+    pub(super) dead_after_ms: u64,
+    solo_after_ms: u64,
+    /// The configured minimum number of copies. If it is 2, a sole voter rejects writes.
+    min_copies: u8,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
+enum VotingMode {
+    Majority,
+    Pair,
+    Armed { survivor: u64 },
+    Fenced,
+    Solo,
+}
+
+/// This node's current view of the voters.
+#[derive(Clone, Debug)]
+pub(super) struct VoterView {
+    pub(super) voting: Voting,
+    /// The leader, if it is reachable.
+    pub(super) leader: Option<u64>,
+    /// The leader's configuration is committed, and it could make the next one.
+    pub(super) is_settled: bool,
+    /// Duration of each voter's silence. Unlisted voters are responsive.
+    pub(super) silent_ms: BTreeMap<u64, u64>,
+    /// The voters of a fenced pair that may continue as sole voter with proof that the other is down.
+    pub(super) alone: Vec<u64>,
+    /// The voters that make nothing durable because their disks are full.
+    pub(super) full: Vec<u64>,
+    /// The voters that cannot become sole voter, because their log is corrupt or they are draining.
+    pub(super) unfit: Vec<u64>,
+    /// The voters that cannot read all of their logs.
+    pub(super) lacking: Vec<u64>,
+    /// Pairs of nodes in which the first receives nothing from the second.
+    pub(super) apart: Vec<(u64, u64)>,
+    /// Unreachable members, including non-voters.
+    pub(super) down: Vec<u64>,
+    /// Whether this node is a member or in contact with the cluster. Otherwise the others may be serving without
+    /// its knowledge.
+    pub(super) is_informed: bool,
+    /// The voters that run with another disk than the one that votes. They count as silent.
+    pub(super) lost_disks: Vec<u64>,
+    /// The reachable node with the most data.
+    pub(super) best_copy: Option<u64>,
+    /// Fence commands whose last run failed.
+    pub(super) failed_fences: Vec<FailedFence>,
+}
+
+/// The cluster's current availability and fault tolerance.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct ClusterHealth {
+    pub(crate) voters: Vec<u64>,
+    pub(crate) serves: bool,
+    /// The minimum number of disks that hold an acknowledged write.
+    pub(crate) copies: usize,
+    /// The maximal sets of voters whose simultaneous failure is tolerated.
+    pub(crate) survives: Vec<Vec<u64>>,
+    /// Seconds until another failure is tolerated, if none is now.
+    pub(crate) ready_in_s: Option<u64>,
+    /// The minimal sets of nodes that restore chat when started.
+    pub(crate) needs: Vec<Vec<u64>>,
+    /// No leader can be elected without a disk that is lost.
+    pub(crate) needs_recovery: bool,
+    /// A one-sentence description.
+    pub(crate) summary: String,
+}
+
+impl Voting {
+    pub(super) fn new(config: &ClusterConfig, at: (u64, u64)) -> Self {
+        let settings = config.settings;
+        Self {
+            at,
+            mode: match config.mode {
+                Mode::Majority => VotingMode::Majority,
+                Mode::Pair => VotingMode::Pair,
+                Mode::Armed { survivor } => VotingMode::Armed { survivor: survivor.0 },
+                Mode::Fenced => VotingMode::Fenced,
+                Mode::Solo => VotingMode::Solo,
+            },
+            voters: config.voters.iter().map(|member| member.node.0).collect(),
+            auto_shrink: settings.auto_shrink,
+            dead_after_ms: settings.dead_after.0 / 1_000,
+            solo_after_ms: settings.solo_after.0 / 1_000,
+            min_copies: settings.min_copies,
+        }
+    }
+
+    pub(super) const fn mode_name(&self) -> &'static str {
+        match self.mode {
+            VotingMode::Majority => "majority",
+            VotingMode::Pair => "pair",
+            VotingMode::Armed { .. } => "armed",
+            VotingMode::Fenced => "fenced",
+            VotingMode::Solo => "solo",
+        }
+    }
+
+    /// Returns the minimum number of voters that hold a committed entry.
+    fn copies(&self) -> usize {
+        match self.mode {
+            VotingMode::Majority => self.voters.len() / 2 + 1,
+            VotingMode::Pair | VotingMode::Armed { .. } | VotingMode::Fenced => 2,
+            VotingMode::Solo => 1,
+        }
+    }
+}
+
+impl VoterView {
+    pub(super) fn health(&self) -> ClusterHealth {
+        let mut health = ClusterHealth {
+            voters: self.voting.voters.clone(),
+            serves: self.serves(),
+            copies: self.voting.copies(),
+            survives: self.survived(),
+            ready_in_s: None,
+            needs: self.needs(),
+            needs_recovery: false,
+            summary: String::new(),
+        };
+        // Starting a node does not bring its lost disk back.
+        let is_intact = |set: &Vec<u64>| !set.iter().any(|node| self.lost_disks.contains(node));
+        if health.needs.iter().any(is_intact) {
+            health.needs.retain(is_intact);
+        } else {
+            health.needs_recovery = !health.needs.is_empty() && self.fences_lost_disk().is_none();
+        }
+        health.ready_in_s = self.ready_in_s(&health);
+        health.summary = health_summary::summary(&health, self);
+        health
+    }
+
+    fn silence(&self, node: u64) -> u64 {
+        self.silent_ms.get(&node).copied().unwrap_or(0)
+    }
+
+    /// Voters that have been silent for less than this.
+    pub(super) fn heard_within(&self, ms: u64) -> Vec<u64> {
+        self.voting.voters.iter().copied().filter(|node| self.silence(*node) < ms).collect()
+    }
+
+    /// The other one of two voters.
+    fn other(&self, node: u64) -> Option<u64> {
+        self.voting.voters.iter().copied().find(|voter| *voter != node)
+    }
+
+    fn holds(&self, nodes: &[u64]) -> usize {
+        nodes.iter().filter(|node| !self.full.contains(node)).count()
+    }
+
+    /// Counts the nodes in `of` that `one` could replicate to. The leader is in contact with every running node. A
+    /// node that has not responded to it yet may be able to send but not receive.
+    fn reach(&self, one: u64, of: &[u64]) -> usize {
+        let is_apart = |other: &u64| {
+            let pair = [one, *other];
+            let has = |from: u64, to: u64| self.apart.contains(&(from, to));
+            let is_unproven = |node: &u64| self.leader.is_some_and(|leader| has(leader, *node));
+            let is_parted =
+                !pair.map(Some).contains(&self.leader) && (has(one, *other) || has(*other, one));
+            one != *other && (is_parted || pair.iter().any(is_unproven))
+        };
+        let reached: Vec<u64> = of.iter().copied().filter(|other| !is_apart(other)).collect();
+        self.holds(&reached)
+    }
+
+    /// Whether there is a leader with a responsive quorum.
+    fn serves(&self) -> bool {
+        self.leader.is_some() && self.heard_within(SILENT_MS).len() >= self.voting.copies()
+    }
+
+    fn survived(&self) -> Vec<Vec<u64>> {
+        let Some(leader) = self.leader else { return Vec::new() };
+        let here = self.heard_within(SILENT_MS);
+        if self.voting.mode == VotingMode::Majority {
+            let quorum = self.voting.copies();
+            return largest(&here, |left| left.iter().any(|one| self.reach(*one, left) >= quorum));
+        }
+        if here.len() < 2 || self.voting.min_copies > 1 {
+            return Vec::new();
+        }
+        let goes_on = |node: &u64| {
+            let may = match self.voting.mode {
+                // In a pair, only the leader can become sole voter: the other node would need both votes.
+                VotingMode::Pair => self.voting.auto_shrink && self.is_settled && *node == leader,
+                VotingMode::Armed { survivor } => self.is_settled && *node == survivor,
+                VotingMode::Fenced => self.alone.contains(node) && !self.cannot_fence(*node),
+                VotingMode::Majority | VotingMode::Solo => false,
+            };
+            may && !self.full.contains(node) && !self.unfit.contains(node)
+        };
+        let lost = here.iter().filter(|node| self.other(**node).is_some_and(|it| goes_on(&it)));
+        lost.map(|node| vec![*node]).collect()
+    }
+
+    /// The voter of a fenced pair that can continue alone once its peer, whose disk is lost, is off; and that peer.
+    pub(super) fn fences_lost_disk(&self) -> Option<(u64, u64)> {
+        let [lost] = *self.lost_disks else { return None };
+        let voter = self.other(lost).filter(|_| self.voting.mode == VotingMode::Fenced)?;
+        let is_able =
+            self.alone.contains(&voter) && !self.cannot_fence(voter) && !self.down.contains(&voter);
+        is_able.then_some((voter, lost))
+    }
+
+    /// Whether this voter of a pair depends on a fence command that failed against the other one.
+    fn cannot_fence(&self, voter: u64) -> bool {
+        let mut failures = self.failed_fences.iter().filter(|failed| !failed.has_lock);
+        failures.any(|failed| failed.by == voter && Some(failed.node) == self.other(voter))
+    }
+
+    /// Returns the seconds until another failure is tolerated. Unresponsive voters are removed one at a time, if
+    /// enough others remain.
+    fn ready_in_s(&self, health: &ClusterHealth) -> Option<u64> {
+        let is_bare = health.serves && health.survives.is_empty();
+        let is_smallest = self.voting.min_copies > 1 && self.voting.voters.len() <= 3;
+        let shrinks =
+            self.voting.auto_shrink && self.voting.mode == VotingMode::Majority && !is_smallest;
+        let silent = self.voting.voters.iter().map(|node| self.silence(*node));
+        let last = silent.filter(|ms| *ms >= SILENT_MS).min()?;
+        let due = self.voting.dead_after_ms;
+        let is_due = is_bare && shrinks && last < due + OVERDUE_MS;
+        is_due.then(|| (due + MOMENT_MS).saturating_sub(last).div_ceil(1_000).max(1))
+    }
+
+    /// Returns the sets of nodes to start. Empty if the running nodes can recover by themselves.
+    fn needs(&self) -> Vec<Vec<u64>> {
+        let here = self.heard_within(GONE_MS);
+        let gone = self.voting.voters.iter().copied().filter(|node| !here.contains(node));
+        let gone: Vec<u64> = gone.collect();
+        if gone.is_empty() || !self.is_informed {
+            return Vec::new();
+        }
+        if self.can_continue(&here) {
+            // A voter that is allowed to continue alone and has not done so by now lacks proof, or is unable to.
+            let late = GONE_MS + self.voting.solo_after_ms;
+            let is_stuck = self.voting.mode != VotingMode::Majority
+                && gone.iter().all(|node| self.silence(*node) >= late);
+            return if is_stuck { vec![gone] } else { Vec::new() };
+        }
+        smallest(&gone, |back| {
+            let both: Vec<u64> = here.iter().chain(back).copied().collect();
+            match self.voting.mode {
+                VotingMode::Majority => both.len() >= self.voting.copies(),
+                VotingMode::Armed { survivor } => both.contains(&survivor),
+                VotingMode::Pair | VotingMode::Fenced | VotingMode::Solo => {
+                    both.len() == self.voting.voters.len()
+                }
+            }
+        })
+    }
+
+    /// Whether these nodes can resume serving shortly without intervention.
+    fn can_continue(&self, here: &[u64]) -> bool {
+        let is_every = here.len() == self.voting.voters.len();
+        match self.voting.mode {
+            VotingMode::Majority => here.len() >= self.voting.copies(),
+            VotingMode::Armed { survivor } => here.contains(&survivor),
+            VotingMode::Fenced => is_every || here.iter().any(|node| self.alone.contains(node)),
+            VotingMode::Pair => {
+                let leads = self.leader.is_some_and(|leader| here.contains(&leader));
+                is_every || self.voting.auto_shrink && self.is_settled && leads
+            }
+            VotingMode::Solo => is_every,
+        }
+    }
+
+    /// Whether a sole voter rejects writes because of `min_copies`. It still serves reads.
+    pub(super) fn refuses(&self) -> bool {
+        self.voting.mode == VotingMode::Solo && self.voting.min_copies > 1
+    }
+
+    /// Returns the sole voter if it cannot lead until its log is repaired.
+    pub(super) fn awaits_repair(&self) -> Option<u64> {
+        let [only] = *self.voting.voters else { return None };
+        (self.leader.is_none() && self.lacking.contains(&only)).then_some(only)
+    }
+
+    /// Whether the cluster is waiting for a voter that may be running but unreachable. If it were known to be down,
+    /// the other voter would have continued alone.
+    pub(super) fn waits(&self) -> bool {
+        let here = self.heard_within(GONE_MS);
+        self.voting.mode != VotingMode::Majority
+            && (self.leader.is_some() || self.can_continue(&here))
+    }
+}
+
+/// Returns every subset with its complement.
+fn subsets(nodes: &[u64]) -> Vec<(Vec<u64>, Vec<u64>)> {
+    let chosen = |bits: u32| {
+        let parts = nodes.iter().enumerate().partition::<Vec<_>, _>(|(i, _)| bits >> i & 1 == 1);
+        let ids = |part: Vec<(usize, &u64)>| part.into_iter().map(|(_, id)| *id).collect();
+        (ids(parts.0), ids(parts.1))
+    };
+    (0..1_u32 << nodes.len().min(16)).map(chosen).collect()
+}
+
+/// Returns the maximal non-empty subsets whose complement satisfies `is_enough`.
+fn largest(nodes: &[u64], is_enough: impl Fn(&[u64]) -> bool) -> Vec<Vec<u64>> {
+    let subsets = subsets(nodes).into_iter();
+    let sets: Vec<Vec<u64>> =
+        subsets.filter(|(_, left)| is_enough(left)).map(|(lost, _)| lost).collect();
+    let is_largest = |set: &&Vec<u64>| {
+        !set.is_empty() && !sets.iter().any(|more| more.len() > set.len() && holds(more, set))
+    };
+    sets.iter().filter(is_largest).cloned().collect()
+}
+
+/// Returns the minimal subsets that satisfy `is_enough`.
+fn smallest(nodes: &[u64], is_enough: impl Fn(&[u64]) -> bool) -> Vec<Vec<u64>> {
+    let subsets = subsets(nodes).into_iter();
+    let sets: Vec<Vec<u64>> = subsets.map(|(set, _)| set).filter(|set| is_enough(set)).collect();
+    let is_smallest =
+        |set: &&Vec<u64>| !sets.iter().any(|less| less.len() < set.len() && holds(set, less));
+    sets.iter().filter(is_smallest).cloned().collect()
+}
+
+fn holds(set: &[u64], part: &[u64]) -> bool {
+    part.iter().all(|node| set.contains(node))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,164 @@
+//! Formats cluster health as one sentence.
+
+use super::{
+    failover::FailedFence,
+    health::{ClusterHealth, SILENT_MS, VoterView},
+};
+
+/// Describes the failures that are tolerated, or how to restore chat while it is down.
+pub(super) fn summary(health: &ClusterHealth, voter_view: &VoterView) -> String {
+    let mut text = availability(health, voter_view);
+    for FailedFence { by, node, error, .. } in &voter_view.failed_fences {
+        text.push_str(&format!(
+            "; the fence command of node {by} failed against node {node} ({error})"
+        ));
+    }
+    text
+}
+
+/// The recovery instructions for a cluster that cannot elect a leader without a lost disk.
+fn recovery(voter_view: &VoterView) -> String {
+    let lost = nodes(&voter_view.lost_disks, "and");
+    let stopped =
+        voter_view.down.iter().copied().filter(|node| !voter_view.lost_disks.contains(node));
+    let stopped: Vec<u64> = stopped.collect();
+    let start = if stopped.is_empty() {
+        String::new()
+    } else {
+        format!("start {}, which may have newer data; if chat stays down, ", nodes(&stopped, "and"))
+    };
+    let best = voter_view
+        .best_copy
+        .map_or_else(|| "another node".to_owned(), |node| format!("node {node}"));
+    format!(
+        "chat is down: the disk of {lost} is lost, and no leader can be elected without it. Restore the \
+         original data directory if it still exists. Otherwise {start}stop all nodes and run `node recover \
+         --force --config node.toml` on {best}"
+    )
+}
+
+fn availability(health: &ClusterHealth, voter_view: &VoterView) -> String {
+    if health.needs_recovery {
+        return recovery(voter_view);
+    }
+    if let Some((voter, lost)) = voter_view.fences_lost_disk().filter(|_| !health.needs.is_empty())
+    {
+        return format!(
+            "chat is down: the disk of node {lost} is lost, and node {voter} continues alone once it has fenced \
+             that node or sees it stopped"
+        );
+    }
+    if !health.needs.is_empty() {
+        let more =
+            if voter_view.waits() { "; if it is running, it is paused or partitioned" } else { "" };
+        return format!("chat is down: start {}{more}", ways(&health.needs));
+    }
+    if !voter_view.is_informed {
+        return "this node is waiting to be admitted: ask another one for the cluster status"
+            .to_owned();
+    }
+    if let Some(node) = voter_view.awaits_repair() {
+        let why = format!("chat is down: node {node} cannot read a part of its log");
+        return match voter_view.down.as_slice() {
+            [] => format!(
+                "{why}, and is requesting it from the other nodes; if none has it, see that node's log output"
+            ),
+            down => format!("{why}: start {}, which may have it", nodes(down, "and")),
+        };
+    }
+    if !health.serves && voter_view.leader.is_none() {
+        return "there is no leader: an election is in progress".to_owned();
+    }
+    let heard = voter_view.heard_within(SILENT_MS);
+    if !health.serves {
+        let silent = voter_view.voting.voters.iter().copied().filter(|node| !heard.contains(node));
+        let silent: Vec<u64> = silent.collect();
+        let does = if silent.len() == 1 { "does" } else { "do" };
+        return format!(
+            "chat is temporarily unavailable: {} {does} not respond",
+            nodes(&silent, "and")
+        );
+    }
+    if voter_view.refuses() {
+        let start = if voter_view.down.is_empty() { "" } else { ": start node " };
+        let others = list(&voter_view.down, "or");
+        return format!("rejects writes, since each must be on two disks{start}{others}");
+    }
+    let mut text = survived(health, &heard);
+    if !voter_view.down.is_empty() {
+        let are = if voter_view.down.len() == 1 { "is" } else { "are" };
+        text.push_str(&format!("; {} {are} down", nodes(&voter_view.down, "and")));
+    }
+    text
+}
+
+fn survived(health: &ClusterHealth, heard: &[u64]) -> String {
+    if health.survives.is_empty() {
+        let next = health.ready_in_s.map(|s| format!(" now, and of one more in {s} s"));
+        return format!("survives the loss of no node{}", next.unwrap_or_default());
+    }
+    let mut sets = health.survives.clone();
+    sets.sort_unstable();
+    let named = named(&sets);
+    let losses = any_of(&sets, &named).unwrap_or_else(|| {
+        let each = sets.iter().map(|set| match set.as_slice() {
+            [one] => format!("node {one}"),
+            many => format!("{} together", nodes(many, "and")),
+        });
+        each.collect::<Vec<_>>().join(", or of ")
+    });
+    let fatal: Vec<u64> = heard.iter().copied().filter(|node| !named.contains(node)).collect();
+    let not = if fatal.is_empty() {
+        String::new()
+    } else {
+        format!("; not of node {}", list(&fatal, "or"))
+    };
+    format!("survives the loss of {losses}{not}")
+}
+
+/// Formats alternative sets of nodes: "node 1 or 3", "nodes 2 and 3", "any two of 1, 2 and 3".
+fn ways(sets: &[Vec<u64>]) -> String {
+    let named = named(sets);
+    match sets {
+        [one] => nodes(one, "and"),
+        all if all.iter().all(|set| set.len() == 1) => format!("node {}", list(&named, "or")),
+        all => any_of(all, &named).unwrap_or_else(|| {
+            all.iter().map(|set| nodes(set, "and")).collect::<Vec<_>>().join(", or ")
+        }),
+    }
+}
+
+fn named(sets: &[Vec<u64>]) -> Vec<u64> {
+    let mut named: Vec<u64> = sets.iter().flatten().copied().collect();
+    named.sort_unstable();
+    named.dedup();
+    named
+}
+
+/// "any two of 1, 2 and 3", if these are all sets of two.
+fn any_of(sets: &[Vec<u64>], named: &[u64]) -> Option<String> {
+    let size = sets.first()?.len();
+    let combinations =
+        (0..size).fold(1, |product, step| product * (named.len() - step) / (step + 1));
+    let is_every = sets.iter().all(|set| set.len() == size) && sets.len() == combinations;
+    let count = match size {
+        1 => "one".to_owned(),
+        2 => "two".to_owned(),
+        more => more.to_string(),
+    };
+    (is_every && named.len() > size).then(|| format!("any {count} of {}", list(named, "and")))
+}
+
+fn nodes(ids: &[u64], word: &str) -> String {
+    format!("node{} {}", if ids.len() == 1 { "" } else { "s" }, list(ids, word))
+}
+
+/// Formats ids as "1, 2 and 3".
+fn list(ids: &[u64], word: &str) -> String {
+    let texts: Vec<String> = ids.iter().map(ToString::to_string).collect();
+    match texts.split_last() {
+        Some((last, [])) => last.clone(),
+        Some((last, first)) => format!("{} {word} {last}", first.join(", ")),
+        None => String::new(),
+    }
+}

@@ -1,0 +1,289 @@
+//! Normalizes messages and queries to lowercase words without accents, each surrounded by single spaces.
+//!
+//! ```text
+//! "Größe: 3 Äpfel, 会议!"  ──►  " grosse 3 apfel 会议 "    and, spelled out,  " groesse 3 aepfel 会议 "
+//! ```
+//!
+//! Invariants:
+//! - the result starts and ends with a space, and never has two in a row;
+//! - runs of characters from scripts without word spacing stay together, separated from letters;
+//! - composed, decomposed and full-width forms normalize identically.
+
+use chat::plain::is_picture;
+use unicode_normalization::char::{compose, decompose_canonical, decompose_compatible};
+
+/// A normalized text.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(super) struct Normalized {
+    /// The text with accents removed.
+    pub(super) plain: String,
+    /// The text with `ä`, `ö` and `ü` as `ae`, `oe` and `ue`, or `None` if it has none of them.
+    pub(super) spelled: Option<String>,
+}
+
+/// Maps offset `at` in the normalized text to the range `start..end` of the original.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) struct Origin {
+    pub(super) at: usize,
+    pub(super) start: usize,
+    pub(super) end: usize,
+}
+
+/// A character's class for tokenization.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Class {
+    /// A word separator.
+    Gap,
+    /// Part of a word.
+    Letter,
+    /// An emoji, or a character of a script without word spacing. It matches at any position.
+    Free,
+    /// Ignored.
+    Nothing,
+}
+
+pub(super) fn class(c: char) -> Class {
+    match c {
+        'a'..='z' | 'A'..='Z' | '0'..='9' => Class::Letter,
+        _ if c.is_ascii() => Class::Gap,
+        // Accents, Hebrew and Arabic points, joiners and selectors.
+        '\u{ad}'
+        | '\u{300}'..='\u{36f}'
+        | '\u{591}'..='\u{5bd}'
+        | '\u{5bf}'
+        | '\u{5c1}'..='\u{5c2}'
+        | '\u{5c4}'..='\u{5c5}'
+        | '\u{5c7}'
+        | '\u{640}'
+        | '\u{64b}'..='\u{65f}'
+        | '\u{670}'
+        | '\u{200b}'..='\u{200f}'
+        | '\u{fe00}'..='\u{fe0f}'
+        | '\u{feff}' => Class::Nothing,
+        // Thai, Lao, Myanmar, Khmer; Hangul; kana and Han.
+        '\u{e01}'..='\u{eff}'
+        | '\u{1000}'..='\u{11ff}'
+        | '\u{1780}'..='\u{17ff}'
+        | '\u{3005}'..='\u{3007}'
+        | '\u{3041}'..='\u{3096}'
+        | '\u{3099}'..='\u{309f}'
+        | '\u{30a1}'..='\u{30fa}'
+        | '\u{30fc}'..='\u{318f}'
+        | '\u{31f0}'..='\u{31ff}'
+        | '\u{3400}'..='\u{4dbf}'
+        | '\u{4e00}'..='\u{9fff}'
+        | '\u{ac00}'..='\u{d7af}'
+        | '\u{f900}'..='\u{faff}'
+        | '\u{20000}'..='\u{3ffff}' => Class::Free,
+        // These follow names in running text, and must not split a phrase.
+        '©' | '®' => Class::Gap,
+        _ if is_picture(c) => Class::Free,
+        _ if c.is_alphanumeric() || unicode_normalization::char::is_combining_mark(c) => {
+            Class::Letter
+        }
+        _ => Class::Gap,
+    }
+}
+
+impl Normalized {
+    pub(super) fn of(text: &str) -> Self {
+        if text.is_ascii() {
+            return Self { plain: normalize_ascii(text), spelled: None };
+        }
+        let (plain, has_other) = normalize(text, false, |_| {});
+        Self { plain, spelled: has_other.then(|| normalize(text, true, |_| {}).0) }
+    }
+
+    /// Returns the one or two spellings.
+    pub(super) fn each(&self) -> impl Iterator<Item = &str> {
+        [Some(self.plain.as_str()), self.spelled.as_deref()].into_iter().flatten()
+    }
+}
+
+/// Normalizes ASCII text, ten times as fast as [`normalize`].
+fn normalize_ascii(text: &str) -> String {
+    let mut out = vec![b' '; text.len() + 2];
+    // The iterations are independent, so the loop vectorizes.
+    for (place, byte) in out[1..].iter_mut().zip(text.bytes()) {
+        let small = byte | 0x20;
+        let is_letter = small.wrapping_sub(b'a') < 26 || byte.wrapping_sub(b'0') < 10;
+        *place = if is_letter { small } else { b' ' };
+    }
+    out.dedup_by(|next, last| (*next == b' ') & (*last == b' '));
+    String::from_utf8(out).unwrap_or_default()
+}
+
+/// Returns the normalized text, and whether its `spelled` variant differs. Calls `tell` with the origin of each
+/// character, in order.
+pub(super) fn normalize(text: &str, spelled: bool, tell: impl FnMut(Origin)) -> (String, bool) {
+    let out = String::with_capacity(text.len() + 2);
+    let mut folding = Normalizer { out, last: Class::Gap, spelled, has_other: false, tell };
+    folding.out.push(' ');
+    // The pending character, which a following accent may combine with.
+    let mut open: Option<(char, usize, usize)> = None;
+    for (start, c) in text.char_indices() {
+        let end = start + c.len_utf8();
+        if is_plain(c) {
+            if let Some((before, start, end)) = open.replace((c, start, end)) {
+                folding.push(before, start, end);
+            }
+            continue;
+        }
+        decompose_compatible(c, |part| match open {
+            Some((before, first, _)) if let Some(joined) = compose(before, part) => {
+                open = Some((joined, first, end));
+            }
+            _ => {
+                if let Some((before, start, end)) = open.replace((part, start, end)) {
+                    folding.push(before, start, end);
+                }
+            }
+        });
+    }
+    if let Some((last, start, end)) = open {
+        folding.push(last, start, end);
+    }
+    if folding.last != Class::Gap {
+        folding.out.push(' ');
+    }
+    (folding.out, folding.has_other)
+}
+
+/// Whether the character needs no decomposition. `‼` and `⁉` are emoji that would decompose into nothing
+/// searchable.
+const fn is_plain(c: char) -> bool {
+    matches!(c,
+        '\0'..='\x7f' | '‼' | '⁉' | '\u{3041}'..='\u{3096}' | '\u{30a1}'..='\u{30fa}'
+        | '\u{4e00}'..='\u{9fff}' | '\u{ac00}'..='\u{d7a3}')
+}
+
+struct Normalizer<F> {
+    out: String,
+    /// The class of the last character written.
+    last: Class,
+    spelled: bool,
+    has_other: bool,
+    tell: F,
+}
+
+impl<F: FnMut(Origin)> Normalizer<F> {
+    fn push(&mut self, c: char, start: usize, end: usize) {
+        let class = class(c);
+        match class {
+            Class::Nothing => return,
+            Class::Gap => {
+                if self.last != Class::Gap {
+                    self.out.push(' ');
+                    self.last = Class::Gap;
+                }
+                return;
+            }
+            Class::Letter | Class::Free => {}
+        }
+        if self.last != Class::Gap && self.last != class {
+            self.out.push(' ');
+        }
+        self.last = class;
+        (self.tell)(Origin { at: self.out.len(), start, end });
+        if c.is_ascii() {
+            self.out.push(c.to_ascii_lowercase());
+        } else if class == Class::Free {
+            self.out.push(c);
+        } else {
+            c.to_lowercase().for_each(|c| self.letter(c));
+        }
+    }
+
+    fn letter(&mut self, c: char) {
+        let (short, long) = match c {
+            'ä' => ("a", "ae"),
+            'ö' | 'ø' => ("o", "oe"),
+            'ü' => ("u", "ue"),
+            'å' => ("a", "aa"),
+            'ß' => ("ss", "ss"),
+            'æ' => ("ae", "ae"),
+            'œ' => ("oe", "oe"),
+            'þ' => ("th", "th"),
+            'ð' | 'đ' => ("d", "d"),
+            'ł' => ("l", "l"),
+            'ı' => ("i", "i"),
+            'ς' => ("σ", "σ"),
+            // A letter of its own.
+            'й' => ("й", "й"),
+            _ => {
+                decompose_canonical(c, |part| {
+                    if class(part) != Class::Nothing {
+                        self.out.push(part);
+                    }
+                });
+                return;
+            }
+        };
+        self.has_other |= short != long;
+        self.out.push_str(if self.spelled { long } else { short });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn texts_are_normalized() {
+        for (text, plain) in [
+            ("", " "),
+            ("  ", " "),
+            ("Hello, World!", " hello world "),
+            ("don't", " don t "),
+            ("Crème BRÛLÉE", " creme brulee "),
+            ("Cre\u{300}me", " creme "),
+            ("Straße STRASSE", " strasse strasse "),
+            ("Ｆｕｌｌ　ｗｉｄｔｈ", " full width "),
+            ("ﬁn", " fin "),
+            ("用Rust写3个", " 用 rust 写 3 个 "),
+            ("会议，明天", " 会议 明天 "),
+            ("ｶﾞｲﾄﾞ ガイド カ\u{3099}イト\u{3099}", " ガイド ガイド ガイド "),
+            ("\u{1112}\u{1161}\u{11ab}글 한글", " 한글 한글 "),
+            ("Ёлка Йод", " елка йод "),
+            ("ΟΔΟΣ οδός", " οδοσ οδοσ "),
+            ("שָׁלוֹם", " שלום "),
+            ("done 🎉👍🏽!", " done 🎉👍🏽 "),
+            ("⭐ at ⏰, ▶\u{fe0f}go", " ⭐ at ⏰ ▶ go "),
+            ("Łódź", " lodz "),
+            ("हिन्दी", " हिन्दी "),
+        ] {
+            assert_eq!(Normalized::of(text).plain, plain, "{text}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn ascii_fast_path_matches_the_general_path(text in "[\\x00-\\x7f]{0,40}") {
+            prop_assert_eq!(normalize_ascii(&text), normalize(&text, false, |_| {}).0);
+        }
+    }
+
+    #[test]
+    fn umlauts_are_spelled_out_as_well() {
+        let normalized = Normalized::of("Größe für Müller");
+        assert_eq!(normalized.plain, " grosse fur muller ");
+        assert_eq!(normalized.spelled.as_deref(), Some(" groesse fuer mueller "));
+        assert_eq!(Normalized::of("Gro\u{308}\u{df}e").spelled.as_deref(), Some(" groesse "));
+        assert_eq!(Normalized::of("grosse").spelled, None);
+    }
+
+    #[test]
+    fn origins_map_back_to_the_original_text() {
+        let text = "Ça, 会u\u{308}";
+        let mut origins = Vec::new();
+        let (plain, _) = normalize(text, true, |origin| origins.push(origin));
+        assert_eq!(plain, " ca 会 ue ");
+        let pieces =
+            origins.iter().map(|it| (plain.get(it.at..=it.at), text.get(it.start..it.end)));
+        let pieces: Vec<_> = pieces.take(2).collect();
+        assert_eq!(pieces, [(Some("c"), Some("Ç")), (Some("a"), Some("a"))]);
+        assert_eq!(text.get(origins[3].start..origins[3].end), Some("u\u{308}"));
+    }
+}
