@@ -1,6 +1,6 @@
 //! Compares log appends with a raw loop of `pwrite` and `fdatasync` on a zeroed file, interleaved.
 //!
-//! An append counts once it is durable. The raw loops write the same number of bytes, one through the page cache
+//! An append counts once it is durable. The raw loops write the same number of bytes, one through the OS cache
 //! and one with direct I/O, which the log uses where supported. The ratios show the log's overhead. `writers` are
 //! threads that block until their entry is durable. `tasks` are as many concurrent appends from one thread with a
 //! completion callback, as in the node.

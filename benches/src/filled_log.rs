@@ -3,7 +3,7 @@
 //! Invariants:
 //! - a spare segment is always ready while filling, so the same contents give the same files on every machine;
 //! - the log is closed cleanly;
-//! - cold reads come from the disk, not the page cache.
+//! - cold reads come from the disk, not the OS cache.
 
 use std::{
     fs::{self, File},
@@ -52,7 +52,7 @@ impl Fill {
     }
 }
 
-/// Whether the files are in the page cache.
+/// Whether the files are in the OS cache.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Cache {
     /// All of them.
@@ -176,7 +176,7 @@ pub fn raw_scan(files: &[(PathBuf, u64)]) -> io::Result<u64> {
     Ok(total)
 }
 
-/// Loads every file in `dir` into the page cache, or evicts it.
+/// Loads every file in `dir` into the OS cache, or evicts it.
 ///
 /// # Errors
 /// A file cannot be read, or the cache cannot be dropped.

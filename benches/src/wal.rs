@@ -189,7 +189,7 @@ pub fn cpu_time() -> Duration {
 }
 
 /// The loop that a log is compared with: one thread, one `pwrite` and one `fdatasync` per append into a
-/// zeroed file, through the page cache. With 64 writers it is what one flush for all of them would cost
+/// zeroed file, through the OS cache. With 64 writers it is what one flush for all of them would cost
 /// without the threads.
 ///
 /// # Errors
