@@ -146,7 +146,7 @@ impl Reports {
             }
             // The leader was just elected and does not know yet which voters respond.
             Some((_, Some(_))) | None => {
-                voter_view.silent_ms = self.silences(nodes, &voter_view.voting, 0)
+                voter_view.silent_ms = self.silences(nodes, &voter_view.voting, 0);
             }
             // Older leaders do not report unresponsive voters, so treat nodes that reported within the last second
             // as up.

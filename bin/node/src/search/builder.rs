@@ -189,7 +189,7 @@ impl Builder {
                 Ok(Some(segment)) => self.found.push(segment),
                 Ok(None) => fs::remove_file(path)?,
                 Err(error) => {
-                    tracing::debug!(%error, path = %path.display(), "skipping an unreadable index file")
+                    tracing::debug!(%error, path = %path.display(), "skipping an unreadable index file");
                 }
             }
         }
