@@ -1,8 +1,8 @@
-//! Joins the page: its modules and its style go into `index.html`, so that a browser gets one answer of one build,
-//! whatever nodes stand behind an address. What is the same for all clusters is compressed here.
+//! Bundles the web client: inlines its modules and stylesheet into `index.html`, so that a browser loads one build
+//! in one response, whichever node serves it. The part that is the same for all clusters is compressed here.
 //!
-//! Each module becomes a function that gives what it exports, in the order in which they need each other. Of
-//! the language's ways to import and export it knows those that the page uses, and names the line of any other.
+//! Each module becomes a function that returns its exports, in dependency order. Only the import and export forms
+//! that the web client uses are supported; any other is reported with its line number.
 
 use std::{
     collections::BTreeMap,
@@ -15,12 +15,12 @@ use std::{
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 const MAIN: &str = "main.js";
-/// What `index.html` loads, and what stands there instead.
+/// The tags in `index.html` that are replaced by inline content.
 const SCRIPT: &str = "<script type=\"module\" src=\"/assets/main.js\"></script>";
 const STYLE: &str = "<link rel=\"stylesheet\" href=\"/assets/style.css\">";
-/// The last thing that differs from cluster to cluster: all behind its line is the same everywhere.
+/// The last cluster-specific placeholder. Everything after its line is the same for all clusters.
 const LAST: &str = "{{page}}";
-/// Of 0 to 10: the file is made once, and sent often.
+/// Compression level, 0 to 10. The file is compressed once and served often.
 const EFFORT: u8 = 9;
 
 fn main() -> Result<()> {
@@ -47,13 +47,13 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// The page with this text in the place of what loads it.
+/// Replaces the tag `load` with an inline element that contains `text`.
 fn put(page: &str, load: &str, tag: &str, text: &str) -> Result<String> {
     let name = tag.split(' ').next().unwrap_or(tag);
-    // A browser would take these for the end of it, or for its own.
+    // These would end the element or start an HTML comment.
     for sign in [format!("</{name}"), "<!--".to_owned()] {
         if text.contains(&sign) {
-            return Err(format!("the page's {name} contains {sign}: write it in two pieces").into());
+            return Err(format!("the inlined {name} contains {sign}: split it into two strings").into());
         }
     }
     let (before, after) =
@@ -63,18 +63,18 @@ fn put(page: &str, load: &str, tag: &str, text: &str) -> Result<String> {
 
 struct Modules<'a> {
     read: &'a dyn Fn(&str) -> std::result::Result<String, String>,
-    /// Is it joined, or does it wait for those that it needs?
+    /// True once a module is bundled, false while its imports are being processed.
     state: BTreeMap<String, bool>,
     joined: String,
 }
 
 impl Modules<'_> {
-    /// Adds a module behind those that it imports.
+    /// Adds a module after its imports.
     fn add(&mut self, name: &str) -> Result<()> {
         match self.state.get(name) {
             Some(true) => return Ok(()),
             Some(false) => {
-                return Err(format!("assets/{name} imports itself, by way of others").into());
+                return Err(format!("assets/{name} is part of an import cycle").into());
             }
             None => {}
         }
@@ -83,7 +83,7 @@ impl Modules<'_> {
         let (mut body, mut exports) = (String::new(), Vec::new());
         let mut lines = text.lines().enumerate();
         while let Some((at, line)) = lines.next() {
-            let wrong = || format!("assets/{name}:{}: it cannot be joined: {line}", at + 1);
+            let wrong = || format!("assets/{name}:{}: unsupported import or export: {line}", at + 1);
             if line.starts_with("import ") {
                 let mut whole = line.to_owned();
                 while !whole.ends_with(';') {
@@ -111,7 +111,7 @@ impl Modules<'_> {
     }
 }
 
-/// `import { a, b as c } from './x.js';`: the names as a pattern takes them, and whence.
+/// Parses `import { a, b as c } from './x.js';` into a destructuring pattern and a path.
 fn import(line: &str) -> Option<(String, &str)> {
     let (names, from) = line.strip_prefix("import {")?.split_once('}')?;
     let from = from.trim().strip_prefix("from")?.trim().trim_end_matches(';');
@@ -119,7 +119,7 @@ fn import(line: &str) -> Option<(String, &str)> {
     from.starts_with('.').then(|| (names.replace(" as ", ": "), from))
 }
 
-/// What a declaration declares.
+/// Returns the name that a declaration exports.
 fn export(declared: &str) -> Option<&str> {
     let declared = declared.strip_prefix("async ").unwrap_or(declared);
     let kinds = ["function ", "const ", "class "];
@@ -128,7 +128,7 @@ fn export(declared: &str) -> Option<&str> {
     name.get(..end).filter(|name| !name.is_empty())
 }
 
-/// The module that one of this name means by a path.
+/// Resolves `path` relative to the module `name`.
 fn beside(name: &str, path: &str) -> String {
     let mut parts: Vec<&str> = name.split('/').collect();
     parts.pop();

@@ -1,4 +1,4 @@
-//! A backup that is taken while people write, and the cluster of another size that it becomes.
+//! Takes a backup under write load and restores it into a cluster of another size.
 
 use std::{fs, path::Path, process::Command};
 
@@ -14,10 +14,10 @@ use crate::{
     crashes::{all_go_on, general},
 };
 
-/// Small enough for checkpoints, a purged log and history to come about within the test.
+/// Small enough that the test produces checkpoints, log purges and history files.
 const SMALL: &str = "[storage]\ncheckpoint_bytes = 65536\n";
 
-/// Have the owner take a backup, and give what `chatctl` tells of it.
+/// Takes a backup as the owner and returns the JSON output of `chatctl`.
 fn back_up(cluster: &Cluster, file: &Path) -> Value {
     let home = tempfile::tempdir().unwrap();
     let chatctl = |arguments: &[&str]| {
@@ -40,7 +40,7 @@ async fn signed_in(cluster: &Cluster, name: &str) -> Client {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_taken_under_load_becomes_a_cluster_with_everything_in_it() {
+async fn a_backup_taken_under_load_restores_completely() {
     let old = Cluster::start_with(PROGRAMS, 3, SMALL).await;
     let owner = old.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
@@ -67,27 +67,27 @@ async fn a_backup_taken_under_load_becomes_a_cluster_with_everything_in_it() {
     let after = whole_history(&owner, &general()).await;
     drop(old);
     let names = fs::read_dir(dir.path()).unwrap().count();
-    assert_eq!(names, 1, "nothing is left beside it");
+    assert_eq!(names, 1, "no temporary file is left");
 
     let mut new = Cluster::restore(PROGRAMS, 2, &file);
     new.spawn_all().await;
     let again = signed_in(&new, "owner").await;
     let index: u64 = told["index"].as_str().unwrap().parse().unwrap();
     let history = whole_history(&again, &general()).await;
-    assert!(history.len() >= before.len(), "what was there before it began is in it");
+    assert!(history.len() >= before.len(), "it has all messages from before the backup");
     let upto = |messages: Vec<Message>| -> Vec<Message> {
         messages.into_iter().filter(|message| message.id <= index).collect()
     };
-    assert_eq!(history, upto(after), "ids, places, times and texts are as they were");
+    assert_eq!(history, upto(after), "ids, sequence numbers, times and bodies are unchanged");
 
     let speaker = Speaker::start(new.client_with(&[2, 1], again.token()), general(), "new");
     speaker.goes_on(20).await;
     let spoken = speaker.stop().await.acknowledged;
-    assert!(spoken[0].id > index, "ids go on");
+    assert!(spoken[0].id > index, "ids keep increasing");
     assert_eq!(spoken[0].seq, history.last().unwrap().seq + 1);
     new.converged(&again).await;
 
-    // Old logins open nothing, and one more machine can join.
+    // Old sessions are invalid, and a new node can join.
     let options = Options { token: owner.token(), ca: Some(new.ca()), ..options(&new) };
     let refused = Client::new(options).unwrap().me().await.unwrap_err();
     assert_eq!(refused.code(), "session_ended");
@@ -106,7 +106,7 @@ fn options(cluster: &Cluster) -> Options {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_backup_is_refused_with_what_and_where() {
+async fn a_corrupt_backup_is_rejected_with_cause_and_offset() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
@@ -128,13 +128,13 @@ async fn a_damaged_backup_is_refused_with_what_and_where() {
     let at = whole.len() / 2;
     let (code, said) = restore(&whole[..at]);
     assert_eq!(code, 4);
-    assert!(said.contains(&format!("is damaged: it is cut off at byte {at}")), "{said}");
+    assert!(said.contains(&format!("is damaged: truncated at byte {at}")), "{said}");
     let mut changed = whole.clone();
     changed[at] ^= 1;
     let (code, said) = restore(&changed);
     assert_eq!(code, 4);
-    assert!(said.contains("is damaged: at byte "), "{said}");
+    assert!(said.contains("is damaged: ") && said.contains(" at byte "), "{said}");
     assert_eq!(restore(b"hello").0, 2);
-    assert!(!dir.path().join("new").exists(), "nothing is made of it");
+    assert!(!dir.path().join("new").exists(), "nothing is created");
     assert_eq!(restore(&whole).0, 0);
 }

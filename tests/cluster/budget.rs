@@ -1,4 +1,4 @@
-//! What a message costs all three nodes together, in what can be counted on any machine.
+//! The cost of a message across three nodes, in hardware-independent counters.
 
 use std::fs;
 
@@ -8,17 +8,17 @@ use tokio::sync::mpsc;
 
 use crate::gateway::{self, Line};
 
-/// Messages that are counted, each behind the one before.
+/// The number of messages measured.
 const MESSAGES: u64 = 4_000;
 
-/// What nodes have used so far.
+/// The nodes' cumulative resource usage.
 #[derive(Debug)]
 struct Used {
-    /// Pieces of memory that they asked for.
+    /// Heap allocations.
     allocations: u64,
-    /// How often a thread went to sleep, and so was woken.
+    /// Voluntary context switches.
     wakes: u64,
-    /// Reads and writes of files and pipes.
+    /// Read and write syscalls.
     calls: u64,
 }
 
@@ -30,7 +30,7 @@ impl Used {
             used.allocations += allocated.parse::<u64>().unwrap();
             let process = format!("/proc/{}", cluster.pid(id));
             for task in fs::read_dir(format!("{process}/task")).unwrap() {
-                // A thread may end between two looks.
+                // A thread may exit after it was listed.
                 let status = fs::read_to_string(task.unwrap().path().join("status"));
                 used.wakes += number(&status.unwrap_or_default(), "voluntary_ctxt_switches:");
             }
@@ -41,7 +41,7 @@ impl Used {
     }
 }
 
-/// The number behind a name that begins a line.
+/// Parses the number on the line that starts with `name`.
 fn number(text: &str, name: &str) -> u64 {
     let found = text.lines().find_map(|line| line.strip_prefix(name));
     found.map_or(0, |number| number.trim().parse().unwrap())
@@ -60,7 +60,7 @@ async fn say(client: &Client, to: &Target, count: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_costs_its_budget_at_most() {
+async fn a_message_stays_within_its_resource_budget() {
     let cluster = gateway::start().await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();

@@ -1,4 +1,4 @@
-//! Certificates that are renewed under a running node.
+//! Certificate renewal on a running node.
 
 mod public;
 
@@ -10,7 +10,7 @@ use tests::cluster::{Cluster, TEAM, eventually};
 
 use crate::PROGRAMS;
 
-/// The certificate that somebody is shown who comes to node 1 by the team's name.
+/// The certificate that node 1 serves for the public host name.
 async fn shown(cluster: &Cluster) -> Vec<u8> {
     let ca = fs::read(cluster.dir().join("public-ca.pem")).unwrap();
     let address = cluster.url(1).trim_start_matches("https://").parse().unwrap();
@@ -46,11 +46,11 @@ async fn a_renewed_certificate_is_used_without_a_restart_and_a_bad_one_changes_n
     assert_eq!(shown(&cluster).await, first);
 
     fs::write(&cert, "no certificate").unwrap();
-    eventually("status says what is wrong", async || {
-        fault().await.is_some_and(|fault| fault.contains("public.pem: it is no PEM certificate"))
+    eventually("the status reports the error", async || {
+        fault().await.is_some_and(|fault| fault.contains("public.pem: not a PEM certificate"))
     })
     .await;
-    assert!(cluster.said(1).contains("the certificates in use stay"), "{}", cluster.said(1));
+    assert!(cluster.said(1).contains("cannot reload the certificates"), "{}", cluster.said(1));
     assert_eq!(shown(&cluster).await, first);
 
     let others = cluster.node_dir(2);

@@ -1,4 +1,4 @@
-//! The `chatctl` program walks through all of its commands, on a cluster of three.
+//! Runs every `chatctl` command against a three-node cluster.
 
 use std::{
     fs,
@@ -13,10 +13,10 @@ use tests::cluster::{Cluster, PASSWORD, eventually};
 
 use crate::{PROGRAMS, chatctl_of};
 
-/// Lines of a program in the background that are not looked at yet.
+/// Maximum number of unread output lines of a background process.
 const LINES_KEPT_MAX: usize = 1024;
 
-/// The programs of everybody: each user is a profile.
+/// Runs `chatctl` with one profile per user.
 struct Desk<'a> {
     cluster: &'a Cluster,
     home: TempDir,
@@ -34,7 +34,7 @@ impl Desk<'_> {
         self.command(user, arguments).output().unwrap()
     }
 
-    /// What a command that must succeed says.
+    /// Runs a command that must succeed and returns its stdout.
     fn said(&self, user: &str, arguments: &[&str]) -> String {
         let output = self.run(user, arguments);
         let error = String::from_utf8_lossy(&output.stderr);
@@ -42,7 +42,7 @@ impl Desk<'_> {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// What a command that must succeed says with `-o json`: one object per line.
+    /// Runs a command that must succeed with `-o json` and returns one object per line.
     fn told(&self, user: &str, arguments: &[&str]) -> Vec<Value> {
         let text = self.said(user, &[arguments, &["-o", "json"]].concat());
         text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
@@ -53,7 +53,7 @@ impl Desk<'_> {
         let output = self.run(user, &[arguments, &["-o", "json"]].concat());
         let text = String::from_utf8(output.stderr).unwrap();
         let error = text.lines().last().map(serde_json::from_str::<Value>);
-        let code = error.unwrap_or_else(|| panic!("{arguments:?} says nothing")).unwrap();
+        let code = error.unwrap_or_else(|| panic!("{arguments:?} printed no error")).unwrap();
         (output.status.code().unwrap(), code["error"]["code"].as_str().unwrap().to_owned())
     }
 
@@ -69,7 +69,7 @@ fn texts(messages: &[Value]) -> Vec<&str> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn chatctl_walks_through_all_of_its_commands() {
+async fn every_chatctl_command_works() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let desk = Desk { cluster: &cluster, home: tempfile::tempdir().unwrap() };
     accounts(&desk);
@@ -145,7 +145,7 @@ fn channels(desk: &Desk<'_>) {
     );
 }
 
-/// A picture of oneself, and an emoji of the team.
+/// Avatars and custom emoji.
 fn faces(desk: &Desk<'_>) {
     let file = |name: &str, text: &str| {
         let path = desk.home.path().join(name);
@@ -194,7 +194,7 @@ async fn messages(desk: &Desk<'_>) {
     assert_eq!(
         desk.said("bob", &["mark", "#general", "--upto", "1"]),
         newest,
-        "it never goes back"
+        "the read marker never moves back"
     );
     desk.said("bob", &["read", "--mark"]);
     assert_eq!(desk.told("bob", &["whoami"])[0]["unread"], 0);
@@ -252,7 +252,7 @@ async fn changes(desk: &Desk<'_>) {
     };
     assert_eq!(change("not the one", "another password"), Some(1));
     assert_eq!(change(PASSWORD, "another password"), Some(0));
-    assert_eq!(desk.told("carol", &["whoami"])[0]["name"], "carol", "this login goes on");
+    assert_eq!(desk.told("carol", &["whoami"])[0]["name"], "carol", "this session stays valid");
     assert_eq!(
         desk.refused("carol-at-home", &["login", "carol"]),
         (1, "bad_credentials".to_owned())
@@ -265,7 +265,7 @@ async fn the_cluster(desk: &Desk<'_>) {
     assert_eq!(status[0]["nodes"].as_array().unwrap().len(), 3);
     assert!(desk.said("bob", &["cluster", "verify"]).contains("same"));
     eventually("the doctor finds nothing", async || {
-        // A node that is slow for a moment makes it fail for once.
+        // A briefly slow node can fail one run.
         let output = desk.run("bob", &["doctor", "-o", "json"]);
         let text = String::from_utf8(output.stdout).unwrap();
         let checks: Vec<Value> =
@@ -305,10 +305,10 @@ fn load(desk: &Desk<'_>, folder: &Path) {
     assert!(desk.said("alice", &["cluster", "verify"]).contains("same"));
 }
 
-/// With so many sends under way the first connections always have an answer to take. Answers come in bursts of all
-/// that is under way, so the load lasts for many of them.
+/// With this many sends in flight, the first connections always have a response ready. Responses arrive in bursts,
+/// so the load runs long enough for many of them.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_client_of_a_load_has_its_turn() {
+async fn the_load_generator_is_fair_to_all_clients() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let desk = Desk { cluster: &cluster, home: tempfile::tempdir().unwrap() };
     desk.said("alice", &["register", "alice"]);
@@ -325,7 +325,7 @@ async fn every_client_of_a_load_has_its_turn() {
     assert!(least * 2 >= *most, "{shares:?}");
 }
 
-/// Nothing but errors, and what was asked for.
+/// `-q` prints only errors and requested data.
 fn quietly(desk: &Desk<'_>) {
     let file = desk.home.path().join("quiet.backup");
     for arguments in [
@@ -354,8 +354,8 @@ fn quietly(desk: &Desk<'_>) {
     ] {
         assert_eq!(desk.said("alice", &[&["-q"], arguments].concat()), "", "{arguments:?}");
     }
-    assert!(!desk.said("alice", &["-q", "whoami"]).is_empty(), "that was asked for");
-    assert_eq!(desk.told("alice", &["-q", "send", "@bob", "hush"]).len(), 1, "so was this");
+    assert!(!desk.said("alice", &["-q", "whoami"]).is_empty(), "requested data is printed");
+    assert_eq!(desk.told("alice", &["-q", "send", "@bob", "hush"]).len(), 1, "JSON output is printed");
 }
 
 fn endings(desk: &Desk<'_>) {
@@ -397,7 +397,7 @@ impl Following {
     }
 
     async fn stands(&mut self) {
-        eventually("the subscription stands", async || {
+        eventually("the subscription is established", async || {
             self.notes.try_recv().is_ok_and(|note| note.starts_with("following on"))
         })
         .await;
@@ -405,7 +405,7 @@ impl Following {
 
     async fn heard(mut self, wanted: &[&str]) {
         let mut heard = Vec::new();
-        eventually("every message is heard", async || {
+        eventually("every message is received", async || {
             heard.extend(self.lines.try_iter());
             heard.len() >= wanted.len()
         })

@@ -1,7 +1,6 @@
-//! Clocks that are wrong: for a moment, or at the first start of a whole cluster.
+//! Wrong clocks: a brief jump, or a whole cluster that first starts at the wrong time.
 //!
-//! The nodes' wall clocks are led by `libfaketime`, which stands between the programs and the system;
-//! their other clocks are the machine's.
+//! `libfaketime` controls the nodes' wall clocks. Their monotonic clocks are real.
 
 use std::time::Duration;
 
@@ -17,15 +16,15 @@ use crate::{
 };
 
 const TWO_DAYS_S: i64 = 2 * 86_400;
-/// Right clocks are heard again within this time.
+/// Requests from correct clocks are accepted again within this time.
 const HEARD_WITHIN: Duration = Duration::from_secs(60);
 
-/// How far a message's time is ahead of this machine's clock, in seconds.
+/// Seconds by which a message's timestamp is ahead of this host's clock.
 fn ahead_s(message: &Message) -> i64 {
     message.time.parse::<Timestamp>().unwrap().as_second() - Timestamp::now().as_second()
 }
 
-/// Send under a request id that a right clock made, or under one that the nodes' clock makes.
+/// Sends a message with the given request id, or with one based on the cluster's clock.
 async fn say(client: &Client, request_id: Option<Uuid>) -> Result<Message, ClientError> {
     let text = "what time is it?".to_owned();
     let outgoing =
@@ -38,7 +37,7 @@ fn stand(status: &ClusterStatus) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_clock_that_leaps_for_three_seconds_leaves_no_trace() {
+async fn a_three_second_clock_jump_has_no_effect() {
     if !Cluster::has_clocks() {
         return;
     }
@@ -57,11 +56,11 @@ async fn a_clock_that_leaps_for_three_seconds_leaves_no_trace() {
     let message = say(&owner, Some(Uuid::now_v7())).await.unwrap();
     assert!(ahead_s(&message).abs() < 60, "{message:?}");
     assert!(!stand(&owner.cluster().await.unwrap()));
-    assert!(cluster.said(1).contains("clock has leapt"), "{}", cluster.said(1));
+    assert!(cluster.said(1).contains("clock jumped"), "{}", cluster.said(1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_wrong_first_start_right_clocks_are_heard_and_people_are_told() {
+async fn after_a_wrong_first_start_correct_clocks_work_and_frozen_timestamps_are_reported() {
     if !Cluster::has_clocks() {
         return;
     }
@@ -70,7 +69,7 @@ async fn after_a_wrong_first_start_right_clocks_are_heard_and_people_are_told() 
     cluster.spawn_all().await;
     let owner = talk_in(&cluster).await;
     let early = say(&owner, None).await.unwrap();
-    assert!((ahead_s(&early) - TWO_DAYS_S).abs() < 60, "all clocks say so: {early:?}");
+    assert!((ahead_s(&early) - TWO_DAYS_S).abs() < 60, "all clocks are ahead: {early:?}");
 
     cluster.set_clocks("+0");
     let set_right = Instant::now();
@@ -82,18 +81,18 @@ async fn after_a_wrong_first_start_right_clocks_are_heard_and_people_are_told() 
         }
         sleep(Duration::from_millis(500)).await;
     };
-    assert!((ahead_s(&first) - TWO_DAYS_S).abs() < 120, "times stand: {first:?}");
+    assert!((ahead_s(&first) - TWO_DAYS_S).abs() < 120, "timestamps are frozen: {first:?}");
     for id in cluster.ids() {
         let only = cluster.client_with(&[id], owner.token());
         let again = say(&only, Some(key)).await.unwrap();
         assert_eq!((again.id, again.seq), (first.id, 2), "it is sent once");
-        eventually("every node says that times stand, in its log too", async || {
+        eventually("every node reports frozen timestamps in its status and log", async || {
             only.cluster().await.is_ok_and(|status| stand(&status))
-                && cluster.said(id).contains("the times of new messages stand")
+                && cluster.said(id).contains("timestamps of new messages are frozen")
         })
         .await;
     }
-    assert_eq!(say(&owner, None).await.unwrap().seq, 3, "the nodes' clock is as good");
+    assert_eq!(say(&owner, None).await.unwrap().seq, 3, "ids from the cluster's clock work too");
     the_doctor_blames_no_clock(&cluster);
 }
 

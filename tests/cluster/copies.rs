@@ -1,4 +1,4 @@
-//! Copies of data directories: one is started beside the original, disks are put back from older ones.
+//! Copies of data directories: a clone started alongside the original, and restores from older snapshots.
 
 use std::{
     fs,
@@ -19,7 +19,7 @@ use crate::{
     membership::{Desk, seen},
 };
 
-/// Longer than a node takes to write down what it heard of the others.
+/// Longer than a node needs to persist its peers' watermarks.
 pub(crate) const WRITTEN_DOWN: Duration = Duration::from_millis(800);
 
 pub(crate) fn copy(from: &Path, to: &Path) {
@@ -27,7 +27,7 @@ pub(crate) fn copy(from: &Path, to: &Path) {
     assert!(copied.success());
 }
 
-/// A stopped node has the data of then again.
+/// Restores a stopped node's data directory from a snapshot.
 pub(crate) fn put_back(cluster: &Cluster, id: u64, then: &Path) {
     let data = cluster.node_dir(id).join("data");
     fs::remove_dir_all(&data).unwrap();
@@ -53,9 +53,9 @@ async fn all_are_there(cluster: &Cluster, owner: &chatctl::Client, count: usize)
     }
 }
 
-/// Both would acknowledge under one name, and what counts twice is lost with one disk.
+/// Both would acknowledge writes as the same node, so a write that seems replicated could be lost with one disk.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_that_is_started_beside_the_original_is_refused() {
+async fn a_clone_of_a_running_node_is_rejected() {
     let (cluster, owner) = talking_cluster(3).await;
     say(&owner, 0, 5).await;
     let twin = cluster.dir().join("twin");
@@ -79,15 +79,14 @@ async fn a_copy_that_is_started_beside_the_original_is_refused() {
     let said = String::from_utf8(ended.stderr).unwrap();
     assert!(said.contains("another process that runs as node 2 with the same disk"), "{said}");
     let refused = "another process runs as node 2 with the same disk";
-    assert!([1, 3].into_iter().any(|id| cluster.said(id).contains(refused)), "said on both sides");
+    assert!([1, 3].into_iter().any(|id| cluster.said(id).contains(refused)), "both sides log it");
     say(&owner, 5, 10).await;
     all_are_there(&cluster, &owner, 10).await;
 }
 
-/// Disks that lack what was acknowledged with their votes are mended by the one that has it, though they
-/// are a majority.
+/// Stores that lost acknowledged entries are repaired by the one that has them, even if they are a majority.
 #[tokio::test(flavor = "multi_thread")]
-async fn disks_that_are_put_back_from_older_copies_lose_nothing() {
+async fn restoring_older_snapshots_loses_nothing() {
     let (mut cluster, owner) = talking_cluster(3).await;
     say(&owner, 0, 5).await;
     let old = tempfile::tempdir().unwrap();
@@ -106,7 +105,7 @@ async fn disks_that_are_put_back_from_older_copies_lose_nothing() {
     cluster.ready(2).await;
     all_are_there(&cluster, &owner, 25).await;
     let lacks = "put back from an older copy";
-    eventually("it is said", async || [1, 3].iter().any(|id| cluster.said(*id).contains(lacks)))
+    eventually("the rollback is logged", async || [1, 3].iter().any(|id| cluster.said(*id).contains(lacks)))
         .await;
 
     cluster.kill_all(&[1, 2, 3]);
@@ -117,12 +116,12 @@ async fn disks_that_are_put_back_from_older_copies_lose_nothing() {
     all_are_there(&cluster, &owner, 30).await;
 }
 
-/// Longer than a lone voter listens.
+/// Longer than a sole voter waits for peers at startup.
 const SLOW_START: Duration = Duration::from_millis(1_500);
 
-/// Its disk says that it is alone; the others know better.
+/// Its snapshot lists it as the sole voter, but the other nodes have a newer configuration.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_first_node_that_is_put_back_from_when_it_was_alone_does_not_lead() {
+async fn a_node_restored_from_its_single_node_days_does_not_lead() {
     let (mut cluster, owner) = talking_cluster(1).await;
     say(&owner, 0, 5).await;
     let old = tempfile::tempdir().unwrap();
@@ -147,7 +146,7 @@ async fn a_first_node_that_is_put_back_from_when_it_was_alone_does_not_lead() {
 
     cluster.kill(1);
     put_back(&cluster, 1, &old.path().join("alone"));
-    // Its start takes longer than it listens, as with a large state. That time must not count as listening.
+    // Startup outlasts the wait for peers, as with a large state. That time must not count towards the wait.
     let alive = fs::File::create(cluster.node_dir(1).join("data/ALIVE")).unwrap();
     alive.lock().unwrap();
     let before = cluster.said(1).len();
@@ -162,8 +161,8 @@ async fn a_first_node_that_is_put_back_from_when_it_was_alone_does_not_lead() {
     );
     assert!(!said.split_at(before).1.contains("role=Leader"), "{said}");
     let lacks = "put back from an older copy";
-    assert!([2, 3].into_iter().any(|id| cluster.said(id).contains(lacks)), "said on both sides");
-    seen(&owner, "the others go on", |status| status.leader.is_some_and(|leader| leader != 1))
+    assert!([2, 3].into_iter().any(|id| cluster.said(id).contains(lacks)), "both sides log it");
+    seen(&owner, "another node is the leader", |status| status.leader.is_some_and(|leader| leader != 1))
         .await;
     say(&owner, 10, 12).await;
 }

@@ -1,4 +1,4 @@
-//! kill -9 in mid-conversation, and restart.
+//! SIGKILL and restart under write load.
 
 use chatctl::{Client, Target};
 use tests::{
@@ -11,27 +11,27 @@ use crate::PROGRAMS;
 /// Messages acknowledged before, between and after the kills.
 const STRETCH: usize = 15;
 
-/// The channel to talk in.
+/// The test channel.
 pub(crate) fn general() -> Target {
     "#general".parse().unwrap()
 }
 
-/// A cluster with a channel to talk in, and its owner.
+/// Starts a cluster with the test channel, and returns it with its owner.
 pub(crate) async fn talking_cluster(count: usize) -> (Cluster, Client) {
     let cluster = Cluster::start(PROGRAMS, count).await;
     let owner = talk_in(&cluster).await;
     (cluster, owner)
 }
 
-/// The owner of a cluster that has just begun, in a channel to talk in.
+/// Registers the owner of a new cluster and creates the test channel.
 pub(crate) async fn talk_in(cluster: &Cluster) -> Client {
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
     owner
 }
 
-/// Kill `victims` at once while two speakers talk through different nodes; they must go on if a quorum
-/// is left, and after the restart every node must hold the same.
+/// Kills `victims` at once under write load. Writes must continue if a quorum remains, and all nodes must converge
+/// after the restart.
 async fn kill_while_talking(cluster: &mut Cluster, owner: &Client, victims: &[u64], round: &str) {
     while_talking(cluster, owner, round, async |cluster, speakers| {
         cluster.kill_all(victims);
@@ -45,8 +45,8 @@ async fn kill_while_talking(cluster: &mut Cluster, owner: &Client, victims: &[u6
     .await;
 }
 
-/// Two speakers talk through different nodes, before, during and after the trouble; afterwards every
-/// node must hold the same, with everything that was acknowledged.
+/// Runs two writers through different nodes before, during and after `trouble`. Then checks that all nodes have the
+/// same history, with every acknowledged message.
 pub(crate) async fn while_talking(
     cluster: &mut Cluster,
     owner: &Client,
@@ -97,7 +97,7 @@ pub(crate) async fn while_talking(
     }
 }
 
-/// Each gets a stretch of messages acknowledged.
+/// Waits until each writer has had more messages acknowledged.
 pub(crate) async fn all_go_on(speakers: &[Speaker]) {
     for speaker in speakers {
         speaker.goes_on(STRETCH).await;

@@ -1,5 +1,5 @@
-//! Bits that rot in the segment files of up to f nodes: these start, or go on, are repaired from the
-//! others, and nothing acknowledged is lost or garbled.
+//! Bit flips in the segment files of up to f nodes. The nodes start or keep running, are repaired from their peers,
+//! and lose no acknowledged data.
 
 use std::{fs, os::unix::fs::FileExt as _, path::Path, process::Command};
 
@@ -13,15 +13,15 @@ use crate::{
     crashes::{general, talking_cluster, while_talking},
 };
 
-/// Every message begins so.
+/// The prefix of every message.
 const SAID: &[u8] = b"rot ";
-/// The smallest that there are.
+/// The minimum segment size.
 const SEGMENT_BYTES: usize = 1 << 20;
 const FULL_SEGMENTS: usize = 5;
 /// A segment in two seconds.
 const SCRUB_BYTES_PER_S: usize = SEGMENT_BYTES / 2;
 
-/// What `node wal verify --json` says of a stopped node.
+/// The output of `node wal verify --json` for a stopped node.
 pub(super) fn verify(cluster: &Cluster, id: u64) -> Value {
     let data = cluster.node_dir(id).join("data");
     let output =
@@ -29,7 +29,7 @@ pub(super) fn verify(cluster: &Cluster, id: u64) -> Value {
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-/// Flip a bit in what was said, at each of these parts of the messages in a segment file.
+/// Flips a bit in the messages at these percentiles of a segment file.
 pub(super) fn rot(file: &Path, at: &[usize]) {
     let mut bytes = fs::read(file).unwrap();
     let said: Vec<usize> = (0..bytes.len()).filter(|&i| bytes[i..].starts_with(SAID)).collect();
@@ -47,7 +47,7 @@ pub(super) fn segments(cluster: &Cluster, id: u64) -> Vec<String> {
     used.map(|segment| segment["file"].as_str().unwrap().to_owned()).collect()
 }
 
-/// Have so many full segments on every node, of what was said.
+/// Sends enough messages to fill `count` segments on every node.
 async fn fill_segments(owner: &Client, count: usize) {
     let message = Outgoing {
         to: general(),
@@ -61,8 +61,8 @@ async fn fill_segments(owner: &Client, count: usize) {
     }
 }
 
-/// Stop `victims` in order, let their logs rot at these parts of the segment in use, and start
-/// them again while two speakers talk.
+/// Under write load, stops `victims` gracefully, corrupts their active segments at these percentiles, and restarts
+/// them.
 async fn rot_while_talking(count: usize, victims: &[(u64, &[usize])]) {
     let (mut cluster, owner) = talking_cluster(count).await;
     while_talking(&mut cluster, &owner, "rot", async |cluster, _| {
@@ -88,23 +88,23 @@ async fn rot_while_talking(count: usize, victims: &[(u64, &[usize])]) {
         assert_eq!(cluster.terminate(*id).await, Some(0));
         let found = verify(&cluster, *id);
         assert_eq!(found["lost"], Value::Array(Vec::new()), "{found}");
-        assert_eq!(found["verdict"], "whole", "the others put back what was lost: {found}");
+        assert_eq!(found["verdict"], "whole", "the peers repaired the lost entries: {found}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rot_on_one_of_three_is_repaired_from_the_others() {
+async fn corruption_on_one_of_three_is_repaired_from_peers() {
     rot_while_talking(3, &[(2, &[5, 50, 99])]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rot_on_two_of_five_is_repaired_from_the_others() {
+async fn corruption_on_two_of_five_is_repaired_from_peers() {
     rot_while_talking(5, &[(1, &[30, 60]), (4, &[1, 40, 99])]).await;
 }
 
-/// Nobody could give back what it lost.
+/// There is no peer to repair it from.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_one_stops_over_a_damaged_log() {
+async fn a_single_node_with_a_corrupt_log_does_not_start() {
     let (mut cluster, owner) = talking_cluster(1).await;
     fill_segments(&owner, 1).await;
     cluster.kill(1);
@@ -113,14 +113,14 @@ async fn a_cluster_of_one_stops_over_a_damaged_log() {
     assert_eq!(cluster.ended(1).await, Some(4));
     let said = cluster.said(1);
     assert!(
-        said.contains("error: the log: entry ") && said.contains(" is damaged on this disk"),
+        said.contains("error: write-ahead log: entry ") && said.contains(" is damaged on this disk"),
         "{said}"
     );
 }
 
-/// What rots below a running node is found by the scrub and repaired while it serves.
+/// The scrub finds corruption on a running node, which repairs it while serving.
 #[tokio::test(flavor = "multi_thread")]
-async fn rot_under_a_running_node_is_found_and_repaired() {
+async fn corruption_on_a_running_node_is_found_and_repaired() {
     let settings = format!(
         "[storage]\nsegment_bytes = {SEGMENT_BYTES}\nscrub_bytes_per_s = {SCRUB_BYTES_PER_S}"
     );
@@ -129,7 +129,7 @@ async fn rot_under_a_running_node_is_found_and_repaired() {
     owner.create_channel("general", false, None).await.unwrap();
     fill_segments(&owner, FULL_SEGMENTS).await;
     while_talking(&mut cluster, &owner, "scrubbed", async |cluster, _| {
-        // Its scrub begins with the oldest segment, far from where it rots.
+        // The scrub starts at the oldest segment, far from the corruption.
         assert_eq!(cluster.terminate(2).await, Some(0));
         let files = segments(cluster, 2);
         let file = cluster.node_dir(2).join("data").join(&files[files.len() - 2]);

@@ -1,4 +1,4 @@
-//! `node dev`: following just the text that it prints, one chats through the loss of two nodes.
+//! `node dev`: the commands in its banner keep a chat going through the loss of two nodes.
 
 use std::{
     fs::{self, File},
@@ -20,7 +20,7 @@ use tests::cluster::{PASSWORD, PATIENCE, eventually};
 use crate::{CHATCTL, PROGRAMS};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_it_prints_leads_through_the_loss_of_two_nodes() {
+async fn the_banner_commands_survive_the_loss_of_two_nodes() {
     let home = tempfile::tempdir().unwrap();
     let dir = home.path().join("dev");
     let base = free_base_port();
@@ -58,7 +58,7 @@ async fn what_it_prints_leads_through_the_loss_of_two_nodes() {
     })
     .await;
     let wanted = ["hello from bob", "the leader is dead", "and one more"];
-    eventually("alice has heard it all", async || {
+    eventually("alice has received all messages", async || {
         fs::read_to_string(&heard).unwrap().contains(wanted[2])
     })
     .await;
@@ -110,7 +110,7 @@ async fn it_resumes_restarts_and_leaves_no_child_behind() {
     assert!(String::from_utf8_lossy(&who.stdout).contains("alice"), "still logged in");
     dev.child.kill().unwrap();
     dev.child.wait().unwrap();
-    eventually("the child follows its parent", async || is_free(base, 1)).await;
+    eventually("the child exits with its parent", async || is_free(base, 1)).await;
 }
 
 /// A `node dev`. When the test ends it is killed, and its children stop by themselves.
@@ -175,14 +175,14 @@ impl Dev {
 
 impl Drop for Dev {
     fn drop(&mut self) {
-        // It may have ended by itself; the test is over either way.
+        // It may already have exited.
         drop(self.child.kill());
         drop(self.child.wait());
     }
 }
 
-/// The commands for each of the two terminals: the indented lines, from the definition of chatctl
-/// on, which becomes the one that was built with the tests.
+/// Extracts each terminal's commands from the banner: the indented lines, with `chatctl` redefined as the test
+/// binary.
 fn scripts(said: &[String]) -> (String, String) {
     let commands: Vec<&str> = said.iter().filter_map(|line| line.strip_prefix("  ")).collect();
     let starts: Vec<usize> =
@@ -217,7 +217,7 @@ fn succeeds(command: &mut Command) -> Output {
     output
 }
 
-/// Does `cluster status` show five nodes that have applied the same?
+/// Whether `cluster status` shows five nodes with the same applied index.
 fn caught_up(status: &[u8]) -> bool {
     let status: Value = serde_json::from_slice(status).unwrap();
     let nodes = status["nodes"].as_array().unwrap();

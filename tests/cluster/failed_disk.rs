@@ -1,7 +1,7 @@
-//! A disk that fails a write or a sync under a node: the node ends in words, the others go on, and
-//! after a restart nothing acknowledged is missing. `strace` makes the calls fail.
+//! A write or fsync fails: the node exits with a clear error, the others continue, and no acknowledged data is
+//! missing after a restart. `strace` injects the failures.
 //!
-//! Left out only where nothing may be traced; a run leaves a mark that the gate looks for.
+//! Skipped only where tracing is forbidden. A run leaves a marker that CI checks.
 
 use chatctl::Client;
 use tests::{
@@ -12,8 +12,7 @@ use tests::{
 
 use crate::crashes::{all_go_on, talking_cluster, while_talking};
 
-/// Fail a call of one node, the fifth of a kind in each thread from now on; see it end, and start it
-/// again.
+/// Fails the fifth call of one kind in each thread of a node, waits for the node to exit, and restarts it.
 async fn fail_while_talking(cluster: &mut Cluster, owner: &Client, id: u64, fault: &str) {
     let others = cluster.ids().len() - 1;
     while_talking(cluster, owner, fault, async |cluster, speakers| {
@@ -37,7 +36,7 @@ async fn fail_while_talking(cluster: &mut Cluster, owner: &Client, id: u64, faul
     .await;
 }
 
-/// Which file, what happened, what to do.
+/// Checks that the final error names the file, the failure and the fix.
 fn check_last_words(cluster: &Cluster, id: u64, fault: &str) {
     let said = cluster.said(id);
     let last = said.lines().last().unwrap();
@@ -68,9 +67,9 @@ async fn a_failed_write_or_sync_ends_its_node_and_loses_nothing() {
     Mark::new(env!("CARGO_TARGET_TMPDIR"), "node-faults").leave();
 }
 
-/// trap 32: heartbeats go on while a disk hangs; a leader with such a disk hands over and leads no more.
+/// trap 32: heartbeats continue while a disk hangs; a leader with such a disk transfers leadership.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_disk_hangs_hands_over_and_no_send_fails() {
+async fn a_leader_with_a_hung_disk_transfers_leadership_and_no_send_fails() {
     if !can_trace() {
         return;
     }

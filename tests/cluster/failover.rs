@@ -1,6 +1,5 @@
-//! What clients wait for when the leader is killed or stopped, and when any two of five are killed: few
-//! repetitions, and twice the time that is promised (`cargo bench -p benches --bench failover` measures
-//! it).
+//! Client-visible failover time when the leader is killed or stopped, or any two of five nodes are killed. Uses few
+//! repetitions and allows twice the documented time; `cargo bench -p benches --bench failover` measures it.
 
 use std::time::Duration;
 
@@ -13,7 +12,7 @@ use tokio::task::JoinSet;
 
 use crate::PROGRAMS;
 
-/// The span that this many of a hundred stay below.
+/// The given percentile of the waits.
 fn percentile(waits: &[Wait], percent: usize) -> Duration {
     let mut spans: Vec<Duration> = waits.iter().map(|wait| wait.span).collect();
     spans.sort_unstable();
@@ -25,7 +24,7 @@ fn millis(millis: u64) -> Duration {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_of_every_node_go_on_soon_after_the_leader_was_killed() {
+async fn clients_of_every_node_resume_soon_after_the_leader_is_killed() {
     let mut talk = Talk::start(PROGRAMS, 3).await;
     let mut waits = Vec::new();
     for _ in 0..5 {
@@ -65,10 +64,10 @@ async fn five_nodes_serve_soon_after_any_two_were_killed_at_once() {
     talk.check().await;
 }
 
-/// Nodes offer a send again when its leader dies, and it may have been done by then. Only a client that
-/// names its request can have asked before.
+/// Nodes retry a send when its leader dies, and it may already be committed. Only a client that supplies an
+/// idempotency key can see a replay.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_send_without_a_key_is_new_to_its_client_whoever_asked_again() {
+async fn an_internally_retried_send_without_a_key_returns_201() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();

@@ -1,5 +1,4 @@
-//! Files on their way and at rest, while nodes die, lose their disks and rot; in backups, and gone when they are
-//! deleted.
+//! Attachments under node failures, disk loss and corruption; in backups; and after deletion.
 
 use std::{
     fs,
@@ -23,10 +22,10 @@ use crate::{
 };
 
 const LARGE_BYTES: usize = 25 << 20;
-/// A checkpoint after every few pieces, and small files.
+/// Small segments, and a checkpoint after every few chunks.
 const SETTINGS: &str =
     "[storage]\nsegment_bytes = 1048576\ncheckpoint_bytes = 131072\nscrub_bytes_per_s = 8388608";
-/// So many bytes make several checkpoints.
+/// Enough bytes for several checkpoints.
 const MANY_BYTES: usize = 3 << 20;
 
 async fn start(count: usize) -> (Cluster, Client, Courier) {
@@ -41,17 +40,17 @@ fn courier(cluster: &Cluster, ids: &[u64], who: &Client) -> Courier {
     Courier::new(cluster, ids, &who.token().unwrap())
 }
 
-/// Each node, asked alone, gives the same bytes.
+/// Checks that every node returns the same bytes.
 async fn check_same_file(cluster: &Cluster, owner: &Client, id: &str, bytes: &[u8]) {
     for node in cluster.ids() {
         let found = courier(cluster, &[node], owner).get(id).await;
-        assert!(found == bytes, "node {node} gives another file, of {} bytes", found.len());
+        assert!(found == bytes, "node {node} returned a different file, of {} bytes", found.len());
     }
 }
 
-/// The leader dies when half of the file has come, and stays dead until all of it has.
+/// The leader dies halfway through the upload and stays down until it is complete.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_comes_whole_while_the_leader_dies_and_with_one_of_three_dead() {
+async fn an_upload_survives_the_leaders_death_and_works_with_one_node_down() {
     let (mut cluster, owner) = talking_cluster(3).await;
     owner.create_channel("files", false, None).await.unwrap();
     let bytes = noise("large", LARGE_BYTES);
@@ -68,10 +67,10 @@ async fn a_file_comes_whole_while_the_leader_dies_and_with_one_of_three_dead() {
             sender.post("#files", "", &[&id]).await;
             id
         });
-        // What is in the log grows by the file as it comes.
+        // The log grows as the upload proceeds.
         let before = owner.cluster().await.unwrap().nodes[0].commit;
         let half = (LARGE_BYTES / PIECE_BYTES_MAX / 2) as u64;
-        eventually("half of the file has come", async || {
+        eventually("half of the file is uploaded", async || {
             let status = owner.cluster().await;
             status.is_ok_and(|status| {
                 status.nodes.iter().any(|it| it.commit > before.map(|index| index + half))
@@ -83,7 +82,7 @@ async fn a_file_comes_whole_while_the_leader_dies_and_with_one_of_three_dead() {
         all_go_on(speakers).await;
         id = sending.await.unwrap();
         let (alive, late) = (courier(cluster, &ids[..2], &owner), noise("late", MANY_BYTES));
-        assert!(alive.get(&alive.send(&late).await).await == late, "one that begins now is whole");
+        assert!(alive.get(&alive.send(&late).await).await == late, "a new upload is complete");
         cluster.spawn(leader);
         cluster.ready(leader).await;
     })
@@ -114,8 +113,8 @@ async fn chatctl_sends_files_through_a_kill_and_gets_them_back() {
     let before = commit().await;
     let send = "-o json send #general both --file large.bin --file small.txt";
     let mut sending = chatctl(&cluster, send).spawn().unwrap();
-    eventually("some pieces have come", async || commit().await > before + 8).await;
-    assert!(sending.try_wait().unwrap().is_none(), "it is on its way");
+    eventually("some chunks are uploaded", async || commit().await > before + 8).await;
+    assert!(sending.try_wait().unwrap().is_none(), "the upload is in progress");
     cluster.kill(1);
     let message = said(sending.wait_with_output().unwrap());
     assert_eq!(message["files"].as_array().unwrap().len(), sent.len());
@@ -132,9 +131,9 @@ async fn chatctl_sends_files_through_a_kill_and_gets_them_back() {
     assert_eq!((&room["files"], &room["file_bytes"]), (&2.into(), &(50 << 20).into()));
 }
 
-/// Files behind the log are compacted, go with a checkpoint to a node without a disk, and outlive a restart of all.
+/// Archived attachments are compacted, reach an empty node by state transfer, and survive a full restart.
 #[tokio::test(flavor = "multi_thread")]
-async fn files_follow_checkpoints_to_a_lost_disk() {
+async fn attachments_reach_a_replaced_node_by_state_transfer() {
     let (mut cluster, owner, courier) = start(3).await;
     let bytes = noise("kept", MANY_BYTES);
     let id = courier.send(&bytes).await;
@@ -161,10 +160,10 @@ fn files(cluster: &Cluster, id: u64) -> Vec<PathBuf> {
     data.map(|entry| entry.unwrap().path()).filter(|path| path.is_file()).collect()
 }
 
-/// The file of a node in which these bytes stand, and where.
+/// The path and offset at which a node stores these bytes.
 fn find(cluster: &Cluster, id: u64, wanted: &[u8]) -> Option<(PathBuf, usize)> {
     files(cluster, id).into_iter().find_map(|path| {
-        // A file may go between two looks.
+        // A file may be deleted after it was listed.
         let bytes = fs::read(&path).unwrap_or_default();
         let at = bytes.windows(wanted.len()).position(|window| window == wanted)?;
         Some((path, at))
@@ -172,9 +171,9 @@ fn find(cluster: &Cluster, id: u64, wanted: &[u8]) -> Option<(PathBuf, usize)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rotten_piece_is_put_back_by_the_others() {
+async fn a_corrupt_chunk_is_repaired_from_peers() {
     let (mut cluster, owner, courier) = start(3).await;
-    let bytes = noise("rotten", MANY_BYTES);
+    let bytes = noise("corrupt", MANY_BYTES);
     let id = courier.send(&bytes).await;
     courier.post("#general", "", &[&id]).await;
     assert_eq!(cluster.terminate(2).await, Some(0));
@@ -190,7 +189,7 @@ async fn a_rotten_piece_is_put_back_by_the_others() {
     assert!(find(&cluster, 2, part).is_some());
 }
 
-/// S7 for files: deleted with their message, or given up, their bytes leave every disk by the deadline.
+/// S7 for attachments: the bytes of deleted and abandoned files are erased from every disk by the deadline.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_byte_of_a_deleted_file_is_left_after_the_deadline() {
     const ERASE_WITHIN: Duration = Duration::from_secs(16);
@@ -222,7 +221,7 @@ async fn no_byte_of_a_deleted_file_is_left_after_the_deadline() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_has_the_files_or_says_that_they_are_gone() {
+async fn a_backup_includes_attachments_or_marks_them_as_missing() {
     let (old, _, courier) = start(1).await;
     let bytes = noise("saved", MANY_BYTES);
     let id = courier.send(&bytes).await;

@@ -139,7 +139,7 @@ async fn fork(level: u16, lost_to: &str, checkpoints: bool) -> Forked {
 }
 
 impl Forked {
-    /// Starts the returning node, which must stop and leave the serving one alone.
+    /// Starts the returning node, which must stop without affecting the serving one.
     async fn assert_returning_stops(&mut self) {
         self.cluster.spawn(self.returning);
         assert_eq!(self.cluster.ended(self.returning).await, Some(4));
@@ -256,16 +256,16 @@ async fn after_a_lying_fence_both_serve_and_raise_the_alarm_until_one_is_restart
         fs::write(&file, text.replacen("[cluster]\n", "[cluster]\nfence = \"true\"\n", 1)).unwrap();
     }
     let (mut cluster, owner, bystander, _) = pair(cluster, LINEAGE_LEVEL, "fenced").await;
-    seen(&owner, "either may go on alone", |status| status.survives.len() == 2).await;
+    seen(&owner, "either node may become the sole voter", |status| status.survives.len() == 2).await;
     let [one, two] = [bystander % 3 + 1, (bystander + 1) % 3 + 1];
     let clients = [one, two].map(|id| cluster.client_with(&[id], owner.token()));
-    // Each node in turn is paused while the other one believes the fence command and goes on alone.
+    // Each node in turn is paused while the other trusts the fence command and becomes the sole voter.
     cluster.pause(two);
-    seen(&clients[0], "the first goes on alone", |status| status.mode == "solo").await;
+    seen(&clients[0], "the first is the sole voter", |status| status.mode == "solo").await;
     send_all(&clients[0], "#general", "one").await;
     cluster.pause(one);
     cluster.resume(two);
-    seen(&clients[1], "the second goes on alone", |status| status.mode == "solo").await;
+    seen(&clients[1], "the second is the sole voter", |status| status.mode == "solo").await;
     send_all(&clients[1], "#general", "two").await;
     cluster.resume(one);
     for (client, other, prefix) in [(&clients[0], two, "one"), (&clients[1], one, "two")] {

@@ -1,6 +1,7 @@
-//! Three nodes on a disk that fills up: writes are refused in words, reads go on through an election,
-//! and writes resume by themselves when there is room. The disk is a small ext4 of its own.
-//! Left out only where nothing may be mounted; a run leaves a mark that the gate looks for.
+//! Full disks: writes are rejected with a clear error, reads continue through an election, and writes resume
+//! automatically once there is space. The disk is a small dedicated ext4 file system.
+//!
+//! Skipped only where mounting is forbidden. A run leaves a marker that CI checks.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -46,7 +47,7 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
         let body = json!({"to": "#general", "text": text});
         cluster.http().post(url).bearer_auth(&token).json(&body).send().await.unwrap()
     };
-    // All of it: the disk is looked at once a second, and many sends may be taken until then.
+    // Read every page: free space is checked once a second, and many sends may be accepted before that.
     let read = async |cluster: &Cluster, id: u64| {
         let mut all = Vec::new();
         loop {
@@ -64,14 +65,14 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
     };
     assert_eq!(send(1, "before").await.status(), 201);
 
-    // Low on space: what a leader took before it looked still finds room with the others.
+    // Low on space: followers can still store what the leader accepted before it noticed.
     disk.fill_up_to(RESERVE_BYTES * 3 / 4);
     for id in cluster.ids() {
         eventually("the node refuses writes", async || is_disk_full(send(id, "lost").await).await)
             .await;
         assert_eq!(read(&cluster, id).await[0], "before");
     }
-    seen(&owner, "whose disks are full", |status| rooms(status) == ["low"; 3]).await;
+    seen(&owner, "the full disks are reported", |status| rooms(status) == ["low"; 3]).await;
     let refused_at = read(&cluster, 1).await;
 
     disk.empty();
@@ -81,7 +82,7 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
         })
         .await;
     }
-    seen(&owner, "that there is room", |status| rooms(status) == ["enough"; 3]).await;
+    seen(&owner, "free space is reported", |status| rooms(status) == ["enough"; 3]).await;
     let all = read(&cluster, 1).await;
     assert!(all.starts_with(&refused_at), "{all:?}");
     assert_eq!(all.len(), refused_at.len() + 3, "what was refused was not done: {all:?}");
@@ -94,20 +95,20 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
     cluster.kill(leader);
     for id in cluster.ids().into_iter().filter(|id| *id != leader) {
         cluster.ready(id).await;
-        assert_eq!(read(&cluster, id).await, all, "reads go on, under a new leader too");
+        assert_eq!(read(&cluster, id).await, all, "reads continue under a new leader");
     }
     Mark::new(env!("CARGO_TARGET_TMPDIR"), "full-disk").leave();
 }
 
-/// What each node tells of its disk.
+/// The disk space state that each node reports.
 fn rooms(status: &ClusterStatus) -> Vec<&str> {
     status.nodes.iter().map(|node| node.more["room"].as_str().unwrap_or("?")).collect()
 }
 
-/// A leader with room whose followers have none: writes wait, reads go on, and what was acknowledged
-/// and what waited is there when there is room.
+/// Only the followers' disks are full: writes block and reads continue. Once there is space, acknowledged and
+/// blocked writes are all present.
 #[tokio::test(flavor = "multi_thread")]
-async fn followers_without_room_hold_writes_up_and_lose_none() {
+async fn followers_with_full_disks_block_writes_and_lose_none() {
     let disks: Option<Vec<_>> = (0..3).map(|_| SmallDisk::mount(DISK_BYTES)).collect();
     let Some(disks) = disks else { return };
     let mut cluster = Cluster::init(PROGRAMS, 3);
@@ -130,7 +131,7 @@ async fn followers_without_room_hold_writes_up_and_lose_none() {
             timeout(Duration::from_secs(2), speakers[0].goes_on(1)).await.is_err()
         })
         .await;
-        // A follower that lacks what was committed since sends its clients elsewhere.
+        // A follower that lacks committed entries redirects its clients.
         let reader = cluster.client_with(&[leader], owner.token());
         assert!(!whole_history(&reader, &general()).await.is_empty(), "reads go on");
         for (_, disk) in followers {
@@ -140,9 +141,9 @@ async fn followers_without_room_hold_writes_up_and_lose_none() {
     .await;
 }
 
-/// A follower's disk alone is full: what the others went on with it can't show, and it says so at once.
+/// Only one follower's disk is full: it falls behind and fails reads at once.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_without_room_sends_its_readers_elsewhere() {
+async fn a_follower_with_a_full_disk_fails_reads_quickly() {
     let Some(disk) = SmallDisk::mount(DISK_BYTES) else {
         eprintln!("SKIPPED: nothing may be mounted here");
         return;
@@ -170,9 +171,9 @@ async fn a_follower_without_room_sends_its_readers_elsewhere() {
     assert!(!whole_history(&reader, &general()).await.is_empty(), "another node answers");
 }
 
-/// One disk of three is too small for a file, which is refused; then it fills up while another file is on its way.
+/// One of three disks is too small for an upload, which is rejected. It then fills up during another upload.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_room_is_no_reason_to_lose_half_a_file() {
+async fn an_upload_completes_when_one_disk_fills_up() {
     let Some(disk) = SmallDisk::mount(DISK_BYTES) else { return };
     let mut cluster = Cluster::init(PROGRAMS, 3);
     keep_data_on(&disk, &cluster.node_dir(3), 3);
@@ -191,17 +192,17 @@ async fn a_node_without_room_is_no_reason_to_lose_half_a_file() {
     let id = courier.begin(bytes.len()).await;
     courier.bring(&id, &bytes[..bytes.len() / 2]).await;
     disk.fill_up_to(RESERVE_BYTES / 4);
-    seen(&owner, "whose disk is full", |status| rooms(status)[2] != "enough").await;
+    seen(&owner, "the full disk is reported", |status| rooms(status)[2] != "enough").await;
     courier.bring(&id, &bytes).await;
     assert!(courier.get(&id).await == bytes, "the others have it whole");
     disk.empty();
     let returned = Courier::new(&cluster, &[3], &token);
-    assert!(returned.get(&id).await == bytes, "and so has the node, when it has room again");
+    assert!(returned.get(&id).await == bytes, "the node has it too once there is space");
 }
 
-/// The leader's disk alone is full: another one leads, and writes go on.
+/// Only the leader's disk is full: another node takes over, and writes continue.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_without_room_hands_over_to_one_with_room() {
+async fn a_leader_with_a_full_disk_transfers_leadership() {
     let Some(disk) = SmallDisk::mount(DISK_BYTES) else { return };
     let mut cluster = Cluster::init(PROGRAMS, 3);
     keep_data_on(&disk, &cluster.node_dir(1), 1);
@@ -222,11 +223,11 @@ async fn a_leader_without_room_hands_over_to_one_with_room() {
     }
     disk.fill_up_to(RESERVE_BYTES * 3 / 4);
     let others = cluster.client_with(&[2, 3], owner.token());
-    eventually("one with room leads", async || cluster.leader(&others).await != 1).await;
+    eventually("a node with free space is the leader", async || cluster.leader(&others).await != 1).await;
     let client = cluster.client_with(&[1], owner.token());
     let message = Outgoing {
         to: general(),
-        text: "through the node without room".to_owned(),
+        text: "through the node with the full disk".to_owned(),
         reply_to: None,
         after_request: None,
         request_id: None,
@@ -234,15 +235,15 @@ async fn a_leader_without_room_hands_over_to_one_with_room() {
     client.send(&message).await.unwrap();
 }
 
-/// Checkpoints find no room: that ends nothing, and there are some again when there is room.
+/// Checkpoints that fail on a full disk are not fatal, and resume once there is space.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_disk_without_room_for_checkpoints_ends_nothing() {
+async fn a_checkpoint_failure_on_a_full_disk_is_not_fatal() {
     let Some(disk) = SmallDisk::mount(DISK_BYTES) else { return };
     let mut cluster = Cluster::init(PROGRAMS, 1);
     keep_data_on(&disk, &cluster.node_dir(1), 1);
     let file = cluster.node_dir(1).join("node.toml");
     let text = fs::read_to_string(&file).unwrap();
-    // Without a reserve the log goes on into the room that it has set aside.
+    // Without a reserve, the log keeps writing into its preallocated segments.
     let storage =
         "[storage]\ncheckpoint_bytes = 131072\nsegment_bytes = 8388608\nreserve_bytes = 0\n";
     fs::write(&file, text.split("[storage]").next().unwrap().to_owned() + storage).unwrap();
@@ -253,7 +254,7 @@ async fn a_disk_without_room_for_checkpoints_ends_nothing() {
     let mut taken = 0;
     disk.fill_up_to(0);
     let no_room = "no room for checkpoints";
-    eventually("a checkpoint finds no room", async || {
+    eventually("a checkpoint fails for lack of space", async || {
         let message = Outgoing {
             to: general(),
             text: "x".repeat(8_000),
@@ -273,7 +274,7 @@ async fn a_disk_without_room_for_checkpoints_ends_nothing() {
     assert!(whole_history(&owner, &general()).await.len() >= taken);
 }
 
-/// Is this the answer to a write that finds no room? What else may come is that it was taken.
+/// Whether a write failed with `disk_full`. The only other allowed outcome is success.
 async fn is_disk_full(answer: Response) -> bool {
     let status = answer.status();
     if status == 201 {
@@ -292,7 +293,7 @@ async fn texts(answer: Response) -> Vec<String> {
     items.map(|message| message["text"].as_str().unwrap().to_owned()).collect()
 }
 
-/// Has a node keep its data there.
+/// Moves a node's data directory to the disk.
 fn keep_data_on(disk: &SmallDisk, node_dir: &Path, id: u64) {
     let data = disk.path().join(format!("data-{id}"));
     fs::create_dir(&data).unwrap();

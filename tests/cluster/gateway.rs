@@ -1,4 +1,4 @@
-//! A gateway of another protocol, which needs nothing of HTTP: the seam is right.
+//! A gateway for a line-based protocol, to show that the gateway interface does not depend on HTTP.
 
 use std::{fs, time::Duration};
 
@@ -12,7 +12,7 @@ use tokio::{
 
 use super::PROGRAMS;
 
-/// One connection that speaks lines.
+/// A connection to the line-based gateway.
 pub(crate) struct Line(BufReader<TcpStream>);
 
 impl Line {
@@ -50,7 +50,7 @@ fn request(number: u128) -> String {
     RequestId::new(u64::try_from(now).unwrap(), number).to_string()
 }
 
-/// Three nodes that serve lines.
+/// Starts three nodes with the line-based gateway.
 pub(crate) async fn start() -> Cluster {
     let mut cluster = Cluster::init(PROGRAMS, 3);
     for node in cluster.ids() {
@@ -61,7 +61,7 @@ pub(crate) async fn start() -> Cluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_protocol_needs_nothing_of_http() {
+async fn a_non_http_gateway_works() {
     let mut cluster = start().await;
     let mut ann = Line::to(&cluster, 1).await;
     let token = ann.session(&["register", "ann", PASSWORD, &cluster.owner_token()]).await;
@@ -70,7 +70,7 @@ async fn another_protocol_needs_nothing_of_http() {
     assert_eq!(bob.ask(&["login", "ann", "not her password"]).await, "refused\tbad_credentials");
     bob.session(&["login", "bob", PASSWORD]).await;
 
-    // A private conversation of others is none for him.
+    // A private channel is invisible to non-members.
     assert_eq!(ann.ask(&["create", "secret"]).await, "done");
     assert_eq!(ann.ask(&["send", &request(1), "#secret", "to myself"]).await, "sent\t1");
     assert_eq!(bob.ask(&["send", &request(2), "#secret", "hi"]).await, "refused\tno_such_channel");
@@ -81,7 +81,7 @@ async fn another_protocol_needs_nothing_of_http() {
     let heard = listener.hear().await;
     assert!(heard.ends_with("\t@ann\tann\tone"), "{heard}");
 
-    // Nobody can commit: the outcome is not known, and the same asked again finds out.
+    // Without a quorum the outcome is unknown, and a retry resolves it.
     let (others, late) = ([2, 3], request(4));
     others.iter().for_each(|node| cluster.pause(*node));
     assert_eq!(ann.ask(&["mute", "300"]).await, "done");
@@ -91,7 +91,7 @@ async fn another_protocol_needs_nothing_of_http() {
     assert_eq!(ann.ask(&["mute", "20000"]).await, "done");
     assert_eq!(ann.ask(&["send", &late, "@bob", "two"]).await, "sent\t2");
 
-    // The node dies, and another one goes on where it was.
+    // The node dies, and the subscription resumes on another one.
     let heard = listener.hear().await;
     assert!(heard.ends_with("\ttwo"), "{heard}");
     cluster.kill(3);
@@ -103,7 +103,7 @@ async fn another_protocol_needs_nothing_of_http() {
     let heard = listener.hear().await;
     assert!(heard.ends_with("\tthree"), "{heard}");
 
-    // A session that has ended opens nothing, on any node.
+    // An ended session is rejected on every node.
     assert_eq!(ann.ask(&["logout"]).await, "done");
     assert_eq!(ann.ask(&["send", &request(6), "@bob", "four"]).await, "refused\tsession_ended");
     let mut again = Line::to(&cluster, 2).await;

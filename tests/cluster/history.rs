@@ -1,4 +1,4 @@
-//! Logs that no longer reach back: checkpoints, and what is kept behind them.
+//! Purged logs: checkpoints, history files and state transfer.
 
 use std::{
     fs,
@@ -23,11 +23,11 @@ use crate::{
 /// A checkpoint after every few large messages, and small files.
 pub(crate) const SETTINGS: &str =
     "[storage]\nsegment_bytes = 1048576\ncheckpoint_bytes = 131072\nscrub_bytes_per_s = 8388608";
-/// Of deleted texts.
+/// The erasure deadline for deleted messages.
 const ERASE_WITHIN: Duration = Duration::from_secs(16);
-/// So many small messages make a part of the search index.
+/// Enough small messages to fill a segment of the search index.
 const LINES: usize = 600;
-/// So many large messages make several checkpoints.
+/// Enough large messages for several checkpoints.
 const MANY: usize = 60;
 
 /// Every node takes checkpoints often.
@@ -39,12 +39,12 @@ async fn start(count: usize) -> (Cluster, Client) {
     (cluster, owner)
 }
 
-/// Where much is said.
+/// The channel for large messages.
 fn long() -> Target {
     "#long".parse().unwrap()
 }
 
-/// Say so much that every log begins anew.
+/// Sends enough data that every log is purged.
 pub(crate) async fn talk_at_length(owner: &Client, name: &str) {
     for number in 0..MANY {
         let text = format!("{name} {number} {}", "x".repeat(TEXT_BYTES_MAX / 2));
@@ -53,7 +53,7 @@ pub(crate) async fn talk_at_length(owner: &Client, name: &str) {
     }
 }
 
-/// The files behind the log of a node.
+/// A node's data files with this prefix.
 fn files(cluster: &Cluster, id: u64, prefix: &str) -> Vec<PathBuf> {
     let data = fs::read_dir(cluster.node_dir(id).join("data")).unwrap();
     let paths = data.map(|entry| entry.unwrap().path());
@@ -61,7 +61,7 @@ fn files(cluster: &Cluster, id: u64, prefix: &str) -> Vec<PathBuf> {
     paths.filter(is_one).collect()
 }
 
-/// Each node, asked alone, gives the same messages from the first to the last.
+/// Checks that every node returns the same full history.
 async fn check_same_history(cluster: &Cluster, owner: &Client) {
     cluster.converged(owner).await;
     let all = whole_history(owner, &long()).await;
@@ -72,7 +72,7 @@ async fn check_same_history(cluster: &Cluster, owner: &Client) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_away_for_long_takes_a_checkpoint_while_others_talk() {
+async fn a_node_that_was_down_for_long_receives_a_checkpoint_under_load() {
     let (mut cluster, owner) = start(3).await;
     talk_at_length(&owner, "before").await;
     while_talking(&mut cluster, &owner, "away", async |cluster, speakers| {
@@ -83,7 +83,7 @@ async fn a_node_that_was_away_for_long_takes_a_checkpoint_while_others_talk() {
         cluster.spawn(away);
         cluster.ready(away).await;
         assert!(cluster.said(away).contains("a checkpoint has come"));
-        // It counts: without the other one the cluster goes on.
+        // The node counts towards the quorum: the cluster survives losing another one.
         let other = away % 3 + 1;
         cluster.kill(if other == leader { other % 3 + 1 } else { other });
         all_go_on(speakers).await;
@@ -111,12 +111,13 @@ async fn all_nodes_start_from_their_checkpoints_and_a_lost_disk_comes_back() {
     check_same_history(&cluster, &owner).await;
 }
 
-/// Do these bytes stand in any file of a node? The search index has its own folder, and small letters.
+/// Finds a file of the node that contains these bytes. The search index has its own directory and stores lowercase
+/// text.
 fn holds(cluster: &Cluster, id: u64, wanted: &[u8]) -> Option<PathBuf> {
     let index = fs::read_dir(cluster.node_dir(id).join("data/search")).unwrap();
     let index = index.filter_map(|entry| Some(entry.ok()?.path()));
     files(cluster, id, "").into_iter().chain(index).find(|path| {
-        // A file may go between two looks.
+        // A file may be deleted after it was listed.
         let bytes = fs::read(path).unwrap_or_default();
         bytes.windows(wanted.len()).any(|window| window == wanted)
     })
@@ -134,7 +135,7 @@ async fn no_byte_of_a_deleted_text_is_left_after_the_deadline() {
     };
     let (deleted, edited, kept) =
         (say("DELETEDTEXT").await, say("EDITEDTEXT").await, say("KEPTTEXT").await);
-    // With so many behind them they are in the search index.
+    // Enough later messages that these reach the search index.
     let (lines, rest) = mpsc::channel(LINES);
     for number in 0..LINES {
         lines.send(format!("line {number}")).await.unwrap();
@@ -166,14 +167,14 @@ async fn no_byte_of_a_deleted_text_is_left_after_the_deadline() {
     check_same_history(&cluster, &owner).await;
 }
 
-/// A bit of every kind of file behind the log of a running node changes: it is found and mended.
+/// Flips a bit in each kind of archive file, and checks that the running node repairs it.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_rots_behind_the_log_is_put_back() {
+async fn archive_corruption_is_repaired() {
     let (mut cluster, owner) = start(3).await;
     talk_at_length(&owner, "rot").await;
     cluster.converged(&owner).await;
     assert_eq!(cluster.terminate(2).await, Some(0));
-    // The first page of a checkpoint says nothing that others do not.
+    // Skip a checkpoint's first page, which is redundant.
     let rotten = [("checkpoint-", 5_000), ("history-", 100_000)].map(|(prefix, at)| {
         let path = files(&cluster, 2, prefix).swap_remove(0);
         let mut bytes = fs::read(&path).unwrap();
@@ -185,8 +186,8 @@ async fn what_rots_behind_the_log_is_put_back() {
     cluster.spawn(2);
     cluster.ready(2).await;
     for (path, at, byte) in rotten {
-        // In its place, or in a file that takes the place of this one.
-        eventually("it is put back", async || {
+        // The file is repaired in place or replaced.
+        eventually("the file is repaired", async || {
             fs::read(&path).map_or(true, |bytes| bytes[at] != byte)
         })
         .await;
@@ -196,7 +197,7 @@ async fn what_rots_behind_the_log_is_put_back() {
     assert_eq!(verify(&cluster, 2)["verdict"], "whole");
 }
 
-/// The log is there, but nothing that says what was before it: the others know.
+/// The log exists, but the state before it must come from the peers.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_without_a_readable_checkpoint_takes_one_before_it_starts() {
     let (mut cluster, owner) = start(3).await;
@@ -210,7 +211,7 @@ async fn a_node_without_a_readable_checkpoint_takes_one_before_it_starts() {
         }
         cluster.spawn(id);
         cluster.ready(id).await;
-        assert!(cluster.said(id).contains("the history is lost here"), "{}", cluster.said(id));
+        assert!(cluster.said(id).contains("the local history is lost"), "{}", cluster.said(id));
         check_same_history(&cluster, &owner).await;
     }
     talk_at_length(&owner, "again").await;

@@ -1,5 +1,4 @@
-//! Machines join, leave and come back without their disks, and leadership moves on request, while
-//! clients write.
+//! Adding, removing and replacing nodes, and leadership transfer, under write load.
 
 use std::process::Output;
 
@@ -19,7 +18,7 @@ use crate::{
 /// Messages acknowledged between two changes.
 const STRETCH: usize = 15;
 
-/// The owner at the command line.
+/// `chatctl`, logged in as the owner.
 pub(crate) struct Desk {
     home: TempDir,
 }
@@ -33,11 +32,11 @@ impl Desk {
     }
 
     pub(crate) fn run(&self, cluster: &Cluster, arguments: &[&str]) -> Output {
-        // Those that were there from the start.
+        // The initial nodes.
         chatctl_of(self.home.path(), cluster, &[1, 2, 3]).args(arguments).output().unwrap()
     }
 
-    /// What a command says that is done.
+    /// Runs a command that must succeed and returns its stdout.
     pub(crate) fn told(&self, cluster: &Cluster, arguments: &[&str]) -> String {
         let output = self.run(cluster, arguments);
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -60,7 +59,7 @@ pub(crate) async fn all_go_on(speakers: &[Speaker]) {
     }
 }
 
-/// Every send was answered, and each stands where it was acknowledged.
+/// Checks that every send got a response and that each message is at its acknowledged position.
 pub(crate) async fn kept_its_promises(cluster: &Cluster, owner: &Client, speakers: Vec<Speaker>) {
     all_go_on(&speakers).await;
     let mut spoken = Vec::new();
@@ -80,12 +79,12 @@ fn part(status: &ClusterStatus, id: u64) -> Option<&str> {
     node.more.get("part")?.as_str()
 }
 
-/// Wait until the cluster is seen so.
+/// Waits for a cluster status that meets the condition.
 pub(crate) async fn seen(client: &Client, what: &str, condition: impl Fn(&ClusterStatus) -> bool) {
     eventually(what, async || client.cluster().await.is_ok_and(|status| condition(&status))).await;
 }
 
-/// Trap 25, and what a follower that was away makes of a leader that it has never heard of.
+/// Trap 25. Also covers a returning follower that has never seen the current leader.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     let (mut cluster, owner) = talking_cluster(5).await;
@@ -97,7 +96,7 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     let client = cluster.url(six).to_owned();
     cluster.spawn(six);
     let admission = format!("chatctl cluster add 6 --peer {peer} --client {client}");
-    eventually("the newcomer says what it waits for", async || {
+    eventually("the new node logs that it is waiting", async || {
         cluster.said(six).contains(&format!("node 6 waits to be admitted: `{admission}`"))
     })
     .await;
@@ -107,18 +106,18 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     let ready = ask("/readyz").await;
     assert_eq!(ready.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert!(ready.text().await.unwrap().contains(&admission));
-    seen(&owner, "the newcomer is told of", |status| {
+    seen(&owner, "the status lists the new node", |status| {
         status.more["joiners"] == serde_json::json!([6])
     })
     .await;
 
-    // This one misses it all.
+    // This node is down during the change.
     let leader = cluster.leader(&owner).await;
     let away = if leader == 5 { 4 } else { 5 };
     cluster.kill(away);
     let words: Vec<&str> = admission.split(' ').skip(1).chain(["--wait"]).collect();
     assert!(desk.told(&cluster, &words).contains("node 6 is a voter"));
-    assert!(desk.told(&cluster, &words).contains("node 6 is a voter"), "said twice, done once");
+    assert!(desk.told(&cluster, &words).contains("node 6 is a voter"), "the command is idempotent");
     all_go_on(&speakers).await;
     assert!(desk.told(&cluster, &["cluster", "transfer", "6"]).contains("node 6 leads now"));
     cluster.spawn(away);
@@ -128,7 +127,7 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     })
     .await;
 
-    // The leader itself is told to leave.
+    // Remove the leader itself.
     desk.told(&cluster, &["cluster", "transfer", "1"]);
     assert!(desk.told(&cluster, &["cluster", "remove", "1"]).contains("node 1 is out"));
     assert_eq!(cluster.ended(1).await, Some(1));
@@ -140,9 +139,9 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     kept_its_promises(&cluster, &owner, speakers).await;
 }
 
-/// Traps 16 and 18: what a wiped disk had promised is nobody's; it returns as somebody else.
+/// Traps 16 and 18: a wiped disk's votes and acknowledgements do not carry over; it returns as a new store.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wiped_voter_is_replaced_and_returns_as_another() {
+async fn a_wiped_voter_is_replaced_and_returns_as_a_new_store() {
     let (mut cluster, owner) = talking_cluster(3).await;
     let desk = Desk::login(&cluster);
     let speakers = speakers(&cluster, &owner);
@@ -150,7 +149,7 @@ async fn a_wiped_voter_is_replaced_and_returns_as_another() {
     cluster.kill(3);
     cluster.wipe(3);
     cluster.spawn(3);
-    eventually("the empty disk says what it waits for", async || {
+    eventually("the empty node logs that it is waiting", async || {
         cluster.said(3).contains("`chatctl cluster replace 3`")
     })
     .await;
@@ -159,7 +158,7 @@ async fn a_wiped_voter_is_replaced_and_returns_as_another() {
     assert!(desk.told(&cluster, &["cluster", "replace", "3"]).contains("node 3 is a learner"));
     cluster.ready(3).await;
     seen(&owner, "the replaced one votes again", |status| part(status, 3) == Some("voter")).await;
-    // It counts: without another one the cluster goes on.
+    // The node counts towards the quorum: the cluster survives losing another one.
     cluster.kill(2);
     all_go_on(&speakers).await;
     cluster.spawn(2);
@@ -194,7 +193,7 @@ async fn leadership_moves_on_request_and_no_send_fails() {
     assert!(desk.told(&cluster, &["cluster", "status"]).contains("follower, drained"));
     let refused =
         desk.run(&cluster, &["--timeout", "2s", "cluster", "transfer", &leader.to_string()]);
-    // In so short a time that it may not be known that nothing was done.
+    // The timeout is so short that the outcome may be unknown.
     assert!(matches!(refused.status.code(), Some(3 | 5)), "{refused:?}");
     assert_ne!(cluster.leader(&owner).await, leader);
     desk.told(&cluster, &["cluster", "drain", &leader.to_string(), "--undo"]);

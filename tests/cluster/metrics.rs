@@ -1,5 +1,5 @@
-//! The metrics of a cluster through an election: every line is sound, counters only rise, nobody is
-//! named, and a node without a leader still tells them.
+//! Metrics through an election: every line is valid, counters only increase, no user data appears, and a node
+//! without a leader still serves them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,14 +12,14 @@ use tests::cluster::{Cluster, eventually};
 use crate::PROGRAMS;
 
 const TOKEN: &str = "metrics-token-of-the-test";
-/// What people say and are called must stand in no metric.
+/// Tokens, names and message bodies must not appear in any metric.
 const SECRETS: [&str; 4] = [TOKEN, "owner-token", "a-rare-channel", "a rare text"];
 
 /// Samples by name and labels.
 type Samples = BTreeMap<String, f64>;
 
 #[tokio::test]
-async fn metrics_are_sound_through_an_election_and_without_a_leader() {
+async fn metrics_are_valid_through_an_election_and_without_a_leader() {
     let mut cluster = Cluster::init(PROGRAMS, 3);
     for id in cluster.ids() {
         fs::write(cluster.node_dir(id).join("metrics.token"), format!("{TOKEN}\n")).unwrap();
@@ -44,7 +44,7 @@ async fn metrics_are_sound_through_an_election_and_without_a_leader() {
     let mut before = Vec::new();
     for id in cluster.ids() {
         // Gauges of the core follow it within a moment.
-        eventually("the node's gauges tell of the last message", async || {
+        eventually("the node's gauges include the last message", async || {
             scrape(&cluster, id).await["holdfast_applied_index"] >= 8.0
                 && scrape(&cluster, id).await["holdfast_last_index"] >= 8.0
         })
@@ -68,11 +68,11 @@ async fn metrics_are_sound_through_an_election_and_without_a_leader() {
         assert!(grown("holdfast_log_sync_entries_count") > 0.0);
         assert!(grown("holdfast_fold_batch_duration_seconds_count") > 0.0);
     }
-    assert!(won > 0.0, "somebody won");
+    assert!(won > 0.0, "a node won an election");
 
     cluster.kill(left[0]);
     let alone = left[1];
-    eventually("the last node leads nobody", async || {
+    eventually("the last node is isolated and not the leader", async || {
         let samples = scrape(&cluster, alone).await;
         samples["holdfast_role{role=\"leader\"}"] == 0.0
             && left
@@ -106,7 +106,7 @@ fn check_quiet_cluster(nodes: &[(u64, Samples)], leader: u64) {
     assert!(sum >= 7.0, "{sum} commands were committed");
 }
 
-/// What counts never goes down, and no series of it goes away.
+/// Checks that no counter decreases or disappears.
 fn check_rising(before: &Samples, after: &Samples) {
     let counts = |name: &str| {
         ["_total", "_count", "_sum", "_bucket"]
@@ -129,7 +129,7 @@ async fn scrape(cluster: &Cluster, id: u64) -> Samples {
     read(&text)
 }
 
-/// Read the text as strictly as `OpenMetrics` is written.
+/// Parses the text strictly as `OpenMetrics`.
 fn read(text: &str) -> Samples {
     let body = text.strip_suffix("# EOF\n").expect("the end is marked");
     let mut types: BTreeMap<&str, &str> = BTreeMap::new();
@@ -190,7 +190,7 @@ fn check_labels(labels: &str) {
     }
 }
 
-/// Buckets hold what the smaller ones hold, and the last holds all.
+/// Checks that buckets are cumulative and that the last equals the count.
 fn check_histograms(samples: &Samples) {
     let mut buckets: BTreeMap<String, Vec<(f64, f64)>> = BTreeMap::new();
     for (name, count) in samples {
@@ -209,9 +209,9 @@ fn check_histograms(samples: &Samples) {
     }
 }
 
-/// What a dead machine left behind would alert for ever.
+/// Stale series of a removed node would keep alerts firing.
 #[tokio::test]
-async fn a_removed_machine_leaves_no_figures() {
+async fn a_removed_node_leaves_no_series() {
     let mut cluster = Cluster::init(PROGRAMS, 3);
     for id in cluster.ids() {
         fs::write(cluster.node_dir(id).join("metrics.token"), format!("{TOKEN}\n")).unwrap();
@@ -227,7 +227,7 @@ async fn a_removed_machine_leaves_no_figures() {
     owner.remove_node(3).await.unwrap();
     for id in [1, 2] {
         let nothing = async || of_peer(&cluster, id).await.is_empty();
-        eventually("nothing is told of it", nothing).await;
+        eventually("its series are gone", nothing).await;
         assert!(scrape(&cluster, id).await.keys().any(|name| name.contains("peer=")));
     }
 }

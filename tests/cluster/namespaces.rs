@@ -1,15 +1,14 @@
-//! Five hosts in network namespaces of their own, partitioned once and healed.
+//! Five hosts in separate network namespaces, partitioned once and healed.
 //!
 //! ```text
 //!   hf-N-1  hf-N-2      hf-N-3  hf-N-4  hf-N-5      10.77.0.1 .. 10.77.0.5
 //!      |       |           |       |       |
 //!   [ bridge left ]====[      bridge right     ]    hf-N-switch
-//!                 trunk: cut and mended
+//!                 trunk: taken down and up
 //! ```
 //!
-//! Every host runs `node --config` from the folder that `node init` made for it; clients are
-//! `chatctl` processes inside the hosts. Left out only where namespaces are forbidden; a run leaves a
-//! mark that the gate looks for.
+//! Every host runs `node --config` from its `node init` directory; clients are `chatctl` processes inside the
+//! hosts. Skipped only where namespaces are forbidden. A run leaves a marker that CI checks.
 
 use std::{
     fs::{self, File},
@@ -117,7 +116,7 @@ async fn start_hosts(network: &Network, dir: &TempDir) -> Vec<Host> {
 }
 
 impl Network {
-    /// What is missing where there can be none.
+    /// Creates the network, or returns the missing prerequisite.
     fn build() -> Result<Self, Missing> {
         program("ip", "iproute2")?;
         let network = Self { name: format!("hf-{}", std::process::id()) };

@@ -1,5 +1,4 @@
-//! What an operator reads when something is wrong: who is missing, whose disk is full, why a node cannot be
-//! talked to.
+//! Diagnostics for operators: which nodes are missing, and why a connection fails.
 
 use std::{
     process::{Command, Output, Stdio},
@@ -12,7 +11,7 @@ use tests::cluster::{Cluster, PASSWORD, eventually};
 
 use crate::{CHATCTL, PROGRAMS};
 
-/// Sooner than this the client gives up only when it knows that waiting is of no use.
+/// The client fails sooner than this only if it knows that retrying cannot help.
 const AT_ONCE: Duration = Duration::from_secs(8);
 
 struct Desk {
@@ -36,7 +35,7 @@ fn text(bytes: &[u8]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_without_a_quorum_says_that_chat_is_down_and_who_is_missing() {
+async fn a_cluster_without_a_quorum_reports_the_outage_and_the_missing_nodes() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let ca = cluster.ca().to_str().unwrap().to_owned();
     let urls: Vec<String> = cluster.ids().iter().map(|id| cluster.url(*id).to_owned()).collect();
@@ -72,7 +71,7 @@ async fn a_cluster_without_a_quorum_says_that_chat_is_down_and_who_is_missing() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_keeps_a_client_from_a_node_is_named_at_once() {
+async fn connection_errors_are_explained_immediately() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let other = Cluster::init(PROGRAMS, 1);
     let mut clear = Cluster::init(PROGRAMS, 1);

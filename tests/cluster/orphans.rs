@@ -1,4 +1,4 @@
-//! Whatever a test starts ends with the test, also when that is killed before it can end anything.
+//! Processes started by a test exit with it, even if the test is killed before it can clean up.
 
 use std::{
     fs,
@@ -11,20 +11,20 @@ use tests::cluster::{Cluster, PASSWORD, eventually};
 
 use crate::{CHATCTL, PROGRAMS};
 
-/// Both would go on for ever; says their process ids.
+/// Starts two processes that would run forever, and prints their process ids.
 const SCRIPT: &str = r#"
     "$CHATCTL" login owner >/dev/null
     "$NODE" --config "$CONFIG" 2>/dev/null & echo $!
     "$CHATCTL" follow 2>/dev/null & echo $!
     wait"#;
 
-/// A process that has ended and that nobody has waited for has no words left.
+/// Whether a process is running. A zombie has an empty command line.
 fn runs(pid: &str) -> bool {
     fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|words| !words.is_empty())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_and_a_client_end_with_the_parent_that_is_killed() {
+async fn a_node_and_a_client_exit_when_their_parent_is_killed() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     cluster.owner().await;
     let other = Cluster::init(PROGRAMS, 1);

@@ -1,5 +1,5 @@
-//! How fresh an answer is: a session reads its own writes from any node, and a node without a
-//! quorum answers only whoever asks for stale state, and says how old it is.
+//! Read consistency: a session reads its own writes from any node, and a node without a quorum serves only stale
+//! reads and reports their age.
 
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ const ROUNDS: u64 = 60;
 /// The history's last message.
 const LAST: &str = "/v1/channels/general/messages?limit=1";
 const LAST_STALE: &str = "/v1/channels/general/messages?limit=1&consistency=stale";
-/// How long a request that cannot be answered is waited for.
+/// The timeout for requests that cannot succeed.
 const SHORT_MS: &str = "300";
 
 struct Answer {
@@ -42,13 +42,13 @@ impl Answer {
         self.json["error"]["code"].as_str().unwrap()
     }
 
-    /// 503, and when to try again.
+    /// Whether this is a 503 with `Retry-After`.
     fn is_unavailable(&self) -> bool {
         self.status == StatusCode::SERVICE_UNAVAILABLE && self.number("retry-after") > 0
     }
 }
 
-/// Someone with a session, who asks nodes one by one.
+/// A logged-in user who sends requests to specific nodes.
 struct Someone {
     http: Client,
     urls: Vec<String>,
@@ -77,7 +77,7 @@ impl Someone {
         Answer::of(request.header("Holdfast-Timeout-Ms", SHORT_MS)).await
     }
 
-    /// Writes; the index to read it at.
+    /// Sends a message and returns its log index.
     async fn write(&self, node: u64, text: &str) -> u64 {
         let body = json!({"to": "#general", "text": text});
         let sent = Answer::of(self.ask(node, Method::POST, "/v1/messages").json(&body)).await;
@@ -87,7 +87,7 @@ impl Someone {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_written_on_one_node_is_read_on_another() {
+async fn a_write_on_one_node_is_readable_on_another() {
     let cluster = Cluster::start(PROGRAMS, 3).await;
     let someone = Someone::on(&cluster).await;
     let mut index = 0;
@@ -108,7 +108,7 @@ async fn what_is_written_on_one_node_is_read_on_another() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_alone_answers_stale_reads_and_says_how_old_they_are() {
+async fn an_isolated_node_serves_stale_reads_and_reports_their_age() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let someone = Someone::on(&cluster).await;
     let index = someone.write(2, "the last word").await;
@@ -127,7 +127,7 @@ async fn a_node_alone_answers_stale_reads_and_says_how_old_they_are() {
         assert_eq!(stale.text(), "the last word");
         assert!(stale.number("holdfast-index") >= index);
         let age = Duration::from_millis(stale.number("holdfast-age-ms") + 1);
-        assert!(age >= since, "nothing can have been proved since the others died: {age:?}");
+        assert!(age >= since, "freshness cannot have been confirmed since the others died: {age:?}");
         ages.push(age);
         age > Duration::from_secs(2)
     })
@@ -156,7 +156,7 @@ async fn a_node_alone_answers_stale_reads_and_says_how_old_they_are() {
     .await;
     let index = someone.write(3, "one more").await;
     assert_eq!(someone.get_since(alone, index).await.text(), "one more");
-    eventually("stale answers are young again", async || {
+    eventually("stale reads are fresh again", async || {
         someone.get(alone, LAST_STALE).await.number("holdfast-age-ms") < 1_000
     })
     .await;

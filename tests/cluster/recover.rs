@@ -1,4 +1,4 @@
-//! Two of three machines are gone for good: a new cluster begins with the disk of the third.
+//! Two of three nodes are permanently lost, and a new cluster is recovered from the third.
 
 use std::{
     collections::BTreeMap,
@@ -20,10 +20,10 @@ use crate::{
     membership::seen,
 };
 
-/// Small enough for checkpoints, a purged log and history to come about within the test.
+/// Small enough that the test produces checkpoints, log purges and history files.
 const SMALL: &str = "[storage]\ncheckpoint_bytes = 65536\nsegment_bytes = 1048576\n";
 
-/// Run `node recover` for node 1, with nobody to ask: its exit code, and all that it says.
+/// Runs `node recover` for node 1 without a terminal, and returns its exit code and output.
 fn recover(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, String) {
     let output = Command::new(PROGRAMS.node)
         .args(["recover", "--config"])
@@ -36,7 +36,7 @@ fn recover(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, String) {
     (output.status.code(), String::from_utf8(said).unwrap())
 }
 
-/// Every file of a data directory. The search index has a folder there, and follows from them.
+/// Every file of a data directory, except the search index, which is derived from them.
 fn files(dir: &Path) -> BTreeMap<String, Vec<u8>> {
     let files = fs::read_dir(dir).unwrap().map(|file| file.unwrap());
     let files = files.filter(|file| file.file_type().unwrap().is_file());
@@ -51,7 +51,7 @@ async fn signed_in(cluster: &Cluster, name: &str) -> Client {
     client
 }
 
-/// Three nodes with a conversation; gives it, and what its speakers were promised.
+/// Fills three nodes with a conversation. Returns it with the writers' acknowledgements.
 async fn three_that_talked(cluster: &Cluster) -> (Vec<Message>, Vec<Spoken>) {
     let owner = talk_in(cluster).await;
     cluster.client(&[2]).register("bob", PASSWORD, None).await.unwrap();
@@ -85,11 +85,11 @@ async fn the_disk_of_one_of_three_becomes_a_cluster_that_grows_again() {
     let untouched = files(&data);
     let (code, said) = recover(&old, &[]);
     assert_eq!(code, Some(2), "{said}");
-    assert!(said.contains("give --force as well; nothing was changed"), "{said}");
+    assert!(said.contains("add --force; nothing was changed"), "{said}");
     assert!(said.contains("start any 2 of nodes 1, 2 and 3"), "{said}");
     let (code, said) = recover(&old, &["--force"]);
     assert_eq!(code, Some(2), "{said}");
-    assert!(said.contains("there is no terminal to ask on"), "{said}");
+    assert!(said.contains("there is no terminal for the confirmation prompt"), "{said}");
     assert!(!old.node_dir(1).join("recovered").exists());
 
     let (mut new, _) = old.recover();
@@ -97,7 +97,7 @@ async fn the_disk_of_one_of_three_becomes_a_cluster_that_grows_again() {
     new.spawn_all().await;
     let owner = signed_in(&new, "owner").await;
     let history = whole_history(&owner, &general()).await;
-    assert_eq!(history, before, "ids, places, times and texts are as they were");
+    assert_eq!(history, before, "ids, sequence numbers, times and bodies are unchanged");
     check_promises(&history, &spoken);
     assert_eq!(signed_in(&new, "bob").await.me().await.unwrap().name, "bob");
 
@@ -116,23 +116,23 @@ async fn the_disk_of_one_of_three_becomes_a_cluster_that_grows_again() {
     speaker.goes_on(10).await;
 }
 
-/// A machine that was thought to be lost finds its way back, and knows where node 1 was.
+/// An old node that was thought lost returns and dials node 1's address.
 async fn left_behind(old: &mut Cluster, new: &mut Cluster, owner: &Client) {
     let before = owner.cluster().await.unwrap();
     old.spawn(2);
-    eventually("the new node 1 is no fellow of the old node 2", async || {
+    eventually("the old node 2 rejects the new node 1", async || {
         let said = old.said(2);
         said.contains("peer=1") && said.contains("invalid peer certificate")
     })
     .await;
     let status = owner.cluster().await.unwrap();
-    assert_eq!((status.leader, status.term), (before.leader, before.term), "nobody was disturbed");
+    assert_eq!((status.leader, status.term), (before.leader, before.term), "the new cluster is undisturbed");
     let nodes: Vec<u64> = status.nodes.iter().map(|node| node.id).collect();
     assert_eq!(nodes, [1, 2, 3]);
     let ready = old.http().get(format!("{}/readyz", old.url(2))).send().await.unwrap();
-    assert!(!ready.status().is_success(), "it leads nobody");
+    assert!(!ready.status().is_success(), "the old node is not ready");
 
-    // Nor does its data help in a folder of the new cluster.
+    // Its data is also rejected in a node directory of the new cluster.
     old.kill(2);
     new.kill(2);
     let folder = new.node_dir(2);
@@ -146,7 +146,7 @@ async fn left_behind(old: &mut Cluster, new: &mut Cluster, owner: &Client) {
     assert!(new.said(2).contains("it is a certificate of cluster "), "{}", new.said(2));
 }
 
-/// Does the running node 1 have a checkpoint?
+/// Whether the running node 1 has a checkpoint.
 fn has_checkpoint(cluster: &Cluster) -> bool {
     let data = cluster.node_dir(1).join("data");
     let output =
@@ -170,9 +170,9 @@ fn rot(data: &Path, text: &[u8]) {
     assert!(places > 0, "the text is in a file");
 }
 
-/// Nobody can put back what the last disk has lost. All else is there.
+/// Data lost on the last disk cannot be repaired, but everything else is recovered.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_disk_gives_all_but_what_it_cannot_read() {
+async fn recovery_from_a_corrupt_disk_keeps_everything_readable() {
     const TEXTS: usize = 100;
     let mut old = Cluster::start_with(PROGRAMS, 1, SMALL).await;
     let owner = talk_in(&old).await;
@@ -195,8 +195,8 @@ async fn a_damaged_disk_gives_all_but_what_it_cannot_read() {
     rot(&data, b"text 95 ");
 
     let (mut new, said) = old.recover();
-    assert!(said.contains("cannot read 1 text (entries "), "{said}");
-    assert!(said.contains("cannot read what was done in entries "), "{said}");
+    assert!(said.contains("cannot read 1 message (entries "), "{said}");
+    assert!(said.contains("cannot read the changes in entries "), "{said}");
     new.spawn_all().await;
     let history = whole_history(&signed_in(&new, "owner").await, &general()).await;
     let texts: Vec<&str> = history.iter().map(|one| one.text.as_deref().unwrap()).collect();

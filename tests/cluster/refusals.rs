@@ -12,7 +12,7 @@ use tests::cluster::{Cluster, PASSWORD};
 
 use crate::PROGRAMS;
 
-/// Start a node that must refuse to run; its exit code and what it says.
+/// Starts a node that must fail, and returns its exit code and stderr.
 fn refused_start(dir: &Path) -> (Option<i32>, String) {
     let output: Output =
         Command::new(PROGRAMS.node).arg("--config").arg(dir.join("node.toml")).output().unwrap();
@@ -89,7 +89,7 @@ fn a_certificate_of_another_cluster_or_node_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bad_requests_get_a_clear_answer_and_the_node_serves_on() {
+async fn bad_requests_get_a_clear_error_and_the_node_keeps_serving() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let owner = cluster.owner().await;
     let token = owner.token().unwrap();

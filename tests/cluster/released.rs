@@ -1,5 +1,5 @@
-//! What the first release wrote: a data directory, a backup and both configuration files, as they are in
-//! `tests/golden/v1-node`. Every later build opens them, reads all of it and goes on.
+//! Golden data of the first release (`tests/golden/v1-node`): a data directory, a backup and both configuration
+//! files. Every later build must open them, read everything and continue.
 
 mod v2;
 
@@ -22,11 +22,11 @@ use wal::{EntryKind, RealIo};
 
 use crate::{CHATCTL, PROGRAMS};
 
-/// Where the configuration files say that the node is.
+/// The client address in the configuration files.
 const CLIENT: &str = "https://127.74.10.1:7411";
 /// The accounts of that release, with the passwords they had then.
 const PEOPLE: [(&str, &str); 2] = [("ann", PASSWORD), ("bob", "Grüße-2026")];
-/// All that could be asked for then.
+/// Every command of that release.
 const COMMANDS: [&str; 16] = [
     "CreateChannel",
     "Delete",
@@ -50,7 +50,7 @@ fn golden(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("golden/v1-node").join(name)
 }
 
-/// One reader's view of one message, as it was then.
+/// One user's recorded view of one message.
 struct Seen {
     reader: String,
     message: Value,
@@ -75,7 +75,7 @@ struct Desk<'a> {
 }
 
 impl<'a> Desk<'a> {
-    /// With everybody logged in by password.
+    /// Logs in every user with their password.
     fn of(cluster: &'a Cluster) -> Self {
         let desk = Self { cluster, home: cluster.dir().join("home") };
         for (name, password) in PEOPLE {
@@ -100,7 +100,7 @@ impl<'a> Desk<'a> {
         lines.map(|line| serde_json::from_str(line).unwrap()).collect()
     }
 
-    /// Does everybody read what they read then? Later releases may tell more of a message.
+    /// Checks that every user reads the recorded messages. Later releases may add fields.
     fn reads_all(&self, then: &[Seen]) {
         let places: BTreeSet<(&str, &str)> = then
             .iter()
@@ -121,7 +121,7 @@ impl<'a> Desk<'a> {
     }
 }
 
-/// Texts of then are found, as they were edited, and by those who may read them.
+/// Checks that search finds old messages, as edited, and only for users who may read them.
 fn finds_old_texts(desk: &Desk<'_>) {
     let texts = |who, words: &str| -> Vec<Value> {
         let found = desk.told(who, "", &["search", words]);
@@ -133,11 +133,10 @@ fn finds_old_texts(desk: &Desk<'_>) {
     assert_eq!(texts("ann", "\"line 70 of part\" in:general").len(), 3);
 }
 
-/// Have the address of the configuration files to oneself, as long as what this gives is held: the test may
-/// run twice on a machine.
+/// Reserves the golden node's fixed address until the result is dropped, since the test may run twice on one host.
 async fn turn() -> UdpSocket {
     let mut turn = None;
-    eventually("nobody else has this address", async || {
+    eventually("the address is free", async || {
         turn = UdpSocket::bind("127.74.10.1:7409").ok();
         turn.is_some()
     })
@@ -146,7 +145,7 @@ async fn turn() -> UdpSocket {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_released_data_directory_opens_whole_and_is_gone_on_with() {
+async fn a_released_data_directory_opens_intact_and_continues() {
     let _turn = turn().await;
     let mut cluster = Cluster::unpack(PROGRAMS, &golden("team.tar.gz"), CLIENT);
     let data = cluster.node_dir(1).join("data");
@@ -207,7 +206,7 @@ fn commands(data: &Path) -> BTreeSet<String> {
     let io = Arc::new(RealIo::new(data).unwrap());
     let (log, recovery) = wal::Log::open(io, wal::Options::default()).unwrap();
     assert!(recovery.is_whole());
-    assert!(recovery.base.0 > 0, "there is history behind the log");
+    assert!(recovery.base.0 > 0, "older entries are in history files");
     assert!(recovery.configs.len() > 1, "members have come and gone");
     let entries = log.reader().read(recovery.first_index, recovery.last.0, usize::MAX).unwrap();
     let commands = entries.iter().filter(|entry| entry.kind == EntryKind::Command);

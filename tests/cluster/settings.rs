@@ -82,7 +82,7 @@ async fn with_two_copies_any_two_of_three_nodes_serve() {
     assert!(status.mode == "majority" && !status.more.contains_key("ready_in_s"), "{status:?}");
 
     assert_eq!(cluster.terminate(2).await, Some(0));
-    assert!(!cluster.said(2).contains("could not be handed over"), "SIGTERM waited for a shrink");
+    assert!(!cluster.said(2).contains("leadership transfer timed out"), "SIGTERM waited for a shrink");
     cluster.spawn(3);
     send(&owner, "without node 2").await;
 }

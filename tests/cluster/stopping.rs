@@ -1,5 +1,5 @@
-//! Signals. SIGTERM: leadership moves, what is in flight is answered, nothing is lost. SIGHUP: renewed
-//! certificates are taken up, unusable ones are not.
+//! Signals. SIGTERM transfers leadership and finishes in-flight requests. SIGHUP loads renewed certificates and
+//! ignores unusable ones.
 
 use std::{fs, process::Command};
 
@@ -11,7 +11,7 @@ use tests::{
 use crate::PROGRAMS;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stopped_leader_hands_over_and_no_send_fails() {
+async fn a_stopped_leader_transfers_leadership_and_no_send_fails() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
@@ -34,7 +34,7 @@ async fn a_stopped_leader_hands_over_and_no_send_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hangup_takes_renewed_certificates_up_and_leaves_bad_ones() {
+async fn sighup_loads_renewed_certificates_and_ignores_invalid_ones() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let dir = cluster.node_dir(1);
     let log_says = |words: &str| fs::read_to_string(dir.join("node.log")).unwrap().contains(words);
@@ -42,7 +42,7 @@ async fn a_hangup_takes_renewed_certificates_up_and_leaves_bad_ones() {
     let good = fs::read(dir.join("node.pem")).unwrap();
     fs::write(dir.join("node.pem"), "no certificate").unwrap();
     cluster.hang_up(1);
-    eventually("the bad certificate is told", async || log_says("the certificates in use stay"))
+    eventually("the invalid certificate is logged", async || log_says("cannot reload the certificates"))
         .await;
     cluster.ready(1).await;
 
@@ -54,7 +54,7 @@ async fn a_hangup_takes_renewed_certificates_up_and_leaves_bad_ones() {
         .unwrap();
     assert!(renewed.status.success(), "{}", String::from_utf8_lossy(&renewed.stderr));
     cluster.hang_up(1);
-    eventually("the renewed certificate is told", async || log_says("certificates read again"))
+    eventually("the reload is logged", async || log_says("certificates reloaded"))
         .await;
     cluster.ready(1).await;
 }

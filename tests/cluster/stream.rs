@@ -1,4 +1,4 @@
-//! Long pipes of messages: through a kill of the leader, into a reader that rests, and over early ends.
+//! Long pipes of messages: with a killed leader, a slow reader, and interruptions.
 
 use std::{
     io::Write as _,
@@ -19,7 +19,7 @@ use crate::{PROGRAMS, chatctl_of};
 
 const LINES: usize = 10_000;
 
-/// The owner's programs.
+/// `chatctl`, logged in as the owner.
 struct Sender<'a> {
     cluster: &'a Cluster,
     home: TempDir,
@@ -39,7 +39,7 @@ impl<'a> Sender<'a> {
         command
     }
 
-    /// `send --lines` to a conversation with some more arguments; it gets the lines as it takes them.
+    /// Spawns `send --lines` with extra arguments, and feeds it the lines from a thread.
     fn send(&self, to: &str, more: &[&str], lines: &[String]) -> Child {
         let arguments = ["-o", "json", "send", to, "--lines"];
         let mut child = self.command(&[&arguments[..], more].concat()).spawn().unwrap();
@@ -59,7 +59,7 @@ async fn texts(client: &Client, of: &str) -> Vec<String> {
     history.into_iter().filter_map(|message| message.text).collect()
 }
 
-/// The texts that were told, and the error if there was one.
+/// The printed message bodies, and the error if there was one.
 fn told(output: &Output) -> (Vec<String>, Value) {
     let text = String::from_utf8(output.stdout.clone()).unwrap();
     let messages = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
@@ -74,7 +74,7 @@ async fn ended(child: Child) -> Output {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_that_ends_early_goes_on_under_its_id() {
+async fn an_interrupted_stream_resumes_with_its_request_id() {
     let cluster = Cluster::start(PROGRAMS, 3).await;
     let owner = cluster.owner().await;
     for name in ["slow", "still", "killed", "left", "late"] {
@@ -83,14 +83,14 @@ async fn a_stream_that_ends_early_goes_on_under_its_id() {
     let sender = Sender::log_in(&cluster);
     let lines = numbered(3_000);
 
-    // The reader of the output rests for longer than an answer may take.
+    // The reader of the output stalls for longer than the timeout.
     let slow = sender.send("#slow", &["--timeout", "3s"], &lines);
     tokio::time::sleep(Duration::from_secs(8)).await;
     let slow = ended(slow).await;
     assert_eq!(slow.status.code(), Some(0), "{}", String::from_utf8_lossy(&slow.stderr));
     assert!(told(&slow).0 == lines && texts(&owner, "#slow").await == lines);
 
-    // The quorum is still for longer than that.
+    // The quorum is paused for longer than the timeout.
     let leader = cluster.leader(&owner).await;
     let signal = |signal| {
         for id in cluster.ids().into_iter().filter(|id| *id != leader) {
@@ -109,7 +109,7 @@ async fn a_stream_that_ends_early_goes_on_under_its_id() {
     drop(input);
     let still = ended(still).await;
     signal(Signal::CONT);
-    // While chat is down it is refused at once, and the hint says to ask again when it is back.
+    // While chat is down it fails at once, with a hint on how to resume.
     cluster.converged(&owner).await;
     let (before, error) = told(&still);
     assert!(matches!(still.status.code(), Some(3 | 5)) && before == lines[..before.len()]);
@@ -117,7 +117,7 @@ async fn a_stream_that_ends_early_goes_on_under_its_id() {
     assert!(error["hint"].as_str().unwrap().contains(&format!("--lines --request-id {id}")));
     let rest = ended(sender.send("#still", &["--request-id", id], &lines)).await;
     assert_eq!(rest.status.code(), Some(0), "{}", String::from_utf8_lossy(&rest.stderr));
-    assert!(told(&rest).0 == lines, "every line is told with its first outcome");
+    assert!(told(&rest).0 == lines, "every line is reported with its first outcome");
     assert!(texts(&owner, "#still").await == lines);
 
     killed(&sender, &owner, &lines).await;
@@ -125,7 +125,7 @@ async fn a_stream_that_ends_early_goes_on_under_its_id() {
     what_cannot_come_is_not_waited_for(&sender, &owner).await;
 }
 
-/// The sender leaves the channel in the middle, comes back, and goes on behind the last line that arrived.
+/// The sender leaves the channel midway, rejoins, and resumes after the last line that arrived.
 async fn refused(sender: &Sender<'_>, owner: &Client, lines: &[String]) {
     let mut first = sender.command(&["-o", "json", "send", "#left", "--lines"]).spawn().unwrap();
     let mut input = first.stdin.take().unwrap();
@@ -168,7 +168,7 @@ async fn what_cannot_come_is_not_waited_for(sender: &Sender<'_>, owner: &Client)
     );
 }
 
-/// What a program said that must end soon by itself.
+/// Returns the output of a process that must exit soon.
 async fn in_time(mut child: Child) -> Output {
     let begun = std::time::Instant::now();
     while child.try_wait().unwrap().is_none() {
@@ -181,7 +181,7 @@ async fn in_time(mut child: Child) -> Output {
     ended(child).await
 }
 
-/// The client is killed in the middle, and goes on under an id of its user's own choice.
+/// The client is killed midway and resumes with a user-supplied request id.
 async fn killed(sender: &Sender<'_>, owner: &Client, lines: &[String]) {
     let id = owner.request_id().to_string();
     let under = ["--request-id", id.as_str()];
@@ -192,7 +192,7 @@ async fn killed(sender: &Sender<'_>, owner: &Client, lines: &[String]) {
     let arrived = texts(owner, "#killed").await.len();
     assert!(arrived < lines.len(), "it was killed in the middle");
 
-    // Another input does nothing, and is told where it differs.
+    // Different input sends nothing, and the error names the line that differs.
     let mut other = lines.to_vec();
     other.insert(200, "something else".to_owned());
     let refused = ended(sender.send("#killed", &under, &other)).await;
@@ -202,7 +202,7 @@ async fn killed(sender: &Sender<'_>, owner: &Client, lines: &[String]) {
         (Some(1), Some("request_id_conflict"))
     );
     assert!(error["message"].as_str().unwrap().starts_with("line 201 of stdin"), "{error}");
-    // What the killed one had on its way may have come since, and nothing of the other input.
+    // The killed client's in-flight lines may have arrived since, but none of the other input.
     let since = texts(owner, "#killed").await;
     assert!(since.len() >= arrived && since == lines[..since.len()]);
 

@@ -1,6 +1,6 @@
-//! Three servers, two of them lost: the last one goes on, and what is said of the next loss is true at every
-//! moment. Whoever kills the wrong one is told which node to start. The last one is mended by those it left out,
-//! and hands over to who has caught up.
+//! Two of three nodes fail. The last one continues, and the reported fault tolerance is accurate throughout. If the
+//! wrong node fails, the status names the one to start. The sole voter is repaired by the former voters, and
+//! transfers leadership to a node that has caught up.
 
 use std::{
     process::{Command, Output, Stdio},
@@ -24,9 +24,9 @@ use crate::{
 /// Messages acknowledged before and after each loss.
 const STRETCH: usize = 15;
 
-/// A kill is noticed at the latest so much later, also on a machine that is busy.
+/// The maximum time to detect a kill, even on a busy machine.
 const NOTICED: Duration = Duration::from_millis(500);
-/// From killing the wrong one to the word on whom to start: 2 s, and as much for a busy machine.
+/// The time from killing the wrong node until the status names it: 2 s, doubled for a busy machine.
 const TOLD: Duration = Duration::from_secs(4);
 
 fn key<'a>(status: &'a ClusterStatus, name: &str) -> &'a Value {
@@ -37,7 +37,7 @@ fn summary(status: &ClusterStatus) -> &str {
     key(status, "summary").as_str().unwrap()
 }
 
-/// The cluster as this client's nodes tell it, once that is so.
+/// Waits for a cluster status that meets the condition, and returns it.
 async fn until(
     client: &Client,
     what: &str,
@@ -65,7 +65,7 @@ async fn send(client: &Client, text: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_of_three_are_lost_and_each_word_on_it_is_true() {
+async fn the_status_stays_accurate_while_two_of_three_nodes_fail() {
     let mut cluster = Cluster::init(PROGRAMS, 3);
     cluster.share_a_machine();
     cluster.spawn_all().await;
@@ -80,7 +80,7 @@ async fn two_of_three_are_lost_and_each_word_on_it_is_true() {
     tokio::time::sleep(NOTICED).await;
     let bare = until(&owner, "it is served", |it| key(it, "serves") == true).await;
     assert!(bare.survives.is_empty(), "no majority is left after one more loss: {bare:?}");
-    let ready_in_s = key(&bare, "ready_in_s").as_u64().expect("it says when");
+    let ready_in_s = key(&bare, "ready_in_s").as_u64().expect("an estimate is reported");
     assert!((1..=6).contains(&ready_in_s), "{bare:?}");
     let told = format!("survives the loss of no node now, and of one more in {ready_in_s} s");
     assert_eq!(summary(&bare), format!("{told}; node {first} is down"));
@@ -102,7 +102,7 @@ async fn two_of_three_are_lost_and_each_word_on_it_is_true() {
     cluster.converged(&owner).await;
 }
 
-/// Where somebody types `chatctl`.
+/// Runs `chatctl` against all nodes.
 struct Desk {
     home: TempDir,
     ca: String,
@@ -128,7 +128,7 @@ impl Desk {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_kills_the_wrong_one_is_told_whom_to_start() {
+async fn after_the_survivor_is_killed_the_status_names_it() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
@@ -137,7 +137,7 @@ async fn who_kills_the_wrong_one_is_told_whom_to_start() {
     assert!(desk.run(&["channel", "join", "general"]).0.status.success());
     let first = cluster.leader(&owner).await;
     cluster.kill(first);
-    // Nobody has a proof here, so one of the two is the survivor.
+    // There is no fencing here, so one of the two is the designated survivor.
     let armed = until(&owner, "one may be lost", |it| it.mode == "armed").await;
     let armed = if armed.survives.is_empty() {
         until(&owner, "the survivor is ready", |it| !it.survives.is_empty()).await
@@ -152,13 +152,13 @@ async fn who_kills_the_wrong_one_is_told_whom_to_start() {
 
     cluster.kill(wrong);
     let killed = Instant::now();
-    // It believes in a majority of three, until it hears of the newer configuration.
+    // This node assumes a majority of three until it learns of the newer configuration.
     cluster.spawn(first);
     let wanted = format!("chat is down: start node {wrong}");
     for asked in [spare, first] {
         let client = cluster.client_with(&[asked], owner.token());
         let told =
-            until(&client, "it says whom to start", |it| summary(it).starts_with(&wanted)).await;
+            until(&client, "the status names the node to start", |it| summary(it).starts_with(&wanted)).await;
         assert_eq!(key(&told, "needs"), &serde_json::json!([[wrong]]), "node {asked}");
         assert_eq!((told.survives.len(), key(&told, "serves")), (0, &Value::from(false)));
         assert!(killed.elapsed() < TOLD, "node {asked} took {:?}", killed.elapsed());
@@ -176,7 +176,7 @@ async fn who_kills_the_wrong_one_is_told_whom_to_start() {
     until(&owner, "all are back", |it| it.survives.len() == 3).await;
 }
 
-/// Three nodes on one machine, and a speaker who talks while the one that leads is killed, twice.
+/// Three nodes on one host under write load, after the leader was killed twice.
 struct Survivor {
     cluster: Cluster,
     owner: Client,
@@ -191,7 +191,7 @@ impl Survivor {
         cluster.share_a_machine();
         cluster.spawn_all().await;
         let owner = talk_in(&cluster).await;
-        // What rots in the tests of damage begins so.
+        // The corruption helpers look for this prefix.
         let speaker =
             Speaker::start(cluster.client_with(&cluster.ids(), owner.token()), general(), "rot");
         speaker.goes_on(STRETCH).await;
@@ -212,7 +212,7 @@ impl Survivor {
         Self { cluster, owner, speaker, lost, id }
     }
 
-    /// All three vote again and hold all that was acknowledged.
+    /// Checks that all three nodes vote again and have every acknowledged message.
     async fn ends_well(self) {
         let Self { cluster, owner, speaker, .. } = self;
         speaker.goes_on(STRETCH).await;
@@ -228,19 +228,19 @@ impl Survivor {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rot_on_the_last_survivor_is_repaired_from_those_it_left_out() {
+async fn corruption_on_the_sole_voter_is_repaired_from_former_voters() {
     let mut all = Survivor::new().await;
     let (id, cluster) = (all.id, &mut all.cluster);
     cluster.kill(id);
     let files = segments(cluster, id);
-    // What was said before the first loss, and so is on all disks.
+    // These messages predate the first failure, so they are on all disks.
     rot(&cluster.node_dir(id).join("data").join(&files[0]), &[2, 10]);
     let found = verify(cluster, id);
     assert!(!found["lost"].as_array().unwrap().is_empty(), "{found}");
     cluster.spawn(id);
     let alone = cluster.client_with(&[id], all.owner.token());
     let told =
-        until(&alone, "it says what it waits for", |it| summary(it).starts_with("chat is down: "));
+        until(&alone, "the status reports the outage", |it| summary(it).starts_with("chat is down: "));
     let told = told.await;
     let words = format!("chat is down: node {id} cannot read a part of its log");
     assert!(summary(&told).starts_with(&words), "{}", summary(&told));
@@ -248,12 +248,12 @@ async fn rot_on_the_last_survivor_is_repaired_from_those_it_left_out() {
     for lost in all.lost.clone() {
         cluster.spawn(lost);
     }
-    eventually("it is mended", async || cluster.said(id).contains("the log is whole")).await;
+    eventually("the log is repaired", async || cluster.said(id).contains("the log is whole")).await;
     all.ends_well().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_last_one_is_told_to_stop_and_who_has_caught_up_serves() {
+async fn a_stopping_sole_voter_is_succeeded_by_a_caught_up_learner() {
     let mut all = Survivor::new().await;
     let heir = all.lost[0];
     all.cluster.spawn(heir);

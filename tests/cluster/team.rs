@@ -1,4 +1,4 @@
-//! A team is founded and looked after on three machines, while they are upgraded and while one dies.
+//! Team administration on three nodes during an upgrade and a node failure.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::PROGRAMS;
 const BEFORE: u16 = 3;
 const NOW: u16 = 4;
 
-/// Somebody who comes by an invitation, through one node.
+/// Registers a user with an invite, through one node.
 async fn come(cluster: &Cluster, node: u64, name: &str, link: &str) -> Client {
     let client = cluster.client(&[node]);
     client.register(name, PASSWORD, Some(link)).await.unwrap();
@@ -31,7 +31,7 @@ async fn texts(client: &Client, channel: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_team_is_founded_while_machines_are_upgraded_and_die() {
+async fn invites_roles_and_suspensions_work_through_upgrades_and_failures() {
     let mut cluster = Cluster::init(PROGRAMS, 3);
     for id in cluster.ids() {
         cluster.install(id, if id == 3 { BEFORE } else { NOW });
@@ -39,7 +39,7 @@ async fn a_team_is_founded_while_machines_are_upgraded_and_die() {
     cluster.spawn_all().await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
-    // A node that would not understand an invitation is never given one.
+    // Invites are rejected while a node does not support them.
     let early = owner.make_invite(None, None, &[]).await.unwrap_err();
     assert!(early.to_string().contains("not every node"), "{early}");
     assert_eq!(cluster.terminate(3).await, Some(0));
@@ -57,7 +57,7 @@ async fn a_team_is_founded_while_machines_are_upgraded_and_die() {
     let (ann, bob) = (come(&cluster, 1, "ann", &link).await, come(&cluster, 2, "bob", &link).await);
     owner.change_user("ann", json!({"role": "admin"})).await.unwrap();
     cluster.kill(cluster.leader(&owner).await);
-    // These clients know all nodes, so they go on with another when theirs is lost.
+    // These clients know all nodes, so they fail over.
     let ann = cluster.client_with(&cluster.ids(), ann.token());
     let bob = cluster.client_with(&cluster.ids(), bob.token());
     ann.change_user("bob", json!({"suspended": true})).await.unwrap();
@@ -79,7 +79,7 @@ async fn a_team_is_founded_while_machines_are_upgraded_and_die() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_silent_channel_forgets_in_time_whoever_leads() {
+async fn retention_expires_messages_in_an_idle_channel_after_a_failover() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let owner = cluster.owner().await;
     owner.create_channel("random", false, None).await.unwrap();

@@ -1,6 +1,6 @@
-//! A rolling upgrade: one node after the other starts again with the next build, while clients write.
+//! A rolling upgrade under write load.
 //!
-//! The builds are played: the same program, told to understand feature level 1 or 2.
+//! Both builds are the same binary, limited to feature level 1 or 2.
 
 use chatctl::{Client, ClusterStatus};
 use tests::cluster::{Cluster, eventually};
@@ -18,10 +18,10 @@ fn level(status: &ClusterStatus) -> u16 {
     status.level.unwrap()
 }
 
-/// The feature level of the cluster, as soon as somebody tells it.
+/// Waits for a node to report the cluster's feature level.
 async fn level_now(client: &Client) -> u16 {
     let mut now = 0;
-    eventually("the level is told", async || {
+    eventually("the level is reported", async || {
         now = client.cluster().await.map_or(0, |status| level(&status));
         now > 0
     })

@@ -1,5 +1,4 @@
-//! `node wal`: the log of a node is shown whether it runs or not; a stopped one is checked and mended; a node
-//! whose log is damaged says the same as the tools and serves nothing.
+//! `node wal`: a log can be inspected at any time, and verified and repaired once its node has stopped.
 
 use std::{fs, path::Path, process::Command};
 
@@ -8,7 +7,7 @@ use tests::cluster::Cluster;
 
 use crate::PROGRAMS;
 
-/// What `node wal COMMAND DIR` says on both channels, and its exit code.
+/// Runs `node wal COMMAND DIR` and returns its stdout, stderr and exit code.
 fn wal(command: &str, dir: &Path) -> (String, String, i32) {
     let output = Command::new(PROGRAMS.node)
         .args(["wal"])
@@ -21,12 +20,12 @@ fn wal(command: &str, dir: &Path) -> (String, String, i32) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_is_shown_checked_and_mended_once_its_node_has_stopped() {
+async fn a_log_is_inspected_while_running_and_verified_and_repaired_when_stopped() {
     let mut cluster = Cluster::start(PROGRAMS, 1).await;
     let data = cluster.node_dir(1).join("data");
     let (out, err, code) = wal("inspect", &data);
-    assert_eq!((&*err, code), ("", 0), "a look needs no lock");
-    assert!(out.contains("state     whole") && out.contains("owner     node 1"), "{out}");
+    assert_eq!((&*err, code), ("", 0), "inspect needs no lock");
+    assert!(out.contains("state     intact") && out.contains("owner     node 1"), "{out}");
     for command in ["verify", "repair", "repair --dry-run"] {
         let (out, err, code) = wal(command, &data);
         assert_eq!((&*out, code), ("", 2), "{command}");
@@ -37,18 +36,18 @@ async fn a_log_is_shown_checked_and_mended_once_its_node_has_stopped() {
 
     let (out, err, code) = wal("inspect", &data);
     assert_eq!((&*err, code), ("", 0));
-    assert!(out.contains("whole, stopped in order") && out.contains("owner     node 1"), "{out}");
+    assert!(out.contains("intact, clean shutdown") && out.contains("owner     node 1"), "{out}");
     let (out, _, code) = wal("verify --json", &data);
     assert_eq!(code, 0);
     let found: Value = serde_json::from_str(&out).unwrap();
     assert_eq!(found["verdict"], "whole");
     let (out, _, code) = wal("repair", &data);
     assert_eq!(code, 0);
-    assert!(out.contains("nothing had to be mended"), "{out}");
+    assert!(out.contains("nothing to repair"), "{out}");
 
     let segment = found["segments"][0]["file"].as_str().unwrap();
     let mut bytes = fs::read(data.join(segment)).unwrap();
-    // The last entry; behind it is the batch that says the node stopped in order.
+    // Corrupt the last entry, which precedes the clean-shutdown batch.
     let used = bytes[4_096..].chunks(512).take_while(|sector| sector.iter().any(|&byte| byte != 0));
     let used = used.count();
     bytes[4_096 + 512 * (used - 2) + 100] ^= 1;

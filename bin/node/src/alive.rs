@@ -1,9 +1,9 @@
-//! `ALIVE` in the data directory: a file that is locked for as long as the node's process lives, and says which
-//! disk it speaks of. Another node on the same machine that can take the lock has proof that this one is off, and
-//! keeps it off as long as it holds the lock.
+//! The liveness lock: the file `ALIVE` in the data directory. It holds the store id and is locked while the node's
+//! process runs. Another node on the same host that acquires the lock has proof that this node is down, and keeps
+//! it down while it holds the lock.
 //!
-//! The log has a lock of its own, which only the node itself takes: when `ALIVE` is locked and the log is not,
-//! another node holds it for a proof, and lets go in a moment.
+//! The log has a separate lock, which only the node itself takes. If `ALIVE` is locked and the log is not, another
+//! node is fencing this one and will release the lock shortly.
 
 use std::{
     fs::{File, OpenOptions, TryLockError},
@@ -15,27 +15,26 @@ use std::{
 
 use election::StoreId;
 
-/// The file's name.
 const FILE: &str = "ALIVE";
-/// How long a start waits for a node that goes on alone to write that down.
+/// Maximum time that startup waits for a fencing node to persist that it is the sole voter.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const TRY_EVERY: Duration = Duration::from_millis(10);
 
-/// This process's hold on the lock, for as long as it lives.
+/// This process's lock, held until it exits.
 #[derive(Debug)]
 pub(crate) struct Alive {
     _locked: File,
 }
 
-/// The lock of another node's process, seen while it lived.
+/// Another node's lock file, opened while that node was running.
 #[derive(Debug)]
 pub(crate) struct Watched {
     file: File,
 }
 
 impl Alive {
-    /// Take the lock. Only the process that has the log open may ask for it.
-    #[expect(clippy::disallowed_methods, reason = "a lock tells nobody when it comes free")]
+    /// Acquires the lock. Only the process that has the log open may call this.
+    #[expect(clippy::disallowed_methods, reason = "there is no notification when a lock is released")]
     pub(crate) fn claim(data_dir: &Path, disk: StoreId) -> io::Result<Self> {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false);
@@ -56,7 +55,8 @@ impl Alive {
 }
 
 impl Watched {
-    /// The lock of the process that runs on this disk; none when it is not taken, or another disk's.
+    /// Opens the lock of the process that runs on this store. Returns `None` if it is unlocked or belongs to
+    /// another store.
     pub(crate) fn open(data_dir: &Path, disk: StoreId) -> io::Result<Option<Self>> {
         let mut file = File::open(data_dir.join(FILE))?;
         let mut said = String::new();
@@ -72,7 +72,7 @@ impl Watched {
         Ok(Some(watched))
     }
 
-    /// Take the lock if the process has ended; then the node stays off until [`Self::let_go`].
+    /// Acquires the lock if the process has exited. The node then cannot start until [`Self::let_go`].
     pub(crate) fn take(&self) -> io::Result<bool> {
         match self.file.try_lock() {
             Ok(()) => Ok(true),
@@ -97,7 +97,7 @@ mod tests {
     const DISK: StoreId = StoreId(7);
 
     #[test]
-    fn a_process_is_off_when_its_lock_is_free_and_stays_off_while_another_holds_it() {
+    fn a_free_lock_proves_exit_and_holding_it_blocks_a_restart() {
         let dir = tempfile::tempdir().unwrap();
         assert!(Watched::open(dir.path(), DISK).is_err(), "a missing file proves nothing");
         let alive = Alive::claim(dir.path(), DISK).unwrap();
@@ -115,6 +115,6 @@ mod tests {
         start.join().unwrap();
         assert!(!watched.take().unwrap(), "it lives again");
         drop(again);
-        assert!(Watched::open(dir.path(), DISK).unwrap().is_none(), "nobody to watch");
+        assert!(Watched::open(dir.path(), DISK).unwrap().is_none(), "no process is running");
     }
 }

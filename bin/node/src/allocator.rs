@@ -1,11 +1,10 @@
-//! The program's memory allocator, mimalloc: a message takes dozens of small allocations, and threads free
-//! what other threads allocated.
+//! The global allocator, mimalloc. A message needs dozens of small allocations, often freed by another thread.
 
 /// The program's allocator.
 pub use mimalloc::MiMalloc as Allocator;
 
-/// Gives the system back what is free. The allocator keeps it for a while, and nothing else needs as much as a password
-/// hash.
+/// Returns free memory to the OS. The allocator would cache it for a while, and nothing else needs as much as a
+/// password hash.
 pub(crate) fn give_back() {
     // SAFETY: it may be called at any time, by any thread.
     #[expect(unsafe_code, reason = "the allocator is written in C")]

@@ -9,27 +9,27 @@ use crate::{
     config::{ClientUrl, HostPort, PEER_PORT_DEFAULT, is_cluster_name},
 };
 
-/// One Holdfast node, and the commands that make a cluster.
+/// Run a Holdfast chat server node, or set up and maintain a cluster.
 #[derive(Clone, Debug, Parser)]
 #[command(
     name = "node",
     disable_version_flag = true,
     args_conflicts_with_subcommands = true,
     arg_required_else_help = true,
-    after_help = "Examples:\n  node dev                          a whole cluster on this machine\n  \
+    after_help = "Examples:\n  node dev                          run a local cluster\n  \
                   node init --dir chat --nodes a.example.org,b.example.org,c.example.org\n  \
                   node --config chat/node-1/node.toml\n\n\
-                  Exit codes: 0 done, 1 failed, 2 wrong usage or configuration, 3 cluster not \
-                  reachable, 4 damaged or forked data."
+                  Exit codes: 0 success, 1 failure, 2 invalid usage or configuration, 3 cluster \
+                  unreachable, 4 corrupt or forked data."
 )]
 pub struct Cli {
-    /// Run one node in the foreground, as this file says.
+    /// Run a node in the foreground with this configuration file.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Print version, format and protocol versions.
+    /// Print the program, storage format and protocol versions.
     #[arg(short = 'V', long, conflicts_with = "config")]
     pub version: bool,
-    /// What to do instead of running a node.
+    /// The subcommand, if any.
     #[command(subcommand)]
     pub command: Option<Command>,
 }
@@ -37,27 +37,27 @@ pub struct Cli {
 /// Commands other than running a node.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Command {
-    /// Run a whole cluster on this machine, one process per node.
+    /// Run a local cluster for development, one process per node.
     Dev(DevArgs),
-    /// Make a new cluster: CA, certificates, one folder per node, the owner's sign-up token.
+    /// Create a cluster: a CA, certificates, a directory per node and the owner's sign-up token.
     Init(InitArgs),
     /// Issue, renew and show certificates.
     #[command(subcommand)]
     Certs(CertsCommand),
-    /// Look at, check and mend the log of a node that does not run.
+    /// Inspect, verify or repair a node's write-ahead log.
     #[command(subcommand)]
     Wal(WalCommand),
-    /// Make a new cluster that begins with a backup: accounts, messages and their ids are kept.
+    /// Create a new cluster from a backup, keeping accounts, messages and their ids.
     Restore(RestoreArgs),
-    /// When the other nodes are gone for good: make a new cluster of what this one's disk holds.
+    /// Create a new cluster from one node's data after the other nodes are permanently lost.
     Recover(RecoverArgs),
     /// Write the messages that only a forked node has to a file, as JSON lines.
     Salvage(SalvageArgs),
     /// Remove the fork marker from a node's data directory, so that the node can start again.
     ClearFork(ClearForkArgs),
-    /// Hand a node's folder over to this machine's service: into /etc/holdfast and /var/lib/holdfast.
+    /// Install a node's directory as this host's service, in /etc/holdfast and /var/lib/holdfast.
     Install(InstallArgs),
-    /// What describes the program.
+    /// Man pages and shell completions.
     #[command(flatten)]
     Docs(DocsCommand),
 }
@@ -97,31 +97,31 @@ pub struct ClearForkArgs {
 /// `node install`
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "The configuration is copied, with its certificates; the data is moved, since a copy of it must \
-                  never be started. The node must be stopped. All is given to whom the data's new place belongs.\n\n\
-                  Example:\n  node install node-1\n  systemctl enable --now holdfast"
+    after_help = "Copies the configuration and certificates, and moves the data, because a copy of a data directory must \
+     never be started. Stop the node first. The files get the same owner as the --state \
+     directory.\n\nExample:\n  node install node-1\n  systemctl enable --now holdfast"
 )]
 pub struct InstallArgs {
-    /// What `node init`, `node certs issue` or `node restore` made for this machine.
-    #[arg(value_name = "FOLDER")]
+    /// The node directory that `node init`, `node certs issue` or `node restore` created for this host.
+    #[arg(value_name = "NODE_DIR")]
     pub folder: PathBuf,
-    /// Where node.toml and the certificates go.
+    /// Destination of node.toml and the certificates.
     #[arg(long, value_name = "DIR", default_value = "/etc/holdfast")]
     pub etc: PathBuf,
-    /// Below which the data goes.
+    /// Parent directory of the installed data directory.
     #[arg(long, value_name = "DIR", default_value = "/var/lib/holdfast")]
     pub state: PathBuf,
 }
 
-/// What only describes the program.
+/// Commands that generate documentation.
 #[derive(Clone, Debug, Subcommand)]
 pub enum DocsCommand {
-    /// Print what a shell needs to complete commands.
+    /// Print a shell completion script.
     #[command(
         after_help = "Example:\n  node completions bash > ~/.local/share/bash-completion/completions/node"
     )]
     Completions {
-        /// Which one.
+        /// The shell to generate completions for.
         shell: clap_complete::Shell,
     },
     /// Print the manual page, or write one page per command into a directory.
@@ -132,7 +132,7 @@ pub enum DocsCommand {
     },
 }
 
-/// The command line, under the name by which the program was called.
+/// Returns the command definition, using the name that the program was invoked as.
 pub(crate) fn command() -> clap::Command {
     as_called(Cli::command().name(called::name()))
 }
@@ -146,7 +146,7 @@ fn as_called(command: clap::Command) -> clap::Command {
     command.mut_subcommands(as_called)
 }
 
-/// What this process was asked to do.
+/// Parses the process's arguments.
 pub(crate) fn parse() -> Result<Cli, clap::Error> {
     Cli::from_arg_matches(&command().try_get_matches()?)
 }
@@ -154,20 +154,21 @@ pub(crate) fn parse() -> Result<Cli, clap::Error> {
 /// `node dev`
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "On its terminal: `r N` restarts node N, `k N` kills it (-9), `q` quits; Ctrl-C \
-                  stops all gracefully.\n\nExample:\n  node dev --nodes 3 --dir /tmp/chat --fresh"
+    after_help = "While it runs, type `k` to kill the leader, `k N` to kill node N (SIGKILL), `r N` to restart node N, or \
+     `q` to quit. Ctrl-C stops all nodes gracefully.\n\nExample:\n  node dev --nodes 3 --dir /tmp/chat \
+     --fresh"
 )]
 pub struct DevArgs {
-    /// How many nodes, 1 to 7 (default 5, or as many as DIR has).
+    /// Number of nodes, 1 to 7 (default 5, or the size of the cluster in DIR).
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=7))]
     pub nodes: Option<u8>,
-    /// Where the cluster is kept; started on it again, it resumes.
+    /// Directory for the cluster's files. An existing cluster there is resumed.
     #[arg(long, value_name = "DIR", default_value = "./holdfast-dev")]
     pub dir: PathBuf,
-    /// Node i takes the ports P + 10 i (peers, UDP) and P + 10 i + 1 (clients, TCP) (default 7400).
+    /// Base port (default 7400). Node i uses P + 10*i for peers (UDP) and the next port for clients (TCP).
     #[arg(long, value_name = "P", value_parser = clap::value_parser!(u16).range(1024..=65_000))]
     pub base_port: Option<u16>,
-    /// Delete what DIR holds of an earlier `node dev` and start anew.
+    /// Delete the existing dev cluster in DIR and create a new one.
     #[arg(long)]
     pub fresh: bool,
 }
@@ -175,13 +176,13 @@ pub struct DevArgs {
 /// `node init`
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Example:\n  node init --dir chat --name team --nodes \
-                  chat1.example.org,chat2.example.org:7500,192.0.2.7\n\nThen copy chat/node-1 to \
-                  chat1.example.org, and so on, and start `node --config node.toml` in each copy.")]
+ chat1.example.org,chat2.example.org:7500,192.0.2.7\n\nThen copy chat/node-1 to chat1.example.org, and so on, \
+ and run `node --config node.toml` in each copy.")]
 pub struct InitArgs {
-    /// The directory to make; it must not exist or be empty.
+    /// The output directory. It must be empty or not exist.
     #[arg(long, value_name = "DIR")]
     pub dir: PathBuf,
-    /// The hosts, 1 to 7, with their peer ports; the client port is the next one.
+    /// 1 to 7 hosts, each with an optional peer port (default 7410). The client port is the peer port + 1.
     #[arg(
         long,
         value_name = "HOST[:PORT],...",
@@ -193,10 +194,10 @@ pub struct InitArgs {
     /// The cluster's name.
     #[arg(long, value_name = "CLUSTER", default_value = "holdfast", value_parser = parse_name)]
     pub name: String,
-    /// One address for the team, such as `https://chat.example.org`: its name leads to all nodes.
+    /// The team's public URL, such as `https://chat.example.org`. Its host name must resolve to all nodes.
     #[arg(long, value_name = "URL", value_parser = parse_public)]
     pub public: Option<ClientUrl>,
-    /// Registration beside the owner: for everyone (open), for invited people, or for no one (closed).
+    /// The sign-up policy for everyone except the owner.
     #[arg(long, value_name = "WHO", default_value = "open")]
     pub registration: WhoRegisters,
 }
@@ -204,11 +205,11 @@ pub struct InitArgs {
 /// The rule for registering new accounts.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub enum WhoRegisters {
-    /// Everyone.
+    /// Anyone can sign up.
     Open,
-    /// People with an invitation.
+    /// Signing up requires an invite.
     Invite,
-    /// No one.
+    /// Sign-ups are closed.
     Closed,
 }
 
@@ -226,19 +227,19 @@ impl From<WhoRegisters> for chat::Registration {
 #[derive(Args, Clone, Debug)]
 #[command(
     after_help = "Example:\n  chatctl backup friday.backup\n  node restore friday.backup --dir chat --nodes \
-                  chat1.example.org,chat2.example.org,chat3.example.org\n\nThe backup is read and checked as a \
-                  whole before anything is made. Then it goes on as after `node init`: copy each folder to its \
-                  host and start it. Everybody signs in again, with the password as it was.\n\nExit codes: 0 \
-                  done, 2 no backup or wrong usage, 4 the backup is damaged."
+     chat1.example.org,chat2.example.org,chat3.example.org\n\nThe whole backup is verified before anything is \
+     created. Then continue as after `node init`: copy each node directory to its host and start it. Users \
+     must sign in again, with their existing passwords.\n\nExit codes: 0 success, 2 not a backup or invalid \
+     usage, 4 corrupt backup."
 )]
 pub struct RestoreArgs {
-    /// What `chatctl backup` wrote.
+    /// A file written by `chatctl backup`.
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// The directory to make; it must not exist or be empty.
+    /// The output directory. It must be empty or not exist.
     #[arg(long, value_name = "DIR")]
     pub dir: PathBuf,
-    /// The hosts, 1 to 7, with their peer ports; the client port is the next one.
+    /// 1 to 7 hosts, each with an optional peer port (default 7410). The client port is the peer port + 1.
     #[arg(
         long,
         value_name = "HOST[:PORT],...",
@@ -247,10 +248,10 @@ pub struct RestoreArgs {
         value_parser = parse_node_address
     )]
     pub nodes: Vec<HostPort>,
-    /// The cluster's name, if it is to have another one.
+    /// A new name for the cluster (default: the name in the backup).
     #[arg(long, value_name = "CLUSTER", value_parser = parse_name)]
     pub name: Option<String>,
-    /// One address for the team, such as `https://chat.example.org`: its name leads to all nodes.
+    /// The team's public URL, such as `https://chat.example.org`. Its host name must resolve to all nodes.
     #[arg(long, value_name = "URL", value_parser = parse_public)]
     pub public: Option<ClientUrl>,
 }
@@ -258,24 +259,24 @@ pub struct RestoreArgs {
 /// `node recover`
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "Without --force it only says what is there, what may be missing, and what else could help; the \
-                  data directory itself is never changed.\n\nExamples:\n  node recover --config node-3/node.toml\n  \
-                  node recover --force --config node-3/node.toml\n\nThe new cluster has one node, at the addresses \
-                  of that node.toml and with its other settings, and all accounts and messages with their ids. \
-                  Everybody signs in again. The old nodes can never join it.\n\nExit codes: 0 done, 2 nothing was \
-                  done (without --force, not confirmed, the node runs, wrong usage), 4 the data is too damaged."
+    after_help = "Without --force, this only reports what the data directory contains, what may be missing, and the \
+     alternatives. The data directory is never modified.\n\nExamples:\n  node recover --config \
+     node-3/node.toml\n  node recover --force --config node-3/node.toml\n\nThe new cluster has one node, with \
+     the addresses and settings of that node.toml. Accounts and messages keep their ids. Users must sign in \
+     again. The old nodes can never join it.\n\nExit codes: 0 success, 2 nothing was done (no --force, not \
+     confirmed, node still running, invalid usage), 4 the data is too corrupt to recover."
 )]
 pub struct RecoverArgs {
-    /// The node.toml of the node whose disk is left. It must be stopped.
+    /// The node.toml of the surviving node. Stop the node first.
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
-    /// The directory to make; it must not exist or be empty (default `recovered`, beside the data directory).
+    /// The output directory. It must be empty or not exist (default: `recovered`, next to the data directory).
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
-    /// Do it, after the cluster's name was typed.
+    /// Create the new cluster. Prompts for the cluster's name to confirm.
     #[arg(long)]
     pub force: bool,
-    /// Do not ask for the name.
+    /// Skip the confirmation prompt.
     #[arg(long)]
     pub yes: bool,
 }
@@ -283,36 +284,36 @@ pub struct RecoverArgs {
 /// `node certs`
 #[derive(Clone, Debug, Subcommand)]
 pub enum CertsCommand {
-    /// Make the folder of one more node: certificate, node.toml, an empty data directory.
+    /// Create the directory for a new node: certificate, node.toml and an empty data directory.
     #[command(after_help = "Example:\n  node certs issue --dir chat --node 4 d.example.org")]
     Issue {
-        /// The directory that `node init` made.
+        /// The directory created by `node init`.
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
-        /// The new node's number.
+        /// The new node's id.
         #[arg(long, value_name = "N")]
         node: u64,
-        /// Its host and peer port; the client port is the next one.
+        /// The new node's host and peer port. The client port is the peer port + 1.
         #[arg(value_name = "HOST[:PORT]", value_parser = parse_node_address)]
         at: HostPort,
     },
-    /// Make new certificates that last another year; keys and names stay.
+    /// Renew node certificates for one year, keeping their keys and host names.
     #[command(after_help = "Example:\n  node certs renew --dir chat --node 2")]
     Renew {
-        /// The directory that `node init` made.
+        /// The directory created by `node init`.
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
-        /// Only this node's.
+        /// Renew only this node's certificate.
         #[arg(long, value_name = "N")]
         node: Option<u64>,
     },
-    /// Show whose certificates there are and how long they last.
+    /// List the node certificates and their expiry dates.
     #[command(after_help = "Example:\n  node certs show --dir chat")]
     Show {
-        /// The directory that `node init` made.
+        /// The directory created by `node init`.
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
-        /// Only this node's.
+        /// Show only this node's certificate.
         #[arg(long, value_name = "N")]
         node: Option<u64>,
     },
@@ -321,13 +322,13 @@ pub enum CertsCommand {
 /// `node wal`
 #[derive(Clone, Debug, Subcommand)]
 pub enum WalCommand {
-    /// Show what a log holds, file by file, also while its node runs; changes nothing.
+    /// Show a log's contents, file by file. Read-only; also works while the node is running.
     #[command(after_help = INSPECT_HELP)]
     Inspect(WalArgs),
-    /// Read every byte of a log and check it; changes nothing.
+    /// Check every byte of a stopped node's log. Read-only.
     #[command(after_help = VERIFY_HELP)]
     Verify(WalArgs),
-    /// Do now what the next start would mend: cut what was never acknowledged, write missing footers.
+    /// Run startup repairs on a stopped node's log: truncate unacknowledged writes and write missing footers.
     #[command(after_help = REPAIR_HELP)]
     Repair(WalRepairArgs),
 }
@@ -338,18 +339,18 @@ pub struct WalRepairArgs {
     /// The log.
     #[command(flatten)]
     pub log: WalArgs,
-    /// Only say what would be changed.
+    /// Show what would change, without changing anything.
     #[arg(long)]
     pub dry_run: bool,
 }
 
-/// Which log, and how to tell.
+/// Arguments common to the `wal` commands.
 #[derive(Args, Clone, Debug)]
 pub struct WalArgs {
-    /// A node's data directory: what `data_dir` in its node.toml names.
+    /// The node's data directory (`data_dir` in node.toml).
     #[arg(value_name = "DATA_DIR")]
     pub data_dir: PathBuf,
-    /// One JSON object instead of text for people.
+    /// Print one JSON object instead of text.
     #[arg(long)]
     pub json: bool,
 }
@@ -358,64 +359,64 @@ const INSPECT_HELP: &str = "\
 Example:
   node wal inspect chat/node-1/data
 
-The JSON object; null where a log does not say:
-  path
-  verdict       \"whole\" or \"damaged\"
-  faults        [{file, byte, what}]: damaged places; those in a whole log took nothing away, or the
-                other nodes put back what was there
-  lost          [{first_index, last_index, lowest_term, highest_term, kind}]: entries that the log held
-                and cannot read. A kind is \"corrupt\" (acknowledged), \"suspect\" (perhaps) or
-                \"end_unknown\" (from first_index on, nobody knows how many)
-  end           \"stopped\", \"clean\" (no stop, nothing half-written), \"torn\"
-                or \"unknown\"
-  torn_bytes    never acknowledged; cut at the next start
+JSON fields (null if unknown):
+  path          the data directory
+  verdict       \"whole\" (intact) or \"damaged\"
+  faults        [{file, byte, what}]: corrupt regions. In an intact log they lost no data, or were
+                repaired from other nodes
+  lost          [{first_index, last_index, lowest_term, highest_term, kind}]: unreadable entries.
+                kind is \"corrupt\" (acknowledged), \"suspect\" (possibly acknowledged) or
+                \"end_unknown\" (an unknown number of entries from first_index on)
+  end           \"stopped\" (clean shutdown), \"clean\" (no shutdown record and no partial write),
+                \"torn\" (partial write) or \"unknown\"
+  torn_bytes    unacknowledged bytes that the next start truncates
   identity      {node, cluster, store}
-  epoch         how often the log has been opened
+  epoch         the number of times the log has been opened
   contents      {first_index, last_index, last_term, hard_state: {term, voted_for: {node, store}},
                 terms: [{term, first_index}], bindings: [{node, store}], configs: [index]}
-  manifest      {exists, slots: [{state, seq}]}; vote the same. A state is \"readable\", \"empty\",
-                \"unreadable\" or \"newer\"
-  voted         {term, voted_for} as VOTE says
+  manifest      {exists, slots: [{state, seq}]}. state is \"readable\", \"empty\", \"unreadable\"
+                or \"newer\"
+  vote          the same as manifest, for the VOTE file
+  voted         {term, voted_for} from the VOTE file
   segments      [{file, state, footer, listed, bytes, data_end, used_bytes, first_batch, last_batch,
-                batches, first_index, last_index, last_term, entries, made_in_epoch}]. A state is
-                \"active\", \"sealed\", \"dropped\", \"spare\", \"missing\" or \"unreadable\"; a
-                footer is \"good\", \"none\" or \"bad\" (then the segment is read whole at the next
-                start, and its footer is written again)
-  archive       {checkpoints: [index], upto, bytes, faults}: what lies behind the log. History reaches
-                up to an entry; the faults are damaged places that the other nodes can put back
+                batches, first_index, last_index, last_term, entries, made_in_epoch}]. state is
+                \"active\", \"sealed\", \"dropped\", \"spare\", \"missing\" or \"unreadable\". footer is
+                \"good\", \"none\" or \"bad\" (the next start scans the segment and rewrites it)
+  archive       {checkpoints: [index], upto, bytes, faults}: checkpoints and history files. upto is
+                the last entry in the history; faults can be repaired from other nodes
 
-Exit codes: 0 it opens whole, 2 no log, 4 damaged.";
+Exit codes: 0 intact, 2 no log, 4 damaged.";
 
 const VERIFY_HELP: &str = "\
 Example:
   node wal verify chat/node-1/data
 
-The JSON object is that of `node wal inspect`; its faults are all that is wrong with any byte
-of the log, checkpoints and history.
+The JSON output is the same as for `node wal inspect`, but its faults cover every byte of the log,
+the checkpoints and the history.
 
-Exit codes: 0 whole, 2 in use or no log, 4 damaged.";
+Exit codes: 0 intact, 2 in use or no log, 4 damaged.";
 
 const REPAIR_HELP: &str = "\
-What may have been acknowledged is never touched: a log that has lost some of it stays damaged. In a
-cluster such a node is replaced (`chatctl cluster replace N`) and catches up from the others.
+Data that may have been acknowledged is never modified, so a log that has lost such entries stays
+damaged. In a cluster, start the node: it fetches them from the other nodes. If it does not start,
+give it an empty data directory and run `chatctl cluster replace N`.
 
 Examples:
   node wal repair --dry-run chat/node-1/data
   node wal repair chat/node-1/data
 
-The JSON object is that of `node wal inspect`, as the log is afterwards, and:
-  dry_run       true when nothing was changed
-  changes       [{file, action, first_byte, last_byte}]. An action is \"cut\" (to zeros),
-                \"written\", \"made\" or \"removed\" (the file)
+The JSON output is that of `node wal inspect` after the repair, plus:
+  dry_run       true with --dry-run
+  changes       [{file, action, first_byte, last_byte}]. action is \"cut\" (zeroed), \"written\",
+                \"made\" (file created) or \"removed\" (file deleted)
 
-Exit codes: 0 whole now, 2 in use or no log, 4 still damaged.";
+Exit codes: 0 intact, 2 in use or no log, 4 still damaged.";
 
 fn parse_node_address(text: &str) -> Result<HostPort, String> {
     match HostPort::parse_or_port(chat::plain::word(text), PEER_PORT_DEFAULT) {
         Some(address) if address.port < u16::MAX => Ok(address),
-        Some(_) => Err("the client port is PORT + 1: PORT is at most 65534".to_owned()),
-        None => Err("HOST or HOST:PORT, HOST a DNS name, an IPv4 address or an IPv6 address in \
-                     brackets"
+        Some(_) => Err("PORT must be at most 65534, because the client port is PORT + 1".to_owned()),
+        None => Err("expected HOST or HOST:PORT, where HOST is a DNS name, an IPv4 address or an IPv6 address in brackets"
             .to_owned()),
     }
 }
@@ -424,7 +425,7 @@ fn parse_public(text: &str) -> Result<ClientUrl, String> {
     let url: Option<ClientUrl> = chat::plain::word(text).parse().ok();
     let is_name = |url: &ClientUrl| url.https && url.at.ip().is_none();
     url.filter(is_name).ok_or_else(|| {
-        "https://NAME or https://NAME:PORT, NAME a DNS name that leads to all nodes".to_owned()
+        "expected https://NAME or https://NAME:PORT, where NAME is a DNS name that resolves to all nodes".to_owned()
     })
 }
 
@@ -443,12 +444,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_definition_holds() {
+    fn the_clap_definition_is_valid() {
         Cli::command().debug_assert();
     }
 
     #[test]
-    fn hosts_are_told_apart_from_nonsense() {
+    fn node_addresses_are_validated() {
         let parse = |text: &str| parse_node_address(text).map(|at| at.to_string());
         assert_eq!(parse("a.example.org"), Ok("a.example.org:7410".to_owned()));
         assert_eq!(parse(" a.example.org\r\n"), Ok("a.example.org:7410".to_owned()));
@@ -458,7 +459,7 @@ mod tests {
         for wrong in
             ["", ":7410", "a b", "a:", "a:0", "a:65536", "a:65535", "::1", "1.2.3", "a_b", "-a"]
         {
-            assert!(parse(wrong).is_err(), "{wrong:?} was taken");
+            assert!(parse(wrong).is_err(), "{wrong:?} was accepted");
         }
     }
 }

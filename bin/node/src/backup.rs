@@ -1,23 +1,25 @@
-//! The backup file: the whole chat as it was behind one entry of the log. `GET /v1/admin/backup` writes it,
-//! `node restore` makes a new cluster of it.
+//! The backup file: a snapshot of the chat as of one log entry. `GET /v1/admin/backup` writes it, and
+//! `node restore` creates a new cluster from it.
 //!
 //! ```text
 //! | HFBACKUP | version u32 | head | settings | state | state | ... | entry | entry | ... | end |
 //!
 //! a record:  | length u32 | CRC-32 u32 | kind u8 | body, length bytes |
 //!   1 head   | index u64 | term u64 | log time u64, us | number of entries u64 | the cluster's name |
-//!   2 state  | the next bytes of the state in the encoding of checkpoints, without anybody logged in |
+//!   2 state  | the next bytes of the state, encoded as in a checkpoint, without sessions |
 //!   3 entry  | index u64 | term u64 | entry checksum u32 | kind u8 | payload |
 //!   4 end    | SHA-256 of every byte before this record |
 //!   5 settings | the cluster settings, encoded as in a genesis |  optional; written from feature level 7 on
 //! ```
 //!
-//! Numbers are little-endian. A CRC covers the offset of its record in the file (u64), length, kind and body.
-//! The entries are those of the log that somebody can still read at the state, ascending.
+//! Numbers are little-endian. A CRC covers the record's file offset (u64), length, kind and body. The entries are
+//! the state's live log entries, in ascending order.
 //!
-//! What always holds: a file that is cut, changed or out of order is refused, with the byte where that shows; no
-//! more memory is allocated than bytes have come, whatever length the file claims. Passwords and tokens are in it
-//! only as hashes, as in the log; no session is in it, so that none comes back that has ended since.
+//! Invariants:
+//! - a truncated, modified or reordered file is rejected, with the offset of the problem;
+//! - memory is allocated only for bytes that have been read, whatever length the file claims;
+//! - passwords and tokens appear only as hashes, as in the log;
+//! - sessions are omitted, so a restore cannot revive one that has ended.
 
 pub(crate) mod contents;
 mod read;
@@ -27,13 +29,13 @@ use std::io;
 
 pub use self::{read::Reader, write::Writer};
 
-/// The version of the file's format. Older ones are read for ever.
+/// The backup format version. Older versions always remain readable.
 pub const BACKUP_VERSION: u32 = 1;
 /// The longest body of a record.
 pub const RECORD_BYTES_MAX: usize = 1 << 20;
 
 const MAGIC: [u8; 8] = *b"HFBACKUP";
-/// Size of a record's head: length, CRC and kind.
+/// Size of a record header: length, CRC and kind.
 const RECORD_HEAD_BYTES: usize = 9;
 
 const HEAD: u8 = 1;
@@ -42,38 +44,38 @@ const ENTRY: u8 = 3;
 const END: u8 = 4;
 const SETTINGS: u8 = 5;
 
-/// What a backup holds.
+/// The backup's header.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Head {
-    /// The last entry of the log that is in the state.
+    /// Index of the last log entry applied to the state.
     pub index: u64,
     /// That entry's term.
     pub term: u64,
-    /// Log time there, in microseconds since 1970.
+    /// Log time at that entry, in microseconds since 1970.
     pub time_us: u64,
-    /// How many entries follow the state.
+    /// Number of entries that follow the state.
     pub entries: u64,
     /// The cluster's name.
     pub cluster_name: String,
 }
 
-/// Why a file is no backup, or not a whole one.
+/// An error while reading a backup.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// The file cannot be read.
-    #[error("it cannot be read at byte {offset}")]
+    #[error("read error at byte {offset}")]
     Unreadable {
-        /// Where.
+        /// The file offset.
         offset: u64,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The file is something else.
-    #[error("it is no backup")]
+    /// The file is not a backup.
+    #[error("not a Holdfast backup")]
     Foreign,
     /// A later version wrote it.
     #[error(
-        "its format is {found} and this program knows {}: use the newer program",
+        "the backup has format version {found}, but this program supports up to {}: use a newer release",
         BACKUP_VERSION
     )]
     Newer {
@@ -81,20 +83,20 @@ pub enum BackupError {
         found: u32,
     },
     /// A later version wrote the state in it.
-    #[error("its state has something that this program does not know: use the newer program")]
+    #[error("the backup contains data that this program does not support: use a newer release")]
     NewerState,
-    /// The end is missing.
-    #[error("it is cut off at byte {offset}")]
+    /// The file is truncated.
+    #[error("truncated at byte {offset}")]
     Cut {
-        /// How long the file is.
+        /// The file's length.
         offset: u64,
     },
-    /// Something in it is not as it was written.
-    #[error("at byte {offset} {what}")]
+    /// The file is corrupt.
+    #[error("{what} at byte {offset}")]
     Damaged {
-        /// Where the record begins that shows it.
+        /// Offset of the corrupt record.
         offset: u64,
-        /// What is wrong there.
+        /// A description of the corruption.
         what: &'static str,
     },
 }

@@ -1,15 +1,15 @@
-//! The name by which the program was called. Cargo builds it as `node`; a package installs it as `holdfast`, for
+//! The name that the program was invoked as. Cargo builds it as `node`; packages install it as `holdfast`, because
 //! `node` is Node.js on many machines.
 //!
-//! Texts are written with `node`, and what prints them passes them through here.
+//! Messages are written with `node` and rewritten here before they are printed.
 
 use std::{borrow::Cow, env, path::Path, sync::OnceLock};
 
-/// As it is built, and written in every text.
+/// The name in Cargo builds and in all messages.
 const BUILT: &str = "node";
-/// As it is installed.
+/// The name in packages.
 const INSTALLED: &str = "holdfast";
-/// What may follow the program's name where a text tells a command.
+/// Words that mark a preceding `node` as a command.
 const FOLLOWS: [&str; 12] = [
     "--config",
     "--help",
@@ -25,7 +25,6 @@ const FOLLOWS: [&str; 12] = [
     "wal",
 ];
 
-/// The name.
 pub(crate) fn name() -> &'static str {
     static NAME: OnceLock<&str> = OnceLock::new();
     NAME.get_or_init(|| {
@@ -38,7 +37,7 @@ pub(crate) fn name() -> &'static str {
     })
 }
 
-/// The text with its commands as they are to be typed here.
+/// Rewrites the commands in a message to use the invoked name.
 pub(crate) fn text(written: &str) -> Cow<'_, str> {
     if name() == BUILT { Cow::Borrowed(written) } else { Cow::Owned(renamed(written, name())) }
 }

@@ -1,9 +1,8 @@
-//! The cluster's own certificate authority, the certificates of its nodes, and the check that a
-//! node passes before it starts.
+//! The cluster's certificate authority, node certificates, and their validation at startup.
 //!
-//! A node's certificate names its cluster and number (URI), the name it is dialled by
-//! (`node-N.holdfast`) and its host; it serves and dials (both extended key usages). Keys are P-256,
-//! which every TLS client takes. A CA lasts ten years, a node's certificate one.
+//! A node certificate contains the cluster and node ids (URI), the name that peers dial (`node-N.holdfast`) and the
+//! host. It allows both server and client authentication. Keys are P-256, which every TLS client supports. A CA is
+//! valid for ten years, a node certificate for one.
 
 mod chain;
 mod check;
@@ -40,15 +39,15 @@ use crate::{
     genesis::{ClusterId, Genesis, random_u128},
 };
 
-/// How long a CA is good for.
+/// Validity of a CA.
 const CA_DAYS: u64 = 3_653;
-/// How long a node's certificate is good for.
+/// Validity of a node certificate.
 const NODE_DAYS: u64 = 365;
-/// Certificates are good from a day before they are made, because clocks differ.
+/// Certificates are backdated to allow for clock skew.
 const BACKDATED_DAYS: u64 = 1;
 pub(crate) const DAY_SECONDS: u64 = 86_400;
 
-/// What a node's certificate says, after the check.
+/// The contents of a validated node certificate.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct NodeCertificate {
     /// The cluster.
@@ -57,7 +56,7 @@ pub struct NodeCertificate {
     pub node: NodeId,
     /// The DNS names and IP addresses that it serves.
     pub hosts: Vec<String>,
-    /// Good until then, in seconds since 1970.
+    /// Expiry, in seconds since 1970.
     pub not_after_s: i64,
 }
 
@@ -68,19 +67,18 @@ pub(crate) struct Issued {
     pub(crate) key_pem: String,
 }
 
-/// A certificate authority: whoever holds its key can make nodes.
+/// A certificate authority. Anyone with its key can issue node certificates.
 #[derive(Debug)]
 pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     from: SystemTime,
 }
 
-/// Check the node's certificate before anything is started with it: under the cluster's CA, good
-/// today, of this cluster and this node, and with the right key. Without a genesis (a node that asks
-/// to join) the certificate itself says which cluster.
+/// Validates the node's certificate: issued by the cluster CA, currently valid, for this cluster and node, and
+/// matching the key. A joining node has no genesis, so its certificate determines the cluster.
 ///
 /// # Errors
-/// Which file is wrong, why, and what to do.
+/// Names the invalid file, the cause and the fix.
 pub fn check_node_certificate(
     config: &Config,
     genesis: Option<&Genesis>,
@@ -88,11 +86,10 @@ pub fn check_node_certificate(
     check_at(config, genesis, seconds_since_1970(SystemTime::now()))
 }
 
-/// Checks a certificate from elsewhere before clients are served under it: good today, and for the name by which
-/// they come, if that is known.
+/// Validates an external certificate for the client port: currently valid, and issued for `name` if given.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The certificate is unusable.
 pub(crate) fn check_client_certificate(path: &Path, name: Option<&str>) -> Result<(), NodeError> {
     check::check_for_clients(path, name, seconds_since_1970(SystemTime::now()))
 }
@@ -108,12 +105,12 @@ pub(crate) fn check_issued(config: &Config, chain_pem: &str) -> Result<(), NodeE
 }
 
 impl Authority {
-    /// A new authority, and its certificate and key to keep.
+    /// Creates a CA and returns it with the certificate and key to store.
     pub(crate) fn create(cluster: ClusterId, name: &str) -> Result<(Self, Issued), NodeError> {
         Self::create_from(cluster, name, SystemTime::now())
     }
 
-    /// The authority that was kept.
+    /// Loads a stored CA.
     pub(crate) fn load(cert: &Path, key: &Path) -> Result<Self, NodeError> {
         let key_pair = read_key(key)?;
         let certificates = chain::parse_all(cert, &read_certificates(cert)?)?;
@@ -125,8 +122,7 @@ impl Authority {
             return Err(NodeError::Certificate { path: key.to_path_buf(), problem });
         };
         let params = own.as_issuer().ok_or_else(|| {
-            let problem = "its name cannot be written into a certificate here: issue with the tool \
-                           that made this authority";
+            let problem = "this CA's subject name is not supported: issue certificates with the tool that created the CA";
             NodeError::Certificate { path: cert.to_path_buf(), problem: problem.to_owned() }
         })?;
         Ok(Self { issuer: Issuer::new(params, key_pair), from: SystemTime::now() })
@@ -144,7 +140,7 @@ impl Authority {
         Ok(Issued { cert_pem, key_pem: key.serialize_pem() })
     }
 
-    /// A certificate for a node's key, good for another year.
+    /// Issues a one-year certificate for an existing key.
     pub(crate) fn certify(
         &self,
         cluster: ClusterId,
@@ -192,23 +188,23 @@ impl Authority {
 pub(crate) fn describe(certificate: &Certificate) -> Result<NodeCertificate, String> {
     let Certificate { uris, hosts, not_after_s, .. } = certificate;
     if uris.is_empty() && hosts.is_empty() {
-        return Err("it names neither cluster nor node".to_owned());
+        return Err("it contains no cluster or node id".to_owned());
     }
     let identities: Vec<_> = uris.iter().filter_map(|uri| identity::parse_san_uri(uri)).collect();
     let [(cluster, node)] = identities[..] else {
         return Err(format!(
-            "it names {} cluster nodes and must name one: `node certs issue` makes such",
+            "it contains {} node ids instead of one: create a certificate with `node certs issue`",
             identities.len()
         ));
     };
     let cluster = ClusterId(cluster);
     let own_name = identity::server_name(node);
     if !hosts.contains(&own_name) {
-        return Err(format!("it lacks the name {own_name}: `node certs renew` makes it anew"));
+        return Err(format!("it lacks the name {own_name}: reissue it with `node certs renew`"));
     }
     let hosts = hosts.iter().filter(|host| **host != own_name).cloned().collect();
     if !certificate.serves_and_dials {
-        return Err("it must be allowed to serve and to dial (extended key usage)".to_owned());
+        return Err("its extended key usage must allow both server and client authentication".to_owned());
     }
     Ok(NodeCertificate { cluster, node, hosts, not_after_s: *not_after_s })
 }
@@ -238,21 +234,21 @@ fn read_key(path: &Path) -> Result<KeyPair, NodeError> {
     KeyPair::try_from(&read_private_key(path)?).map_err(|error| unusable(path, &error))
 }
 
-/// The public half of a node's key, in whatever form the transport takes it.
+/// Reads the public key from a private key file, in any format that the transport accepts.
 pub(crate) fn public_key(path: &Path) -> Result<PublicKey, NodeError> {
     let wrong = |problem| NodeError::Certificate { path: path.to_path_buf(), problem };
     let provider = rustls::crypto::ring::default_provider();
     let key = provider.key_provider.load_private_key(read_private_key(path)?);
     let key = key.map_err(|error| wrong(format!("it cannot be used: {error}")))?;
     let public = key.public_key().and_then(|public| PublicKey::read(&public));
-    public.ok_or_else(|| wrong("its kind is not known".to_owned()))
+    public.ok_or_else(|| wrong("unsupported key type".to_owned()))
 }
 
 fn read_private_key(path: &Path) -> Result<PrivateKeyDer<'static>, NodeError> {
     let pem = crate::pem::read(path).map_err(NodeError::io("read", path))?;
     PrivateKeyDer::from_pem_slice(&pem).map_err(|error| NodeError::Certificate {
         path: path.to_path_buf(),
-        problem: format!("it is no private key in PEM without a password: {error}"),
+        problem: format!("not an unencrypted PEM private key: {error}"),
     })
 }
 
@@ -267,14 +263,14 @@ fn decode_certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'st
         all.and_then(|all| if all.is_empty() { Err(pem::Error::NoItemsFound) } else { Ok(all) });
     all.map_err(|error| NodeError::Certificate {
         path: path.to_path_buf(),
-        problem: format!("it is no PEM certificate: {error}"),
+        problem: format!("not a PEM certificate: {error}"),
     })
 }
 
 pub(crate) fn parse(path: &Path, der: &CertificateDer<'_>) -> Result<Certificate, NodeError> {
     Certificate::read(der).ok_or_else(|| NodeError::Certificate {
         path: path.to_path_buf(),
-        problem: "it is no certificate: what stands between its PEM lines is not X.509".to_owned(),
+        problem: "not an X.509 certificate".to_owned(),
     })
 }
 

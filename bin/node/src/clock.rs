@@ -1,13 +1,13 @@
-//! The clocks of a node, read in one place.
+//! The node's clocks.
 //!
-//! The cores never read a clock; they are told the time with every input.
+//! The cores never read a clock; they receive the time with every input.
 //!
-//! What always holds:
-//! - a leap of this host's wall clock counts once it has lasted ([`SteadyClock`]);
-//! - clients are told the median of the cluster's clocks as soon as a leader has said it: what this host
-//!   shows alone may be wrong;
-//! - they are told no time below log time, unless that is far ahead of the clocks and the fold takes
-//!   request ids that right clocks make;
+//! Invariants:
+//! - a jump of this host's wall clock is accepted only after it has persisted ([`SteadyClock`]);
+//! - clients get the median of the cluster's clocks once a leader has published it, because this host's clock may
+//!   be wrong;
+//! - clients never get a time before log time, unless log time is far ahead of the clocks and the fold accepts
+//!   request ids from correct clocks;
 //! - a jump of more than seven days is not trusted until it is confirmed (`clock/gap.rs`).
 
 mod gap;
@@ -29,7 +29,7 @@ use utoipa::ToSchema;
 pub use self::gap::ClockGap;
 use self::gap::GapDetector;
 
-/// Among fewer clocks than this, one that is wrong cannot be told from the others.
+/// The fewest clocks among which a wrong one can be identified.
 const CLOCKS_MIN: usize = 3;
 
 /// Monotonic time since the process started, the wall clock, and what is known of the cluster's.
@@ -43,16 +43,16 @@ pub(crate) struct Clock {
 struct Known {
     wall: SteadyClock,
     has_leapt: bool,
-    /// The median of the cluster's clocks less [`steady`], once a leader has said it.
+    /// The cluster's median minus [`steady`], once a leader has published it.
     median_ahead_us: Option<i128>,
     log_time_us: u64,
-    /// Too few voters are left for a median, so the last one counts on.
+    /// Too few voters remain for a median, so the last one is extrapolated.
     is_shrunk: bool,
     /// The median is from an earlier run of this node.
     is_remembered: bool,
-    /// Request ids of a later time than this are not too old; none when log time judges them.
+    /// Request ids newer than this have not expired. `None` if they are checked against log time.
     floor_us: Option<u64>,
-    /// Since when log time is far ahead of the clocks, by these.
+    /// The cluster time at which log time was first seen to be far ahead.
     stands_since_us: Option<u64>,
     voters: usize,
     /// The cluster has other nodes, whether they vote or not.
@@ -72,13 +72,14 @@ struct Readings {
     continued_us: Option<u64>,
 }
 
-/// Log time is ahead of the cluster's clocks: the times of new messages stand until these have caught up.
+/// Log time is ahead of the cluster's clocks, so the timestamps of new messages are frozen until the clocks catch
+/// up.
 #[derive(Clone, Debug, Eq, PartialEq, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub struct TimesStand {
-    /// Since when the clocks are right, as far as this node has seen it.
+    /// The time since which this node has seen correct clocks.
     pub since: String,
-    /// When they will have caught up: the time that new messages have until then.
+    /// The time at which the clocks catch up. New messages have this timestamp until then.
     pub until: String,
 }
 
@@ -96,23 +97,22 @@ impl Clock {
         Now { monotonic, wall: Micros(readings.continued_us.unwrap_or(readings.stamp_us)) }
     }
 
-    /// Note how many voters there are, and how many are wanted. When one or two are left of three, their clocks
-    /// say nothing about each other.
+    /// Records the current and target number of voters. One or two remaining clocks cannot correct each other.
     pub(crate) fn vote(&self, voters: usize, wanted: usize) {
         let mut known = self.known();
         (known.voters, known.is_shrunk) = (voters, voters < CLOCKS_MIN && wanted >= CLOCKS_MIN);
     }
 
-    /// How far the median of the cluster's clocks is ahead of this host's, for the next start; seconds. A clock
-    /// that has leapt just now may be set right by then: it says nothing.
+    /// Seconds by which the cluster's median is ahead of this host, to store for the next start. `None` if the host
+    /// clock has just jumped, because it may be corrected by then.
     pub(crate) fn median_ahead_s(&self) -> Option<i64> {
         let known = self.known();
         let median_us = known_us(known.median_ahead_us.filter(|_| !known.has_leapt)?)?;
         i64::try_from(i128::from(median_us) - i128::from(host_us())).ok().map(|us| us / 1_000_000)
     }
 
-    /// Take the median that an earlier run of this node knew. It counts until log time turns out to be later: then
-    /// this host's clock was set since.
+    /// Restores the median from an earlier run. It is discarded if log time is later, which means that the host
+    /// clock has been set since.
     pub(crate) fn remember_median(&self, ahead_s: i64) {
         if ahead_s == 0 {
             return;
@@ -123,15 +123,15 @@ impl Clock {
         known.is_remembered = true;
     }
 
-    /// When the monotonic clock shows `moment`.
+    /// Converts a monotonic time to an `Instant`.
     pub(crate) fn instant(&self, moment: Micros) -> Instant {
-        // An instant a day away stands for "never": nothing in the cores waits longer.
+        // One day ahead means "never": nothing in the cores waits longer.
         const FAR_US: u64 = 86_400_000_000;
         let elapsed_us = whole_micros(self.start.elapsed());
         self.start + Duration::from_micros(moment.0.min(elapsed_us.saturating_add(FAR_US)))
     }
 
-    /// Note log time and the floor of request ids, as the fold has them now.
+    /// Records the fold's current log time and request id floor.
     pub(crate) fn folded(&self, state: &chat::State) {
         let mut known = self.known();
         known.log_time_us = known.log_time_us.max(state.time_us());
@@ -139,7 +139,7 @@ impl Clock {
         known.doubt_remembered();
     }
 
-    /// A leader says what the median of the cluster's clocks shows.
+    /// Records the median published by a leader.
     pub(crate) fn heard_median(&self, median_us: u64) {
         let mut known = self.known();
         if !known.is_shrunk || known.median_ahead_us.is_none() {
@@ -155,7 +155,7 @@ impl Clock {
         self.known().right_us()
     }
 
-    /// The time for clients, in microseconds since 1970: what request ids are made by.
+    /// The time reported to clients, which they use for request ids, in microseconds since 1970.
     pub(crate) fn client_us(&self) -> u64 {
         let mut known = self.known();
         let right_us = known.right_us();
@@ -167,11 +167,11 @@ impl Clock {
         }
     }
 
-    /// Do the times of messages stand, and until when?
+    /// Returns the period for which message timestamps are frozen, if they are.
     pub(crate) fn times_stand(&self) -> Option<TimesStand> {
         let mut known = self.known();
         let right_us = known.right_us();
-        // Log time still rises, by so little that people see it stand.
+        // Log time still advances, but too slowly to notice.
         let until_us = known.log_time_us.next_multiple_of(SECOND_US);
         known.is_log_ahead_of(right_us).then(|| TimesStand {
             since: show(known.stands_since_us.unwrap_or(right_us)),
@@ -179,7 +179,7 @@ impl Clock {
         })
     }
 
-    /// Tell this node's log when something about the time has changed.
+    /// Logs clock jumps, and the start and end of frozen timestamps.
     pub(crate) fn look(&self) {
         let mut known = self.known();
         let right_us = known.right_us();
@@ -189,9 +189,9 @@ impl Clock {
             match leapt_us {
                 Some(us) => tracing::warn!(
                     seconds = us / 1_000_000,
-                    "this host's clock has leapt: that counts when it has lasted for half a minute"
+                    "this host's clock jumped: the new time is used once it has been stable for 30 seconds"
                 ),
-                None => tracing::info!("this host's clock goes on steadily"),
+                None => tracing::info!("this host's clock is stable again"),
             }
         }
         let is_ahead = known.is_log_ahead_of(right_us);
@@ -202,8 +202,8 @@ impl Clock {
         if is_ahead {
             tracing::warn!(
                 until = show(known.log_time_us),
-                "clocks were wrong, and log time is ahead of them: the times of new messages stand until \
-                 the clocks have caught up"
+                "log time is ahead of the clocks, which were wrong earlier: timestamps of new messages are \
+                 frozen until the clocks catch up"
             );
         } else {
             tracing::info!("the clocks have caught up with log time");
@@ -246,7 +246,7 @@ impl Known {
         self.median_ahead_us = Some(i128::from(median_us) - i128::from(steady().0));
     }
 
-    /// Is log time further ahead than clocks differ?
+    /// Whether log time is ahead by more than normal clock skew.
     const fn is_log_ahead_of(&self, right_us: u64) -> bool {
         self.log_time_us > right_us.saturating_add(REQUEST_AHEAD_US_MAX)
     }
@@ -265,12 +265,12 @@ fn steady() -> Micros {
     Micros(seconds * 1_000_000 + u64::try_from(now.tv_nsec).unwrap_or_default() / 1_000)
 }
 
-/// The time on a clock that is so far ahead of [`steady`].
+/// The time on a clock that is `ahead_us` ahead of [`steady`].
 fn known_us(ahead_us: i128) -> Option<u64> {
     u64::try_from(i128::from(steady().0) + ahead_us).ok()
 }
 
-/// A time as people read it, to the second.
+/// Formats a time to the second.
 fn show(time_us: u64) -> String {
     let seconds = i64::try_from(time_us / SECOND_US).unwrap_or(i64::MAX);
     utc::to_the_second(seconds).unwrap_or_else(|| utc::rfc3339(time_us))
@@ -291,16 +291,16 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_clock_here_gives_way_to_the_clusters() {
+    fn the_cluster_median_overrides_a_wrong_host_clock() {
         let clock = Clock::start();
-        assert!(near(clock.client_us(), host_us()), "nobody else has said anything");
+        assert!(near(clock.client_us(), host_us()), "no median has been received");
         clock.heard_median(host_us() - 2 * DAY_US);
         assert!(near(clock.client_us(), host_us() - 2 * DAY_US));
-        assert!(near(clock.now().wall.0, host_us()), "the cores judge for themselves");
+        assert!(near(clock.now().wall.0, host_us()), "the cores get the host clock");
     }
 
     #[test]
-    fn clients_are_told_log_time_unless_right_clocks_are_heard() {
+    fn clients_get_log_time_unless_ids_from_correct_clocks_are_accepted() {
         let clock = Clock::start();
         let ahead_us = host_us() + 2 * DAY_US;
         clock.known().log_time_us = ahead_us;
@@ -316,16 +316,16 @@ mod tests {
         assert!(clock.times_stand().is_some());
         clock.look();
         let since = clock.times_stand().unwrap();
-        assert_eq!(clock.times_stand(), Some(since), "it is told as it began");
+        assert_eq!(clock.times_stand(), Some(since), "the start time does not change");
 
-        // Within what clocks differ by, log time is what counts.
+        // Within normal clock skew, log time wins.
         clock.known().log_time_us = host_us() + 5 * SECOND_US;
         assert!(clock.client_us() >= clock.known().log_time_us);
         assert_eq!(clock.times_stand(), None);
     }
 
     #[test]
-    fn who_is_left_of_three_goes_on_from_their_last_median() {
+    fn the_last_of_three_voters_extrapolates_the_last_median() {
         let clock = Clock::start();
         clock.vote(3, 3);
         clock.heard_median(host_us() - 2 * DAY_US);
@@ -335,7 +335,7 @@ mod tests {
         assert!(near(clock.client_us(), host_us() - 2 * DAY_US), "its own clock is no median");
         let ahead_s = clock.median_ahead_s().unwrap();
         clock.known().has_leapt = true;
-        assert_eq!(clock.median_ahead_s(), None, "it may be set right before the next start");
+        assert_eq!(clock.median_ahead_s(), None, "it may be corrected before the next start");
 
         let restarted = |log_time_us| {
             let clock = Clock::start();
@@ -346,6 +346,6 @@ mod tests {
             clock.now().wall.0
         };
         assert!(near(restarted(host_us() - 2 * DAY_US), host_us() - 2 * DAY_US));
-        assert!(near(restarted(host_us() - SECOND_US), host_us()), "it was set right meanwhile");
+        assert!(near(restarted(host_us() - SECOND_US), host_us()), "the clock was corrected in between");
     }
 }

@@ -1,9 +1,8 @@
-//! `node.toml`: read once, checked once, and then only typed values.
+//! Parses and validates `node.toml`.
 //!
-//! `file -> RawConfig` (serde, unknown keys refused) `-> Config` (bounds, addresses, paths). What is
-//! wrong is told with file, line, key and what is allowed; nothing is guessed or clamped. A
-//! [`Config`] that exists is one that a node can run: every path in it is resolved against the
-//! file's own folder, and every number lies within its [`Bounded`].
+//! `file -> RawConfig` (serde, unknown keys rejected) `-> Config` (ranges, addresses, paths). Errors name the file,
+//! line, key and allowed values; nothing is guessed or clamped. Every [`Config`] is valid: its paths are resolved
+//! against the file's directory, and every number is within its [`Bounded`].
 
 mod address;
 mod check;
@@ -32,11 +31,11 @@ pub use self::{
 pub struct Config {
     /// The file that it was read from.
     pub file: PathBuf,
-    /// Which node this is.
+    /// This node's id and data directory.
     pub node: Node,
     /// Its cluster.
     pub cluster: Cluster,
-    /// Where it listens.
+    /// Listen addresses.
     pub listen: Listen,
     /// Certificates and keys.
     pub tls: Tls,
@@ -44,11 +43,11 @@ pub struct Config {
     pub timing: Timing,
     /// The log on disk.
     pub storage: Storage,
-    /// Bounds on what clients may take.
+    /// Resource limits for clients.
     pub limits: Limits,
-    /// The token that opens the metrics.
+    /// Access to the metrics.
     pub metrics: Metrics,
-    /// What is told to stderr.
+    /// Logging to stderr.
     pub log: Log,
 }
 
@@ -64,28 +63,28 @@ pub struct Node {
 /// `[cluster]`
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Cluster {
-    /// The cluster's name, for people.
+    /// The cluster's human-readable name.
     pub name: String,
     /// `[[cluster.nodes]]`, ascending by id, this node among them.
     pub nodes: Vec<ClusterNode>,
-    /// What switches off the node whose number it is given, for the last two.
+    /// The fence command, which powers off the node whose id it receives. Used when two voters remain.
     pub fence: Option<String>,
     /// The time after which the fence command is killed. If it is set, the last two nodes take turns to fence.
     pub fence_timeout_ms: Option<u64>,
-    /// The one address of the team: its name leads to all nodes.
+    /// The team's public URL, whose host name resolves to all nodes.
     pub public: Option<ClientUrl>,
 }
 
-/// One of `[[cluster.nodes]]`: addresses for the first start and for finding each other.
+/// One of `[[cluster.nodes]]`: addresses for bootstrap and peer discovery.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ClusterNode {
     /// The node's number.
     pub id: NodeId,
-    /// Where its peers reach it (QUIC, UDP).
+    /// The peer address (QUIC, UDP).
     pub peer: HostPort,
-    /// Where its clients reach it.
+    /// The client URL.
     pub client: ClientUrl,
-    /// Its data directory, if it runs on this machine: by its lock it is known to be off.
+    /// The node's data directory, if it runs on this host. Its liveness lock shows whether it is down.
     pub data_dir: Option<PathBuf>,
 }
 
@@ -98,7 +97,7 @@ pub struct Listen {
     pub client: SocketAddr,
     /// Host names under which clients reach this node, besides those of the client URLs.
     pub names: Vec<String>,
-    /// For the metrics alone, on loopback; none is nowhere.
+    /// The metrics-only loopback listener, if enabled.
     pub metrics: Option<SocketAddr>,
 }
 
@@ -111,18 +110,18 @@ pub struct Tls {
     pub cert: PathBuf,
     /// Its private key.
     pub key: PathBuf,
-    /// What clients are served with.
+    /// The certificate for the client port.
     pub client: TlsClient,
 }
 
-/// What the client port is served with.
+/// The TLS mode of the client port.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum TlsClient {
     /// The node's own certificate, under the cluster's CA.
     Cluster,
     /// Plain HTTP; on a loopback address only.
     Off,
-    /// A certificate from elsewhere.
+    /// An external certificate.
     Files {
         /// The certificate chain, PEM.
         cert: PathBuf,
@@ -134,21 +133,21 @@ pub enum TlsClient {
 /// `[timing]`
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Timing {
-    /// A leader speaks at least so often.
+    /// The leader's heartbeat interval.
     pub heartbeat_ms: u64,
-    /// A follower waits at least so long before it asks for an election.
+    /// The minimum election timeout.
     pub election_ms: u64,
-    /// A client's request is answered within this time, if only with "outcome unknown".
+    /// Timeout of a client request, after which its outcome is reported as unknown.
     pub request_ms: u64,
-    /// SIGTERM: handing over and draining take at most so long.
+    /// Timeout for leadership transfer and draining after SIGTERM.
     pub drain_ms: u64,
-    /// A client's TLS handshake ends within this time.
+    /// Timeout of a client's TLS handshake.
     pub handshake_ms: u64,
-    /// A connection owes a request's head, and an idle one its next request, within this time.
+    /// Timeout for receiving request headers, and for idle connections.
     pub head_ms: u64,
-    /// A request's body is there within this time.
+    /// Timeout for receiving a request body.
     pub body_ms: u64,
-    /// The first frame of a WebSocket is there within this time.
+    /// Timeout for a WebSocket's first frame.
     pub hello_ms: u64,
 }
 
@@ -157,40 +156,40 @@ pub struct Timing {
 pub struct Storage {
     /// Size of a log segment.
     pub segment_bytes: u64,
-    /// Segments zeroed ahead.
+    /// Number of preallocated segments.
     pub spare_segments: u64,
     /// Writes are refused while the disk has less free space than this.
     pub reserve_bytes: u64,
     /// Rate at which sealed segments are re-read to find damage; 0 is never.
     pub scrub_bytes_per_s: u64,
-    /// A checkpoint is taken after so much of the log.
+    /// Log bytes between checkpoints.
     pub checkpoint_bytes: u64,
 }
 
 /// `[metrics]`
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Metrics {
-    /// The file whose content is the token that opens them; where there is none, no token does.
+    /// The file that holds the metrics token. Without the file there is no such token.
     pub token_file: PathBuf,
 }
 
 /// `[log]`
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Log {
-    /// The least important that is told.
+    /// The minimum level that is logged.
     pub level: LogLevel,
-    /// In what form.
+    /// The output format.
     pub format: LogFormat,
 }
 
-/// How important a message must be.
+/// A log level.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LogLevel {
-    /// What failed.
+    /// Failures.
     Error,
-    /// What an operator should look at.
+    /// Problems that need an operator's attention.
     Warn,
-    /// What changed: role, term, links.
+    /// Changes of role, term and connections.
     Info,
     /// Each step.
     Debug,
@@ -198,27 +197,27 @@ pub enum LogLevel {
     Trace,
 }
 
-/// The form of a message.
+/// A log format.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     Text,
     /// One JSON object per line.
     Json,
 }
 
-/// A number with its default, its bounds (both included) and its unit.
+/// A numeric setting with its default, inclusive range and unit.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounded {
     /// `section.key` in `node.toml`.
     pub key: &'static str,
-    /// What it is when not given.
+    /// The default value.
     pub default: u64,
-    /// The least allowed.
+    /// The minimum.
     pub min: u64,
-    /// The most allowed.
+    /// The maximum.
     pub max: u64,
-    /// Of what.
+    /// The unit.
     pub unit: &'static str,
 }
 
@@ -261,10 +260,9 @@ const SCRUB_BYTES_PER_S: Bounded =
 const CHECKPOINT_BYTES: Bounded =
     bounded("storage.checkpoint_bytes", 48 << 20, 64 << 10, 1 << 40, "bytes");
 
-// While the free space is between half of the reserve and all of it, a leader refuses writes and its followers do
-// not yet: so the spare segments that all of them may still make must fit into the upper half. The lower half must
-// hold what a leader had taken before it looked: a full line (32 MiB), and what a disk writes in the second
-// between two looks.
+// With free space between half the reserve and all of it, the leader rejects writes but followers still accept
+// them, so their spare segments must fit in the upper half. The lower half must hold what the leader accepted
+// before it noticed: a full queue (32 MiB), plus the writes of the one second between checks.
 const _: () = assert!(SPARE_SEGMENTS.default * SEGMENT_BYTES.default <= RESERVE_BYTES.default / 2);
 const _: () = assert!((32 << 20) + (64 << 20) <= RESERVE_BYTES.default / 2);
 const _: () = assert!(wal::SEGMENT_BYTES_MIN <= SEGMENT_BYTES.min);
@@ -301,10 +299,10 @@ const fn bounded(
 }
 
 impl Config {
-    /// Read, parse and check `file`, and that the files it names are there.
+    /// Reads and validates `file`, and checks that the files it refers to exist.
     ///
     /// # Errors
-    /// What is wrong, with file, line, key and what is allowed.
+    /// Names the file, line, key and allowed values.
     pub fn load(file: &Path) -> Result<Self, ConfigError> {
         let text = read_bounded(file).map_err(|problem| ConfigError::unreadable(file, problem))?;
         let (config, raw) = Self::parse_raw(file, &text)?;
@@ -322,7 +320,7 @@ impl Config {
         Self::parse(file, &text)
     }
 
-    /// Parse and check `text` as if it stood in `file`; nothing is read from disk.
+    /// Parses and validates `text` as the contents of `file`, without disk access.
     ///
     /// # Errors
     /// As [`Config::load`].
@@ -330,10 +328,10 @@ impl Config {
         Ok(Self::parse_raw(file, text)?.0)
     }
 
-    /// This node's own place in `[[cluster.nodes]]`.
+    /// This node's entry in `[[cluster.nodes]]`.
     ///
     /// # Panics
-    /// Never for a checked configuration: it lists its own node.
+    /// Never for a validated configuration, which lists its own node.
     #[must_use]
     pub fn own(&self) -> &ClusterNode {
         let own = self.cluster.nodes.iter().find(|node| node.id == self.node.id);
@@ -347,7 +345,7 @@ impl Config {
         table.map_err(|problem| ConfigError::unreadable(&self.file, problem))
     }
 
-    /// The text of the file with the data somewhere else, and all else as it stands.
+    /// Returns the file's text with only `data_dir` replaced.
     pub(crate) fn with_data_dir(&self, data_dir: &Path) -> Result<String, ConfigError> {
         let unreadable = |problem| ConfigError::unreadable(&self.file, problem);
         let mut text = read_bounded(&self.file).map_err(unreadable)?;
@@ -381,7 +379,7 @@ impl LogFormat {
     pub const NAMES: [(&'static str, Self); 2] = [("text", Self::Text), ("json", Self::Json)];
 }
 
-/// Is this a name that a cluster may have?
+/// Whether `name` is a valid cluster name.
 #[must_use]
 pub fn is_cluster_name(name: &str) -> bool {
     let allowed =
@@ -391,14 +389,14 @@ pub fn is_cluster_name(name: &str) -> bool {
         && name.starts_with(|first: char| first.is_ascii_alphanumeric())
 }
 
-/// What [`is_cluster_name`] allows, in words.
+/// A description of valid cluster names, for errors.
 pub const CLUSTER_NAME_ALLOWED: &str =
     "1 to 32 of a-z, 0-9, '.', '_' and '-', starting with a letter or digit";
 
 fn read_bounded(file: &Path) -> Result<String, String> {
     let length = fs::metadata(file).map_err(|error| error.to_string())?.len();
     if length > FILE_BYTES_MAX {
-        return Err(format!("{length} bytes are too many; at most {FILE_BYTES_MAX}"));
+        return Err(format!("the file has {length} bytes; the limit is {FILE_BYTES_MAX}"));
     }
     chat::plain::utf8(fs::read(file).map_err(|error| error.to_string())?)
 }

@@ -1,15 +1,15 @@
-//! `node dev`: a whole cluster on this machine, one child process per node.
+//! `node dev`: a local cluster with one child process per node.
 //!
-//! The parent holds nothing that the cluster needs: each child is an ordinary `node --config`, in a process group
-//! of its own, so that Ctrl-C reaches the parent alone. A child that dies stays dead until somebody restarts it.
-//! When the parent dies the children are told to stop.
+//! The cluster does not depend on the parent. Each child is an ordinary `node --config` in its own process group,
+//! so Ctrl-C reaches only the parent. A child that exits is not restarted automatically. If the parent dies, the
+//! children receive SIGTERM.
 //!
 //! ```text
-//! prepare   make what is missing, check ports        files only
-//! fleet     start, watch, signal, restart            one task per child
-//! probe     is a node ready?                         GET /readyz
-//! picture   how does the cluster stand?              a line on the node's standard output
-//! advice    what to type next                        text only
+//! prepare   create missing files, check ports        files only
+//! children  start, watch, signal, restart            one task per child
+//! probe     readiness                                GET /readyz
+//! status    cluster status                           a line on the node's standard output
+//! banner    getting-started instructions             text only
 //! ```
 
 mod advice;
@@ -45,33 +45,33 @@ use self::{
 };
 use crate::{NodeError, args::DevArgs, errors::chain, output::say};
 
-/// The environment variable by which a child learns who started it.
+/// The environment variable that holds the parent's process id.
 const PARENT_VARIABLE: &str = "HOLDFAST_DEV_PARENT";
-/// All nodes answer `/readyz` within this time of their start, or the start has failed.
+/// Startup fails unless all nodes pass `/readyz` within this time.
 const READY_WITHIN: Duration = Duration::from_secs(60);
-/// Nodes that are told to stop have this long before they are killed.
+/// Time between SIGTERM and SIGKILL.
 const STOPPED_WITHIN: Duration = Duration::from_secs(30);
-/// News is told only when it has been true for this long: an election, say, is over sooner.
+/// A status is printed only after it has been stable this long, which hides elections.
 const NEWS_AFTER: Duration = Duration::from_millis(200);
-/// Events that wait for the parent; more hold the tasks up that send them.
+/// Capacity of the event queue. Senders wait when it is full.
 const EVENTS_MAX: usize = 64;
 
-/// What can make the parent act.
+/// An input to the parent's event loop.
 #[derive(Debug)]
 enum Event {
     /// A child ended.
     Exited { node: NodeId, how: String },
-    /// A node answers `/readyz`.
+    /// A node passed `/readyz`.
     Ready { node: NodeId },
-    /// A node tells how the cluster stands.
+    /// A node reported the cluster status.
     Told { node: NodeId, told: Told },
-    /// Somebody typed a line.
+    /// The user typed a line.
     Line(String),
     /// SIGINT or SIGTERM.
     Interrupt,
 }
 
-/// What can be typed.
+/// An interactive command.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Request {
     Restart(NodeId),
@@ -80,7 +80,7 @@ enum Request {
     Quit,
 }
 
-/// Run `node dev` until it is told to stop.
+/// Runs `node dev` until the user quits.
 pub(crate) fn command(args: &DevArgs) -> Result<(), NodeError> {
     let cluster = prepare::prepare(args)?;
     // The children are started on this very thread: a child's parent is the thread that started it, which must
@@ -92,14 +92,14 @@ pub(crate) fn command(args: &DevArgs) -> Result<(), NodeError> {
     runtime.block_on(supervise(&cluster))
 }
 
-/// In a child: be told to stop when the `node dev` that started it dies. Elsewhere: nothing. Call it
-/// on the main thread, before there are others.
+/// In a child of `node dev`, arranges for SIGTERM when the parent dies. Call it on the main thread, before other
+/// threads start.
 pub(crate) fn follow_parent() -> Result<(), NodeError> {
     let Some(parent) = std::env::var_os(PARENT_VARIABLE) else {
         return Ok(());
     };
     rustix::process::set_parent_process_death_signal(Some(Signal::TERM))
-        .map_err(|error| NodeError::System { action: "follow the parent", source: error.into() })?;
+        .map_err(|error| NodeError::System { action: "watch the parent process", source: error.into() })?;
     let now = rustix::process::getppid().map(|pid| pid.as_raw_nonzero().to_string());
     // The parent may have died before the line above.
     if now.as_deref() == parent.to_str() {
@@ -122,7 +122,7 @@ async fn supervise(cluster: &prepare::Cluster) -> Result<(), NodeError> {
     outcome
 }
 
-/// Run the cluster from the start of the children to the wish to stop.
+/// Runs the event loop until the user quits.
 async fn run(
     cluster: &prepare::Cluster,
     fleet: &mut Fleet<'_>,
@@ -159,7 +159,7 @@ async fn run(
                 Ok(Request::Kill(node)) => act(fleet.kill(node))?,
                 Ok(Request::KillLeader) => match picture.leader() {
                     Some(leader) => act(fleet.kill(leader))?,
-                    None => say("no node leads now: k N kills node N\n")?,
+                    None => say("there is no leader; k N kills node N\n")?,
                 },
                 Ok(Request::Restart(node)) => act(fleet.restart(node))?,
                 Err(problem) => say(&problem)?,
@@ -197,7 +197,7 @@ async fn wait_ready(
     Ok(true)
 }
 
-/// Tell all to stop and wait for them; a second interrupt, or too long a wait, kills them.
+/// Sends SIGTERM to all nodes and waits. A second interrupt or a timeout kills them.
 async fn stop(fleet: &mut Fleet<'_>, events: &mut mpsc::Receiver<Event>) -> Result<(), NodeError> {
     if fleet.pids().is_empty() {
         return Ok(());
@@ -233,7 +233,7 @@ fn report_exit(fleet: &mut Fleet<'_>, node: NodeId, how: &str) -> Result<(), Nod
     }))
 }
 
-/// Say what became of a request; a failed one is no reason to end.
+/// Prints the result of a command. A failure does not end `node dev`.
 fn act(outcome: Result<String, NodeError>) -> Result<(), NodeError> {
     match outcome {
         Ok(done) => say(&done),
@@ -299,7 +299,7 @@ impl FromStr for Request {
     type Err = String;
 
     /// # Errors
-    /// What can be typed.
+    /// The usage text.
     fn from_str(line: &str) -> Result<Self, String> {
         let words: Vec<&str> = line.split_whitespace().collect();
         let number = |word: &str| word.parse().map(NodeId).map_err(|_not_a_number| usage());
@@ -314,5 +314,5 @@ impl FromStr for Request {
 }
 
 fn usage() -> String {
-    "r N restarts node N, k N kills it (-9), k kills the one that leads, q quits\n".to_owned()
+    "r N restarts node N, k N kills it (-9), k kills the leader, q quits\n".to_owned()
 }

@@ -1,4 +1,4 @@
-//! `node completions` and `node man`: made from the same description as the help.
+//! `node completions` and `node man`, generated from the clap definition.
 
 use std::path::Path;
 
@@ -31,7 +31,7 @@ pub(crate) fn command(command: &DocsCommand) -> Result<(), NodeError> {
     }
 }
 
-/// The page of a command, and those of everything below it.
+/// Writes the man pages of a command and its subcommands.
 fn pages(command: &Command, dir: &Path) -> Result<(), NodeError> {
     let name = command.get_display_name().unwrap_or_else(|| command.get_name());
     durable::replace_file(&dir.join(format!("{name}.1")), &page(command)?, Access::Public)?;

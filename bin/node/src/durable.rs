@@ -1,7 +1,6 @@
-//! Files and directories that are still there after a crash.
+//! Durable file and directory operations.
 //!
-//! No function here reports success before the bytes and the directory entries that lead to them are fsynced. No
-//! file is ever overwritten in place.
+//! Every function fsyncs the data and the directory entry before it returns. No file is overwritten in place.
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions},
@@ -12,12 +11,12 @@ use std::{
 
 use crate::errors::FileError;
 
-/// The readers that a file is for.
+/// File permissions.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Access {
-    /// Everybody.
+    /// World-readable.
     Public,
-    /// Its owner alone.
+    /// Readable only by the owner.
     Private,
 }
 
@@ -53,7 +52,7 @@ pub(crate) fn write_file<E: From<FileError>>(
     Ok(sync_parent(path)?)
 }
 
-/// Put new contents in the place of a file: a reader sees the old bytes or the new ones.
+/// Replaces a file atomically.
 pub(crate) fn replace_file(path: &Path, bytes: &[u8], access: Access) -> Result<(), FileError> {
     let mut name = path.file_name().unwrap_or_default().to_os_string();
     name.push(".new");
@@ -66,7 +65,7 @@ pub(crate) fn replace_file(path: &Path, bytes: &[u8], access: Access) -> Result<
     sync_parent(path)
 }
 
-/// Have a file under another name as well, or a copy of it on another disk, for its owner alone.
+/// Hard-links a file, or copies it if that fails, as it does across file systems.
 pub(crate) fn link_file(file: &Path, path: &Path) -> Result<(), FileError> {
     // The file may be a symbolic link, which must not be linked itself.
     let file = fs::canonicalize(file).map_err(FileError::io("open", file))?;
@@ -99,9 +98,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_for_their_owner_and_nothing_is_overwritten() {
+    fn secrets_are_private_and_nothing_is_overwritten() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = dir.path().join("folder");
+        let folder = dir.path().join("private");
         create_dir(&folder).unwrap();
         let file = folder.join("secret");
         create_file(&file, b"one", Access::Private).unwrap();

@@ -1,7 +1,6 @@
-//! What can stop the program, and the exit code that it then ends with.
+//! Fatal errors and their exit codes.
 //!
-//! `Display` is a fragment that says what happened, to what, and what to do; it leaves out its
-//! source, because `main` prints the whole chain once.
+//! `Display` states what failed and how to fix it. It omits the source, because `main` prints the whole chain.
 
 use std::{io, net::SocketAddr, path::PathBuf};
 
@@ -12,37 +11,37 @@ use crate::{
     http::HttpError, service::GatewayError,
 };
 
-/// Why the program ends.
+/// A fatal error.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// The configuration cannot be run.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The command line asks for something impossible.
+    /// The command line is invalid.
     #[error("{0}")]
     Usage(String),
     /// A file cannot be used.
     #[error(transparent)]
     File(#[from] FileError),
-    /// The operating system refused something that is no file.
+    /// A system call unrelated to files failed.
     #[error("cannot {action}")]
     System {
-        /// What was tried.
+        /// The attempted action.
         action: &'static str,
-        /// What the system said.
+        /// The OS error.
         source: io::Error,
     },
     /// An address cannot be listened on.
     #[error(
-        "cannot listen for {what} on {address}: is another process using the port, or is the \
-         address not of this host?"
+        "cannot listen for {what} on {address}: is another process using the port, or does the address \
+         belong to another host?"
     )]
     Listen {
         /// "peers" or "clients".
         what: &'static str,
-        /// Where.
+        /// The listen address.
         address: SocketAddr,
-        /// What the system said.
+        /// The OS error.
         source: io::Error,
     },
     /// A data directory that another process has open. Nothing in it was touched.
@@ -56,7 +55,7 @@ pub enum NodeError {
     Certificate {
         /// The file.
         path: PathBuf,
-        /// What is wrong, and what to do.
+        /// The problem and its fix.
         problem: String,
     },
     /// A cluster that did not come up.
@@ -64,35 +63,35 @@ pub enum NodeError {
     NotReady(String),
     /// A data directory that was not made by `node init`, or not yet admitted.
     #[error(
-        "{} has no genesis: a data directory is made by `node init`; one that is empty joins a \
-         running cluster, if node.toml names a node of it",
+        "{} has no genesis: create the data directory with `node init`, or, to join a running cluster, list \
+         one of its nodes in node.toml",
         .0.display()
     )]
     NoGenesis(PathBuf),
     /// The log cannot be opened, read or written.
-    #[error("the log")]
+    #[error("write-ahead log")]
     Log(#[from] wal::Error),
     /// The transport between nodes does not start.
-    #[error("the links to the other nodes")]
+    #[error("peer transport")]
     Transport(#[from] quic::StartError),
     /// The client API does not start, or failed.
-    #[error("the client API")]
+    #[error("client API")]
     Http(#[from] HttpError),
     /// A gateway failed while the node ran.
-    #[error("clients have no way in any more")]
+    #[error("the node can no longer accept clients")]
     Gateway(#[source] GatewayError),
     /// A configuration entry that this version cannot read.
     #[error(
-        "entry {index} of the log is no configuration that this version understands ({reason}): run \
-         the version that the other nodes run"
+        "cannot decode the configuration in log entry {index} ({reason}): run the same version as the other \
+         nodes"
     )]
     UnreadableConfig {
-        /// Where.
+        /// The entry's index.
         index: u64,
-        /// Why not.
+        /// The decoding error.
         reason: String,
     },
-    /// The core cannot go on.
+    /// The replication core failed.
     #[error(transparent)]
     Core(#[from] CoreError),
     /// The node had to stop.
@@ -116,8 +115,7 @@ impl NodeError {
         move |source| FileError::io(action, path)(source).into()
     }
 
-    /// The exit code of the process: 1 failed, 2 wrong usage or configuration, 3 nothing reachable,
-    /// 4 damaged or forked data.
+    /// The process exit code: 1 failure, 2 invalid usage or configuration, 3 unreachable, 4 corrupt or forked data.
     #[must_use]
     pub fn exit_code(&self) -> u8 {
         match self {

@@ -1,18 +1,18 @@
-//! What can go wrong with a file, for the rooms that read and write one.
+//! The error type for file access.
 
 use std::{error::Error, io, path::PathBuf};
 
-/// Why a file cannot be used.
+/// An error in reading or writing a file.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
-    /// The system refused.
+    /// An I/O operation failed.
     #[error("cannot {action} {}", path.display())]
     Io {
-        /// What was tried: "read", "write", "fsync" …
+        /// The operation, such as "read", "write" or "fsync".
         action: &'static str,
-        /// With what.
+        /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The OS error.
         source: io::Error,
     },
     /// A file that the command line names, and that is not what is expected.
@@ -20,25 +20,25 @@ pub enum FileError {
     Other {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The problem.
         problem: String,
     },
-    /// A data directory that belongs to somebody else. Nothing in it was touched.
+    /// The data directory belongs to another node or cluster. It was not modified.
     #[error("{} belongs to {found}, but this is {wanted}: check node.data_dir", path.display())]
     ForeignData {
         /// The data directory.
         path: PathBuf,
         /// The node and cluster that the data belongs to.
         found: String,
-        /// The node and cluster that asked for it.
+        /// The node and cluster that tried to open it.
         wanted: String,
     },
-    /// A file with contents that nobody writes there.
+    /// A corrupt file.
     #[error("{} is damaged: {problem}", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it, and where.
+        /// The problem and its location.
         problem: String,
     },
     /// A file that this version is too old for. Nothing was touched.
@@ -73,7 +73,7 @@ impl FileError {
     }
 }
 
-/// An error and everything below it, each once.
+/// Formats an error with its chain of sources.
 pub(crate) fn chain(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

@@ -1,13 +1,13 @@
-//! `node init`: everything a new cluster needs, in one directory.
+//! `node init`: creates all files of a new cluster in one directory.
 //!
 //! ```text
-//! DIR/ca/ca.pem ca.key       who holds the key can make nodes: keep it away from them
+//! DIR/ca/ca.pem ca.key       the key can issue node certificates: keep it off the nodes
 //! DIR/node-N/                one per node: copy it to its host
 //!     node.toml node.pem node.key ca.pem data/genesis
 //! DIR/chatctl.toml           endpoints and CA, for chatctl
-//! DIR/owner-token            signs up the owner, once; written last, so it marks a whole directory
+//! DIR/owner-token            one-time sign-up token; written last, so it marks a complete directory
 //! ```
-//! Each file is fsynced before the next is begun, and none is ever overwritten.
+//! Each file is fsynced before the next is written, and none is overwritten.
 
 #[cfg(test)]
 mod tests;
@@ -31,45 +31,52 @@ use crate::{
     genesis::{ClusterId, Genesis, GenesisNode, VOTERS_MAX, random_u128, token_hash},
 };
 
-/// The certificate and the key for the team's address, in a node's folder.
+/// The certificate and key for the public URL, in a node's directory.
 const PUBLIC_CERT: &str = "public.pem";
 const PUBLIC_KEY: &str = "public.key";
 const DEV_SEGMENT_BYTES: u64 = 16 << 20;
 const DEV_DEAD_AFTER: Micros = Micros::from_millis(500);
 
-/// A cluster to be made.
+/// A cluster to create.
 #[derive(Debug)]
 pub(crate) struct Plan {
     /// Its name.
     pub(crate) name: String,
     /// Its nodes, ascending from 1.
     pub(crate) nodes: Vec<PlannedNode>,
-    /// The rule for registering beside the owner.
+    /// The sign-up policy for everyone except the owner.
     pub(crate) registration: Registration,
 }
 
-/// A node to be made.
+/// A node to create.
 #[derive(Clone, Debug)]
 pub(crate) struct PlannedNode {
-    /// Its number.
+    /// The node id.
     pub(crate) id: NodeId,
-    /// Where its peers reach it; clients reach it at the next port.
+    /// The peer address. Clients use the next port.
     pub(crate) peer: HostPort,
     /// The address to listen on, for both.
     pub(crate) listen: IpAddr,
     /// The node is one of `node dev`: plain HTTP on loopback, and small segments, since all share a disk.
     pub(crate) dev: bool,
-    /// The one address of the team. Then clients reach every node at its port.
+    /// The team's public URL. If set, every node serves clients on its port.
     pub(crate) public: Option<ClientUrl>,
 }
 
-/// The names in the directory of a cluster.
+/// A cluster and the CA that issues its node certificates.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Signer<'a> {
+    pub(crate) cluster: ClusterId,
+    pub(crate) authority: &'a Authority,
+}
+
+/// The paths within a cluster directory.
 #[derive(Debug)]
 pub(crate) struct Layout {
     dir: PathBuf,
 }
 
-/// Run `node init`; the answer is for stdout.
+/// Runs `node init` and returns its output.
 pub(crate) fn command(args: &InitArgs) -> Result<String, NodeError> {
     let nodes = (1..).zip(&args.nodes);
     let node = |(id, at): (u64, &HostPort)| PlannedNode {
@@ -83,7 +90,7 @@ pub(crate) fn command(args: &InitArgs) -> Result<String, NodeError> {
     create(&layout, &plan)?;
     let dir = args.dir.display();
     Ok(format!(
-        "Made cluster \"{}\" of {} node{} in {dir}.\n\n{}\
+        "Created cluster \"{}\" of {} node{} in {dir}.\n\n{}\
          Sign up as the owner:           chatctl --config {dir}/chatctl.toml register NAME --invite \
          \"$(cat {dir}/owner-token)\"\n\n{}",
         plan.name,
@@ -100,27 +107,28 @@ pub(crate) fn how_to_start(dir: &Path, plan: &Plan) -> String {
     let public = plan.nodes.first().and_then(|node| node.public.as_ref());
     let public = public.map_or_else(String::new, |ClientUrl { at, .. }| {
         format!(
-            "Let {host} lead to all hosts, by an A or AAAA record for each, and put its certificate and key, as \
-             browsers trust them, into each folder as {PUBLIC_CERT} and {PUBLIC_KEY}.\n\n",
+            "Add an A or AAAA record for {host} for each host. Copy a certificate for that name, from a CA \
+             that browsers trust, and its key into each node directory as {PUBLIC_CERT} and \
+             {PUBLIC_KEY}.\n\n",
             host = at.host
         )
     });
     format!(
-        "{public}Copy each folder to its host:   scp -r {}/node-1 {first}:\n\
-         Start each one there:           node --config node-1/node.toml\n\
-         Or as a service, if installed:  node install node-1\n",
+        "{public}Copy each node to its host:     scp -r {}/node-1 {first}:\n\
+         Start it there:                 node --config node-1/node.toml\n\
+         Or install it as a service:     node install node-1\n",
         dir.display()
     )
 }
 
 pub(crate) fn about_the_ca(dir: &Path) -> String {
-    format!("Keep {}/ca away from the nodes: who has its key can make nodes.\n", dir.display())
+    format!("Keep {}/ca off the nodes: anyone with its key can issue node certificates.\n", dir.display())
 }
 
 /// A backup that a new cluster begins with.
 #[derive(Debug)]
 pub(crate) struct Restored<'a> {
-    /// Where the backup is.
+    /// The backup's path.
     pub(crate) file: &'a Path,
     /// The backup's name in each data directory.
     pub(crate) name: &'static str,
@@ -130,7 +138,7 @@ pub(crate) struct Restored<'a> {
     pub(crate) settings: Option<Settings>,
 }
 
-/// Make the directory of a new cluster; the answer is the owner's sign-up token.
+/// Creates a cluster directory and returns the owner's sign-up token.
 pub(crate) fn create(layout: &Layout, plan: &Plan) -> Result<String, NodeError> {
     let owner_token = format!("{:032x}", random_u128());
     found(layout, plan, &owner_token, None)?;
@@ -139,13 +147,13 @@ pub(crate) fn create(layout: &Layout, plan: &Plan) -> Result<String, NodeError> 
     Ok(owner_token)
 }
 
-/// Make the directory of a new cluster that begins with a backup: its owner has an account.
+/// Creates a cluster directory from a backup, in which the owner already has an account.
 pub(crate) fn restore(
     layout: &Layout,
     plan: &Plan,
     restored: &Restored<'_>,
 ) -> Result<(), NodeError> {
-    // The owner's token is told to nobody.
+    // The owner token is discarded.
     found(layout, plan, &format!("{:032x}", random_u128()), Some(restored))
 }
 
@@ -159,10 +167,11 @@ fn found(
     make_empty(&layout.dir)?;
     let cluster = ClusterId(random_u128());
     let authority = make_authority(layout, cluster, &plan.name)?;
+    let signer = Signer { cluster, authority: &authority };
     let listed: Vec<ClusterNode> = plan.nodes.iter().map(PlannedNode::listed).collect();
     let genesis = genesis(cluster, plan, owner_token, restored);
     for node in &plan.nodes {
-        write_node(layout, node, &plan.name, &listed, (cluster, &authority))?;
+        write_node(layout, node, &plan.name, &listed, signer)?;
         let data = layout.data(node.id);
         if let Some(Restored { file, name, .. }) = restored {
             durable::link_file(file, &data.join(name))?;
@@ -174,7 +183,7 @@ fn found(
     write_chatctl(layout, &urls, plan.nodes.iter().all(|node| !node.dev))
 }
 
-/// Make the cluster's certificate authority, and keep it.
+/// Creates and stores the cluster's CA.
 pub(crate) fn make_authority(
     layout: &Layout,
     cluster: ClusterId,
@@ -187,29 +196,30 @@ pub(crate) fn make_authority(
     Ok(authority)
 }
 
-/// Make one node's folder, with an empty data directory.
+/// Creates a node's directory, with an empty data directory.
 pub(crate) fn write_node(
     layout: &Layout,
     node: &PlannedNode,
     cluster_name: &str,
     listed: &[ClusterNode],
-    (cluster, authority): (ClusterId, &Authority),
+    signer: Signer<'_>,
 ) -> Result<(), NodeError> {
     let toml = node_toml(node, cluster_name, listed);
     let mut hosts = vec![node.peer.host.clone()];
     hosts.extend(node.public.as_ref().map(|public| public.at.host.clone()));
-    write_folder(layout, (node.id, &hosts), &toml, (cluster, authority))
+    write_folder(layout, node.id, &hosts, &toml, signer)
 }
 
-/// Make the folder of a node that is reached at these hosts and configured so, with an empty data directory.
+/// Creates a node's directory with a certificate for `hosts`, the given `node.toml` and an empty data directory.
 pub(crate) fn write_folder(
     layout: &Layout,
-    (node, hosts): (NodeId, &[String]),
+    node: NodeId,
+    hosts: &[String],
     toml: &str,
-    (cluster, authority): (ClusterId, &Authority),
+    signer: Signer<'_>,
 ) -> Result<(), NodeError> {
     let folder = layout.node(node);
-    let issued = authority.issue(cluster, node, hosts)?;
+    let issued = signer.authority.issue(signer.cluster, node, hosts)?;
     let ca = fs::read(layout.ca_cert()).map_err(NodeError::io("read", layout.ca_cert()))?;
     durable::create_dir(&folder)?;
     durable::create_dir(&layout.data(node))?;
@@ -219,7 +229,7 @@ pub(crate) fn write_folder(
     Ok(durable::create_file(&folder.join("node.toml"), toml.as_bytes(), Access::Public)?)
 }
 
-/// Write what `chatctl` needs to reach the cluster.
+/// Writes `chatctl.toml`.
 pub(crate) fn write_chatctl(
     layout: &Layout,
     nodes: &[ClientUrl],
@@ -246,7 +256,7 @@ impl PlannedNode {
         Self { id, peer, listen, dev: false, public: None }
     }
 
-    /// Where its clients reach it.
+    /// The client URL.
     pub(crate) fn client(&self) -> ClientUrl {
         let at = HostPort { host: self.peer.host.clone(), port: self.client_port() };
         ClientUrl { https: !self.dev, at }
@@ -256,16 +266,15 @@ impl PlannedNode {
         self.public.as_ref().map_or(self.peer.port + 1, |public| public.at.port)
     }
 
-    /// Its place in `[[cluster.nodes]]`.
+    /// The node's entry in `[[cluster.nodes]]`.
     pub(crate) fn listed(&self) -> ClusterNode {
-        // The file of a node lies in a folder beside those of the others.
+        // The node directories are siblings.
         let data_dir = self.dev.then(|| PathBuf::from(format!("../node-{}/data", self.id)));
         ClusterNode { id: self.id, peer: self.peer.clone(), client: self.client(), data_dir }
     }
 }
 
 impl Layout {
-    /// The names in this directory.
     pub(crate) fn new(dir: &Path) -> Self {
         Self { dir: dir.to_path_buf() }
     }
@@ -282,7 +291,7 @@ impl Layout {
         self.dir.join("ca").join("ca.key")
     }
 
-    /// One node's folder.
+    /// A node's directory.
     pub(crate) fn node(&self, node: NodeId) -> PathBuf {
         self.dir.join(format!("node-{node}"))
     }
@@ -295,7 +304,7 @@ impl Layout {
         self.dir.join("owner-token")
     }
 
-    /// The folders of all nodes, ascending by number.
+    /// All node directories, ascending by id.
     pub(crate) fn node_folders(&self) -> Result<Vec<PathBuf>, NodeError> {
         let failed = || NodeError::io("read", &self.dir);
         let mut numbers = Vec::new();
@@ -313,13 +322,13 @@ fn check_plan(plan: &Plan) -> Result<(), NodeError> {
     let count = plan.nodes.len();
     if !(1..=VOTERS_MAX).contains(&count) {
         return Err(NodeError::Usage(format!(
-            "--nodes names {count} nodes: 1 to {VOTERS_MAX} are allowed, and 3 or 5 are best"
+            "--nodes lists {count} nodes: 1 to {VOTERS_MAX} are allowed, and 3 or 5 are recommended"
         )));
     }
     for (at, node) in plan.nodes.iter().enumerate() {
         if plan.nodes.iter().take(at).any(|other| other.peer == node.peer) {
             return Err(NodeError::Usage(format!(
-                "--nodes names {} twice: each node needs an address of its own",
+                "--nodes lists {} twice: each node needs its own address",
                 node.peer
             )));
         }
@@ -328,7 +337,7 @@ fn check_plan(plan: &Plan) -> Result<(), NodeError> {
             && plan.nodes.iter().take(at).any(is_beside)
         {
             return Err(NodeError::Usage(format!(
-                "--nodes names {} twice: under --public clients reach every node at port {}, so each needs a \
+                "--nodes lists {} twice: with --public every node serves clients on port {}, so each needs a \
                  host of its own",
                 node.peer.host, public.at.port
             )));
@@ -342,7 +351,7 @@ pub(crate) fn make_empty(dir: &Path) -> Result<(), NodeError> {
     match fs::read_dir(dir).map(Iterator::count) {
         Ok(0) => Ok(()),
         Ok(_) => Err(NodeError::Usage(format!(
-            "{} is not empty: nothing was changed in it; give a new directory",
+            "{} is not empty: nothing was changed; choose a new directory",
             dir.display()
         ))),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
@@ -379,8 +388,8 @@ fn genesis(
     }
 }
 
-/// The settings of a new cluster, which goes on with the nodes that are left. On one machine it does so soon, so
-/// that nobody waits long to see it.
+/// The settings of a new cluster: auto-shrink is on. A dev cluster shrinks quickly, so that the demo needs no
+/// waiting.
 fn settings(plan: &Plan) -> Settings {
     let settings = Settings { auto_shrink: true, ..Settings::default() };
     if plan.nodes.iter().any(|node| node.dev) {
@@ -418,8 +427,8 @@ fn node_toml(node: &PlannedNode, cluster_name: &str, listed: &[ClusterNode]) -> 
         String::new()
     };
     format!(
-        "# Node {id} of cluster {cluster_name}. Every other key, with its unit, default and bound, \
-         is in node.example.toml.\n\n\
+        "# Node {id} of cluster {cluster_name}. See node.example.toml for all keys, with their units, \
+         defaults and ranges.\n\n\
          [node]\nid = {id}\ndata_dir = \"data\"\n\n\
          [cluster]\nname = \"{cluster_name}\"\n{public}\n\
          {listed}\

@@ -1,11 +1,11 @@
-//! `node install`: a node's folder is handed over to the service that a package brings.
+//! `node install`: installs a node's directory for the packaged systemd service.
 //!
 //! ```text
-//! FOLDER/node.toml *.pem *.key   copied to    /etc/holdfast
-//! FOLDER/data                    moved to     /var/lib/holdfast/data
+//! NODE_DIR/node.toml *.pem *.key   copied to    /etc/holdfast
+//! NODE_DIR/data                    moved to     /var/lib/holdfast/data
 //! ```
-//! What always holds: nothing that is there is overwritten, and `node.toml` is written last, so a node that
-//! was installed half-way does not start.
+//! Invariants: an existing installation is never overwritten, and `node.toml` is written last, so a partly
+//! installed node does not start.
 
 #[cfg(test)]
 mod tests;
@@ -24,10 +24,10 @@ use crate::{
     durable::{self, Access},
 };
 
-/// What a process that has a log open keeps locked.
+/// The lock file held by the process that has the log open.
 const LOG_LOCK: &str = "LOCK";
 
-/// Run the command; the answer is for stdout.
+/// Runs the command and returns its output.
 pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
     let config = Config::load(&args.folder.join("node.toml"))?;
     let (file, data) = (args.etc.join("node.toml"), args.state.join("data"));
@@ -35,7 +35,7 @@ pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
         if taken.exists() {
             let taken = taken.display();
             return Err(NodeError::Usage(format!(
-                "{taken} is there already: this machine has a node; nothing was changed"
+                "{taken} already exists: this host already has a node; nothing was changed"
             )));
         }
     }
@@ -46,7 +46,7 @@ pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
     for dir in [&args.etc, &args.state] {
         fs::create_dir_all(dir).map_err(NodeError::io("create", dir))?;
     }
-    let owner = fs::metadata(&args.state).map_err(NodeError::io("look at", &args.state))?;
+    let owner = fs::metadata(&args.state).map_err(NodeError::io("stat", &args.state))?;
     let owner = (owner.uid(), owner.gid());
     for (from, to) in files {
         copy(&from, &to, owner)?;
@@ -56,8 +56,8 @@ pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
     durable::create_file(&file, text.as_bytes(), Access::Public)?;
     Ok(format!(
         "Installed node {} of cluster \"{}\": {}, with its data in {}.\n\n\
-         Start it, now and with the machine:   systemctl enable --now holdfast\n\
-         See what it says:                     journalctl -u holdfast\n",
+         Start it now and at boot:   systemctl enable --now holdfast\n\
+         Read its log:               journalctl -u holdfast\n",
         config.node.id,
         config.cluster.name,
         file.display(),
@@ -65,7 +65,7 @@ pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
     ))
 }
 
-/// Every file that the configuration names, and its new place. What is named by its whole path stays there.
+/// The source and destination of each file in the configuration. Files with absolute paths are not copied.
 fn files(old: &Config, new: &Config, etc: &Path) -> Result<Vec<(PathBuf, PathBuf)>, NodeError> {
     let named = |config: &Config| {
         let tls = &config.tls;
@@ -83,7 +83,7 @@ fn files(old: &Config, new: &Config, etc: &Path) -> Result<Vec<(PathBuf, PathBuf
         }
         if to.parent() != Some(etc) {
             return Err(NodeError::Usage(format!(
-                "{} names {}, which lies in another folder: write its whole path there; nothing was changed",
+                "{} refers to {}, which is in another directory: use an absolute path; nothing was changed",
                 old.file.display(),
                 from.display()
             )));
@@ -93,7 +93,7 @@ fn files(old: &Config, new: &Config, etc: &Path) -> Result<Vec<(PathBuf, PathBuf
     Ok(files)
 }
 
-/// Its process holds the log's lock.
+/// Fails if a running node holds the log's lock.
 fn stopped(data_dir: &Path) -> Result<(), NodeError> {
     match File::open(data_dir.join(LOG_LOCK)) {
         Ok(lock) if lock.try_lock().is_err() => {
@@ -106,10 +106,10 @@ fn stopped(data_dir: &Path) -> Result<(), NodeError> {
 fn copy(from: &Path, to: &Path, (user, group): (u32, u32)) -> Result<(), NodeError> {
     let bytes = fs::read(from).map_err(NodeError::io("read", from))?;
     durable::replace_file(to, &bytes, Access::Private)?;
-    chown(to, Some(user), Some(group)).map_err(NodeError::io("give away", to))
+    chown(to, Some(user), Some(group)).map_err(NodeError::io("change the owner of", to))
 }
 
-/// Under its new name at once, or copied to the other disk as a whole before the old one goes.
+/// Renames a directory. Across file systems, copies it completely before removing the original.
 fn move_folder(from: &Path, to: &Path) -> Result<(), NodeError> {
     match fs::rename(from, to) {
         Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
@@ -142,12 +142,12 @@ fn copy_folder(from: &Path, to: &Path) -> Result<(), NodeError> {
     Ok(())
 }
 
-/// Give a folder away, with all that it holds.
+/// Changes a directory's owner recursively.
 fn give(path: &Path, owner: (u32, u32)) -> Result<(), NodeError> {
     if path.is_dir() {
         for entry in fs::read_dir(path).map_err(NodeError::io("read", path))? {
             give(&entry.map_err(NodeError::io("read", path))?.path(), owner)?;
         }
     }
-    chown(path, Some(owner.0), Some(owner.1)).map_err(NodeError::io("give away", path))
+    chown(path, Some(owner.0), Some(owner.1)).map_err(NodeError::io("change the owner of", path))
 }

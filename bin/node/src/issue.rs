@@ -22,7 +22,7 @@ use crate::{
     pem,
 };
 
-/// Run the command; the answer is for stdout.
+/// Runs the command and returns its output.
 pub(crate) fn command(command: &CertsCommand) -> Result<String, NodeError> {
     match command {
         CertsCommand::Issue { dir, node, at } => issue(dir, NodeId(*node), at),
@@ -36,15 +36,15 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     let (config, genesis) = founder(&layout)?;
     let folder = layout.node(node);
     if !(1..=NODE_ID_MAX).contains(&node.0) {
-        return Err(NodeError::Usage(format!("--node {node}: allowed are 1 to {NODE_ID_MAX}")));
+        return Err(NodeError::Usage(format!("--node {node}: allowed ids are 1 to {NODE_ID_MAX}")));
     }
     if folder.exists() || config.cluster.nodes.iter().any(|known| known.id == node) {
-        let problem = "node numbers are never used again: take the next free one";
-        return Err(NodeError::Usage(format!("there is a node {node} already; {problem}")));
+        let problem = "node ids are never reused, so choose the next free one";
+        return Err(NodeError::Usage(format!("node {node} already exists; {problem}")));
     }
     if !layout.ca_key().is_file() {
         return Err(NodeError::Usage(format!(
-            "{} is not there: run this where the cluster's certificate authority is kept",
+            "{} is missing: run this command on the host that stores the cluster's CA",
             layout.ca_key().display()
         )));
     }
@@ -66,12 +66,12 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     let authority = Authority::load(&layout.ca_cert(), &layout.ca_key())?;
     let trial = authority.issue(genesis.cluster, config.node.id, &[])?;
     trusted_chain(&layout, &config, &trial.cert_pem)?;
-    let by = (genesis.cluster, &authority);
-    init::write_node(&layout, &planned, &config.cluster.name, &nodes, by)?;
+    let signer = init::Signer { cluster: genesis.cluster, authority: &authority };
+    init::write_node(&layout, &planned, &config.cluster.name, &nodes, signer)?;
     let folder = folder.display();
     Ok(format!(
-        "Made {folder}.\n\nCopy it to {}, start `node --config {folder}/node.toml` there, and admit \
-         it:\n  chatctl cluster add {node} --peer {} --client {}\n",
+        "Created {folder}.\n\nCopy it to {}, run `node --config {folder}/node.toml` there, and add it to the \
+         cluster:\n  chatctl cluster add {node} --peer {} --client {}\n",
         at.host,
         planned.peer,
         planned.client()
@@ -95,9 +95,9 @@ fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
         durable::replace_file(&config.tls.cert, pem.as_bytes(), Access::Public)?;
         let new = read(&config.tls.cert)?;
         let path = config.tls.cert.display();
-        write_line(&mut text, format_args!("{path}: good until {}", show_time(new.not_after_s)));
+        write_line(&mut text, format_args!("{path}: valid until {}", show_time(new.not_after_s)));
     }
-    text.push_str("\nCopy each to its host, over the old one.\n");
+    text.push_str("\nCopy each certificate to its host, replacing the old one.\n");
     Ok(text)
 }
 
@@ -133,7 +133,7 @@ fn show(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
         write_line(
             &mut text,
             format_args!(
-                "{}: node {} of cluster {}, hosts {}, good until {} ({days} days)",
+                "{}: node {} of cluster {}, hosts {}, valid until {} ({days} days)",
                 path.display(),
                 found.node,
                 found.cluster,
@@ -161,7 +161,7 @@ fn founder(layout: &Layout) -> Result<(Config, Genesis), NodeError> {
         }
     }
     Err(NodeError::Usage(format!(
-        "{} holds no node with a genesis: give the directory that `node init` made",
+        "{} contains no node with a genesis: pass the directory created by `node init`",
         layout.dir().display()
     )))
 }
@@ -174,8 +174,8 @@ fn node_folders(dir: &Path, only: Option<NodeId>) -> Result<Vec<PathBuf>, NodeEr
     };
     match folders.first() {
         Some(folder) if folder.is_dir() => Ok(folders),
-        Some(folder) => Err(NodeError::Usage(format!("there is no folder {}", folder.display()))),
-        None => Err(NodeError::Usage(format!("{} holds no node", dir.display()))),
+        Some(folder) => Err(NodeError::Usage(format!("there is no directory {}", folder.display()))),
+        None => Err(NodeError::Usage(format!("{} contains no node directories", dir.display()))),
     }
 }
 

@@ -1,11 +1,11 @@
-//! The feature level: what a build understands, as one number.
+//! The feature level: one number for the commands and entry kinds that a build supports.
 //!
-//! A cluster's level stands in its log and rises by itself when the last node runs a build that understands the
-//! next one. A new command or kind of entry belongs to a level of its own, and is proposed only when the cluster
-//! has reached that: so a rolling upgrade never gives a node an entry that it cannot read.
+//! A cluster's level is stored in its log and rises automatically once every node runs a build that supports the
+//! next one. Each new command or entry kind gets a new level and is proposed only after the cluster reaches it, so
+//! a rolling upgrade never sends a node an entry that it cannot decode.
 //!
-//! Level 1 is everything up to 0.1.0. What a later one brings stands at its constant: `replication::SETTINGS_LEVEL`
-//! and those in `chat::limits`. A command tells its own: `chat::Command::level`.
+//! Level 1 is everything up to 0.1.0. Later levels are documented at their constants: `replication::SETTINGS_LEVEL`
+//! and those in `chat::limits`. `chat::Command::level` returns a command's level.
 
 use std::sync::OnceLock;
 
@@ -16,13 +16,13 @@ const _: () = assert!(FEATURE_LEVEL >= replication::SETTINGS_LEVEL, "the core kn
 
 static UNDERSTOOD: OnceLock<u16> = OnceLock::new();
 
-/// The level that this process understands: [`FEATURE_LEVEL`], except where a test plays a build of another level.
+/// The level that this process supports: [`FEATURE_LEVEL`], unless a test overrides it.
 pub(crate) fn understood() -> u16 {
     *UNDERSTOOD.get_or_init(|| FEATURE_LEVEL)
 }
 
-/// From now on this process understands only what a build of this level does. Call it at the start.
+/// Makes this process behave as a build of the given level. Call it at startup.
 pub(crate) fn play(level: u16) {
     let played = UNDERSTOOD.set(level).is_ok();
-    assert!(played, "a process is one build");
+    assert!(played, "the feature level is set only once");
 }

@@ -1,9 +1,8 @@
-//! One Holdfast node: configuration, the driver loop, the client API, and the commands that make
-//! and run a cluster.
+//! One Holdfast node: configuration, the driver loop, the client API, and the commands that create and run a
+//! cluster.
 //!
-//! Read it in this order: [`args`] says what can be asked, [`config`] what a node may be told,
-//! [`genesis`] what a cluster starts from, [`run`] how one node lives. The cores know nothing of
-//! this crate: clocks, threads, sockets and files come in here.
+//! Start with [`args`] (the command line), [`config`] (`node.toml`), [`genesis`] (a cluster's initial state) and
+//! [`run`] (a node's lifecycle). The cores do no I/O; this crate supplies clocks, threads, sockets and files.
 
 mod alive;
 mod allocator;

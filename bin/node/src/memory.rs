@@ -1,8 +1,8 @@
-//! `SEEN` in the data directory: what this node remembers of the others' disks, and how far its own log was
-//! known to be committed (`replication/src/seen.rs` says what for).
+//! The file `SEEN` in the data directory: the watermarks of the peers' stores, and this node's last known commit
+//! index. `replication::Memory` explains their purpose.
 //!
-//! Two slots are written in turn, in place, so that a crash leaves one of them whole and a full disk changes
-//! nothing. Whatever cannot be read counts as nothing remembered: no promise rests on this file alone.
+//! Two slots are overwritten alternately, so a crash leaves one intact and a full disk does not matter. An
+//! unreadable file is treated as empty; no guarantee depends on this file alone.
 
 use std::{
     fs::{File, OpenOptions},
@@ -13,9 +13,8 @@ use std::{
 
 use replication::Memory;
 
-/// The file's name.
 const FILE: &str = "SEEN";
-/// Size of a slot: room for all disks that are remembered, at 64 bytes each, and more.
+/// Size of a slot: more than enough for all tracked stores, at 64 bytes each.
 const SLOT_BYTES: usize = 8 * 1024;
 /// Size of a slot's head: checksum 4, length 4, sequence 8.
 const HEADER_BYTES: usize = 16;
@@ -28,7 +27,7 @@ pub(crate) struct MemoryFile {
 }
 
 impl MemoryFile {
-    /// Open the file, or make it; returns it with its content.
+    /// Opens or creates the file, and returns it with its contents.
     pub(crate) fn open(data_dir: &Path) -> io::Result<(Self, Memory)> {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
@@ -43,7 +42,7 @@ impl MemoryFile {
         Ok((Self { file, sequence }, memory))
     }
 
-    /// Remember this; durable when it returns.
+    /// Writes and syncs the watermarks.
     pub(crate) fn write(&mut self, memory: &Memory) -> io::Result<()> {
         self.sequence += 1;
         let body = memory.encode();
@@ -52,7 +51,7 @@ impl MemoryFile {
         slot.extend_from_slice(&u32::try_from(body.len()).unwrap_or(u32::MAX).to_le_bytes());
         slot.extend_from_slice(&self.sequence.to_le_bytes());
         slot.extend_from_slice(&body);
-        assert!(slot.len() <= SLOT_BYTES, "the disks that are remembered have a bound");
+        assert!(slot.len() <= SLOT_BYTES, "the number of tracked stores is limited");
         let checksum = crc32fast::hash(&slot[4..]);
         slot[..4].copy_from_slice(&checksum.to_le_bytes());
         self.file.write_all_at(&slot, self.sequence % 2 * SLOT_BYTES as u64)?;
@@ -60,7 +59,7 @@ impl MemoryFile {
     }
 }
 
-/// Read what a node remembers that does not run; nothing is changed or made.
+/// Reads a stopped node's watermarks without modifying anything.
 pub(crate) fn look(data_dir: &Path) -> Memory {
     File::open(data_dir.join(FILE)).map_or_else(|_none| Memory::default(), |file| newest(&file).1)
 }
@@ -70,7 +69,7 @@ fn newest(file: &File) -> (u64, Memory) {
     slots.into_iter().flatten().max_by_key(|(sequence, _)| *sequence).unwrap_or_default()
 }
 
-/// What a slot says, if it is whole.
+/// Decodes a slot if its checksum is valid.
 fn read(file: &File, slot: u64) -> Option<(u64, Memory)> {
     let mut bytes = [0; SLOT_BYTES];
     file.read_exact_at(&mut bytes, slot * SLOT_BYTES as u64).ok()?;
@@ -103,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_whole_slot_counts_and_damage_is_nothing_remembered() {
+    fn the_newest_valid_slot_wins_and_a_corrupt_file_is_empty() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(look(dir.path()), Memory::default());
         let (mut file, memory) = MemoryFile::open(dir.path()).unwrap();
@@ -125,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn all_disks_that_are_remembered_fit_a_slot() {
+    fn all_tracked_stores_fit_in_a_slot() {
         let dir = tempfile::tempdir().unwrap();
         let (mut file, mut memory) = MemoryFile::open(dir.path()).unwrap();
         for store in 0..DISKS_MAX as u128 {

@@ -1,8 +1,9 @@
-//! `node wal`: look at, check and mend the log of a node. The node may run only while its log is looked at.
+//! `node wal`: inspects, verifies and repairs a node's log. Only `inspect` works while the node is running.
 //!
-//! What always holds: `inspect` and `verify` open files for reading alone; what a log holds and whether it is
-//! whole is judged by the engine that opens it, never here; the whole report goes to stdout before the exit code
-//! says that it is bad news.
+//! Invariants:
+//! - `inspect` and `verify` open files read-only;
+//! - the `wal` crate, not this module, determines a log's contents and integrity;
+//! - the full report is printed before the command fails.
 
 mod beside;
 mod changes;
@@ -21,14 +22,14 @@ use wal::{Inspection, Io, RealIo};
 use self::report::{Report, Verdict};
 use crate::{NodeError, args::WalCommand, errors::FileError, output::say};
 
-const WANTED: &str = "give a node's data directory (`data_dir` in its node.toml)";
+const WANTED: &str = "pass a node's data directory (`data_dir` in its node.toml)";
 
-/// The answer of a command.
+/// The result of a command.
 #[derive(Debug)]
 struct Answer {
-    /// What was found, for stdout.
+    /// The text for stdout.
     text: String,
-    /// What decides the exit code.
+    /// Determines the exit code.
     outcome: Result<(), NodeError>,
 }
 
@@ -59,7 +60,7 @@ impl Answer {
     }
 }
 
-/// The exit code says whether damage was found.
+/// Returns an error if corruption was found.
 fn outcome(report: &Report) -> Result<(), NodeError> {
     if report.verdict == Verdict::Whole {
         return Ok(());
@@ -67,7 +68,7 @@ fn outcome(report: &Report) -> Result<(), NodeError> {
     let found = report.faults.len().max(report.lost.len()) + report.archive.faults.len();
     Err(FileError::Damaged {
         path: report.path.clone(),
-        problem: format!("{found} faulty place{} found", text::plural(found)),
+        problem: format!("{found} fault{} found", text::plural(found)),
     }
     .into())
 }
@@ -79,7 +80,7 @@ fn to_json(told: &impl Serialize) -> String {
     text
 }
 
-/// Look at the log in `dir`, without changing a byte.
+/// Inspects the log in `dir`, read-only.
 fn look(dir: &Path) -> Result<Inspection, NodeError> {
     let io: Arc<dyn Io> = Arc::new(RealIo::read_only(dir).map_err(|error| unfit(dir, error))?);
     wal::inspect(&io).map_err(|error| refused(dir, error))
@@ -91,7 +92,7 @@ pub(crate) fn unfit(dir: &Path, error: std::io::Error) -> NodeError {
         return NodeError::Usage(format!("there is no directory {shown}"));
     }
     if error.kind() == ErrorKind::NotADirectory {
-        return NodeError::Usage(format!("{shown} is no directory: {WANTED}"));
+        return NodeError::Usage(format!("{shown} is not a directory: {WANTED}"));
     }
     NodeError::io("open", dir)(error)
 }
@@ -102,7 +103,7 @@ pub(crate) fn refused(dir: &Path, error: wal::Error) -> NodeError {
     }
     if matches!(error, wal::Error::Missing { .. }) {
         return NodeError::Usage(format!(
-            "there is no log in {}: {WANTED}; a node makes its log when it is first started",
+            "there is no log in {}: {WANTED}; a node creates its log when it first starts",
             dir.display()
         ));
     }

@@ -1,4 +1,4 @@
-//! What a command tells whoever called it.
+//! Command output.
 
 use std::io::{self, Write};
 

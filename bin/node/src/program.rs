@@ -1,7 +1,6 @@
-//! From the command line to the exit code.
+//! The entry point: parses the command line, runs the command and returns the exit code.
 //!
-//! What a command found goes to stdout, everything else to stderr; a reader that closes the pipe
-//! ends the program quietly.
+//! Results go to stdout and everything else to stderr. A closed pipe ends the program quietly.
 
 use std::{
     io::{self, Write},
@@ -24,20 +23,20 @@ use crate::{
     telemetry,
 };
 
-/// The whole program.
+/// Runs the program.
 #[must_use]
 pub fn main() -> ExitCode {
     main_with(&|_config| Ok(Vec::new()))
 }
 
-/// The whole program, with more ways in for clients than its own.
+/// Runs the program with additional client gateways.
 #[must_use]
 pub fn main_with(gateways: Gateways<'_>) -> ExitCode {
     let cli = match args::parse() {
         Ok(cli) => cli,
         Err(error) => {
             let code = if error.use_stderr() { 2 } else { 0 };
-            // A closed stdout or stderr leaves nobody to tell.
+            // There is nowhere to report a closed stdout or stderr.
             drop(error.print());
             return ExitCode::from(code);
         }
@@ -51,8 +50,7 @@ pub fn main_with(gateways: Gateways<'_>) -> ExitCode {
     }
 }
 
-/// The whole program, played as a build that understands only this feature level: for tests of an upgrade from one
-/// build to the next. No node that users run calls this.
+/// Runs the program as a build of the given feature level. Only for upgrade tests.
 #[must_use]
 pub fn main_at(level: u16) -> ExitCode {
     level::play(level);

@@ -1,12 +1,13 @@
-//! `node recover`: a new cluster of one node, from the disk of one whose fellows are gone for good.
+//! `node recover`: creates a single-node cluster from one node's data after the other nodes are permanently lost.
 //!
 //! ```text
-//! data directory ──looked at, never changed──► a backup of all that its log holds ──► DIR, as after `node restore`
+//! data directory ──read-only──► a backup of everything in its log ──► DIR, as after `node restore`
 //! ```
 //!
-//! What always holds: the old data directory stays as it is; nothing is made without `--force` and a typed name or
-//! `--yes`; the new cluster has an identity and a certificate authority of its own, so no node of the old one can
-//! join, lead or confuse it, whatever its disk holds.
+//! Invariants:
+//! - the old data directory is not modified;
+//! - nothing is created without `--force` and either the typed cluster name or `--yes`;
+//! - the new cluster has its own id and CA, so no node of the old cluster can join or disturb it.
 
 mod remains;
 pub(crate) mod salvage;
@@ -36,9 +37,9 @@ use crate::{
     restore::BACKUP_FILE,
 };
 
-/// The folder that is made beside the data directory.
+/// The default output directory, next to the data directory.
 const FOLDER: &str = "recovered";
-/// Bytes of the longest answer that is read.
+/// Maximum length of the confirmation input.
 const ANSWER_BYTES_MAX: u64 = 256;
 
 /// Run the command.
@@ -47,7 +48,7 @@ pub(crate) fn command(args: &RecoverArgs) -> Result<(), NodeError> {
     let remains = Remains::of(&config)?;
     if remains.found.last.index.0 == 0 {
         return Err(NodeError::Usage(format!(
-            "{} holds nothing yet: there is nothing to recover",
+            "{} has an empty log: there is nothing to recover",
             config.node.data_dir.display()
         )));
     }
@@ -56,7 +57,7 @@ pub(crate) fn command(args: &RecoverArgs) -> Result<(), NodeError> {
     allow(args, &config.cluster.name, io::stdin().is_terminal().then(|| io::stdin().lock()))?;
     init::make_empty(layout.dir())?;
     if let Err(error) = make(&remains, &config, &layout) {
-        // The directory was empty before, and half a cluster would be in the way of the next attempt.
+        // The directory was empty before, and a partial cluster would block the next attempt.
         drop(fs::remove_dir_all(layout.dir()));
         return Err(error);
     }
@@ -67,29 +68,29 @@ fn beside(data_dir: &Path) -> PathBuf {
     data_dir.parent().unwrap_or_else(|| Path::new("")).join(FOLDER)
 }
 
-/// Does the user mean it? `person` is the input of a user who can be asked.
+/// Requires confirmation. `person` is the terminal input, if there is a terminal.
 fn allow(args: &RecoverArgs, name: &str, person: Option<impl BufRead>) -> Result<(), NodeError> {
     let refused = |why: &str| Err(NodeError::Usage(format!("{why}; nothing was changed")));
     if !args.force {
-        return refused("to make the new cluster, give --force as well");
+        return refused("to create the new cluster, add --force");
     }
     if args.yes {
         return Ok(());
     }
     let Some(person) = person else {
-        return refused("there is no terminal to ask on: give --yes as well if it is meant");
+        return refused("there is no terminal for the confirmation prompt: add --yes to skip it");
     };
     let failed = |action| move |source| NodeError::System { action, source };
     let mut err = io::stderr().lock();
-    write!(err, "Type the cluster's name, {name}, to go on: ")
+    write!(err, "Type the cluster's name, {name}, to continue: ")
         .and_then(|()| err.flush())
-        .map_err(failed("ask"))?;
+        .map_err(failed("write the prompt"))?;
     let mut answer = String::new();
-    person.take(ANSWER_BYTES_MAX).read_line(&mut answer).map_err(failed("read the answer"))?;
+    person.take(ANSWER_BYTES_MAX).read_line(&mut answer).map_err(failed("read the confirmation"))?;
     if chat::plain::word(&answer) == name {
         return Ok(());
     }
-    refused("the name was not repeated")
+    refused("the name did not match")
 }
 
 /// Make everything that the new cluster needs.
@@ -103,7 +104,7 @@ fn make(remains: &Remains, config: &Config, layout: &Layout) -> Result<(), NodeE
         hosts.push(own.client.at.host.clone());
     }
     let toml = node_toml(config)?;
-    init::write_folder(layout, (id, &hosts), &toml, (cluster, &authority))?;
+    init::write_folder(layout, id, &hosts, &toml, init::Signer { cluster, authority: &authority })?;
     let backup = layout.data(id).join(BACKUP_FILE);
     remains.write_backup(&backup, name)?;
     let genesis = Genesis {
@@ -116,13 +117,13 @@ fn make(remains: &Remains, config: &Config, layout: &Layout) -> Result<(), NodeE
             peer: own.peer.to_string(),
             client: own.client.to_string(),
         }],
-        // The owner's token is told to nobody: the owner has an account already.
+        // The owner token is discarded, because the owner already has an account.
         owner_token_hash: token_hash(&format!("{:032x}", random_u128())),
-        // The backup is read as a whole, which proves that the node can begin with it.
+        // Reading the whole backup also verifies that the node can start from it.
         backup: Some(Contents::of(&backup)?.digest),
-        // With `min_copies` 2 nobody could sign in to a lone node, and add another one.
+        // With `min_copies` 2, a single node could not commit a sign-in or add a node.
         settings: Settings { min_copies: 1, ..remains.found.members.settings },
-        // The backup says who may register.
+        // The backup contains the sign-up policy.
         registration: chat::Registration::Open,
     };
     let genesis_file = Genesis::path(&layout.data(id));
@@ -130,7 +131,7 @@ fn make(remains: &Remains, config: &Config, layout: &Layout) -> Result<(), NodeE
     init::write_chatctl(layout, std::slice::from_ref(&own.client), is_under_ca)
 }
 
-/// The old settings, for a node that is alone and lies in another folder.
+/// The old `node.toml`, adapted to a single node in a new directory.
 fn node_toml(config: &Config) -> Result<String, NodeError> {
     let mut table = config.table()?;
     let text = |value: &str| Value::from(value);

@@ -1,13 +1,15 @@
-//! `node restore`: a new cluster that begins with a backup.
+//! `node restore`: creates a new cluster from a backup.
 //!
 //! ```text
-//! node restore: backup ──checked──► DIR as `node init` makes it, and in each data directory the backup
-//! first start:  data/backup ──checked again──► checkpoint and history; the log begins behind them
+//! node restore: backup ──verified──► DIR as from `node init`, with the backup in each data directory
+//! first start:  data/backup ──verified again──► checkpoint and history; the log starts after them
 //! ```
 //!
-//! What always holds: nothing is made of a backup that is not whole. The genesis names it, so all nodes begin with
-//! the same one, and a folder that was copied in part founds nothing. Identities of disks are drawn at the first
-//! start, as always, so a folder that is started twice is found out.
+//! Invariants:
+//! - nothing is created from an invalid backup;
+//! - the genesis holds the backup's digest, so all nodes start from the same one and a partly copied directory
+//!   cannot bootstrap;
+//! - store ids are generated at the first start, as usual, so a directory that is started twice is detected.
 
 use std::path::Path;
 
@@ -32,13 +34,13 @@ pub(crate) const BACKUP_FILE: &str = "backup";
 /// Bytes of entries that are added to the history at a time.
 const LOT_BYTES: usize = 1 << 20;
 
-/// Run `node restore`; the answer is for stdout.
+/// Runs `node restore` and returns its output.
 pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     let Contents { head, settings, digest, .. } = Contents::of(&args.file)?;
     let name = args.name.as_ref().unwrap_or(&head.cluster_name).clone();
     if !is_cluster_name(&name) {
         return Err(NodeError::Usage(format!(
-            "the backup is of a cluster \"{}\": give --name, of {CLUSTER_NAME_ALLOWED}",
+            "the backup's cluster name \"{}\" is invalid: pass --name with {CLUSTER_NAME_ALLOWED}",
             name.escape_debug()
         )));
     }
@@ -48,7 +50,7 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
         ..PlannedNode::public(NodeId(id), at.clone())
     };
     let nodes = nodes.map(node).collect();
-    // The backup says who may register.
+    // The backup contains the sign-up policy.
     let plan = Plan { name, nodes, registration: chat::Registration::Open };
     let layout = Layout::new(&args.dir);
     let (settings, notices) = adapt_settings(settings, plan.nodes.len());
@@ -56,8 +58,8 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     init::restore(&layout, &plan, &restored)?;
     let (dir, entries) = (args.dir.display(), head.entries);
     Ok(format!(
-        "Made cluster \"{}\" of {} node{} in {dir}, with all up to entry {} of the old one ({entries} \
-         texts and pieces of files).\n\n{notices}{}\
+        "Created cluster \"{}\" of {} node{} in {dir}, with the old cluster's data up to entry {} ({entries} \
+         messages and attachment chunks).\n\n{notices}{}\
          Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\n{}",
         plan.name,
         plan.nodes.len(),
@@ -101,11 +103,12 @@ fn adapt_settings(settings: Option<Settings>, nodes: usize) -> (Option<Settings>
     (Some(settings), notices)
 }
 
-/// At a start, before the state is read: make checkpoint and history of the backup that this cluster begins
-/// with, unless that is done. `is_new` says that the log was never written to.
+/// Imports the cluster's initial backup as a checkpoint and history, unless that is already done. Runs at startup
+/// before the state is read. `is_new` means that the log has never been written.
 pub(crate) fn take_up(
     data_dir: &Path,
-    (genesis, is_new): (&Genesis, bool),
+    genesis: &Genesis,
+    is_new: bool,
     archive: &Archive,
 ) -> Result<(), NodeError> {
     let Some(digest) = genesis.backup.filter(|_| !genesis.joined) else { return Ok(()) };
@@ -115,7 +118,7 @@ pub(crate) fn take_up(
         return if is_done { Ok(()) } else { Err(missing(&path)) };
     }
     if !is_done {
-        tracing::info!("making checkpoint and history of the backup");
+        tracing::info!("importing the backup");
         systemd::notify(systemd::MORE_TIME);
         let contents = Contents::of(&path)?;
         if contents.digest != digest {
@@ -130,8 +133,8 @@ pub(crate) fn take_up(
 fn missing(path: &Path) -> NodeError {
     FileError::Damaged {
         path: path.to_path_buf(),
-        problem: "the cluster was restored from a backup, and this is not it or not there: copy the whole \
-                  folder of this node again from where `node restore` made it"
+        problem: "the backup that this cluster was restored from is missing or different: copy this node's whole \
+         directory again from the output of `node restore`"
             .to_owned(),
     }
     .into()

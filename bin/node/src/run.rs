@@ -1,12 +1,9 @@
-//! `node --config FILE`: put the parts together, run them, take them down in order.
+//! `node --config FILE`: starts a node's components, runs them and shuts them down in order.
 //!
-//! What always holds:
-//! - everything that can be refused (configuration, certificates, identity, ports) is refused before
-//!   the first message leaves;
-//! - a thread of the core that panics or fails takes the process down: a half-dead node is worse
-//!   than a dead one;
-//! - on SIGTERM leadership moves away first, then requests in flight are answered, then the log is
-//!   closed.
+//! Invariants:
+//! - configuration, certificates, identity and ports are validated before the first message is sent;
+//! - if a core thread panics or fails, the process exits, because a half-dead node is worse than a dead one;
+//! - on SIGTERM the node transfers leadership, then finishes in-flight requests, then closes the log.
 
 mod boot;
 mod clients;
@@ -71,18 +68,18 @@ use crate::{
     systemd,
 };
 
-/// The writer says why the log stopped right after it stopped.
+/// Time to wait for the writer's error after the log has stopped.
 const REASON_MAX: Duration = Duration::from_secs(1);
-/// The peers are told goodbye within this time or not at all.
+/// Timeout for closing peer connections gracefully.
 const CLOSE_MAX: Duration = Duration::from_millis(500);
 
-/// Makes the gateways that a node has beside HTTP, anew at each of its starts.
+/// Creates the gateways that run in addition to HTTP. Called at every start, including in-process restarts.
 pub type Gateways<'a> = &'a dyn Fn(&Config) -> Result<Vec<Box<dyn Gateway>>, NodeError>;
 
-/// Run one node in the foreground until it is asked to stop.
+/// Runs one node in the foreground until it receives a stop signal.
 ///
 /// # Errors
-/// What was refused at the start, or what ended the node.
+/// Startup failed, or a fatal error occurred.
 pub fn run(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(workers(thread::available_parallelism().map_or(1, NonZeroUsize::get)))
@@ -97,9 +94,8 @@ pub fn run(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
     result
 }
 
-/// The threads for clients, peers and the driver, on so many processors: half of them. The other half is for the
-/// fold and the log, and for the system, which carries every packet. More threads would only take time from these,
-/// and wake each other.
+/// The number of async worker threads: half the CPUs. The rest is left to the fold, the log writer and the kernel's
+/// network stack. More workers would only compete with those and wake each other.
 fn workers(processors: usize) -> usize {
     (processors / 2).max(1)
 }
@@ -113,7 +109,7 @@ async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError>
     if !join::fetch(config, &mut signals).await? {
         return Ok(());
     }
-    let Some(mut node) = start((config, gateways), &mut signals).await? else { return Ok(()) };
+    let Some(mut node) = start(config, gateways, &mut signals).await? else { return Ok(()) };
     systemd::notify(systemd::READY);
     let mut reminder = tokio::time::interval(join::REMINDER);
     reminder.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -131,10 +127,10 @@ async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError>
                 node.stop().await?;
                 tracing::info!("starting again from the checkpoint");
                 port::freed(config.listen.peer).await;
-                let Some(again) = start((config, gateways), &mut signals).await? else { return Ok(()) };
+                let Some(again) = start(config, gateways, &mut signals).await? else { return Ok(()) };
                 node = again;
             }
-            // The core is gone: requests in flight must not be answered.
+            // The core has failed, so in-flight requests must not get a response.
             result = node.core.work.ended.recv() => {
                 let ended = result.unwrap_or(CoreError::Ended("core"));
                 return Err(node.core.with_reason(ended).await.into());
@@ -150,7 +146,7 @@ async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError>
             },
         }
     }
-    tracing::info!("asked to stop: draining");
+    tracing::info!("shutting down: draining");
     systemd::notify(systemd::STOPPING);
     tokio::select! {
         () = signals.stop() => Ok(()),
@@ -158,9 +154,10 @@ async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError>
     }
 }
 
-/// Start the node; none when asked to stop before it could.
+/// Starts the node. Returns `None` if a stop signal arrived first.
 async fn start(
-    (config, gateways): (&Config, Gateways<'_>),
+    config: &Config,
+    gateways: Gateways<'_>,
     signals: &mut Signals,
 ) -> Result<Option<Node>, NodeError> {
     match start_or_leave(config, gateways) {
@@ -174,13 +171,13 @@ async fn start(
     }
 }
 
-/// Start the node, which takes long with much to restore. When asked to stop meanwhile, the process ends at once:
-/// the next start continues the work.
+/// Starts the node, which is slow after a large restore. A stop signal meanwhile exits the process at once, and the
+/// next start resumes the work.
 fn start_or_leave(config: &Config, gateways: Gateways<'_>) -> Result<Node, NodeError> {
-    #[expect(clippy::exit, reason = "what blocks can only be cut off")]
+    #[expect(clippy::exit, reason = "blocking startup cannot be cancelled")]
     async fn leave_when_asked(mut signals: Signals) {
         signals.stop().await;
-        tracing::info!("asked to stop while starting");
+        tracing::info!("stop signal received during startup");
         std::process::exit(0);
     }
     let leaving = tokio::spawn(leave_when_asked(Signals::listen()?).boxed());
@@ -201,7 +198,7 @@ struct Node {
     gateways: JoinSet<Result<(), GatewayError>>,
 }
 
-/// Log, consensus, fold and history, and the way to them.
+/// The log, consensus, fold and history, with their handles.
 struct Core {
     service: Service,
     fold: Arc<Fold>,
@@ -213,8 +210,14 @@ struct Core {
     scrub: Option<ScrubThread>,
     history: History,
     durability: watch::Receiver<Durability>,
-    /// The proof that this process lives, let go last.
+    /// The liveness lock, released last.
     _alive: Option<Alive>,
+}
+
+/// The peer transport and the events that it produces.
+struct PeerLinks {
+    transport: Arc<Transport>,
+    peer_events: mpsc::Receiver<quic::Event>,
 }
 
 impl Node {
@@ -230,7 +233,8 @@ impl Node {
         let transport = Arc::new(Transport::start(options)?);
         let reload = Reload::new(config, &transport, listener.certificate());
         let log = boot.me.store.0;
-        let core = Core::start(config, boot, (Arc::clone(&transport), events), (clock, metrics))?;
+        let links = PeerLinks { transport: Arc::clone(&transport), peer_events: events };
+        let core = Core::start(config, boot, links, clock, metrics)?;
         let index = core.service.start_index(config.node.data_dir.clone(), log);
         let index =
             index.map_err(|source| NodeError::System { action: "start a thread", source })?;
@@ -247,19 +251,19 @@ impl Node {
         Ok(Self { drain, reload, transport, core, index, close, gateways })
     }
 
-    /// Hand over, answer what is in flight, close the log.
+    /// Transfers leadership, finishes in-flight requests and closes the log.
     async fn stop(mut self) -> Result<(), NodeError> {
         self.core.draining.send_replace(true);
         drop(self.core.scrub.take());
         drop(self.index);
         let handed_over = hand_over(&self.core.requests, self.core.view.clone());
         if timeout(self.drain, handed_over).await.is_err() {
-            tracing::warn!("leadership could not be handed over in time");
+            tracing::warn!("leadership transfer timed out");
         }
         self.close.send_replace(true);
         let drained = async { while self.gateways.join_next().await.is_some() {} };
         if timeout(self.drain, drained).await.is_err() {
-            tracing::warn!("some requests were not answered in time");
+            tracing::warn!("some requests did not finish before the drain timeout");
         }
         self.transport.close(true);
         let told = timeout(CLOSE_MAX, self.transport.closed()).await;
@@ -274,8 +278,9 @@ impl Core {
     fn start(
         config: &Config,
         boot: Boot,
-        (transport, peer_events): (Arc<Transport>, mpsc::Receiver<quic::Event>),
-        (clock, metrics): (Arc<Clock>, Metrics),
+        PeerLinks { transport, peer_events }: PeerLinks,
+        clock: Arc<Clock>,
+        metrics: Metrics,
     ) -> Result<Self, NodeError> {
         let fold = Arc::new(Fold::new(&boot.start, Arc::clone(&clock), metrics.fold.clone()));
         let (reports, fencer) = (Arc::new(Reports::new(boot.me.node)), Fencer::new(config));
@@ -336,7 +341,7 @@ impl Core {
             limits: config.limits,
         });
         Ok(Self {
-            work: Work::start(driver, (Arc::clone(&fold), turn), keeper)?,
+            work: Work::start(driver, Arc::clone(&fold), turn, keeper)?,
             service,
             fold,
             history,
@@ -349,8 +354,8 @@ impl Core {
         })
     }
 
-    /// A reader may meet the stopped log before the reason is known: wait for the reason, so that the last words
-    /// name the file and what happened to it.
+    /// A reader may notice the stopped log before the cause is known. Waits for the cause, so that the final error
+    /// names the file and the failure.
     async fn with_reason(mut self, ended: CoreError) -> CoreError {
         let CoreError::State(StateError::Log(wal::Error::Poisoned)) = ended else { return ended };
         let is_failed = |durability: &Durability| matches!(durability, Durability::Failed(_));
@@ -364,7 +369,7 @@ impl Core {
     /// Close the log, and wait for driver and threads.
     async fn stop(self) -> Result<(), NodeError> {
         self.history.stop();
-        // A driver that has ended already needs no telling.
+        // The send fails only if the driver has already exited.
         drop(self.requests.send(Request::Stop).await);
         self.fold.stop();
         Ok(self.work.stop().await?)
@@ -381,10 +386,10 @@ fn announce(config: &Config) {
     );
 }
 
-/// Ask the core to hand leadership over, and wait until the others go on without this node.
+/// Requests a leadership transfer and waits until the cluster no longer needs this node.
 async fn hand_over(requests: &mpsc::Sender<Request>, mut view: watch::Receiver<CoreStatus>) {
     if requests.send(Request::Leave).await.is_ok() {
-        // An error means that the driver has ended, and so leads no more either.
+        // An error means that the driver has exited, so it is no longer the leader.
         drop(view.wait_for(|view| view.is_spared).await);
     }
 }
@@ -425,7 +430,7 @@ fn spawn_writer(
     Ok((wal::Writer::spawn(log, Box::new(tell))?, receiver))
 }
 
-/// The turn at the fold, with what the fold reads from.
+/// The lock that serializes folding, with the fold's inputs.
 fn turn(store: &Store, history: &History, head: CheckpointHead) -> Turn {
     let (reader, history) = (store.reader.clone(), history.clone());
     Arc::new(Mutex::new(Source { reader, history, head }))
@@ -441,7 +446,7 @@ fn start_answers(store: &Store, transport: &Arc<Transport>) -> Result<Answers, N
         .map_err(|source| NodeError::System { action: "start a thread", source })
 }
 
-/// The driver and the threads of the core. Each says why it cannot go on.
+/// The driver task and the core's threads. Each reports its fatal error.
 struct Work {
     driver: JoinHandle<()>,
     threads: Vec<thread::JoinHandle<()>>,
@@ -451,7 +456,8 @@ struct Work {
 impl Work {
     fn start(
         driver: Driver,
-        (fold, turn): (Arc<Fold>, Turn),
+        fold: Arc<Fold>,
+        turn: Turn,
         keeper: Keeper,
     ) -> Result<Self, NodeError> {
         let (ended_in, ended) = mpsc::channel(3);
@@ -462,14 +468,14 @@ impl Work {
         let driver = tokio::spawn(async move {
             let _guard = AbortOnPanic;
             if let Err(error) = driver.run().await {
-                // Nobody receives this any more while the node stops.
+                // The receiver is gone during shutdown.
                 drop(ended_in.send(error).await);
             }
         });
         Ok(Self { driver, threads, ended })
     }
 
-    /// Wait until all of them have ended, as they were told to.
+    /// Waits for all of them to exit after a stop request.
     async fn stop(mut self) -> Result<(), CoreError> {
         self.driver.await.map_err(|_panic| CoreError::Ended("core"))?;
         tokio::task::spawn_blocking(move || {
@@ -494,7 +500,7 @@ impl Drop for AbortOnPanic {
     }
 }
 
-/// Start a thread of the core, which says why it cannot go on, and takes the process down when it panics.
+/// Spawns a core thread that reports its fatal error and aborts the process if it panics.
 fn spawn(
     name: &str,
     ended: mpsc::Sender<CoreError>,
@@ -505,7 +511,7 @@ fn spawn(
         .spawn(move || {
             let _guard = AbortOnPanic;
             if let Err(error) = work() {
-                // Nobody receives this any more while the node stops.
+                // The receiver is gone during shutdown.
                 drop(ended.blocking_send(error.into()));
             }
         })

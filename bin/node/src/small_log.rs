@@ -1,6 +1,4 @@
-//! A new and small log for the tests that need a real one.
-//!
-//! What always holds: the log is empty, and of node 1 alone.
+//! A small, empty log of node 1, for tests that need a real one.
 
 use std::{path::Path, sync::Arc};
 
@@ -27,7 +25,7 @@ pub(crate) fn create(dir: &Path, options: Options) -> Log {
     Log::open(io, options).unwrap().0
 }
 
-/// The log in `dir`, with nothing behind it.
+/// The log in `dir`, with an empty archive.
 pub(crate) fn store(dir: &Path, log: &Log) -> Store {
     let io: Arc<dyn Io> = Arc::new(RealIo::new(dir).unwrap());
     Store { archive: Archive::open(io, IDENTITY, &options()).unwrap(), reader: log.reader() }

@@ -1,7 +1,6 @@
-//! Tells the service manager when the node serves and when it stops (systemd `Type=notify`).
+//! Readiness and shutdown notifications for systemd (`Type=notify`).
 //!
-//! The protocol is one datagram to the socket that `NOTIFY_SOCKET` names; without the variable nobody wants to
-//! know. A message that cannot be sent is no reason to stop.
+//! Each notification is one datagram to the socket in `NOTIFY_SOCKET`, if that is set. A failed send is not fatal.
 
 use std::{
     env,
@@ -18,17 +17,17 @@ use std::{
 
 /// The node serves its clients and peers.
 pub(crate) const READY: &str = "READY=1";
-/// The node has much to do before it serves: it may take an hour, in microseconds, whatever the unit says.
+/// Extends the startup timeout by an hour, overriding the unit's setting.
 pub(crate) const MORE_TIME: &str = "EXTEND_TIMEOUT_USEC=3600000000";
 /// The node drains and stops.
 pub(crate) const STOPPING: &str = "STOPPING=1";
 
-/// Tell the service manager, if there is one that wants to know.
+/// Notifies the service manager, if there is one.
 pub(crate) fn notify(state: &str) {
     if let Some(socket) = env::var_os("NOTIFY_SOCKET")
         && let Err(error) = send(&socket, state)
     {
-        tracing::warn!(%error, state, "the service manager could not be told");
+        tracing::warn!(%error, state, "cannot notify the service manager");
     }
 }
 

@@ -1,7 +1,7 @@
-//! Structured logs to stderr: one line per event, as text for people or as JSON for machines.
+//! Structured logging to stderr: one line per event, as text or JSON.
 //!
-//! Passwords, tokens and message texts are never logged, at any level: our own lines name none, and lines of
-//! libraries at `debug` and `trace`, which show whatever passes through them, are never written.
+//! Passwords, tokens and message bodies are never logged at any level. Our own events contain none, and the `debug`
+//! and `trace` events of dependencies, which may contain raw data, are dropped.
 
 use std::{
     io::{self, IsTerminal, Write},
@@ -21,14 +21,14 @@ use crate::{
     config::{Log, LogFormat, LogLevel},
 };
 
-/// The crates whose lines are written here, and name no secret.
+/// Our own crates, whose events contain no secrets.
 const OWN: [&str; 5] = ["chat", "election", "node", "replication", "wal"];
-/// The lowest level that is told of all other crates, whatever `log.level` says.
+/// The most verbose level for dependencies, regardless of `log.level`.
 const OF_OTHERS: LevelFilter = LevelFilter::INFO;
 
 static LEVEL: OnceLock<reload::Handle<Told, Registry>> = OnceLock::new();
 
-/// The filter: lines of this level and above are told.
+/// Passes events at this level and above.
 #[derive(Clone, Copy, Debug)]
 struct Told(LevelFilter);
 
@@ -44,7 +44,7 @@ impl<S: Subscriber> Layer<S> for Told {
     }
 }
 
-/// Stderr. A line comes in one piece, and names commands as they are to be typed here.
+/// Writes each line to stderr in one call, with commands rewritten to the invoked program name.
 struct Lines;
 
 impl Write for Lines {
@@ -61,7 +61,7 @@ impl Write for Lines {
     }
 }
 
-/// Log to stderr from here on, as `log` says. A second call changes nothing.
+/// Starts logging to stderr. A second call has no effect.
 pub fn start(log: Log) {
     let (level, handle) = reload::Layer::new(Told(log.level.into()));
     let lines = fmt::layer().with_writer(|| Lines).with_target(true);
@@ -76,12 +76,12 @@ pub fn start(log: Log) {
     }
 }
 
-/// From now on, lines less important than `level` are not told.
+/// Changes the log level.
 pub fn set_level(level: LogLevel) {
     if let Some(handle) = LEVEL.get()
         && let Err(error) = handle.reload(Told(level.into()))
     {
-        tracing::warn!(%error, "the log level stays");
+        tracing::warn!(%error, "cannot change the log level");
     }
 }
 

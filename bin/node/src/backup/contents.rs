@@ -1,4 +1,4 @@
-//! Everything that a backup holds, checked before anything is made of it.
+//! Validates a whole backup before anything is created from it.
 
 use std::{
     fs::File,
@@ -17,7 +17,7 @@ use crate::errors::FileError;
 /// Bytes of the file that are read at once.
 const READ_BYTES: usize = 1 << 20;
 
-/// What a whole backup comes to.
+/// Summary of a validated backup.
 #[derive(Debug)]
 pub(crate) struct Contents {
     pub(crate) head: Head,
@@ -27,7 +27,7 @@ pub(crate) struct Contents {
     pub(crate) id: CheckpointId,
     /// The entries that belong to the checkpoint.
     pub(crate) live: IndexSet,
-    /// The backup's SHA-256, by which a genesis names it.
+    /// The backup's SHA-256, which identifies it in a genesis.
     pub(crate) digest: [u8; 32],
 }
 
@@ -37,7 +37,7 @@ pub(crate) fn open(path: &Path) -> Result<Reader<BufReader<File>>, FileError> {
     Reader::open(BufReader::with_capacity(READ_BYTES, file)).map_err(refused(path))
 }
 
-/// What is wrong with a file.
+/// Maps a backup error to a file error.
 pub(crate) fn refused(path: &Path) -> impl Fn(BackupError) -> FileError {
     move |error| match error {
         BackupError::Unreadable { source, .. } => FileError::io("read", path)(source),
@@ -60,7 +60,7 @@ impl Contents {
         let head = reader.head().clone();
         let damaged = |what| BackupError::Damaged { offset: 0, what };
         if head.term > TERM_MAX.0 {
-            return Err(damaged("the term is one that cannot be"));
+            return Err(damaged("invalid term"));
         }
         let start = CheckpointHead::default().encode();
         let (mut bytes, mut checksum) = (start.len() as u64, crc32fast::Hasher::new());
@@ -76,23 +76,23 @@ impl Contents {
         let state = chat::State::read_checkpoint(pieces).map_err(|error| match error {
             CheckpointError::Source(error) => error,
             CheckpointError::UpgradeNeeded => BackupError::NewerState,
-            CheckpointError::Malformed { .. } => damaged("a state begins that cannot be"),
+            CheckpointError::Malformed { .. } => damaged("invalid state"),
         })?;
         if state.applied() != head.index {
-            return Err(damaged("the state is of another index"));
+            return Err(damaged("the state's index differs from the header"));
         }
         let live: IndexSet = state.live().collect();
         let mut wanted = live.range(0, head.index);
         while let Some(entry) = reader.entry()? {
             if wanted.next() != Some(entry.index) {
-                return Err(damaged("the entries are not those of the state"));
+                return Err(damaged("the entries do not match the state"));
             }
         }
         if wanted.next().is_some() {
             return Err(damaged("entries of the state are missing"));
         }
         drop(wanted);
-        let digest = reader.digest().ok_or_else(|| damaged("there is no end"))?;
+        let digest = reader.digest().ok_or_else(|| damaged("missing end record"))?;
         let id = CheckpointId {
             index: head.index,
             term: head.term,

@@ -19,11 +19,11 @@ use super::{
 pub struct Reader<R> {
     input: R,
     digest: Sha256,
-    /// How many bytes were read.
+    /// Bytes read so far.
     offset: u64,
     /// The next record, checked.
     next: Record,
-    /// The last entry that was given, and how many are to come.
+    /// Index of the last entry returned, and the number of entries remaining.
     last: u64,
     left: u64,
     head: Head,
@@ -38,10 +38,10 @@ struct Record {
 }
 
 impl<R: Read> Reader<R> {
-    /// Begin to read.
+    /// Reads the header.
     ///
     /// # Errors
-    /// The input is no backup, or its beginning is damaged.
+    /// The input is not a backup, or its beginning is corrupt.
     pub fn open(input: R) -> Result<Self, BackupError> {
         let next = Record { offset: 0, kind: 0, body: Bytes::new() };
         let head = Head { index: 0, term: 0, time_us: 0, entries: 0, cluster_name: String::new() };
@@ -66,14 +66,14 @@ impl<R: Read> Reader<R> {
         if version == 0 {
             return Err(BackupError::Damaged {
                 offset: 0,
-                what: "there is a version that cannot be",
+                what: "invalid format version",
             });
         }
         if version > BACKUP_VERSION {
             return Err(BackupError::Newer { found: version });
         }
         reader.advance()?;
-        reader.head = reader.next.head().ok_or_else(|| reader.damaged("no head follows"))?;
+        reader.head = reader.next.head().ok_or_else(|| reader.damaged("missing header"))?;
         reader.left = reader.head.entries;
         reader.advance()?;
         if reader.next.kind == SETTINGS {
@@ -90,7 +90,7 @@ impl<R: Read> Reader<R> {
         self.settings
     }
 
-    /// What the backup holds.
+    /// The backup's header.
     pub const fn head(&self) -> &Head {
         &self.head
     }
@@ -108,18 +108,18 @@ impl<R: Read> Reader<R> {
         Ok(Some(body))
     }
 
-    /// The next entry; none when that was all. Then the whole file is as it was written.
+    /// Returns the next entry, or `None` at the end, once the whole file is verified.
     ///
     /// # Errors
-    /// The file is damaged or cannot be read.
+    /// The file is corrupt or cannot be read.
     pub fn entry(&mut self) -> Result<Option<Entry>, BackupError> {
         if self.next.kind == END {
             return self.check_end().map(|()| None);
         }
         let entry = self.next.entry().filter(Entry::is_intact);
-        let entry = entry.ok_or_else(|| self.damaged("an entry should follow"))?;
+        let entry = entry.ok_or_else(|| self.damaged("missing or invalid entry"))?;
         if entry.index <= self.last || entry.index > self.head.index || self.left == 0 {
-            return Err(self.damaged("an entry follows that should not"));
+            return Err(self.damaged("unexpected entry"));
         }
         (self.last, self.left) = (entry.index, self.left.saturating_sub(1));
         self.advance()?;
@@ -132,17 +132,17 @@ impl<R: Read> Reader<R> {
         }
         // The digest covers everything before its own record.
         if self.next.body != self.digest.clone().finalize()[..] {
-            return Err(self.damaged("the checksum of the whole does not hold"));
+            return Err(self.damaged("file checksum mismatch"));
         }
         let mut beyond = [0];
         match self.input.read(&mut beyond) {
             Ok(0) => Ok(()),
-            Ok(_) => Err(BackupError::Damaged { offset: self.offset, what: "it should end" }),
+            Ok(_) => Err(BackupError::Damaged { offset: self.offset, what: "trailing data" }),
             Err(source) => Err(BackupError::Unreadable { offset: self.offset, source }),
         }
     }
 
-    /// The SHA-256 at the end: it names this backup. Only once all entries were read.
+    /// The SHA-256 that identifies this backup. Available once all entries have been read.
     pub fn digest(&self) -> Option<[u8; 32]> {
         self.next.body.first_chunk().copied().filter(|_| self.next.kind == END)
     }
@@ -155,11 +155,11 @@ impl<R: Read> Reader<R> {
         let length = [a, b, c, d];
         let bytes = usize::try_from(u32::from_le_bytes(length)).unwrap_or(usize::MAX);
         if bytes > RECORD_BYTES_MAX {
-            return Err(BackupError::Damaged { offset, what: "a length cannot be" });
+            return Err(BackupError::Damaged { offset, what: "invalid record length" });
         }
         let body = self.take(bytes)?;
         if record_crc(offset, length, kind, &[&body]) != u32::from_le_bytes(crc) {
-            return Err(BackupError::Damaged { offset, what: "a checksum does not hold" });
+            return Err(BackupError::Damaged { offset, what: "record checksum mismatch" });
         }
         if kind == END {
             self.digest = before;
@@ -168,7 +168,7 @@ impl<R: Read> Reader<R> {
         Ok(())
     }
 
-    /// The next `count` bytes. Memory grows only as they come.
+    /// Reads `count` bytes, allocating only as they arrive.
     fn take(&mut self, count: usize) -> Result<Bytes, BackupError> {
         let mut bytes = Vec::new();
         let mut input = Read::take(&mut self.input, count as u64);

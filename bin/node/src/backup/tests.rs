@@ -1,11 +1,11 @@
-//! The format is frozen, and nothing that was changed or cut gets through.
+//! Tests that the format is stable and that corruption and truncation are detected.
 
 use bytes::Bytes;
 use wal::{Entry, EntryKind};
 
 use super::{BackupError, Head, Reader, Writer, contents::Contents};
 
-/// A small one of everything.
+/// A small backup with a header, a state and entries.
 fn sample() -> Vec<u8> {
     with_state(b"the state")
 }
@@ -44,7 +44,7 @@ fn read(bytes: &[u8]) -> Result<(Vec<u8>, Vec<u64>), BackupError> {
 }
 
 #[test]
-fn a_newer_version_is_told_and_is_no_damage() {
+fn a_newer_version_is_not_reported_as_corruption() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("backup");
     let mut next = sample();
@@ -52,7 +52,7 @@ fn a_newer_version_is_told_and_is_no_damage() {
     std::fs::write(&file, next).unwrap();
     let error = Contents::of(&file).unwrap_err();
     assert_eq!(error.exit_code(), 2);
-    let said = ": its format is 2 and this program knows 1: use the newer program";
+    let said = ": the backup has format version 2, but this program supports up to 1: use a newer release";
     assert!(error.to_string().ends_with(said), "{error}");
 }
 
@@ -68,7 +68,7 @@ fn golden_bytes_of_version_1() {
 }
 
 #[test]
-fn every_changed_bit_and_every_cut_is_told_with_its_place() {
+fn every_bit_flip_and_truncation_is_reported_with_its_offset() {
     let bytes = sample();
     for at in 0..bytes.len() {
         let error = read(&bytes[..at]).unwrap_err();
@@ -80,7 +80,7 @@ fn every_changed_bit_and_every_cut_is_told_with_its_place() {
             | BackupError::NewerState
             | BackupError::Damaged { .. } => false,
         };
-        assert!(is_told, "cut at {at}: {error}");
+        assert!(is_told, "truncated at {at}: {error}");
         for bit in 0..8 {
             let mut damaged = bytes.clone();
             damaged[at] ^= 1 << bit;
@@ -97,32 +97,32 @@ fn every_changed_bit_and_every_cut_is_told_with_its_place() {
     }
     let longer = [&bytes[..], b"\0"].concat();
     let error = read(&longer).unwrap_err();
-    assert_eq!(error.to_string(), format!("at byte {} it should end", bytes.len()));
+    assert_eq!(error.to_string(), format!("trailing data at byte {}", bytes.len()));
 }
 
 #[test]
-fn records_that_are_whole_and_in_the_wrong_place_are_refused() {
+fn valid_records_at_the_wrong_offset_are_rejected() {
     let bytes = sample();
     let length = 9 + 21 + 5;
     let end = bytes.len() - 9 - 32;
     let mut swapped = bytes.clone();
     swapped.copy_within(end - length..end, end - 2 * length);
     let error = read(&swapped).unwrap_err().to_string();
-    assert_eq!(error, format!("at byte {} a checksum does not hold", end - 2 * length));
+    assert_eq!(error, format!("record checksum mismatch at byte {}", end - 2 * length));
 }
 
 #[test]
-fn a_state_that_cannot_be_is_refused() {
+fn an_invalid_state_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("backup");
     for (bytes, exit_code, said) in [
-        (with_state(b"\0\xff"), 4, "a state begins that cannot be"),
+        (with_state(b"\0\xff"), 4, "invalid state at byte 0"),
         (
             with_state(b"\x7f"),
             2,
-            "something that this program does not know: use the newer program",
+            "data that this program does not support: use a newer release",
         ),
-        (b"something else".to_vec(), 2, ": it is no backup"),
+        (b"something else".to_vec(), 2, ": not a Holdfast backup"),
     ] {
         std::fs::write(&file, bytes).unwrap();
         let error = Contents::of(&file).unwrap_err();

@@ -1,4 +1,4 @@
-//! Writing a backup, into memory that the caller empties.
+//! Writes a backup into a buffer that the caller drains.
 
 use replication::{Settings, SettingsV1};
 use sha2::{Digest, Sha256};
@@ -53,7 +53,7 @@ impl Writer {
         self.record(ENTRY, &[numbers.as_flattened(), &checksum, &kind, payload], out);
     }
 
-    /// There is no more.
+    /// Writes the end record.
     pub fn end(mut self, out: &mut Vec<u8>) {
         let digest = self.digest.clone().finalize();
         self.record(END, &[&digest], out);
@@ -62,7 +62,7 @@ impl Writer {
     fn record(&mut self, kind: u8, body: &[&[u8]], out: &mut Vec<u8>) {
         let length: usize = body.iter().map(|part| part.len()).sum();
         assert!(length <= RECORD_BYTES_MAX, "a record of {length} bytes");
-        let length = u32::try_from(length).expect("it is within the bound").to_le_bytes();
+        let length = u32::try_from(length).expect("the length was checked above").to_le_bytes();
         let start = out.len();
         out.reserve(RECORD_HEAD_BYTES);
         out.extend_from_slice(&length);
@@ -72,7 +72,7 @@ impl Writer {
         self.pass(out, start);
     }
 
-    /// Take the bytes of `out` from `start` on into the digest: they are a part of the file.
+    /// Adds `out[start..]` to the file's digest and length.
     fn pass(&mut self, out: &[u8], start: usize) {
         let written = &out[start..];
         self.digest.update(written);

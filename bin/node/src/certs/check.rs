@@ -1,5 +1,5 @@
-//! The check that a node passes before it starts. The check reads the files as the transport does and judges
-//! chains as the peers do, so that it refuses nothing that they take; it only says better what is wrong.
+//! Certificate validation at startup. Files are read as the transport reads them and chains are verified as peers
+//! verify them, so nothing that they accept is rejected. The purpose is a better error message.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -35,16 +35,15 @@ pub(super) fn check_at(
         && found.cluster != genesis.cluster
     {
         let problem = format!(
-            "it is a certificate of cluster {}, and the data is of cluster {} (\"{}\"): use the \
-             folder that was made for this cluster",
+            "it is a certificate of cluster {}, but the data belongs to cluster {} (\"{}\"): use the node \
+             directory created for this cluster",
             found.cluster, genesis.cluster, genesis.cluster_name
         );
         return Err(wrong(path, problem));
     }
     if found.node != config.node.id {
         let problem = format!(
-            "it is the certificate of node {}, and this is node {}: use the folder that was made \
-             for this node",
+            "it is the certificate of node {}, and this is node {}: use the directory created for this node",
             found.node, config.node.id
         );
         return Err(wrong(path, problem));
@@ -56,14 +55,14 @@ pub(super) fn check_at(
     Ok(found)
 }
 
-/// A certificate that clients are to be served under.
+/// Validates a certificate for the client port.
 pub(super) fn check_for_clients(
     path: &Path,
     name: Option<&str>,
     now_s: i64,
 ) -> Result<(), NodeError> {
     let chain = read_chain(path)?;
-    check_dates(path, &parse(path, &chain[0])?, now_s, "renew it where it comes from")?;
+    check_dates(path, &parse(path, &chain[0])?, now_s, "renew it with its issuer")?;
     let Some(name) = name else { return Ok(()) };
     let unusable =
         |error: &dyn std::error::Error| wrong(path, format!("it cannot be used: {error}"));
@@ -78,13 +77,13 @@ fn wrong(path: &Path, problem: String) -> NodeError {
     NodeError::Certificate { path: path.to_path_buf(), problem }
 }
 
-/// While one authority follows another, the file holds both, and it is enough that one is good.
+/// Checks that at least one CA is currently valid. During a CA rotation the file holds both.
 fn check_authorities(
     path: &Path,
     authorities: &[CertificateDer<'static>],
     now_s: i64,
 ) -> Result<(), NodeError> {
-    let mend = "make a new cluster CA and new certificates";
+    let mend = "create a new cluster CA and new certificates";
     let check = |der| check_dates(path, &parse(path, der)?, now_s, mend);
     let mut first = Ok(());
     for checked in authorities.iter().map(check) {
@@ -113,7 +112,7 @@ fn check_dates(
     }
 }
 
-/// Would peers take the node's certificate, whether it dials or is dialled?
+/// Checks that peers would accept the certificate, both as a client and as a server.
 pub(super) fn check_chain(
     config: &Config,
     authorities: Vec<CertificateDer<'static>>,
@@ -122,7 +121,7 @@ pub(super) fn check_chain(
 ) -> Result<(), NodeError> {
     let (ca_path, path) = (&config.tls.ca, &config.tls.cert);
     let no_authority = |error: &dyn std::error::Error| {
-        wrong(ca_path, format!("it holds a certificate that is no authority: {error}"))
+        wrong(ca_path, format!("it contains a certificate that is not a CA: {error}"))
     };
     let mut roots = RootCertStore::empty();
     for authority in authorities {
@@ -151,12 +150,12 @@ pub(super) fn check_chain(
         );
         let problem = if is_foreign {
             format!(
-                "it was not issued by the CA in {}: use the two of one cluster; the certificate of an \
-                 authority in between belongs into the same file, behind the node's",
+                "it was not issued by the CA in {}: use files from the same cluster, and append any \
+                 intermediate CA certificate after the node's certificate",
                 ca_path.display()
             )
         } else {
-            format!("other nodes would not take it: {error}")
+            format!("other nodes would reject it: {error}")
         };
         wrong(path, problem)
     })
@@ -166,7 +165,7 @@ fn check_key(path: &Path, chain: Vec<CertificateDer<'static>>) -> Result<(), Nod
     let key = read_private_key(path)?;
     let Err(error) = CertifiedKey::from_der(chain, key, &default_provider()) else { return Ok(()) };
     let problem = if matches!(error, rustls::Error::InconsistentKeys(_)) {
-        "it is not the key of the node's certificate: use the two of one folder".to_owned()
+        "it is not the key of the node's certificate: use the key and certificate from the same node directory".to_owned()
     } else {
         format!("it cannot be used: {error}")
     };

@@ -1,7 +1,7 @@
-//! What the tools need to know of a certificate or a public key, and rustls does not tell (RFC 5280, 4.1). Only
-//! the operator's own files are read here; whether a certificate is to be trusted is for rustls to say.
+//! Minimal X.509 parser for the fields that rustls does not expose (RFC 5280, 4.1). It reads only the operator's
+//! own files; rustls decides what to trust.
 //!
-//! What always holds: what is not needed is passed over unread, and no bytes make this panic.
+//! Invariants: unneeded fields are skipped, and no input causes a panic.
 
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -46,17 +46,17 @@ const NEVER_S: i64 = 253_402_300_799;
 /// A tag, and the content under it.
 type Value<'a> = (u8, &'a [u8]);
 
-/// What a certificate says.
+/// The parsed fields of a certificate.
 #[derive(Debug)]
 pub(crate) struct Certificate {
-    /// Good from then and until then, in seconds since 1970.
+    /// The validity period, in seconds since 1970.
     pub(super) not_before_s: i64,
     pub(super) not_after_s: i64,
     /// The URIs among its alternative names.
     pub(super) uris: Vec<String>,
     /// The DNS names and IP addresses among them.
     pub(super) hosts: Vec<String>,
-    /// Its extended key usage, if it has one, allows both.
+    /// Whether the extended key usage, if present, allows server and client authentication.
     pub(super) serves_and_dials: bool,
     /// Its subject, still encoded.
     pub(super) subject: Vec<u8>,
@@ -71,7 +71,7 @@ impl Certificate {
     pub(super) fn read(der: &[u8]) -> Option<Self> {
         let [(SEQUENCE, signed), _algorithm, _signature] = sequence(der)?[..] else { return None };
         let fields = values(signed)?;
-        // Before them stand a serial number and, but in the first version, the version.
+        // Skip the serial number and the optional version.
         let mut sequences = fields.iter().filter(|(tag, _)| *tag == SEQUENCE).map(|field| field.1);
         let (_algorithm, issuer) = (sequences.next()?, sequences.next()?);
         let [from, until] = values(sequences.next()?)?[..] else { return None };
@@ -128,8 +128,8 @@ impl Certificate {
         Some(())
     }
 
-    /// This authority as it stands in the certificates that it signs. None for a name that `rcgen` would write in
-    /// another way, so that no chain would lead back here.
+    /// Returns this CA's issuer parameters, or `None` if `rcgen` would encode its name differently, which would
+    /// break the chain.
     pub(super) fn as_issuer(&self) -> Option<CertificateParams> {
         let mut name = DistinguishedName::new();
         for (_, part) in values(&self.subject)? {
@@ -182,7 +182,7 @@ impl PublicKeyData for PublicKey {
 fn values(mut bytes: &[u8]) -> Option<Vec<Value<'_>>> {
     let mut values = Vec::new();
     while let [tag, first, rest @ ..] = bytes {
-        // A length above 127 stands in further bytes, and the first says in how many.
+        // For lengths above 127, the first byte gives the number of length bytes.
         let (length, rest) = match first.checked_sub(0x80) {
             None => (usize::from(*first), rest),
             Some(count @ 1..=4) => {

@@ -1,4 +1,4 @@
-//! A node starts with its own certificate of its own cluster, in its time, and with no other.
+//! Tests for issuing, renewing and validating certificates.
 
 use std::{fs, sync::Arc, time::UNIX_EPOCH};
 
@@ -13,7 +13,7 @@ use crate::{
 const NOW_S: u64 = 1_800_000_000;
 
 #[test]
-fn what_init_made_is_accepted() {
+fn certificates_from_init_are_accepted() {
     let cluster = Cluster::new();
     let (config, genesis) = cluster.node(1);
     let found = check_node_certificate(&config, Some(&genesis)).unwrap();
@@ -22,14 +22,14 @@ fn what_init_made_is_accepted() {
     let year = i64::try_from(NODE_DAYS * DAY_SECONDS).unwrap();
     let left = found.not_after_s - seconds_since_1970(SystemTime::now());
     assert!((year - 120..=year).contains(&left), "{left} seconds are left");
-    // A node that asks to join has no genesis.
+    // A joining node has no genesis.
     assert_eq!(check_node_certificate(&config, None).unwrap(), found);
     assert_eq!(cluster.node(2).0.node.id, NodeId(2));
     let (config, genesis) = cluster.node(2);
     assert_eq!(check_node_certificate(&config, Some(&genesis)).unwrap().hosts, ["10.0.0.2"]);
 }
 
-/// As the nodes and the clients see it: rustls takes the certificate for dialling and for serving.
+/// rustls accepts the certificate for both client and server authentication.
 #[test]
 fn rustls_accepts_what_is_issued() {
     use rustls::{
@@ -63,7 +63,7 @@ fn rustls_accepts_what_is_issued() {
 }
 
 #[test]
-fn one_of_another_cluster_is_refused() {
+fn a_certificate_of_another_cluster_is_rejected() {
     let (ours, theirs) = (Cluster::new(), Cluster::new());
     let (mut config, genesis) = ours.node(1);
     let (foreign, _) = theirs.node(1);
@@ -75,7 +75,7 @@ fn one_of_another_cluster_is_refused() {
 }
 
 #[test]
-fn one_of_another_node_is_refused() {
+fn a_certificate_of_another_node_is_rejected() {
     let cluster = Cluster::new();
     let (mut config, genesis) = cluster.node(1);
     config.tls = cluster.node(2).0.tls;
@@ -84,7 +84,7 @@ fn one_of_another_node_is_refused() {
 }
 
 #[test]
-fn one_of_another_ca_is_refused() {
+fn a_certificate_from_another_ca_is_rejected() {
     let (ours, theirs) = (Cluster::new(), Cluster::new());
     let (mut config, genesis) = ours.node(1);
     config.tls.ca = theirs.node(1).0.tls.ca;
@@ -100,19 +100,19 @@ fn another_key_is_refused() {
 }
 
 #[test]
-fn one_that_names_no_node_is_refused() {
+fn a_certificate_without_a_node_id_is_rejected() {
     let cluster = Cluster::new();
     let (mut config, genesis) = cluster.node(1);
     config.tls.cert = config.tls.ca.clone();
-    refused(&config, &genesis, &config.tls.cert, "it names neither cluster nor node");
+    refused(&config, &genesis, &config.tls.cert, "it contains no cluster or node id");
     let garbage = cluster.layout.dir().join("garbage.pem");
     fs::write(&garbage, "garbage").unwrap();
     config.tls.cert = garbage;
-    refused(&config, &genesis, &config.tls.cert, "it is no PEM certificate");
+    refused(&config, &genesis, &config.tls.cert, "not a PEM certificate");
 }
 
 #[test]
-fn dates_are_held_to_the_second() {
+fn validity_is_checked_to_the_second() {
     let cluster = Cluster::new();
     let (mut config, genesis) = cluster.node(1);
     let made = UNIX_EPOCH + Duration::from_secs(NOW_S);
@@ -139,7 +139,7 @@ fn dates_are_held_to_the_second() {
 }
 
 #[test]
-fn one_more_node_gets_a_folder_without_a_genesis() {
+fn issue_creates_a_node_directory_without_a_genesis() {
     let cluster = Cluster::new();
     let issue = |node: u64, host: &str| {
         let at = HostPort::parse_or_port(host, 7410).unwrap();
@@ -155,15 +155,15 @@ fn one_more_node_gets_a_folder_without_a_genesis() {
     let found = check_node_certificate(&config, None).unwrap();
     assert_eq!((found.cluster, found.node), (cluster.node(1).1.cluster, NodeId(3)));
     let twice = issue(3, "d.example.org").unwrap_err();
-    assert!(twice.to_string().starts_with("there is a node 3 already"), "{twice}");
+    assert!(twice.to_string().starts_with("node 3 already exists"), "{twice}");
     assert!(issue(0, "d.example.org").unwrap_err().to_string().starts_with("--node 0: allowed"));
-    // The next one is told of this one.
+    // The next node's configuration lists this one.
     issue(4, "d.example.org").unwrap();
     let next = Config::load(&cluster.layout.node(NodeId(4)).join("node.toml")).unwrap();
     assert_eq!(next.cluster.nodes.iter().map(|known| known.id.0).collect::<Vec<_>>(), [1, 2, 3, 4]);
     fs::remove_file(cluster.layout.ca_key()).unwrap();
     let keyless = issue(5, "e.example.org").unwrap_err().to_string();
-    assert!(keyless.contains("ca.key is not there: run this where"), "{keyless}");
+    assert!(keyless.contains("ca.key is missing: run this"), "{keyless}");
 }
 
 #[test]
@@ -183,12 +183,12 @@ fn renewing_keeps_key_and_names() {
     assert!(shown.contains(&format!("node 2 of cluster {}, hosts 10.0.0.2, ", genesis.cluster)));
     assert!(shown.contains("(365 days)") || shown.contains("(364 days)"), "{shown}");
     let missing = command(&CertsCommand::Show { dir, node: Some(9) }).unwrap_err();
-    assert!(missing.to_string().starts_with("there is no folder "), "{missing}");
+    assert!(missing.to_string().starts_with("there is no directory "), "{missing}");
 }
 
-/// As `openssl` writes them, with what it writes around them.
+/// The keys are `openssl` output, including the text around the PEM blocks.
 #[test]
-fn a_key_of_ones_own_is_taken_in_every_form() {
+fn external_keys_are_accepted_in_every_format() {
     let cluster = Cluster::new();
     let (mut config, genesis) = cluster.node(1);
     let authority = Authority::load(&cluster.layout.ca_cert(), &cluster.layout.ca_key()).unwrap();
@@ -207,13 +207,12 @@ fn a_key_of_ones_own_is_taken_in_every_form() {
     }
     assert_eq!(tried, 3);
     config.tls.key = cluster.keep("locked.key", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n");
-    refused(&config, &genesis, &config.tls.key, "it is no private key in PEM without a password");
+    refused(&config, &genesis, &config.tls.key, "not an unencrypted PEM private key");
 }
 
-/// A company's own authority, one under it that makes the certificates, and a file that holds all the
-/// authorities that the company trusts.
+/// A company root CA, an issuing intermediate, and a bundle of all trusted CAs.
 #[test]
-fn chains_and_bundles_are_taken_as_the_transport_takes_them() {
+fn chains_and_bundles_are_accepted_as_in_the_transport() {
     let cluster = Cluster::new();
     let (mut config, genesis) = cluster.node(1);
     let (root, root_pem) = authority("root", None);
@@ -230,15 +229,15 @@ fn chains_and_bundles_are_taken_as_the_transport_takes_them() {
     refused(&config, &genesis, &config.tls.cert, "it was not issued by the CA in ");
 }
 
-/// What `openssl` wrote for the authority of this name: its certificate and its key.
+/// The certificate and key that `openssl` wrote for the named CA.
 fn own_authority(name: &str) -> &'static str {
     let mut all = include_str!("../../testdata/own-authorities.txt").split("\n= ");
     all.find_map(|text| text.strip_prefix(name)).unwrap()
 }
 
-/// Its name has five parts in three kinds of text, and it ends after 2049, when dates change their form.
+/// The subject has five parts in three string types, and the CA expires after 2049, when the date encoding changes.
 #[test]
-fn an_authority_made_by_another_tool_issues_what_peers_take() {
+fn an_external_ca_issues_certificates_that_peers_accept() {
     let cluster = Cluster::new();
     let (mut config, genesis) = cluster.node(1);
     config.tls.ca = cluster.keep("company.pem", own_authority("company"));
@@ -254,9 +253,9 @@ fn an_authority_made_by_another_tool_issues_what_peers_take() {
     assert_eq!(found.hosts, hosts);
 }
 
-/// What a company adds to its certificates is no reason to refuse them; nor is the date that means "never".
+/// Custom extensions and the "never expires" date are valid.
 #[test]
-fn unknown_extensions_and_the_last_date_are_taken() {
+fn unknown_extensions_and_the_maximum_date_are_accepted() {
     let mut params = params("odd", SystemTime::now(), 1);
     let id = [1, 3, 6, 1, 4, 1, 16_385, u64::MAX];
     params.custom_extensions = vec![rcgen::CustomExtension::from_oid_content(&id, vec![5, 0])];
@@ -268,13 +267,13 @@ fn unknown_extensions_and_the_last_date_are_taken() {
     assert!(Certificate::read(&endless).is_none());
 }
 
-/// Of `DC=org, DC=example` only one part would be written, and no peer would take the certificate.
+/// Only one part of `DC=org, DC=example` would be written, and peers would reject the certificate.
 #[test]
 fn an_authority_whose_name_repeats_a_part_issues_nothing() {
     let cluster = Cluster::new();
     let path = cluster.keep("domain.pem", own_authority("domain"));
     let error = Authority::load(&path, &path).unwrap_err().to_string();
-    assert!(error.contains("domain.pem: its name cannot be written"), "{error}");
+    assert!(error.contains("domain.pem: this CA's subject name is not supported"), "{error}");
 }
 
 #[test]
@@ -285,7 +284,7 @@ fn a_damaged_certificate_is_read_or_refused() {
         let whole = read_certificates(&path).unwrap().remove(0);
         for at in 0..whole.len() {
             let cut = parse(&path, &whole[..at].into()).unwrap_err().to_string();
-            assert!(cut.contains("it is no certificate"), "{cut}");
+            assert!(cut.contains("not an X.509 certificate"), "{cut}");
             for bit in 0..8 {
                 let mut damaged = whole.to_vec();
                 damaged[at] ^= 1 << bit;

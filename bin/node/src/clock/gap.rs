@@ -95,8 +95,8 @@ impl GapDetector {
 }
 
 impl Clock {
-    /// Sets the time at which the node last ran; 0 stands for unknown. Log time is used if it is slightly newer, or
-    /// if nothing is stored: after a restore, or an upgrade from 0.2.0.
+    /// Sets the time at which the node last ran; 0 means unknown. Log time is used if it is slightly newer, or if
+    /// nothing is stored: after a restore, or an upgrade from 0.2.0.
     pub(crate) fn resume(&self, stored_us: u64, log_time_us: u64) {
         // The log of a single node may hold timestamps from an unconfirmed clock.
         let is_plausible = stored_us == 0 || log_time_us.saturating_sub(stored_us) <= JUMP_US_MAX;
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn log_time_stands_in_for_a_time_that_was_never_stored() {
+    fn log_time_is_used_if_no_time_was_stored() {
         for (log_time_us, has_gap) in
             [(0, false), (host_us(), false), (host_us() - 8 * DAY_US, true)]
         {

@@ -1,4 +1,4 @@
-//! Times in UTC as people and RFC 3339 have them.
+//! UTC formatting and parsing (RFC 3339).
 
 use std::borrow::Cow;
 
@@ -15,8 +15,7 @@ const DAYS_TO_1970: i64 = 719_468;
 /// The calendar repeats itself after 400 years.
 const DAYS_OF_400_YEARS: i64 = 146_097;
 
-/// The day and the time of day, `2026-01-31` and `12:00:00`, so many seconds after 1970; none for what is no
-/// year of four digits.
+/// Formats seconds since 1970 as `2026-01-31` and `12:00:00`. `None` unless the year has four digits.
 pub(crate) fn day_and_time(seconds: i64) -> Option<(String, String)> {
     let text = without_zone(seconds)?;
     let (day, time) = text.split_once('T')?;
@@ -122,13 +121,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_second_is_shown_as_another_library_does(seconds in FIRST_S..=LAST_S) {
+        fn seconds_are_formatted_as_by_jiff(seconds in FIRST_S..=LAST_S) {
             let expected = Timestamp::from_second(seconds).unwrap().to_string();
             prop_assert_eq!(to_the_second(seconds), Some(expected));
         }
 
         #[test]
-        fn microseconds_are_shown_as_another_library_does(
+        fn microseconds_are_formatted_as_by_jiff(
             time_us in prop_oneof![0..=253_402_207_200_999_999_u64, any::<u64>()]
         ) {
             prop_assert_eq!(rfc3339(time_us), expected_us(time_us));
@@ -137,12 +136,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_shown_is_read_again(time_us in 0..=253_402_207_200_999_999_u64) {
+        fn formatting_and_parsing_round_trip(time_us in 0..=253_402_207_200_999_999_u64) {
             prop_assert_eq!(from_rfc3339(&rfc3339(time_us)), Some(time_us));
         }
 
         #[test]
-        fn any_text_is_read_as_another_library_does_or_not_at_all(
+        fn parsing_agrees_with_jiff(
             text in "20[0-9]{2}-[01][0-9]-[0-3][0-9]T[0-2][0-9]:[0-6][0-9]:[0-5][0-9](\\.[0-9]{1,6})?(Z|[+-]0[0-9]:[0-5]0)",
         ) {
             let expected = text.parse::<Timestamp>().ok().map(Timestamp::as_microsecond);
@@ -152,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_time_is_not_read() {
+    fn invalid_times_are_rejected() {
         for text in [
             "",
             "2026-12-24",
@@ -198,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn every_day_of_400_years_is_shown_as_another_library_does() {
+    fn every_day_of_400_years_is_formatted_as_by_jiff() {
         for day in 0..DAYS_OF_400_YEARS {
             let seconds = FIRST_S + 1_600 * 365 * DAY_S + day * DAY_S;
             let expected = Timestamp::from_second(seconds).unwrap().to_string();
@@ -207,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_year_of_four_digits_is_not_shown() {
+    fn years_beyond_four_digits_are_not_formatted() {
         for seconds in [i64::MIN, FIRST_S - 1, LAST_S + 1, i64::MAX] {
             assert_eq!(to_the_second(seconds), None, "{seconds}");
         }

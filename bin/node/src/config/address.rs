@@ -12,7 +12,7 @@ use std::{
 /// The peer port when none is written; the client port is the next one.
 pub const PEER_PORT_DEFAULT: u16 = 7410;
 
-/// The longest host: as a URL it still fits where the log keeps it. DNS allows 253.
+/// The longest host whose URL fits in a configuration entry. DNS allows 253.
 const HOST_BYTES_MAX: usize = replication::ADDRESS_BYTES_MAX - "https://[]:65535".len();
 
 /// A host and a port.
@@ -34,7 +34,7 @@ pub struct ClientUrl {
 }
 
 impl HostPort {
-    /// What [`FromStr`] allows, in words.
+    /// A description of the accepted syntax, for errors.
     pub const ALLOWED: &'static str = "HOST:PORT with a DNS name, an IPv4 address or an IPv6 address in brackets, port 1 to 65535";
 
     /// Parse `HOST[:PORT]`; `None` when it is neither.
@@ -88,13 +88,13 @@ impl fmt::Display for HostPort {
 }
 
 impl ClientUrl {
-    /// What [`FromStr`] allows, in words.
+    /// A description of the accepted syntax, for errors.
     pub const ALLOWED: &'static str = "https://HOST[:PORT], or http://HOST[:PORT] with \
                                        tls.client = \"off\", without a path";
 }
 
 impl ClientUrl {
-    /// As a browser writes it and people read it: without the port that its scheme means anyway.
+    /// The URL's origin, without the scheme's default port.
     #[must_use]
     pub fn origin(&self) -> String {
         let port = if self.https { ":443" } else { ":80" };

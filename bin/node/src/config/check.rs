@@ -1,4 +1,4 @@
-//! Makes checked values of what `node.toml` says: every bound, and complaints that name the place.
+//! Validates `node.toml`. Errors name the file, line and key.
 
 use std::{
     fmt,
@@ -16,7 +16,7 @@ use super::{
     raw::{At, RawClusterNode, RawConfig, RawLog, RawMetrics, RawStorage, RawTiming, RawTlsClient},
 };
 
-/// A configuration that no node can run: where, what and what would do.
+/// An invalid configuration: the location, the problem and the allowed values.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ConfigError {
     file: PathBuf,
@@ -26,7 +26,7 @@ pub struct ConfigError {
     allowed: Option<String>,
 }
 
-/// The text with the name of its file: makes complaints out of byte offsets.
+/// A file's name and text, for turning byte offsets into errors.
 #[derive(Debug)]
 pub(super) struct Source<'a> {
     file: &'a Path,
@@ -65,7 +65,7 @@ pub(super) fn check(source: &Source<'_>, raw: &RawConfig) -> Result<Config, Conf
     Ok(config)
 }
 
-/// Check that the files and folders that the configuration names are there.
+/// Checks that the files and directories in the configuration exist.
 pub(super) fn files_present(
     source: &Source<'_>,
     raw: &RawConfig,
@@ -98,7 +98,7 @@ pub(super) fn files_present(
     }
     if !config.node.data_dir.is_dir() {
         let problem = format!("there is no directory {}", config.node.data_dir.display());
-        let allowed = "the data directory that `node init` or `node certs issue` made";
+        let allowed = "the data directory created by `node init` or `node certs issue`";
         return Err(source.at(&raw.node.data_dir, "node.data_dir", problem, allowed));
     }
     Ok(())
@@ -132,7 +132,7 @@ fn path(
 fn cluster(source: &Source<'_>, raw: &RawConfig, folder: &Path) -> Result<Cluster, ConfigError> {
     let name = &raw.cluster.name;
     if !is_cluster_name(name.get_ref()) {
-        let problem = format!("{:?} is no cluster name", name.get_ref());
+        let problem = format!("{:?} is not a valid cluster name", name.get_ref());
         return Err(source.at(name, "cluster.name", problem, CLUSTER_NAME_ALLOWED));
     }
     let written = raw.cluster.nodes.get_ref();
@@ -158,14 +158,14 @@ fn cluster(source: &Source<'_>, raw: &RawConfig, folder: &Path) -> Result<Cluste
     let fence = raw.cluster.fence.as_ref().map(|written| {
         let command = written.get_ref().trim();
         if command.is_empty() {
-            let allowed = "a command that switches off the node whose number it is given";
+            let allowed = "a command that powers off the node whose id it receives";
             return Err(source.at(written, "cluster.fence", "is empty", allowed));
         }
         Ok(command.to_owned())
     });
     let public = raw.cluster.public.as_ref().map(|written| {
         written.get_ref().parse().map_err(|()| {
-            let problem = format!("{:?} is no address for browsers", written.get_ref());
+            let problem = format!("{:?} is not a valid URL", written.get_ref());
             source.at(written, "cluster.public", problem, ClientUrl::ALLOWED)
         })
     });
@@ -196,11 +196,11 @@ fn cluster_node(
     folder: &Path,
 ) -> Result<ClusterNode, ConfigError> {
     let peer = raw.peer.get_ref().parse().map_err(|()| {
-        let problem = format!("{:?} is no address", raw.peer.get_ref());
+        let problem = format!("{:?} is not a valid address", raw.peer.get_ref());
         source.at(&raw.peer, "cluster.nodes.peer", problem, HostPort::ALLOWED)
     })?;
     let client = raw.client.get_ref().parse().map_err(|()| {
-        let problem = format!("{:?} is no client URL", raw.client.get_ref());
+        let problem = format!("{:?} is not a valid client URL", raw.client.get_ref());
         source.at(&raw.client, "cluster.nodes.client", problem, ClientUrl::ALLOWED)
     })?;
     let written = raw.data_dir.as_ref();
@@ -221,7 +221,7 @@ fn listen(
     match written.get_ref().parse::<SocketAddr>() {
         Ok(address) if address.port() != 0 => Ok(address),
         Ok(_) | Err(_) => {
-            let problem = format!("{:?} is no address to listen on", written.get_ref());
+            let problem = format!("{:?} is not a valid listen address", written.get_ref());
             let allowed = "IP:PORT such as 0.0.0.0:7410 or [::]:7410, port 1 to 65535";
             Err(source.at(written, key, problem, allowed))
         }
@@ -243,12 +243,12 @@ fn names(
         let parsed = HostPort::parse_or_port(text, 1).filter(|_| !text.contains(':'));
         parsed
             .map(|at| at.host)
-            .ok_or_else(|| source.at(written, key, format!("{text:?} is no host name"), &allowed))
+            .ok_or_else(|| source.at(written, key, format!("{text:?} is not a valid host name"), &allowed))
     };
     written.get_ref().iter().map(name).collect()
 }
 
-/// Everyone who reaches this listener sees the metrics, so only this machine may.
+/// This listener has no authentication, so it must be on loopback.
 fn listen_metrics(
     source: &Source<'_>,
     written: Option<&At<String>>,
@@ -259,7 +259,7 @@ fn listen_metrics(
     match written.get_ref().parse::<SocketAddr>() {
         Ok(address) if address.port() != 0 && address.ip().is_loopback() => Ok(Some(address)),
         Ok(_) | Err(_) => {
-            let problem = format!("{:?} is no loopback address to listen on", written.get_ref());
+            let problem = format!("{:?} is not a loopback address with a port", written.get_ref());
             let allowed = "\"off\", or IP:PORT such as 127.0.0.1:7412 or [::1]:7412";
             Err(source.at(written, "listen.metrics", problem, allowed))
         }
@@ -313,7 +313,7 @@ fn timing(source: &Source<'_>, raw: &RawTiming) -> Result<Timing, ConfigError> {
             None => ("timing.heartbeat_ms", raw.heartbeat_ms.as_ref()),
         };
         let problem = format!(
-            "an election timeout of {} ms leaves no room for heartbeats every {} ms",
+            "an election timeout of {} ms is too short for heartbeats every {} ms",
             timing.election_ms, timing.heartbeat_ms
         );
         let allowed = "election_ms of at least 2 * heartbeat_ms";
@@ -410,7 +410,7 @@ fn own_node_listed(
     Err(source.at(&raw.node.id, "node.id", problem, &format!("one of {}", listed.join(", "))))
 }
 
-/// Passwords and tokens never cross a network in clear.
+/// Passwords and tokens must never cross a network in plaintext.
 fn plain_only_on_loopback(
     source: &Source<'_>,
     raw: &RawConfig,
@@ -419,7 +419,7 @@ fn plain_only_on_loopback(
     let off = config.tls.client == TlsClient::Off;
     if off && !config.listen.client.ip().is_loopback() {
         let span = raw.tls.client.as_ref().map(At::span);
-        let problem = format!("clients of {} would be served in clear", config.listen.client);
+        let problem = format!("clients of {} would be served without TLS", config.listen.client);
         let allowed = "\"off\" with listen.client on 127.0.0.1 or [::1] only; else \"cluster\" or \
                        { cert = FILE, key = FILE }";
         return Err(source.complaint(span, "tls.client", problem, allowed));
@@ -427,15 +427,15 @@ fn plain_only_on_loopback(
     let written =
         raw.cluster.nodes.get_ref().iter().find(|one| *one.id.get_ref() == config.node.id.0);
     let own = config.own();
-    // A proxy with TLS may stand before a node that serves loopback in clear.
+    // A TLS proxy may front a node that serves plaintext on loopback.
     if !own.client.https && !off {
-        let problem = format!("{} does not fit tls.client", own.client);
+        let problem = format!("{} does not match tls.client", own.client);
         let allowed = "https://, or http:// with tls.client = \"off\"";
         let span = written.map(|one| one.client.span());
         return Err(source.complaint(span, "cluster.nodes.client", problem, allowed));
     }
     if let Some(public) = config.cluster.public.as_ref().filter(|public| !public.https && !off) {
-        let problem = format!("{public} does not fit tls.client");
+        let problem = format!("{public} does not match tls.client");
         let allowed = "https://, or http:// with tls.client = \"off\"";
         let span = raw.cluster.public.as_ref().map(At::span);
         return Err(source.complaint(span, "cluster.public", problem, allowed));
@@ -448,7 +448,7 @@ impl<'a> Source<'a> {
         Self { file, text }
     }
 
-    /// What the parser says, in the words of this file.
+    /// Converts a TOML parser error.
     pub(super) fn parse_error(&self, error: &toml::de::Error) -> ConfigError {
         let message = error.message();
         let (problem, allowed) = match message.split_once(", expected ") {
@@ -457,7 +457,7 @@ impl<'a> Source<'a> {
             }
             Some((problem, allowed)) => (problem.to_owned(), Some(allowed)),
             None => match message.strip_prefix("expected ") {
-                Some(allowed) => ("does not fit".to_owned(), Some(allowed)),
+                Some(allowed) => ("invalid value".to_owned(), Some(allowed)),
                 None => (message.replacen("missing field", "missing key", 1), None),
             },
         };
@@ -512,7 +512,7 @@ impl<'a> Source<'a> {
         1 + before.iter().filter(|byte| **byte == b'\n').count()
     }
 
-    /// `section.key` on the line of this offset, as far as a look at the text can tell.
+    /// Guesses the `section.key` at this offset from the text.
     fn key_at(&self, offset: usize) -> Option<String> {
         let mut section = "";
         for line in self.text.lines().take(self.line_of(offset)) {
@@ -540,7 +540,7 @@ impl ConfigError {
             line: None,
             key: None,
             problem: format!("cannot read it: {problem}"),
-            allowed: Some("a node.toml, as `node init` writes it".to_owned()),
+            allowed: Some("a node.toml as written by `node init`".to_owned()),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! `[limits]`: what clients may take of a node, in one table. Each line is a key of the file, its
-//! default, its bounds and its unit; `node.example.toml` says what happens beyond.
+//! The `[limits]` section as one table: key, default, range and unit. `node.example.toml` describes what happens
+//! when a limit is exceeded.
 
 use serde::Deserialize;
 
@@ -9,8 +9,7 @@ use super::{
     raw::At,
 };
 
-/// Bytes of the longest text as a client may write it: every byte of it as `\u00XX`, and the rest of
-/// the JSON.
+/// Size of the longest message as JSON, with every byte escaped as `\u00XX`.
 const TEXT_JSON_BYTES_MAX: u64 = 6 * 16_384 + 4_096;
 
 const _: () = assert!(chat::limits::TEXT_BYTES_MAX == 16_384, "see TEXT_JSON_BYTES_MAX");
@@ -35,7 +34,7 @@ macro_rules! table {
         ];
 
         impl Limits {
-            /// The bounds where the file says nothing.
+            /// The default limits.
             pub const DEFAULT: Self = Self { $($key: $default,)+ };
         }
 
@@ -64,11 +63,11 @@ table! {
     connections_per_address: 2_048, 1, 1_000_000, "connections";
     /// Headers of a request.
     headers: 64, 16, 1_024, "headers";
-    /// Bytes of a request's head.
+    /// Bytes of a request's line and headers.
     head_bytes: 32 << 10, 8 << 10, 1 << 20, "bytes";
     /// Bytes of a request's body.
     body_bytes: 128 << 10, TEXT_JSON_BYTES_MAX, 1 << 20, "bytes";
-    /// Bytes of requests accepted and not yet answered.
+    /// Bytes of requests in flight.
     in_flight_bytes: 64 << 20, 1 << 20, 1 << 34, "bytes";
     /// Commands and reads that wait for the core.
     queued_requests: 4_096, 16, 65_536, "requests";
@@ -78,10 +77,10 @@ table! {
     password_hashes: 2, 1, 64, "hashes";
     /// Passwords that wait to be hashed.
     password_queue: 64, 0, 4_096, "hashes";
-    /// Log-ins under one name that may fail in a minute; 0 is no limit.
-    failed_logins_per_name: 10, 0, 10_000, "log-ins per minute";
-    /// Log-ins from one address that may fail in a minute; 0 is no limit.
-    failed_logins_per_address: 120, 0, 10_000, "log-ins per minute";
+    /// Failed logins per minute for one username; 0 disables the limit.
+    failed_logins_per_name: 10, 0, 10_000, "logins per minute";
+    /// Failed logins per minute from one address; 0 disables the limit.
+    failed_logins_per_address: 120, 0, 10_000, "logins per minute";
     /// WebSockets open at once.
     websockets: 3_072, 1, 1_000_000, "connections";
     /// Bytes of one WebSocket message from a client.
@@ -92,7 +91,7 @@ table! {
     websocket_buffer_bytes: 1 << 20, 256 << 10, 64 << 20, "bytes";
 }
 
-/// A bound of the file as a size in memory.
+/// Converts a limit to `usize`, saturating.
 pub(crate) fn size(bound: u64) -> usize {
     usize::try_from(bound).unwrap_or(usize::MAX)
 }

@@ -1,11 +1,11 @@
-//! `node.toml` as it is written: names and types only. Bounds are judged in `check`.
+//! The raw form of `node.toml`: names and types only. Ranges are validated in `check`.
 
 use serde::Deserialize;
 use toml::Spanned;
 
 use super::limits::RawLimits;
 
-/// A value that remembers where it stands, so that a complaint can name the line.
+/// A value with its position in the file, for error messages.
 pub(super) type At<T> = Spanned<T>;
 
 #[derive(Debug, Deserialize)]

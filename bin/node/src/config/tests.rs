@@ -1,4 +1,4 @@
-//! Each complaint names file, line, key and what is allowed; the example file says the truth.
+//! Tests that errors name the file, line, key and allowed values, and that the example file is accurate.
 
 use super::*;
 
@@ -29,7 +29,7 @@ fn the_example_shows_the_defaults() {
 }
 
 #[test]
-fn the_example_tells_unit_default_and_bounds_of_every_number() {
+fn the_example_documents_unit_default_and_range_of_every_number() {
     for bounded in every_bounded() {
         let (section, key) = bounded.key.split_once('.').unwrap();
         let (_, body) = EXAMPLE.split_once(&format!("\n[{section}]\n")).unwrap();
@@ -40,8 +40,7 @@ fn the_example_tells_unit_default_and_bounds_of_every_number() {
     }
 }
 
-/// Each key can be told apart from a misspelling of it, so the example misses none and has none too
-/// many.
+/// The error for an unknown key lists all valid keys, which the example must contain.
 #[test]
 fn the_example_has_every_key() {
     let probe = |section: &str| {
@@ -60,7 +59,7 @@ fn the_example_has_every_key() {
 }
 
 #[test]
-fn a_file_from_any_editor_says_the_same() {
+fn bom_crlf_and_extra_spaces_are_accepted() {
     let clean = parse(MINIMAL).unwrap();
     let windows = MINIMAL.replace('\n', "\r\n");
     let spaced = MINIMAL.replace(" = ", "\t=  ").replace('\n', "  \n");
@@ -70,7 +69,7 @@ fn a_file_from_any_editor_says_the_same() {
 }
 
 #[test]
-fn a_sign_that_only_looks_right_is_named() {
+fn lookalike_characters_are_reported() {
     let quotes = MINIMAL.replace("\"team\"", "\u{201c}team\u{201d}");
     let told = "character 8 is \u{201c} (U+201C): write a plain \" there";
     assert_eq!(message(&quotes), format!("node.toml:5: cluster.name: {told}"));
@@ -115,13 +114,12 @@ fn broken_syntax_wrong_types_and_missing_keys_are_named_with_their_line() {
     );
     assert_eq!(
         message(&format!("{MINIMAL}client = 7\n")),
-        "node.toml:14: tls.client: does not fit; allowed: \"cluster\", \"off\" or { cert = FILE, \
-         key = FILE }"
+        "node.toml:14: tls.client: invalid value; allowed: \"cluster\", \"off\" or { cert = FILE, key = FILE }"
     );
 }
 
 #[test]
-fn every_number_is_held_to_its_bounds() {
+fn every_number_is_range_checked() {
     for bounded in every_bounded() {
         let (section, key) = bounded.key.split_once('.').unwrap();
         let text = |value: u64| format!("{MINIMAL}[{section}]\n{key} = {value}\n");
@@ -134,7 +132,7 @@ fn every_number_is_held_to_its_bounds() {
             assert!(message.starts_with(&(place + &allowed)), "{message}");
         }
         for value in [bounded.min, bounded.max] {
-            // Only what numbers owe to each other may be complained about.
+            // Only constraints between settings may fail here.
             if let Err(error) = parse(&text(value)) {
                 assert!(!error.to_string().contains("out of bounds"), "{error}");
             }
@@ -143,7 +141,7 @@ fn every_number_is_held_to_its_bounds() {
 }
 
 #[test]
-fn an_election_leaves_room_for_heartbeats() {
+fn the_election_timeout_covers_two_heartbeats() {
     let text = |timing: &str| format!("{MINIMAL}[timing]\n{timing}\n");
     let wrong = message(&text("heartbeat_ms = 50\nelection_ms = 99"));
     assert!(wrong.starts_with("node.toml:16: timing.election_ms: "), "{wrong}");
@@ -153,7 +151,7 @@ fn an_election_leaves_room_for_heartbeats() {
 }
 
 #[test]
-fn what_is_out_of_bounds_is_refused() {
+fn invalid_values_are_rejected() {
     let cases = [
         (
             "id = 1\ndata",
@@ -161,9 +159,9 @@ fn what_is_out_of_bounds_is_refused() {
             "node.toml:2: node.id: 0 is out of bounds; allowed: 1 to ",
         ),
         ("id = 1\ndata", "id = 2\ndata", "node.toml:2: node.id: node 2 is not among "),
-        ("\"team\"", "\"Team\"", "node.toml:5: cluster.name: \"Team\" is no cluster name; "),
-        (":7410\"", ":0\"", "node.toml:8: cluster.nodes.peer: \"chat1.example.org:0\" is no addr"),
-        ("org:7410", "org", "node.toml:8: cluster.nodes.peer: \"chat1.example.org\" is no address"),
+        ("\"team\"", "\"Team\"", "node.toml:5: cluster.name: \"Team\" is not a valid cluster name; "),
+        (":7410\"", ":0\"", "node.toml:8: cluster.nodes.peer: \"chat1.example.org:0\" is not a valid addr"),
+        ("org:7410", "org", "node.toml:8: cluster.nodes.peer: \"chat1.example.org\" is not a valid address"),
         ("https", "http", "node.toml:9: cluster.nodes.client: http://chat1.example.org:7411 does"),
         ("https", "ftp", "node.toml:9: cluster.nodes.client: \"ftp://chat1.example.org:7411\" is "),
         ("7411", "7411/x", "node.toml:9: cluster.nodes.client: \"https://chat1.example.org:7411/x"),
@@ -174,10 +172,10 @@ fn what_is_out_of_bounds_is_refused() {
         assert!(message.starts_with(wanted), "{message}\nshould start with\n{wanted}");
     }
     let cases = [
-        ("[listen]\npeer = \"chat1:7410\"", "node.toml:15: listen.peer: \"chat1:7410\" is no addr"),
+        ("[listen]\npeer = \"chat1:7410\"", "node.toml:15: listen.peer: \"chat1:7410\" is not a valid listen addr"),
         (
             "[listen]\nclient = \"0.0.0.0:0\"",
-            "node.toml:15: listen.client: \"0.0.0.0:0\" is no add",
+            "node.toml:15: listen.client: \"0.0.0.0:0\" is not a valid listen add",
         ),
         ("[log]\nlevel = \"loud\"", "node.toml:15: log.level: \"loud\" is unknown; allowed: \"err"),
         (
@@ -191,7 +189,7 @@ fn what_is_out_of_bounds_is_refused() {
         ),
         (
             "client = { cert = \"a\" }",
-            "node.toml:14: tls.client: does not fit; allowed: \"cluster\"",
+            "node.toml:14: tls.client: invalid value; allowed: \"cluster\"",
         ),
     ];
     for (more, wanted) in cases {
@@ -228,7 +226,7 @@ fn the_list_of_nodes_is_bounded() {
 }
 
 #[test]
-fn a_host_is_as_long_as_the_log_can_keep() {
+fn the_longest_host_fits_in_a_configuration_entry() {
     let label = "a".repeat(59);
     let longest = format!("{label}.{label}.{label}.{}", "a".repeat(59));
     assert_eq!(longest.len(), 239);
@@ -250,11 +248,11 @@ fn plain_http_is_for_loopback_only() {
     let config = parse(&format!("{off}[listen]\nclient = \"127.0.0.1:7411\"\n")).unwrap();
     assert_eq!(config.tls.client, TlsClient::Off);
     let wrong = message(&MINIMAL.replace("https://chat1.example.org", "http://127.0.0.1"));
-    assert!(wrong.contains("http://127.0.0.1:7411 does not fit tls.client"), "{wrong}");
+    assert!(wrong.contains("http://127.0.0.1:7411 does not match tls.client"), "{wrong}");
 }
 
 #[test]
-fn before_plain_http_may_stand_a_proxy_with_tls() {
+fn plain_http_may_be_fronted_by_a_tls_proxy() {
     let off = format!("{MINIMAL}client = \"off\"\n[listen]\nclient = \"127.0.0.1:7411\"\n");
     let config = parse(&off).unwrap();
     assert_eq!(config.tls.client, TlsClient::Off);
@@ -289,7 +287,7 @@ fn a_file_too_long_is_not_read() {
         format!("{MINIMAL}{}", "#".repeat(rest))
     };
     fs::write(&file, padding(FILE_BYTES_MAX + 1)).unwrap();
-    assert!(Config::load(&file).unwrap_err().to_string().contains("bytes are too many"));
+    assert!(Config::load(&file).unwrap_err().to_string().contains("bytes; the limit is"));
     fs::write(&file, padding(FILE_BYTES_MAX)).unwrap();
     assert!(Config::load(&file).unwrap_err().to_string().contains("there is no file"));
 }
@@ -340,7 +338,7 @@ fn the_metrics_are_open_on_loopback_only() {
     let text = |address: &str| format!("{MINIMAL}[listen]\nmetrics = \"{address}\"\n");
     for address in ["0.0.0.0:7412", "10.0.0.1:7412", "127.0.0.1:0", "127.0.0.1", "on"] {
         let wrong = message(&text(address));
-        let place = format!("node.toml:15: listen.metrics: \"{address}\" is no loopback address");
+        let place = format!("node.toml:15: listen.metrics: \"{address}\" is not a loopback address");
         assert!(wrong.starts_with(&place), "{wrong}");
     }
     for address in ["127.0.0.1:7412", "[::1]:7412"] {
@@ -351,7 +349,7 @@ fn the_metrics_are_open_on_loopback_only() {
 }
 
 #[test]
-fn a_metrics_token_that_is_asked_for_must_be_there() {
+fn a_configured_metrics_token_file_must_exist() {
     let dir = tempfile::tempdir().unwrap();
     for name in ["ca.pem", "node.pem", "node.key"] {
         fs::write(dir.path().join(name), "").unwrap();

@@ -1,4 +1,4 @@
-//! What `node dev` prints when the cluster is up: where it is, and what to type next.
+//! The banner that `node dev` prints once the cluster is up: addresses and next steps.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -6,7 +6,7 @@ use election::NodeId;
 
 use super::prepare::Cluster;
 
-/// How chatctl is started from another terminal: the binary beside this one, if there is one.
+/// The command that runs chatctl: the binary next to this one, if it exists.
 pub(super) fn chatctl() -> String {
     let beside = std::env::current_exe().ok().map(|exe| exe.with_file_name("chatctl"));
     match beside {
@@ -15,7 +15,7 @@ pub(super) fn chatctl() -> String {
     }
 }
 
-/// The whole advice. `chatctl` is the command that starts chatctl.
+/// Returns the banner. `chatctl` is the command that runs chatctl.
 pub(super) fn text(cluster: &Cluster, pids: &BTreeMap<NodeId, u32>, chatctl: &str) -> String {
     let dir = quote(&cluster.dir);
     let config = quote(&cluster.dir.join("chatctl.toml"));
@@ -33,61 +33,61 @@ pub(super) fn text(cluster: &Cluster, pids: &BTreeMap<NodeId, u32>, chatctl: &st
     format!(
         r#"
 {nodes}
-  page and API                          {page}
+  web client and API                    {page}
   owner's sign-up token (works once)    {token}
 
-In a second terminal, in this folder, alice signs up and listens:
+In a second terminal, in this directory, sign up as alice and watch for messages:
 
   chatctl() {{ {chatctl} "$@"; }}
   export HOLDFAST_CONFIG={config} HOLDFAST_PROFILE=alice
   chatctl register alice --invite {token}
   chatctl follow
 
-In a third, bob writes to her:
+In a third terminal, sign up as bob and message her:
 
   chatctl() {{ {chatctl} "$@"; }}
   export HOLDFAST_CONFIG={config} HOLDFAST_PROFILE=bob
   chatctl register bob
   chatctl send @alice 'hello from bob'
 {losses}
-Here: r N starts or restarts node N, k N kills it (-9), k kills the one that leads, q or Ctrl-C stops all.
-What node N logs is in {dir}/node-N/node.log
+Here: r N starts or restarts node N, k N kills it (-9), k kills the leader, q or Ctrl-C stops all nodes.
+Node N logs to {dir}/node-N/node.log
 "#
     )
 }
 
-/// How to see that the cluster goes on: the node that leads is killed, then the next one.
+/// Instructions for a failover demo: kill the leader, then the next leader.
 fn losses(dir: &str, count: usize) -> String {
     if count < 3 {
-        return "\nSee who leads:\n\n  chatctl cluster status\n".to_owned();
+        return "\nShow the cluster status:\n\n  chatctl cluster status\n".to_owned();
     }
     let (wait, left) = match count {
-        // Of three nodes, two are a majority until the cluster has shrunk, and one is none.
-        3 => ("\n  sleep 1", "The last one goes on alone"),
-        4 => ("\n  sleep 1", "Two go on"),
-        _ => ("", "The others go on"),
+        // With three nodes, the quorum is two until the voter set has shrunk.
+        3 => ("\n  sleep 1", "The last node continues alone"),
+        4 => ("\n  sleep 1", "The remaining two continue"),
+        _ => ("", "The other nodes continue"),
     };
     format!(
         r#"
-Kill the node that leads (k does it here, too), and chat on:
+Kill the leader (or type k here), and keep chatting:
 
   leader() {{ chatctl cluster status -o json | sed 's/.*"leader":\([0-9]*\).*/\1/'; }}
   kill -9 $(cat {dir}/node-$(leader)/pid)
   chatctl send @alice 'the leader is dead'
 
-And the next one. {left}:
+Kill the next leader. {left}:
 {wait}
   kill -9 $(cat {dir}/node-$(leader)/pid)
   chatctl send @alice 'and one more'
 
-Type `r N` here for each dead node N, and see them catch up:
+Type `r N` here for each dead node N, and watch them catch up:
 
   chatctl cluster status
 "#
     )
 }
 
-/// The path as a shell takes it for one word.
+/// Quotes a path as one shell word.
 fn quote(path: &Path) -> String {
     let text = path.to_string_lossy();
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-+=:@,".contains(&byte);

@@ -1,7 +1,6 @@
-//! The children: started, watched, signalled.
+//! Starts, watches and signals the child processes.
 //!
-//! Each child has a task that alone owns it, so a signal never reaches a process id that was given
-//! to somebody else meanwhile.
+//! Each child is owned by one task, so a signal never reaches a reused process id.
 
 use std::{
     collections::BTreeMap,
@@ -20,7 +19,7 @@ use tokio::{
 use super::{Event, PARENT_VARIABLE, picture, prepare::Cluster, probe};
 use crate::NodeError;
 
-/// Signals that wait for a child's task, at most: a person does not type faster.
+/// Capacity of a child's signal queue; ample for typed commands.
 const SIGNALS_MAX: usize = 16;
 
 /// All nodes of the cluster.
@@ -40,7 +39,7 @@ struct Running {
 }
 
 impl<'a> Fleet<'a> {
-    /// A fleet of which no node runs yet.
+    /// Creates the set, with no node running.
     pub(super) fn new(cluster: &'a Cluster, events: mpsc::Sender<Event>) -> Self {
         Self { cluster, events, running: BTreeMap::new() }
     }
@@ -58,7 +57,7 @@ impl<'a> Fleet<'a> {
         self.running.iter().map(|(node, running)| (*node, running.pid)).collect()
     }
 
-    /// A child has ended. Gives its new process id, when it was to be started again.
+    /// Handles a child's exit. Returns the new process id if it was restarted.
     pub(super) fn exited(&mut self, node: NodeId) -> Result<Option<u32>, NodeError> {
         let ended = self.running.remove(&node);
         let pid_file = self.cluster.pid_file(node);
@@ -86,7 +85,7 @@ impl<'a> Fleet<'a> {
                 send(running, Signal::KILL);
                 Ok(String::new())
             }
-            None => Ok(format!("node {node} does not run; `r {node}` starts it\n")),
+            None => Ok(format!("node {node} is not running; `r {node}` starts it\n")),
         }
     }
 
@@ -97,7 +96,7 @@ impl<'a> Fleet<'a> {
             Some(running) => {
                 running.restart = true;
                 send(running, Signal::TERM);
-                Ok(format!("node {node} is told to stop, and will be started again\n"))
+                Ok(format!("node {node} is stopping and will be restarted\n"))
             }
             None => Ok(format!("node {node} is started, pid {}\n", self.start(node)?)),
         }
@@ -123,7 +122,7 @@ impl<'a> Fleet<'a> {
         if let Some(output) = child.stdout.take() {
             tokio::spawn(picture::listen(node, output, self.events.clone()).boxed());
         }
-        let pid = child.id().expect("nobody has waited for the child yet");
+        let pid = child.id().expect("the child has not been reaped");
         let pid_file = self.cluster.pid_file(node);
         fs::write(&pid_file, format!("{pid}\n")).map_err(NodeError::io("write", &pid_file))?;
         let (signals, received) = mpsc::channel(SIGNALS_MAX);
@@ -152,7 +151,7 @@ fn spawn(cluster: &Cluster, node: NodeId) -> Result<Child, NodeError> {
     let path = cluster.log(node);
     let log = OpenOptions::new().create(true).append(true).open(&path);
     let log = log.map_err(NodeError::io("open", &path))?;
-    // This starts the very program that runs here, though its file may have been built anew.
+    // This runs the same binary as the parent, even if the file has been rebuilt.
     Command::new("/proc/self/exe")
         .arg0("node")
         .arg("--config")
@@ -183,7 +182,7 @@ async fn watch(
         Ok(status) => describe(status),
         Err(error) => format!("cannot be waited for: {error}"),
     };
-    // Nobody receives events any more: the parent is ending.
+    // A send fails only when the parent is exiting.
     drop(events.send(Event::Exited { node, how }).await);
 }
 

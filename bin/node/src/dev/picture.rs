@@ -1,5 +1,5 @@
-//! How the cluster stands, as the nodes tell the `node dev` that started them: a line of JSON on their standard
-//! output each time that it changes. Their log goes to standard error.
+//! Cluster status for `node dev`. Each child writes a line of JSON to standard output whenever its status changes.
+//! Logs go to standard error.
 
 use std::{collections::BTreeMap, thread, time::Duration};
 
@@ -21,7 +21,7 @@ use crate::{
     service::{Gateway, GatewayError, Service},
 };
 
-/// How often a node looks whether anything is new.
+/// Interval at which a node polls its status.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// One node's view of the cluster.
@@ -33,19 +33,19 @@ pub(super) struct Told {
     pub(super) summary: String,
 }
 
-/// What the running nodes tell.
+/// The latest reports of the running nodes.
 #[derive(Debug, Default)]
 pub(super) struct Picture {
     told: BTreeMap<NodeId, Told>,
     said: String,
 }
 
-/// In a child of `node dev`, the gateway that tells the parent; elsewhere none.
+/// Returns the gateway that reports to the parent, in a child of `node dev`.
 pub(crate) fn to_parent() -> Option<Box<dyn Gateway>> {
     std::env::var_os(PARENT_VARIABLE).map(|_| Box::new(ToParent) as Box<dyn Gateway>)
 }
 
-/// Tells the parent how the cluster stands, until the node stops.
+/// Reports the cluster status to the parent until the node stops.
 #[derive(Debug)]
 struct ToParent;
 
@@ -55,13 +55,13 @@ impl Gateway for ToParent {
         service: Service,
         _shutdown: watch::Receiver<bool>,
     ) -> BoxFuture<'static, Result<(), GatewayError>> {
-        // The thread is for this alone, since a parent that does not read would hold up others.
+        // A dedicated thread, because the write blocks if the parent does not read.
         thread::spawn(move || tell(&service));
         ready(Ok(())).boxed()
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "a picture is taken at intervals")]
+#[expect(clippy::disallowed_methods, reason = "the status is polled")]
 fn tell(service: &Service) {
     let mut last = Told::default();
     while !*service.draining().borrow() {
@@ -79,7 +79,7 @@ fn tell(service: &Service) {
     }
 }
 
-/// Pass on what a child tells, until it ends.
+/// Forwards a child's reports until it exits.
 pub(super) async fn listen(node: NodeId, output: ChildStdout, events: mpsc::Sender<Event>) {
     let mut lines = BufReader::new(output).lines();
     while let Ok(Some(line)) = lines.next_line().await {
@@ -100,14 +100,14 @@ impl Picture {
         self.told.remove(&node);
     }
 
-    /// The node that says of itself that it leads.
+    /// The node that reports itself as leader in the highest term.
     pub(super) fn leader(&self) -> Option<NodeId> {
         let leaders = self.told.iter().filter(|(node, told)| told.leader == Some(node.0));
         leaders.max_by_key(|(_, told)| told.term).map(|(node, _)| *node)
     }
 
-    /// What the best informed node says, if that is news: a paused leader says nothing any more, and a node that
-    /// was away is behind for a moment.
+    /// The best-informed node's summary, unless it was already printed. A paused leader stops reporting, and a node
+    /// that has just returned briefly lags.
     pub(super) fn news(&self) -> Option<&str> {
         let leader = self.leader().and_then(|leader| self.told.get(&leader));
         let term = leader.map_or(0, |leader| leader.term);
@@ -116,7 +116,7 @@ impl Picture {
         best.map(|told| told.summary.as_str()).filter(|summary| *summary != self.said)
     }
 
-    /// The news, given only once.
+    /// Returns the new summary and marks it as printed.
     pub(super) fn say(&mut self) -> Option<String> {
         let news = self.news()?.to_owned();
         self.said.clone_from(&news);
@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_leader_is_believed_and_without_one_who_knows_what_is_missing() {
+    fn the_leader_report_is_preferred_unless_a_node_reports_an_outage() {
         let told = |term, leader, is_down, summary: &str| {
             let summary = summary.to_owned();
             Told { term, leader, is_down, summary }

@@ -1,4 +1,4 @@
-//! Makes sure, before anything is started, that the directory holds a whole cluster and its ports are free.
+//! Checks before startup that the directory holds a complete cluster and that its ports are free.
 
 use std::{
     fs, io,
@@ -30,7 +30,7 @@ pub(super) struct Cluster {
     pub(super) owner_token: String,
 }
 
-/// Make what is missing, and check what is there.
+/// Creates the cluster if needed, and validates it.
 pub(super) fn prepare(args: &DevArgs) -> Result<Cluster, NodeError> {
     let layout = Layout::new(&absolute(&args.dir)?);
     if args.fresh {
@@ -47,17 +47,17 @@ pub(super) fn prepare(args: &DevArgs) -> Result<Cluster, NodeError> {
 }
 
 impl Cluster {
-    /// The folder of one node.
+    /// A node's directory.
     pub(super) fn folder(&self, node: NodeId) -> PathBuf {
         Layout::new(&self.dir).node(node)
     }
 
-    /// Where one node's stdout and stderr go.
+    /// A node's log file.
     pub(super) fn log(&self, node: NodeId) -> PathBuf {
         self.folder(node).join("node.log")
     }
 
-    /// Where one node's process id stands while it runs.
+    /// The file that holds a running node's process id.
     pub(super) fn pid_file(&self, node: NodeId) -> PathBuf {
         self.folder(node).join("pid")
     }
@@ -84,7 +84,7 @@ fn load(layout: &Layout) -> Result<Cluster, NodeError> {
     let dir = layout.dir();
     let Ok(owner_token) = fs::read_to_string(layout.owner_token()) else {
         return Err(NodeError::Usage(format!(
-            "{} holds no whole cluster (owner-token is missing): `node dev --fresh` makes it anew",
+            "{} holds an incomplete cluster (owner-token is missing): recreate it with `node dev --fresh`",
             dir.display()
         )));
     };
@@ -103,14 +103,14 @@ fn refuse_foreign(config: &Config) -> Result<(), NodeError> {
         return Ok(());
     }
     Err(NodeError::Usage(format!(
-        "{} was not made by `node dev`: give another --dir",
+        "{} was not made by `node dev`: choose another --dir",
         config.file.display()
     )))
 }
 
 fn check_asked(args: &DevArgs, cluster: &Cluster) -> Result<(), NodeError> {
     let dir = cluster.dir.display();
-    let hint = "leave the option out to resume it, or give --fresh to delete it and start anew";
+    let hint = "omit the option to resume it, or pass --fresh to delete and recreate it";
     let count = cluster.nodes.len();
     if args.nodes.is_some_and(|asked| usize::from(asked) != count) {
         let problem = format!("{dir} holds a cluster of {count} nodes; {hint}");
@@ -162,7 +162,7 @@ fn clear(layout: &Layout) -> Result<(), NodeError> {
     let found = entries(dir)?;
     if let Some(other) = found.iter().find(|path| !ours(path)) {
         return Err(NodeError::Usage(format!(
-            "{} is not of `node dev`: nothing was deleted; give another --dir",
+            "{} does not belong to `node dev`: nothing was deleted; choose another --dir",
             other.display()
         )));
     }

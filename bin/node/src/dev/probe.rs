@@ -1,4 +1,4 @@
-//! Is a node ready? One small HTTP request over loopback, asked again until the answer is yes.
+//! Readiness probe: polls `/readyz` over loopback until it succeeds.
 
 use std::{io, net::SocketAddr, time::Duration};
 
@@ -15,7 +15,7 @@ use super::Event;
 const ASK_EVERY: Duration = Duration::from_millis(50);
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
-/// Tell when the node answers that it is ready, unless its process ends before (`process` closes).
+/// Sends `Ready` once the node is ready, unless its process exits first (`process` closes).
 pub(super) async fn watch(
     node: NodeId,
     address: SocketAddr,
@@ -30,14 +30,14 @@ pub(super) async fn watch(
         }
         let asked = tokio::time::timeout(ANSWER_WITHIN, is_ready(address)).await;
         if let Ok(Ok(true)) = asked {
-            // Nobody receives events any more: the parent is ending.
+            // A send fails only when the parent is exiting.
             drop(events.send(Event::Ready { node }).await);
             return;
         }
     }
 }
 
-/// Does `GET /readyz` say 200?
+/// Whether `GET /readyz` returns 200.
 pub(super) async fn is_ready(address: SocketAddr) -> io::Result<bool> {
     let mut stream = TcpStream::connect(address).await?;
     let request = format!("GET /readyz HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");

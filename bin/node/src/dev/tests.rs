@@ -1,5 +1,4 @@
-//! What is done before anything is started, and what can be typed afterwards. The running cluster
-//! is tested with real processes elsewhere.
+//! Tests for preparation and interactive commands. The running cluster is tested with real processes elsewhere.
 
 use std::{
     fs,
@@ -25,14 +24,14 @@ fn a_cluster_is_made_once_and_resumed() {
 }
 
 #[test]
-fn another_shape_is_refused_and_fresh_makes_it() {
+fn different_options_are_rejected_unless_fresh_is_set() {
     let dir = tempfile::tempdir().unwrap();
     let base = free_base();
     let first = args(dir.path(), Some(1), base);
     let made = prepare::prepare(&first).unwrap();
     let other = args(dir.path(), Some(3), base);
     let error = prepare::prepare(&other).unwrap_err();
-    assert!(error.to_string().contains("holds a cluster of 1 nodes; leave "), "{error}");
+    assert!(error.to_string().contains("holds a cluster of 1 nodes; omit "), "{error}");
     let moved = args(dir.path(), None, base + 100);
     let error = prepare::prepare(&moved).unwrap_err();
     let wanted = format!("holds a cluster with base port {base}; ");
@@ -50,7 +49,7 @@ fn fresh_deletes_nothing_but_its_own() {
     fs::write(dir.path().join("precious"), "").unwrap();
     let error = prepare::prepare(&args).unwrap_err();
     assert!(
-        error.to_string().contains("precious is not of `node dev`: nothing was del"),
+        error.to_string().contains("precious does not belong to `node dev`: nothing was del"),
         "{error}"
     );
     assert!(dir.path().join("node-1").is_dir() && dir.path().join("precious").is_file());
@@ -77,7 +76,7 @@ fn a_cluster_of_init_is_neither_run_nor_deleted() {
 }
 
 #[test]
-fn half_a_cluster_is_named_as_such() {
+fn an_incomplete_cluster_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let args = args(dir.path(), Some(1), free_base());
     prepare::prepare(&args).unwrap();
@@ -105,7 +104,7 @@ fn a_port_in_use_is_named() {
 }
 
 #[test]
-fn what_can_be_typed_is_understood() {
+fn interactive_commands_are_parsed() {
     assert_eq!("r 2".parse(), Ok(Request::Restart(NodeId(2))));
     assert_eq!(" k  1 ".parse(), Ok(Request::Kill(NodeId(1))));
     assert_eq!("k".parse(), Ok(Request::KillLeader));
@@ -116,7 +115,7 @@ fn what_can_be_typed_is_understood() {
 }
 
 #[test]
-fn the_advice_names_what_was_made() {
+fn the_banner_shows_addresses_and_the_owner_token() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path().join("it's here");
     let base = free_base();
@@ -135,7 +134,7 @@ fn the_advice_names_what_was_made() {
 }
 
 #[test]
-fn only_what_the_cluster_survives_is_killed() {
+fn the_banner_suggests_only_survivable_kills() {
     let dir = tempfile::tempdir().unwrap();
     let kills = |count: u8| {
         let args = args(&dir.path().join(count.to_string()), Some(count), free_base());

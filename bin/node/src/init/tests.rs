@@ -1,4 +1,4 @@
-//! What `node init` leaves behind, and what it refuses.
+//! Tests for the files that `node init` creates and the input that it rejects.
 
 use std::{collections::BTreeMap, os::unix::fs::PermissionsExt};
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::config::{Config, TlsClient};
 
 #[test]
-fn the_tree_is_whole_and_secrets_are_for_their_owner() {
+fn all_files_are_created_and_secrets_are_private() {
     let dir = tempfile::tempdir().unwrap();
     command(&args(dir.path(), "a.example.org,b.example.org:7500")).unwrap();
     let mut tree = BTreeMap::new();
@@ -65,7 +65,7 @@ fn every_node_gets_the_same_genesis_and_a_configuration_that_loads() {
 }
 
 #[test]
-fn chatctl_is_told_endpoints_and_ca() {
+fn chatctl_toml_has_the_endpoints_and_the_ca() {
     let dir = tempfile::tempdir().unwrap();
     command(&args(dir.path(), "a.example.org,b.example.org:7500")).unwrap();
     let text = fs::read_to_string(dir.path().join("chatctl.toml")).unwrap();
@@ -86,7 +86,7 @@ fn a_directory_that_is_not_empty_is_left_alone() {
     assert!(
         error
             .to_string()
-            .ends_with("is not empty: nothing was changed in it; give a new directory")
+            .ends_with("is not empty: nothing was changed; choose a new directory")
     );
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
     let error = command(&args(&dir.path().join("precious"), "a")).unwrap_err();
@@ -99,19 +99,19 @@ fn the_number_of_nodes_is_bounded_and_addresses_differ() {
     let seven = "a,b,c,d,e,f,g";
     command(&args(&dir.path().join("seven"), seven)).unwrap();
     let error = command(&args(&dir.path().join("eight"), &format!("{seven},h"))).unwrap_err();
-    assert!(error.to_string().starts_with("--nodes names 8 nodes: 1 to 7 "), "{error}");
+    assert!(error.to_string().starts_with("--nodes lists 8 nodes: 1 to 7 "), "{error}");
     let error = command(&args(&dir.path().join("twice"), "a,A:7410")).unwrap_err();
-    assert!(error.to_string().starts_with("--nodes names a:7410 twice"), "{error}");
+    assert!(error.to_string().starts_with("--nodes lists a:7410 twice"), "{error}");
     assert!(!dir.path().join("eight").exists() && !dir.path().join("twice").exists());
 }
 
 #[test]
-fn a_team_with_one_address_reaches_every_node_at_its_port() {
+fn with_a_public_url_every_node_uses_its_port() {
     let dir = tempfile::tempdir().unwrap();
     let public = Some("https://chat.example.org".parse().unwrap());
     let args = InitArgs { public, ..args(&dir.path().join("team"), "a.example.org,192.0.2.7") };
     let said = command(&args).unwrap();
-    assert!(said.contains("into each folder as public.pem and public.key"), "{said}");
+    assert!(said.contains("into each node directory as public.pem and public.key"), "{said}");
     let file = Layout::new(&args.dir).node(NodeId(2)).join("node.toml");
     let missing = Config::load(&file).unwrap_err().to_string();
     assert!(missing.contains("there is no file") && missing.contains("public.pem"), "{missing}");

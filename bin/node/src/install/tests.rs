@@ -1,4 +1,4 @@
-//! Where the files of a node end up, and what is refused.
+//! Tests for where `node install` puts files and what it rejects.
 
 use super::*;
 use crate::{args::InitArgs, config::HostPort, genesis::Genesis, init};
@@ -16,7 +16,7 @@ fn made(dir: &Path) -> InstallArgs {
 }
 
 #[test]
-fn a_folder_is_handed_over_whole_and_once() {
+fn a_node_is_installed_completely_and_only_once() {
     let dir = tempfile::tempdir().unwrap();
     let args = made(dir.path());
     let written = fs::read_to_string(args.folder.join("node.toml")).unwrap();
@@ -29,7 +29,7 @@ fn a_folder_is_handed_over_whole_and_once() {
     Genesis::load(&config.node.data_dir).unwrap().unwrap();
     let now = fs::read_to_string(&config.file).unwrap();
     let place = format!("\"{}\"", config.node.data_dir.display());
-    assert_eq!(now, written.replace("\"data\"", &place), "all else stands as it was written");
+    assert_eq!(now, written.replace("\"data\"", &place), "only data_dir changes");
     assert!(
         !args.folder.join("data").exists(),
         "no copy of the data is left that could be started"
@@ -40,11 +40,11 @@ fn a_folder_is_handed_over_whole_and_once() {
     let other = InstallArgs { folder: dir.path().join("other/team/node-1"), ..args };
     fs::create_dir(other.folder.join("data")).unwrap();
     let refused = command(&other).unwrap_err().to_string();
-    assert!(refused.contains("this machine has a node; nothing was changed"), "{refused}");
+    assert!(refused.contains("this host already has a node; nothing was changed"), "{refused}");
 }
 
 #[test]
-fn what_would_not_start_is_refused_before_anything_moves() {
+fn an_invalid_installation_is_rejected_before_anything_moves() {
     let dir = tempfile::tempdir().unwrap();
     let args = made(dir.path());
     let file = args.folder.join("node.toml");
@@ -52,7 +52,7 @@ fn what_would_not_start_is_refused_before_anything_moves() {
     fs::rename(args.folder.join("ca.pem"), dir.path().join("team/ca.pem")).unwrap();
     fs::write(&file, written.replace("\"ca.pem\"", "\"../ca.pem\"")).unwrap();
     let refused = command(&args).unwrap_err().to_string();
-    assert!(refused.contains("write its whole path there"), "{refused}");
+    assert!(refused.contains("use an absolute path"), "{refused}");
 
     let whole = dir.path().join("team/ca.pem").display().to_string();
     fs::write(&file, written.replace("ca.pem", &whole)).unwrap();
@@ -66,7 +66,7 @@ fn what_would_not_start_is_refused_before_anything_moves() {
 }
 
 #[test]
-fn data_that_goes_to_another_disk_is_copied_as_a_whole() {
+fn data_is_copied_recursively() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir_all(dir.path().join("data/deep")).unwrap();
     fs::write(dir.path().join("data/deep/one"), "1").unwrap();

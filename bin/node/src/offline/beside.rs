@@ -1,9 +1,9 @@
-//! A look at a log that a node may be writing to, which does not take changes for damage.
+//! Inspects a log that a node may be writing, without mistaking concurrent writes for corruption.
 //!
-//! A log is written forward. A reader that goes forward too can miss a batch that is written a moment later and
-//! meet the next one, which looks like a loss. Read backward, the end of a file is as a crash would have left it:
-//! whole up to a batch that is not all there yet. And a complaint counts only when a second look repeats it, and
-//! no file came, went or was listed anew meanwhile.
+//! The log is written forward. A forward reader can miss a batch that is written a moment later and then see the
+//! next one, which looks like data loss. Read backward, a file's tail looks as it would after a crash: intact up to
+//! one incomplete batch. In addition, a fault is reported only if a second inspection repeats it and no file was
+//! added, removed or relisted in between.
 
 use std::{
     collections::BTreeMap,
@@ -23,16 +23,16 @@ use super::{
 };
 use crate::NodeError;
 
-/// How often a changing log is looked at before the last look is believed.
+/// Maximum number of inspections of a changing log. The last result is used.
 const LOOKS_MAX: usize = 20;
-/// The end of a file is read backward in pieces of this size; pieces of zeros are not kept.
+/// A file's tail is read backward in chunks of this size. Runs of zero chunks are not stored.
 const PIECE_BYTES: u64 = 4_096;
-/// Pieces that are read at once where nothing was written yet.
+/// Chunks that are read at once in unwritten regions.
 const PIECES_AT_ONCE: u64 = 256;
-/// The files that say which others count.
+/// The metadata files that list the other files.
 const LISTS: [&str; 3] = ["MANIFEST", "VOTE", "ARCHIVE"];
 
-/// Look at the log in `dir`, in use or not, without changing a byte or taking its lock.
+/// Inspects the log in `dir` without modifying or locking it.
 pub(super) fn look(dir: &Path) -> Result<Report, NodeError> {
     let mut ends = BTreeMap::new();
     let mut before = None;
@@ -60,15 +60,15 @@ fn look_once(dir: &Path, ends: BTreeMap<String, u64>) -> Result<Report, NodeErro
     Ok(Report::of(dir, found))
 }
 
-/// The segments that a node may write to, by name, and from where on. When the node goes on in a new one, the
-/// manifest lists that.
+/// The segments that a node may be writing, with the offset where writes start. Moving to a new segment changes the
+/// manifest.
 fn unsealed(report: &Report) -> BTreeMap<String, u64> {
     let unsealed =
         report.segments.iter().filter(|one| matches!(one.state, "active" | "unreadable"));
     unsealed.map(|one| (one.file.clone(), one.used_bytes)).collect()
 }
 
-/// What one look found.
+/// The outcome of one inspection.
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct Told {
     is_fine: bool,
@@ -90,7 +90,7 @@ impl Told {
     }
 }
 
-/// The names of all files, and what the lists among them say.
+/// All file names, and the contents of the metadata files.
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct Lists {
     names: Vec<std::ffi::OsString>,
@@ -98,7 +98,7 @@ struct Lists {
 }
 
 impl Lists {
-    /// A file that cannot be read counts as missing: the look at the log says why.
+    /// An unreadable file is treated as missing; the inspection reports the cause.
     fn of(dir: &Path) -> Self {
         let entries = fs::read_dir(dir).into_iter().flatten().flatten();
         let mut names: Vec<_> = entries.map(|entry| entry.file_name()).collect();
@@ -107,13 +107,13 @@ impl Lists {
     }
 }
 
-/// A directory whose lock stays with the process that has it.
+/// An I/O layer that takes no lock and snapshots the tails of active segments.
 #[derive(Debug)]
 struct Beside {
     disk: RealIo,
-    /// The files that may be written to, and from where on.
+    /// The files that may be written, with the offset where writes start.
     ends: BTreeMap<String, u64>,
-    /// The ends of these files, as they were when first opened.
+    /// The tails of these files, as of their first opening.
     still: Mutex<BTreeMap<String, Arc<Still>>>,
 }
 
@@ -144,12 +144,12 @@ impl IoLayer for Beside {
     }
 }
 
-/// The end of a file at one moment.
+/// A snapshot of a file's tail.
 #[derive(Debug)]
 struct Still {
-    /// Where the end begins, at a whole piece.
+    /// The tail's offset, aligned to a chunk.
     first_byte: u64,
-    /// The pieces by their place; those that are missing are zeros.
+    /// The chunks by number. Missing chunks are zeros.
     pieces: BTreeMap<u64, Vec<u8>>,
 }
 
@@ -171,7 +171,7 @@ impl Still {
         Ok(still)
     }
 
-    /// The bytes from `offset` on, which lies behind the beginning.
+    /// Copies the bytes at `offset`, which must be within the tail.
     fn fill(&self, buffer: &mut [u8], offset: u64) {
         let mut offset = offset;
         let mut rest = buffer;
@@ -189,7 +189,7 @@ impl Still {
     }
 }
 
-/// These pieces of a file of this length.
+/// Reads a range of chunks from a file of length `len`.
 fn read(file: &dyn File, pieces: Range<u64>, len: u64) -> io::Result<Vec<u8>> {
     let begin = pieces.start * PIECE_BYTES;
     let mut bytes = vec![0; to_usize((pieces.end * PIECE_BYTES).min(len) - begin)];
@@ -229,7 +229,7 @@ impl FileLayer for StillFile {
     }
 }
 
-/// A place in a file fits into memory's numbers on the machines that nodes run on.
+/// File offsets fit in `usize` on all supported platforms.
 fn to_usize(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }

@@ -1,4 +1,4 @@
-//! Changes in a directory, noted call by call, so that a repair's report says what was done, not what was meant.
+//! Records each file change, so that a repair reports what it actually did.
 
 use std::{
     io,
@@ -17,7 +17,7 @@ pub(super) struct Change {
     pub(super) last_byte: u64,
 }
 
-/// What was done.
+/// The kind of change.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
@@ -29,7 +29,7 @@ pub(super) enum Action {
     Written,
 }
 
-/// A directory whose changes are noted.
+/// An I/O layer that records changes.
 #[derive(Debug)]
 pub(super) struct Recorder {
     io: Arc<dyn Io>,
@@ -43,13 +43,13 @@ impl Recorder {
         Self { io, changes: Notes::default() }
     }
 
-    /// What was changed so far, in the order in which it was.
+    /// The changes so far, in order.
     pub(super) fn changes(&self) -> Vec<Change> {
         lock(&self.changes).clone()
     }
 }
 
-/// Note a change; one that continues the last one is joined to it.
+/// Records a change, merging it with the previous one if they are contiguous.
 fn note(changes: &Notes, new: Change) {
     let mut changes = lock(changes);
     match changes.last_mut() {

@@ -1,7 +1,8 @@
-//! `node wal repair`: what opening a log mends by itself, done now and told.
+//! `node wal repair`: runs and reports the repairs that opening a log performs.
 //!
-//! What always holds: a repair is tried first on an overlay, so nothing is written where nothing can be mended;
-//! bytes that may have been acknowledged are never touched, because opening never touches them.
+//! Invariants:
+//! - a repair is first tried on an overlay, so nothing is written if nothing can be repaired;
+//! - bytes that may have been acknowledged are never modified, because opening never modifies them.
 
 use std::{fmt::Write as _, io::ErrorKind, path::Path, sync::Arc};
 
@@ -17,7 +18,7 @@ use super::{
 };
 use crate::{NodeError, args::WalRepairArgs};
 
-/// What was done, or would be, and the state of the log after that.
+/// The actual or planned changes, and the resulting state of the log.
 #[derive(Debug, Serialize)]
 struct Repair {
     dry_run: bool,
@@ -48,7 +49,7 @@ pub(super) fn repair(args: &WalRepairArgs) -> Result<Answer, NodeError> {
     Ok(Answer { text, outcome })
 }
 
-/// Have the log in `io` mend itself. A log that does not open stays as it is.
+/// Repairs the log in `io` by opening it. A log that cannot be opened is left unchanged.
 fn mend(
     dir: &Path,
     io: Arc<dyn Io>,
@@ -60,7 +61,7 @@ fn mend(
     let mended = opened.and_then(|(mut log, _)| log.upkeep());
     match mended {
         Ok(()) | Err(wal::Error::Damaged { .. }) => Ok((io, recorder.changes())),
-        // The report says that the log cannot be mended, and the attempt on the overlay is forgotten.
+        // The report will show that the log cannot be repaired. The overlay's changes are discarded.
         Err(wal::Error::Io { source, .. })
             if is_planned && source.kind() != ErrorKind::StorageFull =>
         {
@@ -70,7 +71,7 @@ fn mend(
     }
 }
 
-/// The changes worth telling: without those that every opening makes.
+/// Filters out the changes that every opening makes.
 fn worth_it(mut changes: Vec<Change>, before: &Report) -> Vec<Change> {
     changes.retain(|change| match (&*change.file, change.action) {
         ("MANIFEST", Action::Written) => is_mended(&before.manifest, change),
@@ -80,7 +81,7 @@ fn worth_it(mut changes: Vec<Change>, before: &Report) -> Vec<Change> {
     changes
 }
 
-/// Did the slot that was written lack the newest state?
+/// Whether the written slot was stale or unreadable.
 fn is_mended(before: &Slots, change: &Change) -> bool {
     let newest = before.slots.iter().map(|slot| slot.seq).max().flatten();
     let slot = before.slots.get(usize::from(change.first_byte > 0));
@@ -96,9 +97,9 @@ impl Repair {
             writeln!(text, "  {}: {said}", change.file).expect("writing to a string cannot fail");
         }
         match (self.changes.is_empty(), self.log.verdict == Verdict::Whole) {
-            (true, true) => text.push_str("  whole: nothing had to be mended\n"),
-            (false, true) if self.dry_run => text.push_str("\nThen it would be whole.\n"),
-            (false, true) => text.push_str("\nIt is whole now.\n"),
+            (true, true) => text.push_str("  intact: nothing to repair\n"),
+            (false, true) if self.dry_run => text.push_str("\nThe log would then be intact.\n"),
+            (false, true) => text.push_str("\nThe log is now intact.\n"),
             (_, false) => text::faults(&mut text, &self.log),
         }
         text
@@ -110,15 +111,15 @@ impl Repair {
         let is_footer = segment.is_some_and(|segment| *first_byte >= segment.data_end);
         let bytes = format!("bytes {first_byte} to {last_byte}");
         match action {
-            Action::Made => format!("{verb} made anew"),
-            Action::Removed => format!("{verb} removed: left from a crash while it was being made"),
+            Action::Made => format!("{verb} recreated"),
+            Action::Removed => format!("{verb} removed: left incomplete by a crash"),
             Action::Cut => {
                 let size = text::size(last_byte - first_byte + 1);
-                format!("{size} never acknowledged {verb} cut off ({bytes})")
+                format!("{size} of unacknowledged data {verb} truncated ({bytes})")
             }
             Action::Written if is_footer => format!("its footer {verb} written ({bytes})"),
             Action::Written if change.file == "MANIFEST" || change.file == "VOTE" => {
-                format!("a bad slot {verb} written anew")
+                format!("a bad slot {verb} rewritten")
             }
             Action::Written => format!("{bytes} {verb} written"),
         }

@@ -1,4 +1,4 @@
-//! The report on a log: one object, for people and as JSON.
+//! The report on a log, rendered as text or JSON.
 
 use std::path::{Path, PathBuf};
 
@@ -8,32 +8,32 @@ use wal::{
     Inspection, Recovery, SegmentState, SegmentView, SlotFile, SlotState, TailVerdict,
 };
 
-/// The whole report. The names of its fields are the keys of the JSON and stay.
+/// The whole report. Its field names are the JSON keys and must not change.
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
     pub(super) path: PathBuf,
     pub(super) verdict: Verdict,
-    /// Faulty places; in a whole log, those that took nothing away, or whose entries were put back.
+    /// Corrupt regions. In an intact log, these lost no data or their entries were repaired.
     pub(super) faults: Vec<Fault>,
-    /// Entries that the log held and cannot read. If there are faults and this is empty, they took nothing that is
-    /// in force, or the log cannot be opened.
+    /// Entries that can no longer be read. If this is empty despite faults, no live data was affected, or the log
+    /// cannot be opened.
     pub(super) lost: Vec<Lost>,
-    /// How the log ends; none when it cannot be opened.
+    /// The state of the log's tail. `None` if the log cannot be opened.
     pub(super) end: Option<End>,
-    /// Bytes that were never acknowledged and that opening cuts off.
+    /// Unacknowledged bytes that opening truncates.
     pub(super) torn_bytes: u64,
     pub(super) identity: Option<Owner>,
     pub(super) epoch: Option<u32>,
     pub(super) contents: Option<Contents>,
     pub(super) manifest: Slots,
     pub(super) vote: Slots,
-    /// Term and vote as `VOTE` says.
+    /// The term and vote in `VOTE`.
     pub(super) voted: Option<Term>,
     pub(super) segments: Vec<Segment>,
     pub(super) archive: Archive,
 }
 
-/// What lies behind the log.
+/// The checkpoints and history files.
 #[derive(Debug, Serialize)]
 pub(super) struct Archive {
     /// The indexes of the checkpoints, newest first.
@@ -41,11 +41,11 @@ pub(super) struct Archive {
     /// The last entry that is history.
     pub(super) upto: u64,
     pub(super) bytes: u64,
-    /// Damaged places, which other nodes can put back.
+    /// Corrupt regions, which can be repaired from other nodes.
     pub(super) faults: Vec<Fault>,
 }
 
-/// Is everything there that was ever acknowledged?
+/// Whether all acknowledged data is present.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Verdict {
@@ -53,7 +53,7 @@ pub(super) enum Verdict {
     Damaged,
 }
 
-/// One faulty place.
+/// One corrupt region.
 #[derive(Debug, Serialize)]
 pub(super) struct Fault {
     pub(super) file: String,
@@ -65,7 +65,7 @@ pub(super) struct Fault {
 #[derive(Debug, Serialize)]
 pub(super) struct Lost {
     pub(super) first_index: u64,
-    /// The last lost entry; none when nobody knows how many there were.
+    /// The last lost entry, if known.
     pub(super) last_index: Option<u64>,
     pub(super) lowest_term: u64,
     pub(super) highest_term: Option<u64>,
@@ -89,14 +89,14 @@ pub(super) struct Owner {
     pub(super) store: String,
 }
 
-/// What is in the log.
+/// The log's contents.
 #[derive(Debug, Serialize)]
 pub(super) struct Contents {
     pub(super) first_index: u64,
     pub(super) last_index: u64,
     pub(super) last_term: u64,
     pub(super) hard_state: Term,
-    /// Where each term begins.
+    /// The first index of each term.
     pub(super) terms: Vec<TermRun>,
     pub(super) bindings: Vec<Disk>,
     /// Indexes of the configuration entries.
@@ -131,7 +131,7 @@ pub(super) struct Slots {
 #[derive(Debug, Serialize)]
 pub(super) struct Slot {
     pub(super) state: &'static str,
-    /// How often the file had been written.
+    /// The slot's write sequence number.
     pub(super) seq: Option<u64>,
 }
 
@@ -156,8 +156,7 @@ pub(super) struct Segment {
 
 impl Report {
     pub(super) fn of(dir: &Path, found: Inspection) -> Self {
-        // A file that had to be made anew always counts as damage. A damaged place in a segment counts only if
-        // something is missing.
+        // A rebuilt file always counts as damage. A corrupt region in a segment counts only if data is missing.
         let opens = found.contents.as_ref().is_ok_and(|recovery| recovery.rebuilt.is_empty());
         let (contents, faults) = match found.contents {
             Ok(recovery) => {
@@ -238,7 +237,7 @@ impl Fault {
             return Self { file: name_of(path), byte: Some(*offset), what: damage.to_string() };
         }
         if let Error::Missing { path } = error {
-            return Self { file: name_of(path), byte: None, what: "it is not there".to_owned() };
+            return Self { file: name_of(path), byte: None, what: "the file is missing".to_owned() };
         }
         if let Error::Io { action, path, source } = error {
             let what = format!("cannot {action}: {source}");

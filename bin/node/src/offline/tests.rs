@@ -1,4 +1,4 @@
-//! What each command says of each kind of directory, in both forms, and its exit code.
+//! Tests the text, JSON and exit code of each command on each kind of directory.
 
 use std::{
     fs,
@@ -25,7 +25,7 @@ struct Data {
 }
 
 impl Data {
-    /// A log of ten entries in two terms, ended in order or not.
+    /// A log of ten entries in two terms, closed cleanly or not.
     fn used(closed: bool) -> Self {
         let data = Self { dir: tempfile::tempdir().unwrap() };
         Log::create(&data.io(), IDENTITY, &small()).unwrap();
@@ -64,7 +64,7 @@ impl Data {
         fs::write(self.file(name), bytes).unwrap();
     }
 
-    /// What a command says of this directory, without its path, and the exit code.
+    /// Returns a command's output, with the path replaced by `DIR`, and its exit code.
     fn ask(&self, command: &str) -> (String, u8) {
         let (text, code) = ask(&format!("{command} {}", self.dir.path().display()));
         (text.replace(self.dir.path().to_str().unwrap(), "DIR"), code)
@@ -98,14 +98,14 @@ fn ask(command: &str) -> (String, u8) {
 }
 
 #[test]
-fn a_whole_log_is_told_line_by_line() {
+fn inspect_describes_an_intact_log() {
     let data = Data::used(true);
     let (text, code) = data.ask("inspect");
     assert_eq!(code, 0);
     let store = format!("{:032x}", 0xfeed);
     for line in [
         "DIR",
-        "  state     whole, stopped in order",
+        "  state     intact, clean shutdown",
         &format!("  owner     node 3, cluster {:032x}, disk {store}", 7),
         "  opened    once",
         "  entries   1 to 10, the last of term 2",
@@ -113,7 +113,7 @@ fn a_whole_log_is_told_line_by_line() {
         "  terms     1 from 1, 2 from 6",
         &format!("  disks     3 = {store}"),
         "  configs   4",
-        "It opens. To check every byte: node wal verify DIR",
+        "The log can be opened. To check every byte: node wal verify DIR",
     ] {
         assert!(text.lines().any(|there| there == line), "no {line:?} in\n{text}");
     }
@@ -146,7 +146,7 @@ fn the_json_has_every_key_that_the_help_names() {
     keys_of(&repaired, &mut keys);
     assert!(keys.len() > 40, "{keys:?}");
     for key in keys {
-        assert!(help.contains(&key), "the help does not speak of {key}");
+        assert!(help.contains(&key), "the help does not mention {key}");
     }
 }
 
@@ -163,14 +163,14 @@ fn keys_of(value: &Value, keys: &mut Vec<String>) {
 }
 
 #[test]
-fn damage_is_named_with_file_and_byte_and_with_what_to_do() {
+fn corruption_is_reported_with_file_offset_and_advice() {
     let data = Data::used(false);
     data.change(FIRST, |bytes| bytes[4096 + 512 + 300] ^= 1);
     let (text, code) = data.ask("inspect");
     assert_eq!(code, 4);
     for part in [
         "  state     DAMAGED\n",
-        "\nfaulty places\n  seg-00000000000000000001.wal, byte 4608: ",
+        "\nfaults\n  seg-00000000000000000001.wal, byte 4608: ",
         "Keep a copy of DIR",
         "chatctl cluster replace 3",
         "node restore FILE",
@@ -205,12 +205,12 @@ fn lost_entries_are_named_and_the_rest_is_counted() {
     assert!(text.contains("chatctl cluster replace 3"), "{text}");
     let before = fs::read(data.file(FIRST)).unwrap();
     assert_eq!(data.ask("repair").1, 4);
-    assert!(fs::read(data.file(FIRST)).unwrap() == before, "evidence stays");
+    assert!(fs::read(data.file(FIRST)).unwrap() == before, "the corrupt file is unchanged");
 }
 
-/// The disk keeps the place as it is, and the log does without it.
+/// The corrupt region stays on disk, but the log no longer needs it.
 #[test]
-fn what_the_others_put_back_is_damage_no_more() {
+fn repaired_entries_no_longer_count_as_damage() {
     let data = Data::used(false);
     let used = data.json("inspect").0["segments"][0]["used_bytes"].as_u64().unwrap();
     let second = usize::try_from(used).unwrap() - 9 * 1536;
@@ -225,25 +225,25 @@ fn what_the_others_put_back_is_damage_no_more() {
     for command in ["verify", "inspect"] {
         let (found, code) = data.json(command);
         assert_eq!((code, &found["verdict"]), (0, &json!("whole")), "{found}");
-        assert_eq!(found["faults"][0]["byte"], second, "the place is still told");
+        assert_eq!(found["faults"][0]["byte"], second, "the region is still reported");
         assert!(data.ask(command).0.contains("Nothing is lost, and the node starts."));
     }
 }
 
 #[test]
-fn what_cannot_be_looked_at_is_refused_with_what_to_give_instead() {
+fn invalid_paths_are_rejected_with_a_hint() {
     let data = Data::used(true);
     let empty = Data { dir: tempfile::tempdir().unwrap() };
     let (text, code) = empty.ask("inspect");
-    assert!(code == 2 && text.starts_with("there is no log in DIR: give a node's data "), "{text}");
+    assert!(code == 2 && text.starts_with("there is no log in DIR: pass a node's data "), "{text}");
     assert_eq!(fs::read_dir(empty.dir.path()).unwrap().count(), 0, "it stays empty");
     assert_eq!(ask("inspect /nowhere"), ("there is no directory /nowhere".to_owned(), 2));
     let (text, code) = ask(&format!("inspect {}", data.file("MANIFEST").display()));
-    assert!(code == 2 && text.contains("MANIFEST is no directory: give"), "{text}");
+    assert!(code == 2 && text.contains("MANIFEST is not a directory: pass"), "{text}");
 }
 
 #[test]
-fn a_log_of_a_later_version_is_left_to_that_version() {
+fn a_log_in_a_newer_format_is_rejected() {
     let data = Data::used(true);
     data.change(FIRST, |bytes| {
         bytes[8] = 9;
@@ -262,11 +262,11 @@ fn crc32(bytes: &[u8]) -> u32 {
 }
 
 #[test]
-fn verify_says_how_much_it_read_and_finds_what_inspect_finds() {
+fn verify_reports_bytes_read_and_finds_what_inspect_finds() {
     let data = Data::used(true);
     let (text, code) = data.ask("verify");
     assert_eq!(code, 0, "{text}");
-    assert!(text.starts_with("DIR\n  state     whole, stopped in order\n"), "{text}");
+    assert!(text.starts_with("DIR\n  state     intact, clean shutdown\n"), "{text}");
     assert!(text.contains("KiB in 1 segment, "), "{text}");
     assert_eq!(data.json("verify").0["verdict"], "whole");
     data.change(FIRST, |bytes| bytes[4096 + 512 + 300] ^= 1);
@@ -276,9 +276,9 @@ fn verify_says_how_much_it_read_and_finds_what_inspect_finds() {
 }
 
 #[test]
-fn verify_reads_what_lies_behind_the_log_too() {
+fn verify_also_reads_the_archive() {
     let data = Data::used(true);
-    assert!(data.ask("verify").0.contains("\n  behind it nothing\n"));
+    assert!(data.ask("verify").0.contains("\n  archive   nothing\n"));
     let archive = Archive::open(data.io(), IDENTITY, &small()).unwrap();
     let mut checkpoint = archive.begin_checkpoint(5, 1).unwrap();
     checkpoint.write(&[7; 100_000]).unwrap();
@@ -286,14 +286,14 @@ fn verify_reads_what_lies_behind_the_log_too() {
     drop(archive);
     let (text, code) = data.ask("verify");
     assert_eq!(code, 0, "{text}");
-    assert!(text.contains("\n  behind it history up to 0, checkpoints at 5; 97.6 KiB\n"), "{text}");
+    assert!(text.contains("\n  archive   history up to 0, checkpoints at 5; 97.6 KiB\n"), "{text}");
 
     let file = "checkpoint-00000000000000000001.wal";
     data.change(file, |bytes| bytes[50_000] ^= 1);
     assert_eq!(data.ask("inspect").1, 0, "it reads no more than the next start does");
     let (text, code) = data.ask("verify");
     assert_eq!(code, 4);
-    for part in ["DAMAGED behind the log, which is whole", file, "node restore FILE"] {
+    for part in ["DAMAGED archive; the log is intact", file, "node restore FILE"] {
         assert!(text.contains(part), "no {part:?} in\n{text}");
     }
     let (found, _) = data.json("verify");
@@ -311,20 +311,20 @@ fn torn() -> Data {
 }
 
 #[test]
-fn a_torn_end_is_whole_and_repair_cuts_it() {
+fn a_torn_tail_is_not_damage_and_repair_truncates_it() {
     let data = torn();
     let (found, code) = data.json("inspect");
     assert_eq!((code, &found["end"], &found["verdict"]), (0, &json!("torn"), &json!("whole")));
     let torn_bytes = found["torn_bytes"].as_u64().unwrap();
     assert_eq!(found["contents"]["last_index"], 9);
     let (text, _) = data.ask("inspect");
-    assert!(text.contains("never acknowledged and are cut at the next start"), "{text}");
+    assert!(text.contains("never acknowledged and will be truncated at the next start"), "{text}");
 
     let before = fs::read(data.file(FIRST)).unwrap();
     let (text, code) = data.ask("repair --dry-run");
     assert_eq!(code, 0);
-    assert!(text.contains("KiB never acknowledged would be cut off (bytes "), "{text}");
-    assert!(text.ends_with("\nThen it would be whole.\n"), "{text}");
+    assert!(text.contains("KiB of unacknowledged data would be truncated (bytes "), "{text}");
+    assert!(text.ends_with("\nThe log would then be intact.\n"), "{text}");
     assert!(fs::read(data.file(FIRST)).unwrap() == before, "a dry run changes nothing");
 
     let (done, code) = data.json("repair");
@@ -334,12 +334,12 @@ fn a_torn_end_is_whole_and_repair_cuts_it() {
     let byte = |key: &str| change[key].as_u64().unwrap();
     assert_eq!(byte("last_byte") + 1 - byte("first_byte"), torn_bytes);
     let (text, code) = data.ask("repair");
-    assert_eq!((&*text, code), ("DIR\n  whole: nothing had to be mended\n", 0));
+    assert_eq!((&*text, code), ("DIR\n  intact: nothing to repair\n", 0));
 }
 
-/// F17: one bad slot is told and is no damage; repair mends that slot.
+/// F17: one bad slot is reported but is not damage, and repair rewrites it.
 #[test]
-fn a_bad_slot_is_told_and_mended() {
+fn a_bad_slot_is_reported_and_repaired() {
     for (name, size, sound) in [
         ("MANIFEST", 64 * 1024, "  MANIFEST  write 2 in both slots"),
         ("VOTE", 4096, "write 3 in both slots; term 2"),
@@ -354,17 +354,17 @@ fn a_bad_slot_is_told_and_mended() {
         let (text, code) = data.ask("repair");
         assert_eq!(code, 0, "{text}");
         assert!(
-            text.ends_with(&format!("  {name}: a bad slot was written anew\n\nIt is whole now.\n")),
+            text.ends_with(&format!("  {name}: a bad slot was rewritten\n\nThe log is now intact.\n")),
             "{text}"
         );
         let (text, code) = data.ask("repair");
-        assert_eq!((&*text, code), ("DIR\n  whole: nothing had to be mended\n", 0));
+        assert_eq!((&*text, code), ("DIR\n  intact: nothing to repair\n", 0));
     }
 }
 
-/// F17, F23: a lost file of a log that was stopped in order is told, and repair makes it anew.
+/// F17, F23: after a clean shutdown, a lost file is reported and repair recreates it.
 #[test]
-fn a_lost_manifest_or_vote_file_is_told_and_made_anew() {
+fn a_lost_manifest_or_vote_file_is_reported_and_recreated() {
     for name in ["MANIFEST", "VOTE"] {
         let data = Data::used(true);
         let whole = data.json("inspect").0;
@@ -372,7 +372,7 @@ fn a_lost_manifest_or_vote_file_is_told_and_made_anew() {
         let (text, code) = data.ask("inspect");
         assert_eq!(code, 4, "{text}");
         for part in [
-            "DAMAGED where nothing that counts lies: the node starts",
+            "DAMAGED, but no live data is affected: the node can start",
             &format!("\n  {name}, byte 0: the file is "),
             "Nothing is lost, and the node starts.",
         ] {
@@ -383,27 +383,27 @@ fn a_lost_manifest_or_vote_file_is_told_and_made_anew() {
             assert_eq!(found[key], whole[key], "{key} without {name}");
         }
         let (text, code) = data.ask("repair");
-        assert!(text.contains(&format!("  {name}: was made anew\n")), "{text}");
+        assert!(text.contains(&format!("  {name}: was recreated\n")), "{text}");
         assert_eq!(code, 0, "{text}");
         assert_eq!(data.ask("inspect").1, 0);
     }
 }
 
 #[test]
-fn what_may_have_been_acknowledged_is_left_as_it_is() {
+fn repair_never_modifies_possibly_acknowledged_data() {
     let data = Data::used(false);
     data.change(FIRST, |bytes| bytes[4096 + 512 + 300] ^= 1);
     let before = fs::read(data.file(FIRST)).unwrap();
     for command in ["repair --dry-run", "repair"] {
         let (text, code) = data.ask(command);
         assert_eq!(code, 4, "{text}");
-        assert!(text.contains("\nfaulty places\n") && text.contains("Keep a copy"), "{text}");
-        assert!(fs::read(data.file(FIRST)).unwrap() == before, "evidence stays");
+        assert!(text.contains("\nfaults\n") && text.contains("Keep a copy"), "{text}");
+        assert!(fs::read(data.file(FIRST)).unwrap() == before, "the corrupt file is unchanged");
     }
 }
 
 #[test]
-fn every_command_leaves_what_is_none_of_its_business() {
+fn verify_and_repair_reject_locked_empty_and_missing_directories() {
     let data = Data::used(true);
     let log = data.open();
     let in_use = "DIR is in use by another process: stop that one first".to_owned();
@@ -419,9 +419,9 @@ fn every_command_leaves_what_is_none_of_its_business() {
     }
 }
 
-/// An inspection sees what was acknowledged before it, and does not take writes under way for damage.
+/// An inspection sees all earlier acknowledged writes and does not report concurrent ones as corruption.
 #[test]
-fn a_log_in_use_is_looked_at_while_it_is_written() {
+fn inspect_works_during_concurrent_writes() {
     let data = Data::used(true);
     let mut log = data.open();
     let is_over = AtomicBool::new(false);
@@ -455,7 +455,7 @@ fn a_log_in_use_is_looked_at_while_it_is_written() {
     assert!(written.into_inner() > 10, "it was written to meanwhile");
     let (text, code) = data.ask("inspect");
     assert!(
-        code == 0 && text.contains("The log of a node that runs looks like this too"),
+        code == 0 && text.contains("This is normal for a running node"),
         "{text}"
     );
 }

@@ -1,4 +1,4 @@
-//! The report on a log for people: short, aligned, with what to do next.
+//! Renders the report on a log as text, with advice.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use super::report::{Archive, Contents, End, Lost, Owner, Report, Slots, Term, Ve
 /// Term runs, bindings or configurations that are listed, at most; `--json` has all.
 const LISTED_MAX: usize = 8;
 
-/// The answer of `node wal inspect`.
+/// The output of `node wal inspect`.
 pub(super) fn inspected(report: &Report) -> String {
     let mut text = String::new();
     head(&mut text, report);
@@ -16,14 +16,14 @@ pub(super) fn inspected(report: &Report) -> String {
     let dir = report.path.display();
     if report.verdict == Verdict::Whole {
         if report.end != Some(End::Stopped) {
-            text.push_str("\nThe log of a node that runs looks like this too.");
+            text.push_str("\nThere is no shutdown record. This is normal for a running node.");
         }
-        line(&mut text, format_args!("\nIt opens. To check every byte: node wal verify {dir}"));
+        line(&mut text, format_args!("\nThe log can be opened. To check every byte: node wal verify {dir}"));
     }
     text
 }
 
-/// The answer of `node wal verify`.
+/// The output of `node wal verify`.
 pub(super) fn verified(report: &Report) -> String {
     let mut text = String::new();
     line(&mut text, format_args!("{}", report.path.display()));
@@ -40,7 +40,7 @@ pub(super) fn verified(report: &Report) -> String {
     }
     let read = format!("{} in {count} segment{}, {batches} batches", size(bytes), plural(count));
     line(&mut text, format_args!("  read      {read}"));
-    line(&mut text, format_args!("  behind it {}", behind(&report.archive)));
+    line(&mut text, format_args!("  archive   {}", behind(&report.archive)));
     let lacking = report.segments.iter().filter(|segment| {
         segment.state == "sealed" && segment.footer.is_some_and(|footer| footer != "good")
     });
@@ -49,8 +49,8 @@ pub(super) fn verified(report: &Report) -> String {
         lacking => line(
             &mut text,
             format_args!(
-                "  footers   {lacking} missing or bad: nothing is lost, the next start reads these \
-                 segments whole and writes them again; so does `node wal repair`"
+                "  footers   {lacking} missing or bad: nothing is lost; the next start or `node wal repair` \
+                 scans these segments and rewrites their footers"
             ),
         ),
     }
@@ -78,7 +78,7 @@ fn head(text: &mut String, report: &Report) {
         field("disks", &newest(disks));
         field("configs", &newest(contents.configs.iter().map(u64::to_string)));
     }
-    field("behind it", &behind(&report.archive));
+    field("archive", &behind(&report.archive));
     field("MANIFEST", &slots(&report.manifest));
     let voted = report.voted.as_ref().map(|voted| format!("; {}", term(voted)));
     field("VOTE", &format!("{}{}", slots(&report.vote), voted.unwrap_or_default()));
@@ -87,17 +87,17 @@ fn head(text: &mut String, report: &Report) {
 fn state(report: &Report) -> String {
     let is_damaged = report.verdict == Verdict::Damaged;
     match (report.end, is_damaged) {
-        (Some(End::Stopped), false) => "whole, stopped in order".to_owned(),
-        (Some(End::Clean), false) => "whole, ended without a stop".to_owned(),
+        (Some(End::Stopped), false) => "intact, clean shutdown".to_owned(),
+        (Some(End::Clean), false) => "intact, no shutdown record".to_owned(),
         (Some(End::Torn), false) => format!(
-            "whole; its last {} were never acknowledged and are cut at the next start",
+            "intact; the last {} were never acknowledged and will be truncated at the next start",
             size(report.torn_bytes)
         ),
         (Some(_), true) if report.lost.is_empty() && !report.archive.faults.is_empty() => {
-            "DAMAGED behind the log, which is whole".to_owned()
+            "DAMAGED archive; the log is intact".to_owned()
         }
         (Some(_), true) if report.lost.is_empty() => {
-            "DAMAGED where nothing that counts lies: the node starts".to_owned()
+            "DAMAGED, but no live data is affected: the node can start".to_owned()
         }
         (None | Some(_), _) => "DAMAGED".to_owned(),
     }
@@ -125,7 +125,7 @@ fn term(state: &Term) -> String {
         Some(disk) => {
             format!("term {}, voted for node {}, disk {}", state.term, disk.node, disk.store)
         }
-        None => format!("term {}, no vote given", state.term),
+        None => format!("term {}, no vote", state.term),
     }
 }
 
@@ -191,7 +191,7 @@ pub(super) fn faults(text: &mut String, report: &Report) {
     if report.faults.is_empty() && report.verdict == Verdict::Whole {
         return;
     }
-    text.push_str("\nfaulty places\n");
+    text.push_str("\nfaults\n");
     for fault in report.faults.iter().chain(&report.archive.faults) {
         let place = match fault.byte {
             Some(byte) => format!("{}, byte {byte}", fault.file),
@@ -212,7 +212,7 @@ fn lost_range(lost: &Lost) -> String {
     let Lost { first_index, lowest_term, .. } = lost;
     let Some(last_index) = lost.last_index else {
         return format!(
-            "from {first_index} on, of term {lowest_term} or later: nobody knows how many"
+            "from {first_index} on, of term {lowest_term} or later: the number is unknown"
         );
     };
     let indexes = if *first_index == last_index {
@@ -225,32 +225,32 @@ fn lost_range(lost: &Lost) -> String {
         Some(highest) => format!("terms {lowest_term} to {highest}"),
         None => format!("term {lowest_term} or later"),
     };
-    let sure = if lost.kind == "corrupt" { "acknowledged" } else { "perhaps acknowledged" };
+    let sure = if lost.kind == "corrupt" { "acknowledged" } else { "possibly acknowledged" };
     format!("{indexes} ({terms}, {sure})")
 }
 
-/// How to go on with a damaged log.
+/// Next steps for a damaged log.
 fn advice(report: &Report) -> String {
     let loses_nothing = report.lost.is_empty() && report.contents.is_some();
     if loses_nothing && !report.archive.faults.is_empty() {
-        return "\nWhat is damaged comes back from the other nodes when this one is started.\n\
-                A single server starts as long as it can read one checkpoint; for the rest it has only its \
-                backup:\n   node restore FILE --dir DIR --nodes HOST"
+        return "\nStart this node to repair the damage from the other nodes.\nA single-node cluster starts if one \
+         checkpoint is readable. Anything else must come from a backup:\n   node restore FILE --dir DIR \
+         --nodes HOST"
             .to_owned();
     }
     if loses_nothing {
-        return "\nNothing is lost, and the node starts. But the disk gives back other bytes than were \
-                written: look at it, or replace it."
+        return "\nNothing is lost, and the node starts. However, the disk returned corrupt data: check or replace it."
             .to_owned();
     }
     let node =
         report.identity.as_ref().map_or_else(|| "N".to_owned(), |owner| owner.node.to_string());
     format!(
-        "\nNothing was changed, and nothing here may be mended by guessing.\n\
+        "\nNothing was changed. Do not edit these files by hand.\n\
          1. Keep a copy of {}.\n\
-         2. In a cluster, replace this node's disk and let it catch up from the others:\n   \
+         2. In a cluster, start this node: it fetches the lost entries from the others.\n   \
+         If it does not start, give it an empty data directory and re-admit it:\n   \
          chatctl cluster replace {node}\n\
-         3. A single server has only its backup:\n   \
+         3. A single-node cluster must be restored from a backup:\n   \
          node restore FILE --dir DIR --nodes HOST",
         report.path.display()
     )

@@ -15,11 +15,10 @@ use wal::{File, FileLayer, Inspection, Io, IoLayer, RealIo, SegmentState};
 use super::{look, refused, text::size, unfit};
 use crate::NodeError;
 
-/// How often the terminal shows the progress.
+/// Interval between progress updates.
 const TOLD_EVERY: Duration = Duration::from_millis(100);
 
-/// Read the whole log. A quick look comes first: it refuses a directory without a log, and tells how much there is
-/// to read.
+/// Reads the whole log. A quick inspection first rejects a directory without a log and estimates the total size.
 pub(super) fn verify(dir: &Path) -> Result<Inspection, NodeError> {
     let all = to_read(&look(dir)?);
     let reading = Arc::new(Reading {
@@ -35,8 +34,7 @@ pub(super) fn verify(dir: &Path) -> Result<Inspection, NodeError> {
     found
 }
 
-/// How many bytes will be read: the used part of each segment, all of the one that may have been written last, and
-/// everything behind the log.
+/// Bytes to read: the used part of each sealed segment, the whole active segment, and the archive.
 fn to_read(found: &Inspection) -> u64 {
     let bytes = found.segments.iter().map(|segment| match segment.state {
         SegmentState::Active => segment.data_end,
@@ -52,11 +50,11 @@ fn to_read(found: &Inspection) -> u64 {
 /// The progress of the reading.
 #[derive(Debug)]
 struct Reading {
-    /// Bytes that will have been read in the end, and those that have been.
+    /// Expected total bytes, and bytes read so far.
     all: u64,
     done: AtomicU64,
     began: Instant,
-    /// How many times the terminal was told.
+    /// The number of the last progress update.
     told: AtomicU64,
 }
 
@@ -71,7 +69,7 @@ impl Reading {
         }
     }
 
-    /// Leave the terminal as it was.
+    /// Clears the progress line.
     fn end(&self) {
         if self.told.load(Relaxed) > 0 {
             tell("");
@@ -79,14 +77,14 @@ impl Reading {
     }
 }
 
-/// The line of progress: how much is read, of how much, and how fast.
+/// Formats the progress line.
 fn line(done: u64, all: u64, took: Duration) -> String {
     let per_s = u128::from(done) * 1_000 / took.as_millis().max(1);
     let per_s = size(u64::try_from(per_s).unwrap_or(u64::MAX));
     format!("{} of {} read, {per_s}/s", size(done), size(all.max(done)))
 }
 
-/// Write over the line that a terminal shows. If the terminal is gone, nobody misses the line.
+/// Overwrites the terminal's current line, ignoring errors.
 fn tell(line: &str) {
     let mut terminal = io::stderr().lock();
     if terminal.is_terminal() {
@@ -133,11 +131,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_terminal_is_told_how_far_it_is_and_how_fast() {
+    fn progress_shows_bytes_and_throughput() {
         let mib = 1 << 20;
         let said = line(96 * mib, 384 * mib, Duration::from_millis(500));
         assert_eq!(said, "96 MiB of 384 MiB read, 192 MiB/s");
-        // More may be read than the first look expected, because another process wrote since.
+        // More may be read than estimated, if another process has written since.
         assert_eq!(line(mib, 0, Duration::ZERO), "1 MiB of 1 MiB read, 1000 MiB/s");
     }
 }

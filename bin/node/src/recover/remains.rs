@@ -1,8 +1,9 @@
-//! What a data directory holds whose node does not run, read by the code that a node starts with.
+//! Reads a stopped node's data directory with the same code that startup uses.
 //!
-//! What always holds: nothing in the directory changes, and nobody else can start on it meanwhile; all entries of
-//! the log count, committed or not, since the nodes that acknowledged them may be gone; an entry that cannot be
-//! read is listed, and has no effect.
+//! Invariants:
+//! - the directory is not modified, and no node can start on it meanwhile;
+//! - all log entries are applied, committed or not, because the nodes that acknowledged them may be gone;
+//! - an unreadable entry is listed and has no effect.
 
 use std::{collections::BTreeMap, io::Write, path::Path, sync::Arc};
 
@@ -28,39 +29,39 @@ use crate::{
 
 /// Bytes of entries that are folded at once.
 const FOLDED_BYTES: usize = 1 << 20;
-/// Texts that are read at once.
+/// Message bodies that are read at once.
 const TEXTS_AT_ONCE: usize = 256;
 /// About how many bytes a backup is written in at a time.
 const PIECE_BYTES: usize = 1 << 20;
-/// The text that stands in the place of a lost one. The message's author, place and time are known, and it can be
+/// The placeholder for a lost message body. The message keeps its author, conversation and time, and can be
 /// deleted.
 const LOST_TEXT: &str =
     "[This text is lost: the disk that the cluster was recovered from could not read it.]";
 
-/// What is known of a cluster from one disk.
+/// The cluster's state according to one data directory.
 #[derive(Clone, Debug)]
 pub(super) struct Found {
     /// The last entry of the log.
     pub(super) last: EntryId,
     /// The members of the cluster at that entry.
     pub(super) members: ClusterConfig,
-    /// What this disk remembers of the others.
+    /// This node's watermarks of its peers.
     pub(super) memory: Memory,
     /// Log time at the last entry.
     pub(super) time_us: u64,
     pub(super) accounts: usize,
     /// First and last of the entries that cannot be read, and whose effect is missing.
     pub(super) lost: Vec<(u64, u64)>,
-    /// The entry from which on the log's end is in doubt.
+    /// The first entry of the log's damaged tail, if any.
     pub(super) doubt: Option<u64>,
-    /// How many texts somebody can read, and how many of them the disk cannot.
+    /// The number of live bodies, and the indexes of those that are unreadable.
     pub(super) texts: u64,
     pub(super) lost_texts: IndexSet,
-    /// When the newest text was written.
+    /// The timestamp of the newest body.
     pub(super) newest_text_us: Option<u64>,
 }
 
-/// What was found, and the data itself.
+/// A stopped node's data and its summary.
 #[derive(Debug)]
 pub(super) struct Remains {
     pub(super) found: Found,
@@ -72,7 +73,7 @@ pub(super) struct Remains {
 }
 
 impl Remains {
-    /// Look at the data directory that `config` names.
+    /// Reads the data directory in `config`.
     pub(super) fn of(config: &Config) -> Result<Self, NodeError> {
         let dir = &config.node.data_dir;
         let disk = RealIo::read_only(dir).map_err(|error| unfit(dir, error))?;
@@ -126,7 +127,7 @@ impl Remains {
         Ok(())
     }
 
-    /// Write everything as a backup, which is whole: a lost text is replaced by a note.
+    /// Writes everything as a valid backup, with a placeholder for each lost body.
     pub(super) fn write_backup(&self, path: &Path, cluster_name: &str) -> Result<(), NodeError> {
         let Found { last, texts, time_us, .. } = &self.found;
         let head = Head {
@@ -170,7 +171,7 @@ impl Remains {
         self.state.written().filter(|(index, _)| lost.contains(*index)).collect()
     }
 
-    /// Give every text that somebody can read, ascending; none for what the disk cannot.
+    /// Passes every live body to `take` in ascending order; `None` for an unreadable one.
     fn each_text(
         &self,
         take: impl FnMut(u64, Option<Entry>) -> Result<(), NodeError>,
@@ -212,8 +213,8 @@ impl Remains {
     }
 }
 
-/// The archive behind the log. If it cannot be read, an empty one is made, with which a log from the first entry
-/// on is content.
+/// Opens the archive. If it is unreadable, uses an empty one, which suffices for a log that starts at the first
+/// entry.
 fn archive(io: &Arc<dyn Io>, recovery: &Recovery, options: &Options) -> Result<Archive, NodeError> {
     match Archive::open(Arc::clone(io), recovery.identity, options) {
         Err(wal::Error::Damaged { damage, .. }) if damage != Damage::Misplaced => {
@@ -239,7 +240,7 @@ fn members(
     Ok(configs.into_iter().next_back().map_or_else(|| genesis.config(), |(_, config)| config))
 }
 
-/// Bring the state to the end of the log. Gives it with the entries that could not be read.
+/// Folds the rest of the log into the state. Also returns the ranges of unreadable entries.
 fn fold(
     store: &Store,
     mut state: chat::State,

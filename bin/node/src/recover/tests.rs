@@ -1,4 +1,4 @@
-//! Nothing is made without a word, and what is said fits what the disk knows.
+//! Tests for the confirmation prompt and the accuracy of the report.
 
 use election::{EntryId, Index, Mode, NodeId, StoreId, Term, VoterId};
 use replication::{ClusterConfig, Member, Memory, Seen, Settings};
@@ -23,11 +23,11 @@ fn nothing_is_made_without_force_and_the_name_or_yes() {
     assert_eq!(ask(true, false, Some("team\n")), Ok(()));
     assert_eq!(ask(true, false, Some(" team\r\n")), Ok(()));
     for (force, yes, answer, said) in [
-        (false, false, Some("team\n"), "to make the new cluster, give --force as well"),
-        (false, true, Some("team\n"), "to make the new cluster, give --force as well"),
-        (true, false, None, "there is no terminal to ask on: give --yes as well if it is meant"),
-        (true, false, Some("yes\n"), "the name was not repeated"),
-        (true, false, Some(""), "the name was not repeated"),
+        (false, false, Some("team\n"), "to create the new cluster, add --force"),
+        (false, true, Some("team\n"), "to create the new cluster, add --force"),
+        (true, false, None, "there is no terminal for the confirmation prompt: add --yes to skip it"),
+        (true, false, Some("yes\n"), "the name did not match"),
+        (true, false, Some(""), "the name did not match"),
     ] {
         assert_eq!(ask(force, yes, answer), Err(format!("{said}; nothing was changed")));
     }
@@ -88,9 +88,9 @@ fn config(dir: &Path, lines: &str) -> Config {
 }
 
 #[test]
-fn who_may_have_gone_on_alone_is_named() {
+fn a_possible_sole_voter_is_named() {
     let went_on = |node: u64| {
-        format!("node {node} may have gone on alone after this log ends: start node {node} instead")
+        format!("node {node} may have continued alone after this log ends: start node {node} instead")
     };
     for (mode, voters, known, wanted) in [
         (Mode::Armed { survivor: NodeId(2) }, &[2, 3][..], &[1][..], went_on(2)),
@@ -101,24 +101,24 @@ fn who_may_have_gone_on_alone_is_named() {
     ] {
         let said = told(&found(mode, voters, known));
         assert!(said.contains(&wanted), "{mode:?}: {said}");
-        assert!(said.contains("what the other nodes acknowledged after entry 20"), "{said}");
-        assert!(said.contains("last text   2025-12-31 23:58:20 UTC"), "{said}");
+        assert!(said.contains("anything that the other nodes acknowledged after entry 20"), "{said}");
+        assert!(said.contains("last message  2025-12-31 23:58:20 UTC"), "{said}");
     }
 }
 
 #[test]
-fn who_served_alone_misses_nothing_and_is_to_start_as_ever() {
+fn a_sole_voter_has_lost_nothing_and_should_start_normally() {
     for (mode, voters, known) in
         [(Mode::Solo, &[3][..], &[1, 2][..]), (Mode::Armed { survivor: NodeId(3) }, &[1, 3], &[2])]
     {
         let said = told(&found(mode, voters, known));
-        assert!(said.contains("nothing: this node had all that was acknowledged"), "{said}");
-        assert!(said.contains("node 3 can serve without the others: start it as ever"), "{said}");
+        assert!(said.contains("nothing: this node has every acknowledged write"), "{said}");
+        assert!(said.contains("node 3 can serve without the others: start it normally"), "{said}");
     }
 }
 
 #[test]
-fn the_disk_that_has_more_and_what_cannot_be_read_are_named() {
+fn longer_peer_logs_and_unreadable_entries_are_reported() {
     let mut found = found(Mode::Majority, &[1, 2, 3], &[]);
     for (node, index) in [(1, 22), (2, 31), (3, 90)] {
         let held = EntryId { term: Term(4), index: Index(index) };
@@ -126,8 +126,8 @@ fn the_disk_that_has_more_and_what_cannot_be_read_are_named() {
         assert!(found.memory.hear(disk, Seen { run: 1, term: Term(4), held }));
     }
     let said = told(&found);
-    assert!(said.contains("node 2 had 11 entries more, up to 31"), "{said}");
-    assert!(said.contains("node 1 had 2 entries more, up to 22"), "{said}");
+    assert!(said.contains("node 2 had 11 more entries, up to 31"), "{said}");
+    assert!(said.contains("node 1 had 2 more entries, up to 22"), "{said}");
     assert!(said.contains("recover from the disk of node 2, if it exists"), "{said}");
     assert!(!said.contains("cannot read") && !said.contains("backup"), "{said}");
 
@@ -136,10 +136,10 @@ fn the_disk_that_has_more_and_what_cannot_be_read_are_named() {
     (1..=12).for_each(|index| found.lost_texts.insert(index));
     let said = told(&found);
     for wanted in [
-        "this disk cannot read what was done in entries 3, 8 to 10",
-        "from entry 19 on some may be missing",
-        "this disk cannot read 12 texts (entries 1, 2, 3, 4, 5, 6, 7, 8 …)",
-        "restore a backup that is new enough",
+        "this disk cannot read the changes in entries 3, 8 to 10",
+        "an unknown number of entries from 19 on may be missing",
+        "this disk cannot read 12 messages (entries 1, 2, 3, 4, 5, 6, 7, 8 …)",
+        "restore a recent backup",
     ] {
         assert!(said.contains(wanted), "{wanted}: {said}");
     }

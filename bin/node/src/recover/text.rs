@@ -1,5 +1,4 @@
-//! The words for somebody who has lost a cluster: what is there, what may be missing, what else could help, and
-//! what to type next.
+//! The output of `node recover`: the data found, possible losses, alternatives and next steps.
 
 use std::{collections::BTreeMap, fmt::Write as _, path::Path};
 
@@ -8,30 +7,30 @@ use election::{Mode, NodeId};
 use super::remains::Found;
 use crate::{clock::utc, config::Config, init::Layout};
 
-/// Unreadable places that are listed, at most.
+/// Maximum number of unreadable ranges that are listed.
 const LISTED_MAX: usize = 8;
 
-/// What the disk holds, and what can be made of it.
+/// Describes the data and the planned recovery.
 pub(super) fn found(found: &Found, config: &Config, dir: &Path) -> String {
     let Found { last, time_us, texts, newest_text_us, accounts, .. } = found;
     let (id, name, data) = (config.node.id, &config.cluster.name, config.node.data_dir.display());
     let mut text = format!("Node {id} of cluster \"{name}\", in {data}:\n");
-    let mut field = |name: &str, value: &str| line(&mut text, format_args!("  {name:<11} {value}"));
-    field("last entry", &format!("{}, of {}", last.index, time(*time_us)));
-    field("last text", &newest_text_us.map_or_else(|| "none".to_owned(), time));
-    field("holds", &format!("{}, {}", many(*accounts as u64, "account"), many(*texts, "text")));
+    let mut field = |name: &str, value: &str| line(&mut text, format_args!("  {name:<13} {value}"));
+    field("last entry", &format!("{}, written {}", last.index, time(*time_us)));
+    field("last message", &newest_text_us.map_or_else(|| "none".to_owned(), time));
+    field("contains", &format!("{}, {}", many(*accounts as u64, "account"), many(*texts, "message")));
     let does = vec![
         format!(
-            "it makes a new cluster \"{name}\" of node {id} alone, in {}, with all that is there",
+            "it creates a new cluster \"{name}\" in {} from this data, with node {id} as its only node",
             dir.display()
         ),
-        "everybody signs in again, with the password as it was; the old nodes can never join"
+        "users must sign in again with their existing passwords; the old nodes can never join"
             .to_owned(),
         format!("it changes nothing in {data}"),
     ];
     for (heading, points) in [
         ("What may be missing", missing(found, id)),
-        ("What loses less, where it is possible", better(found, id)),
+        ("Alternatives that lose less data", better(found, id)),
         ("What `node recover --force` does", does),
     ] {
         line(&mut text, format_args!("\n{heading}:"));
@@ -41,28 +40,28 @@ pub(super) fn found(found: &Found, config: &Config, dir: &Path) -> String {
     text
 }
 
-/// What to do once the new cluster is made.
+/// Describes the next steps after a recovery.
 pub(super) fn made(found: &Found, config: &Config, layout: &Layout) -> String {
     let (id, dir) = (config.node.id, layout.dir().display());
     let (node, file) = (layout.node(id), config.file.display());
     let node = node.display();
-    // The new node gets a number that the old cluster never had, so that "node 2" in a log is clear.
+    // Suggest an id that the old cluster never used, so that ids in logs are unambiguous.
     let numbers = others(found, NodeId(0)).into_iter().chain([id]);
     let next = numbers.map(|node| node.0).max().unwrap_or(0) + 1;
     let copies = match found.members.settings.min_copies {
         0 | 1 => String::new(),
         copies => format!(
-            "A write is on one disk until there are more nodes: then give `chatctl cluster set min_copies {copies}` \
-             again.\n"
+            "Writes are stored on only one disk for now. After adding nodes, run `chatctl cluster set \
+             min_copies {copies}` again.\n"
         ),
     };
     format!(
-        "Made cluster \"{}\" of node {id} in {dir}, with all up to entry {} of the old one.\n\n\
+        "Created cluster \"{}\" of node {id} in {dir}, with the old cluster's data up to entry {}.\n\n\
          Start it:                       node --config {node}/node.toml\n\
          Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\
-         Add a node, then another one:   node certs issue --dir {dir} --node {next} HOST\n\n\
-         Whatever started {file} until now, systemd perhaps, has to start the new file instead.\n\
-         Start no old node again: enough of them would go on as the old cluster, beside this one.\n\
+         Add two more nodes, each with:  node certs issue --dir {dir} --node {next} HOST\n\n\
+         If a service such as systemd starts {file}, point it at the new file.\n\
+         Do not start the old nodes: a quorum of them would resume the old cluster alongside this one.\n\
          {copies}{}",
         config.cluster.name,
         found.last.index,
@@ -70,25 +69,25 @@ pub(super) fn made(found: &Found, config: &Config, layout: &Layout) -> String {
     )
 }
 
-/// What this disk lacks, as far as it can know.
+/// The data that this node may lack.
 fn missing(found: &Found, me: NodeId) -> Vec<String> {
     let last = found.last.index.0;
     let mut said = Vec::new();
     if !is_alone(found, me) {
         said.push(format!(
-            "what the other nodes acknowledged after entry {last}: this disk cannot know whether there was anything"
+            "anything that the other nodes acknowledged after entry {last}: this disk has no record of it"
         ));
     }
     for (node, upto) in ahead(found, me) {
         let more = if upto - last == 1 { "entry" } else { "entries" };
         said.push(format!(
-            "node {node} had {} {more} more, up to {upto}, when this one last heard of it",
+            "node {node} had {} more {more}, up to {upto}, at last contact",
             upto - last
         ));
     }
     if let Some(first) = found.doubt {
         said.push(format!(
-            "the end of this disk's log is damaged: from entry {first} on some may be missing, nobody knows how many"
+            "the end of this disk's log is damaged: an unknown number of entries from {first} on may be missing"
         ));
     }
     if !found.lost.is_empty() {
@@ -96,24 +95,24 @@ fn missing(found: &Found, me: NodeId) -> Vec<String> {
             0 => first.to_string(),
             _ => format!("{first} to {last}"),
         });
-        said.push(format!("this disk cannot read what was done in entries {}", listed(places)));
+        said.push(format!("this disk cannot read the changes in entries {}", listed(places)));
     }
     let lost = found.lost_texts.count(0, last);
     if lost > 0 {
         let places = found.lost_texts.range(0, last).map(|index| index.to_string());
         said.push(format!(
-            "this disk cannot read {} (entries {}): the messages stay, and say so",
-            many(lost, "text"),
+            "this disk cannot read {} (entries {}): a placeholder replaces each lost text",
+            many(lost, "message"),
             listed(places)
         ));
     }
     if said.is_empty() {
-        said.push("nothing: this node had all that was acknowledged".to_owned());
+        said.push("nothing: this node has every acknowledged write".to_owned());
     }
     said
 }
 
-/// Ways to go on that would lose less than this one.
+/// Alternatives that would lose less data.
 fn better(found: &Found, me: NodeId) -> Vec<String> {
     let is_damaged =
         !found.lost.is_empty() || found.lost_texts.next(0).is_some() || found.doubt.is_some();
@@ -122,42 +121,42 @@ fn better(found: &Found, me: NodeId) -> Vec<String> {
     let mut said = Vec::new();
     match found.members.mode {
         Mode::Solo | Mode::Armed { .. } if is_alone(found, me) => said.push(format!(
-            "node {me} can serve without the others: start it as ever, and go on here only if it refuses"
+            "node {me} can serve without the others: start it normally, and recover only if that fails"
         )),
         Mode::Solo => said.extend(voters.first().map(|survivor| went_on(*survivor))),
         Mode::Armed { survivor } => said.push(went_on(survivor)),
         Mode::Fenced => {
             said.extend(voters.iter().filter(|voter| **voter != me).map(|other| went_on(*other)));
         }
-        Mode::Pair => said.push(format!("start both {}: together they go on, and nothing is lost", names(&voters))),
+        Mode::Pair => said.push(format!("start both {}: together they resume with no data loss", names(&voters))),
         Mode::Majority => said.push(format!(
-            "start any {} of {}, also with their disks in other machines: they go on, and nothing is lost",
+            "start any {} of {}, on other machines if necessary: they resume with no data loss",
             voters.len() / 2 + 1,
             names(&voters)
         )),
     }
     if let Some((node, _)) = ahead(found, me).first() {
-        said.push(format!("recover from the disk of node {node}, if it exists: it has more"));
+        said.push(format!("recover from the disk of node {node}, if it exists: its log is longer"));
     } else if !others(found, me).is_empty() && (is_damaged || !is_alone(found, me)) {
         said.push(
-            "recover from another disk, if one exists that has more: `node wal inspect DATA_DIR` tells"
+            "recover from another node's disk, if its log is longer: check with `node wal inspect DATA_DIR`"
                 .to_owned(),
         );
     }
     if is_damaged {
-        said.push("restore a backup that is new enough: `node restore`".to_owned());
+        said.push("restore a recent backup: `node restore`".to_owned());
     }
     said
 }
 
 fn went_on(survivor: NodeId) -> String {
     format!(
-        "node {survivor} may have gone on alone after this log ends: start node {survivor} instead, if its disk \
-         exists"
+        "node {survivor} may have continued alone after this log ends: start node {survivor} instead, if its \
+         disk exists"
     )
 }
 
-/// Could this node serve without any other when its log ended?
+/// Whether this node could serve alone when its log ended.
 fn is_alone(found: &Found, me: NodeId) -> bool {
     match found.members.mode {
         Mode::Solo => found.members.voters.iter().all(|voter| voter.node == me),
@@ -175,7 +174,7 @@ fn others(found: &Found, me: NodeId) -> Vec<NodeId> {
     nodes
 }
 
-/// The nodes whose disks were seen to hold more than this one, and up to where; the most first.
+/// The nodes known to have longer logs, with their last indexes, longest first.
 fn ahead(found: &Found, me: NodeId) -> Vec<(NodeId, u64)> {
     let mut upto = BTreeMap::new();
     for (disk, seen) in found.memory.disks() {

@@ -1,7 +1,6 @@
-//! What a node starts from: its genesis, its log, its identity.
+//! Loads a node's genesis, log and identity at startup.
 //!
-//! A data directory is first started exactly once: then the store id is drawn, and it is durable
-//! before anybody hears it.
+//! The store id is generated at a data directory's first start, and is durable before any peer sees it.
 
 use std::{
     net::SocketAddr,
@@ -35,33 +34,32 @@ use crate::{
     run::promise,
 };
 
-/// What the disk gives a node to start with.
+/// The state loaded from disk at startup.
 pub(super) struct Boot {
     pub(super) me: VoterId,
     pub(super) replica: Replica,
     pub(super) log: Log,
     pub(super) archive: Archive,
-    /// Where the fold begins.
+    /// The fold's initial state.
     pub(super) start: Start,
     /// The genesis, for nodes that join.
     pub(super) genesis: Bytes,
     /// The chat before the first entry.
     pub(super) chat: chat::Genesis,
-    /// The lock by which others on this machine know that the node lives; none where the disk has no room for it.
+    /// The liveness lock. `None` if the disk is too full to create it.
     pub(super) alive: Option<Alive>,
     cluster: u128,
     run: u64,
-    /// What this node remembers of the others' disks.
+    /// The watermarks of the peers' stores.
     pub(super) memory: (Option<MemoryFile>, Memory),
     tls: TlsOptions,
 }
 
-/// How much may wait for each peer: several appends of the largest size, and few control messages.
+/// Queue limits per peer: several maximum-size appends, and a few control messages.
 pub(super) const QUEUES: QueueBounds =
     QueueBounds { control_bytes: 1 << 20, log_bytes: 16 << 20, bulk_bytes: 4 << 20 };
 
 impl Boot {
-    /// What the transport starts with.
     pub(super) fn transport_options(
         &self,
         listen: SocketAddr,
@@ -79,7 +77,7 @@ impl Boot {
     }
 }
 
-/// A data directory that is this node's own, and its log.
+/// A data directory that has been verified to belong to this node, and its log.
 pub(super) struct Opened {
     pub(super) genesis: Genesis,
     pub(super) io: Arc<dyn Io>,
@@ -90,7 +88,7 @@ pub(super) struct Opened {
 }
 
 impl Opened {
-    /// Open the data directory that `config` names; at its first start, make the log.
+    /// Opens the data directory in `config`, creating the log at the first start.
     pub(super) fn new(config: &Config, metrics: &Disk) -> Result<Self, NodeError> {
         let data_dir = &config.node.data_dir;
         let genesis = Genesis::load(data_dir)?;
@@ -113,7 +111,7 @@ impl Opened {
         Ok(Self { genesis, io, log, options, recovery, took })
     }
 
-    /// The archive behind the log. [`StateError::NoState`] when nobody can say what that is.
+    /// Opens the archive. Fails with [`StateError::NoState`] if it is corrupt.
     pub(super) fn archive(&self) -> Result<Archive, StateError> {
         let archive = Archive::open(Arc::clone(&self.io), self.recovery.identity, &self.options);
         archive.map_err(|error| {
@@ -130,26 +128,26 @@ impl Opened {
     }
 }
 
-/// Open the data directory that `config` names; gives what the node starts with.
+/// Opens the data directory in `config` and loads the startup state.
 pub(super) fn open(config: &Config, clock: &Clock, metrics: &Disk) -> Result<Boot, NodeError> {
     let data_dir = &config.node.data_dir;
     let tls = read_tls(config)?;
     let opened = Opened::new(config, metrics)?;
-    // The check writes to the directory, which is known to be this node's own only now.
+    // The check writes to the directory, so it runs only after ownership is verified.
     promise::check(data_dir);
     let archive = opened.archive()?;
     let Opened { genesis, log, recovery, took, .. } = opened;
-    restore::take_up(data_dir, (&genesis, recovery.last.0 == 0), &archive)?;
+    restore::take_up(data_dir, &genesis, recovery.last.0 == 0, &archive)?;
     let chat = genesis.chat();
     let start = Start::read(&archive, recovery.first_index..=recovery.last.0, chat)?;
     let (held, base) = (recovery.last.0, (start.at.index.0, start.at.term.0));
     let alone = alone(config.node.id, &genesis, &recovery, &start);
-    // Other nodes may have the entries that this log lost; but entries that only this log has are not given up for
-    // a checkpoint.
+    // Other nodes may have the entries that this log lost, but entries that only this log had are not discarded in
+    // favour of a checkpoint.
     if alone.as_ref().is_some_and(|config| config.names_one_node() || held < base.0) {
         recovery.check_whole()?;
     }
-    // Other nodes know which end of the log was committed, and give back the live entries.
+    // With other voters, they know which tail was committed and supply the live entries.
     if alone.is_some() && held < base.0 && archive.upto() < held {
         archive.take_over(&log.reader(), start.state.live().collect(), base.0)?;
     }
@@ -159,14 +157,14 @@ pub(super) fn open(config: &Config, clock: &Clock, metrics: &Disk) -> Result<Boo
         recovery.check_whole()?;
     }
     if recovery.last == base && held != base.0 {
-        tracing::info!(index = base.0, held, "the log begins anew behind the checkpoint");
+        tracing::info!(index = base.0, held, "the log restarts after the checkpoint");
     }
     metrics.opened(took, recovery.scanned_bytes, log.reader());
     for wal::Found { path, damage, .. } in &recovery.rebuilt {
-        tracing::warn!(path = %path.display(), %damage, "a file of the log was lost and made anew");
+        tracing::warn!(path = %path.display(), %damage, "a log file was lost and has been recreated");
     }
     for wal::FaultyRange { first, last, kind, .. } in &recovery.faulty {
-        tracing::error!(first, last, ?kind, "entries cannot be read: asking the other nodes");
+        tracing::error!(first, last, ?kind, "entries cannot be read: fetching them from the other nodes");
     }
     let (last_index, last_term) = recovery.last;
     tracing::info!(
@@ -179,16 +177,17 @@ pub(super) fn open(config: &Config, clock: &Clock, metrics: &Disk) -> Result<Boo
     );
     if !log.writes_directly() {
         tracing::debug!(
-            "the file system of the log does not write past the page cache: through it"
+            "the log's file system does not support direct I/O: using the page cache"
         );
     }
     let me = VoterId { node: config.node.id, store: StoreId(recovery.identity.store) };
     let alive = claim(data_dir, me.store)?;
     let memory = remembered(data_dir);
-    // The run's number: how often the directory was opened, and a mark by which two copies of the directory
-    // differ.
+    // The run id: the directory's open count, and random bits that distinguish two copies of the directory.
     let run = u64::from(recovery.epoch) << 32 | random_u64()? >> 32;
-    let boot = replica_boot(config, &genesis, (me, run), (&recovery, &start), memory.1.committed)?;
+    let committed = memory.1.committed;
+    let stored = StoredState { genesis: &genesis, recovery: &recovery, start: &start, committed };
+    let boot = replica_boot(config, &stored, me, run)?;
     let boot = ReplicaBoot { lineage, ..boot };
     Ok(Boot {
         me,
@@ -199,7 +198,8 @@ pub(super) fn open(config: &Config, clock: &Clock, metrics: &Disk) -> Result<Boo
         run,
         memory,
         tls,
-        // However long the start took: a lone voter listens for other nodes from now on, when they can reach it.
+        // Read the clock now: a sole voter's wait for other nodes starts once they can reach it, however long
+        // startup took.
         replica: Replica::new(clock.now(), boot),
         log,
         archive,
@@ -216,30 +216,30 @@ fn log_options(config: &Config) -> wal::Options {
     }
 }
 
-/// Take the lock `ALIVE` before anything leaves the process: a node that goes on alone may hold it for a moment.
+/// Acquires the liveness lock before any message is sent. A fencing node may hold it briefly.
 fn claim(data_dir: &Path, disk: StoreId) -> Result<Option<Alive>, NodeError> {
     match Alive::claim(data_dir, disk) {
         Ok(alive) => Ok(Some(alive)),
         Err(error) if error.kind() == std::io::ErrorKind::StorageFull => {
-            tracing::warn!(%error, "nodes on this machine cannot see whether this one is off");
+            tracing::warn!(%error, "cannot create the liveness lock: nodes on this host cannot detect whether this one is down");
             Ok(None)
         }
         Err(error) => Err(NodeError::io("lock", data_dir)(error)),
     }
 }
 
-/// What this node remembers of the others. A full disk, on which the file cannot be made, stops no node.
+/// Opens the watermark file. The node still starts if a full disk prevents creating it.
 fn remembered(data_dir: &Path) -> (Option<MemoryFile>, Memory) {
     match MemoryFile::open(data_dir) {
         Ok((file, memory)) => (Some(file), memory),
         Err(error) => {
-            tracing::warn!(%error, "what the other nodes' disks hold is not remembered before the next start");
+            tracing::warn!(%error, "cannot open the watermark file: peer watermarks are not saved until the next start");
             (None, Memory::default())
         }
     }
 }
 
-/// The files that this node and its peers know each other by.
+/// Reads the CA, certificate and key for peer connections.
 pub(super) fn read_tls(config: &Config) -> Result<TlsOptions, NodeError> {
     let read = |path: &Path| crate::pem::read(path).map_err(NodeError::io("read", path));
     Ok(TlsOptions {
@@ -261,7 +261,7 @@ fn alone(me: NodeId, genesis: &Genesis, found: &Recovery, start: &Start) -> Opti
     newest.voters.iter().map(|member| member.node).eq([me]).then_some(newest)
 }
 
-/// The log must be this node's own: a directory copied from another host is refused untouched.
+/// Rejects a log that belongs to another node or cluster.
 fn check_identity(config: &Config, genesis: &Genesis, found: &Recovery) -> Result<(), NodeError> {
     let identity = found.identity;
     if identity.cluster == genesis.cluster.0 && identity.node == config.node.id.0 {
@@ -275,13 +275,21 @@ fn check_identity(config: &Config, genesis: &Genesis, found: &Recovery) -> Resul
     .into())
 }
 
+/// The state on disk from which the replica starts.
+struct StoredState<'a> {
+    genesis: &'a Genesis,
+    recovery: &'a Recovery,
+    start: &'a Start,
+    committed: EntryId,
+}
+
 fn replica_boot(
     config: &Config,
-    genesis: &Genesis,
-    (me, run): (VoterId, u64),
-    (recovery, start): (&Recovery, &Start),
-    committed: EntryId,
+    stored: &StoredState<'_>,
+    me: VoterId,
+    run: u64,
 ) -> Result<ReplicaBoot, NodeError> {
+    let &StoredState { genesis, recovery, start, committed } = stored;
     let configs = start.head.configs_with(start.at.index, &recovery.configs);
     let configs = configs.map_err(|(index, error)| NodeError::UnreadableConfig {
         index,
@@ -328,8 +336,8 @@ fn replica_boot(
     })
 }
 
-/// What follows from the two settings: a leader must hear several heartbeats answered before it may
-/// take its voters for silent, however slow they are set.
+/// Derives the timers from the two settings. The quorum timeout always spans several heartbeats, however slow they
+/// are.
 fn timing(heartbeat_ms: u64, election_ms: u64) -> Timing {
     let default = Timing::default();
     let election_timeout = Micros::from_millis(election_ms);
@@ -344,7 +352,7 @@ fn timing(heartbeat_ms: u64, election_ms: u64) -> Timing {
 fn random_u64() -> Result<u64, NodeError> {
     getrandom::u64().map_err(|error| {
         let source = std::io::Error::other(error.to_string());
-        NodeError::System { action: "draw a random number", source }
+        NodeError::System { action: "generate a random number", source }
     })
 }
 
@@ -353,15 +361,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_starts_where_nothing_can_be_remembered() {
+    fn a_node_starts_without_a_watermark_file() {
         let dir = tempfile::tempdir().unwrap();
-        let (file, memory) = remembered(&dir.path().join("no-such-folder"));
+        let (file, memory) = remembered(&dir.path().join("no-such-dir"));
         assert!(file.is_none());
         assert_eq!(memory, Memory::default());
     }
 
     #[test]
-    fn a_leader_bears_the_silence_between_slow_heartbeats() {
+    fn the_quorum_timeout_spans_several_slow_heartbeats() {
         assert_eq!(timing(50, 150), Timing::default());
         for (heartbeat_ms, election_ms) in [(5, 10), (150, 300), (5_000, 10_000), (5_000, 60_000)] {
             let timing = timing(heartbeat_ms, election_ms);

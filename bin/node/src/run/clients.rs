@@ -1,4 +1,4 @@
-//! How the client API is served, as the configuration says.
+//! Builds the HTTP server's options from the configuration.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -10,7 +10,6 @@ use crate::{
     http,
 };
 
-/// What `node.toml` says of it.
 pub(super) fn http_options(config: &Config) -> Result<http::Options, NodeError> {
     // The listener would report a reversed chain as a key mismatch. It reports unreadable files itself.
     if let TlsClient::Files { cert, .. } = &config.tls.client
@@ -67,8 +66,8 @@ fn metrics_token(file: &Path) -> Result<Option<chat::TokenHash>, NodeError> {
     Err(NodeError::Certificate {
         path: file.to_path_buf(),
         problem: format!(
-            "a metrics token is {METRICS_TOKEN_BYTES_MIN} to {METRICS_TOKEN_BYTES_MAX} characters \
-             without a space: make one with `head -c 32 /dev/urandom | base64`"
+            "a metrics token must have {METRICS_TOKEN_BYTES_MIN} to {METRICS_TOKEN_BYTES_MAX} characters and \
+             no spaces: generate one with `head -c 32 /dev/urandom | base64`"
         ),
     })
 }
@@ -78,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_metrics_token_has_its_bounds_and_no_space() {
+    fn metrics_token_length_and_characters_are_validated() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("metrics.token");
         assert_eq!(metrics_token(&file).unwrap(), None, "there is none");
@@ -96,7 +95,7 @@ mod tests {
         for wrong in ["".to_owned(), "t".repeat(short), "t".repeat(long), spaced] {
             let error = read(&wrong).unwrap_err();
             assert_eq!(error.exit_code(), 2);
-            assert!(!error.to_string().contains("tt"), "a token stands in no message");
+            assert!(!error.to_string().contains("tt"), "errors must not contain the token");
         }
     }
 }

@@ -1,17 +1,17 @@
-//! The bound on open files: every connection of a client is one. Many systems start a process with
-//! 1,024 and let it ask for more.
+//! Raises the open file limit (`RLIMIT_NOFILE`), since every client connection needs a descriptor. The soft limit
+//! is often 1,024.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Files that a node opens besides its clients' connections: its log, its sockets, its runtime's.
+/// Descriptors needed in addition to client connections: the log, sockets and the runtime.
 const FILES_ELSE: u64 = 256;
 
-/// Have the system allow enough open files for this many connections, as far as it lets a process.
+/// Raises the soft limit to fit this many connections, up to the hard limit.
 pub(super) fn allow(connections_max: u64) {
     let limit = getrlimit(Resource::Nofile);
     let Some(raised) = raised(limit, connections_max + FILES_ELSE) else { return };
     if let Err(error) = setrlimit(Resource::Nofile, raised) {
-        tracing::warn!(%error, "the bound on open files cannot be raised");
+        tracing::warn!(%error, "cannot raise the open file limit");
     }
     if let Some(allowed) = raised.current.filter(|allowed| *allowed < connections_max + FILES_ELSE)
     {
@@ -24,7 +24,7 @@ pub(super) fn allow(connections_max: u64) {
     }
 }
 
-/// The bound to ask for; none when there is room.
+/// The limit to set, or `None` if the current one suffices.
 fn raised(limit: Rlimit, wanted: u64) -> Option<Rlimit> {
     let current = limit.current.filter(|current| *current < wanted)?;
     let allowed = limit.maximum.map_or(wanted, |maximum| maximum.min(wanted)).max(current);
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_asked_for_is_never_less_than_is_allowed_nor_more_than_may_be() {
+    fn the_soft_limit_is_never_lowered_or_raised_above_the_hard_limit() {
         let limit = |current, maximum| Rlimit { current, maximum };
         for (before, wanted, after) in [
             (limit(None, None), 5_000, None),

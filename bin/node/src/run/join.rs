@@ -1,9 +1,8 @@
-//! The first start of a node that is to join: an empty data directory and a certificate.
+//! The first start of a joining node, which has a certificate and an empty data directory.
 //!
-//! Such a node dials the others that its configuration names and asks what their cluster started from. The answer
-//! must name the cluster of its own certificate, and is durable before anything is built on it; then the node
-//! starts like any other, in no configuration, and waits to be admitted. An empty directory never founds a
-//! cluster, and a directory with a log but no genesis does not count as empty.
+//! The node dials the peers in its configuration and requests the genesis. The genesis must match the cluster in
+//! the node's certificate, and is made durable first. The node then starts normally, as a non-member, and waits to
+//! be added. An empty directory never bootstraps a cluster, and a directory with a log but no genesis is not empty.
 
 use std::{collections::BTreeMap, fs, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
@@ -30,10 +29,10 @@ use crate::{
     systemd,
 };
 
-/// What comes from the other nodes.
+/// Events from the peer transport.
 pub(super) type Heard = mpsc::Receiver<Event>;
 
-/// How often a node says what it waits for, and asks again.
+/// Interval at which a waiting node logs a reminder and retries.
 pub(super) const REMINDER: Duration = Duration::from_secs(5);
 /// The file that a crash in the middle of storing the genesis leaves.
 const STAGED_FILE: &str = "genesis.new";
@@ -44,7 +43,7 @@ pub(super) fn admission(config: &Config) -> String {
     format!("chatctl cluster add {} --peer {} --client {}", own.id, own.peer, own.client)
 }
 
-/// Fetch and store the genesis, unless there is one. Says whether to go on: not when asked to stop.
+/// Fetches and stores the genesis if it is missing. Returns false if a stop signal arrived.
 pub(super) async fn fetch(config: &Config, signals: &mut Signals) -> Result<bool, NodeError> {
     let data_dir = &config.node.data_dir;
     if Genesis::load(data_dir)?.is_some() {
@@ -55,8 +54,8 @@ pub(super) async fn fetch(config: &Config, signals: &mut Signals) -> Result<bool
     }
     let certificate = certs::check_node_certificate(config, None)?;
     let waiting: Arc<str> = format!(
-        "node {} waits for an answer of node {}: its data directory is empty, so it joins a cluster \
-         that runs. If its disk is lost, start the other nodes: their status names the next step",
+        "node {} is waiting for node {}: its data directory is empty, so it must join a running cluster. If \
+         its disk was lost, start the other nodes: their status shows the next step",
         config.node.id,
         others(config).map(|(node, _)| node.to_string()).collect::<Vec<_>>().join(" or "),
     )
@@ -69,7 +68,7 @@ pub(super) async fn fetch(config: &Config, signals: &mut Signals) -> Result<bool
     Ok(true)
 }
 
-/// Tell clients what this node waits for, until `wait` has ended.
+/// Serves the not-ready message to clients until `wait` completes.
 pub(super) async fn serve_waiting<T>(
     config: &Config,
     waiting: &Arc<str>,
@@ -87,7 +86,7 @@ pub(super) async fn serve_waiting<T>(
     result
 }
 
-/// Links to the nodes that `node.toml` names, for a node that does not take part yet.
+/// Connects to the nodes in `node.toml` before this node has joined.
 pub(super) fn dial(config: &Config, cluster: ClusterId) -> Result<(Transport, Heard), NodeError> {
     let (events, heard) = mpsc::channel(EVENTS_MAX);
     // The transport only dials, from any port: so the peer port is free when the node starts.
@@ -105,7 +104,7 @@ pub(super) fn dial(config: &Config, cluster: ClusterId) -> Result<(Transport, He
     Ok((transport, heard))
 }
 
-/// Ask until there is an answer, or until asked to stop.
+/// Requests the genesis until a valid one or a stop signal arrives.
 async fn ask(
     config: &Config,
     certificate: &NodeCertificate,
@@ -129,7 +128,7 @@ async fn ask(
                         Event::Genesis { from, bytes } => match check(config, certificate, &bytes) {
                             Ok(genesis) => return Ok(Some(genesis)),
                             Err(problem) => {
-                                tracing::warn!(peer = %from.node, problem, "refused an answer");
+                                tracing::warn!(peer = %from.node, problem, "rejected a peer's genesis");
                             }
                         },
                         Event::Message { .. }
@@ -154,28 +153,28 @@ async fn ask(
     }
 }
 
-/// What a peer says the cluster started from, as this node's own genesis.
+/// Validates a peer's genesis and converts it to this node's.
 fn check(config: &Config, certificate: &NodeCertificate, bytes: &[u8]) -> Result<Genesis, String> {
     let genesis = Genesis::decode(bytes).map_err(|error| error.to_string())?;
     if genesis.cluster != certificate.cluster {
-        return Err(format!("it is of cluster {}", genesis.cluster));
+        return Err(format!("it belongs to cluster {}", genesis.cluster));
     }
     if genesis.cluster_name != config.cluster.name {
         return Err(format!(
-            "the cluster's name is \"{}\", and node.toml says \"{}\"",
+            "the cluster's name is \"{}\", but node.toml has \"{}\"",
             genesis.cluster_name, config.cluster.name
         ));
     }
     Ok(Genesis { node: config.node.id, joined: true, ..genesis })
 }
 
-/// The other nodes that `node.toml` names, and where they are.
+/// The other nodes in `node.toml`, with their addresses.
 pub(super) fn others(config: &Config) -> impl Iterator<Item = (NodeId, String)> {
     let nodes = config.cluster.nodes.iter().filter(|known| known.id != config.node.id);
     nodes.map(|known| (known.id, known.peer.to_string()))
 }
 
-/// Is the directory empty, but for what an interrupted start left?
+/// Whether the directory is empty, apart from leftovers of an interrupted start.
 fn is_empty(data_dir: &Path) -> Result<bool, NodeError> {
     let failed = || NodeError::io("read", data_dir);
     for found in fs::read_dir(data_dir).map_err(failed())? {
@@ -219,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_genesis_of_its_own_cluster_is_taken() {
+    fn only_the_genesis_of_its_own_cluster_is_accepted() {
         let dir = tempfile::tempdir().unwrap();
         let (config, genesis) = joiner(dir.path());
         let certificate = certs::check_node_certificate(&config, None).unwrap();
@@ -227,20 +226,20 @@ mod tests {
         assert_eq!(taken, Genesis { node: NodeId(3), joined: true, ..genesis.clone() });
         assert!(!genesis.joined, "this one was there from the beginning");
         let told = check(&config, &certificate, &taken.encode()).unwrap();
-        assert!(told.joined, "whoever it is heard from");
+        assert!(told.joined, "regardless of which peer sent it");
         assert_eq!(Genesis::decode(&taken.encode()).unwrap(), taken, "it can be stored and read");
-        assert_eq!(taken.config(), genesis.config(), "it is no voter by its own word");
+        assert_eq!(taken.config(), genesis.config(), "joining does not make it a voter");
 
         let foreign = Genesis { cluster: ClusterId(7), ..genesis.clone() };
         let problem = check(&config, &certificate, &foreign.encode()).unwrap_err();
-        assert!(problem.starts_with("it is of cluster 0000"), "{problem}");
+        assert!(problem.starts_with("it belongs to cluster 0000"), "{problem}");
         let renamed = Genesis { cluster_name: "other".to_owned(), ..genesis.clone() };
         check(&config, &certificate, &renamed.encode()).unwrap_err();
         let bytes = genesis.encode();
         check(&config, &certificate, &bytes[..bytes.len() - 1]).unwrap_err();
     }
 
-    /// A log without its genesis is damage, not a node that never was.
+    /// A log without a genesis is corruption, not a new node.
     #[test]
     fn only_an_empty_directory_joins() {
         let dir = tempfile::tempdir().unwrap();
@@ -252,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn the_command_that_admits_it_is_told_to_the_letter() {
+    fn the_add_command_is_printed_exactly() {
         let dir = tempfile::tempdir().unwrap();
         let told = admission(&joiner(dir.path()).0);
         let wanted =

@@ -8,11 +8,11 @@ use std::{
 
 use tokio::time::{Instant, sleep};
 
-/// After this time the start says what is wrong.
+/// After this time, startup reports the bind error.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Wait until peers can be listened for.
+/// Waits until the peer port is free.
 pub(super) async fn freed(listen: SocketAddr) {
     let until = Instant::now() + WAIT_MAX;
     while UdpSocket::bind(listen).is_err() && Instant::now() < until {
@@ -25,7 +25,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_port_is_waited_for_until_it_is_let_go() {
+    async fn waits_until_the_port_is_released() {
         let held = UdpSocket::bind("127.0.0.1:0").unwrap();
         let listen = held.local_addr().unwrap();
         let waiting = tokio::spawn(freed(listen));

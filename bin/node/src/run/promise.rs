@@ -1,8 +1,7 @@
-//! Checks once, at the start, whether the disk keeps what it calls durable, as far as that can be seen from here
-//! (F24).
+//! Checks once at startup whether fsync on the data directory is plausibly durable (F24).
 //!
-//! What always holds: the check only warns. A node on a disk that forgets is still one of several copies; what it
-//! must not do is to lose one in silence.
+//! Invariant: the check only warns. A node on an unreliable disk is still one of several copies, but must not lose
+//! data silently.
 
 use std::{
     fs::{self, OpenOptions},
@@ -12,18 +11,18 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The file for the attempt, which is removed again.
+/// The temporary probe file.
 const NAME: &str = "probe.tmp";
 const SYNCS: usize = 9;
-/// No disk that keeps its promise answers a sync sooner: the fastest need two or three times as long.
+/// A faster fsync cannot be durable: the fastest disks need two or three times as long.
 const SYNC_MIN: Duration = Duration::from_micros(8);
 
-/// The numbers of file systems in memory, as `statfs` gives them.
+/// The `statfs` magic numbers of non-persistent file systems.
 const TMPFS: i64 = 0x0102_1994;
 const RAMFS: i64 = 0x8584_58f6;
 const OVERLAYFS: i64 = 0x794c_7630;
 
-/// Say what is wrong with the disk under `data_dir`, if anything is.
+/// Logs a warning if `data_dir` may not be durable.
 pub(super) fn check(data_dir: &Path) {
     let found = file_system(data_dir).and_then(|kind| Ok((kind, sync_time(data_dir)?)));
     match found {
@@ -32,27 +31,27 @@ pub(super) fn check(data_dir: &Path) {
             if let Some(doubt) = doubt(kind, sync) {
                 tracing::warn!(path = %data_dir.display(), sync_us, "{doubt}");
             } else {
-                tracing::debug!(sync_us, "the disk answers a sync in this time");
+                tracing::debug!(sync_us, "measured fsync latency");
             }
         }
-        // The attempt can fail on a full disk, for one; opening the log will say more.
-        Err(error) => tracing::debug!(%error, "the disk could not be tried"),
+        // The probe can fail on a full disk, for example. Opening the log will report the cause.
+        Err(error) => tracing::debug!(%error, "cannot measure fsync latency"),
     }
 }
 
-/// The reason not to believe this file system when it says that something is durable.
+/// The warning for this file system and fsync latency, if any.
 fn doubt(kind: i64, sync: Duration) -> Option<&'static str> {
     match kind {
         TMPFS | RAMFS => Some(
-            "the data directory lies in memory: a power cut takes all of it. Put node.data_dir on a disk",
+            "the data directory is in memory and will be lost on power failure. Put node.data_dir on a disk",
         ),
         OVERLAYFS => Some(
-            "the data directory lies in a container's own layer: it goes when the container goes. Put \
+            "the data directory is in a container's writable layer and will be lost with the container. Put \
              node.data_dir on a volume",
         ),
         _ if sync < SYNC_MIN => Some(
-            "the disk answers a sync faster than any disk can write: it may lose in a power cut what \
-             this node has acknowledged. Turn write-back caching without power protection off",
+            "fsync returns faster than any disk can write: acknowledged data may be lost on power failure. \
+             Disable write-back caching that has no power-loss protection",
         ),
         _ => None,
     }
@@ -85,9 +84,9 @@ fn sync_time(dir: &Path) -> io::Result<Duration> {
 mod tests {
     use super::*;
 
-    /// A disk that cannot keep its promise is told from one that may (F24).
+    /// Non-durable storage is detected (F24).
     #[test]
-    fn a_disk_that_answers_too_fast_or_lies_in_memory_is_doubted() {
+    fn implausibly_fast_or_in_memory_storage_causes_a_warning() {
         const EXT4: i64 = 0xef53;
         let (fast, slow) = (Duration::from_micros(1), Duration::from_micros(100));
         assert!(doubt(EXT4, slow).is_none());
@@ -96,9 +95,9 @@ mod tests {
         assert!(doubt(OVERLAYFS, slow).is_some_and(|doubt| doubt.contains("volume")));
     }
 
-    /// The attempt leaves nothing behind, and takes as long as a sync takes (F24).
+    /// The probe measures fsync and removes its file (F24).
     #[test]
-    fn trying_the_disk_leaves_nothing_behind() {
+    fn the_probe_leaves_no_file() {
         let dir = tempfile::tempdir().unwrap();
         file_system(dir.path()).unwrap();
         sync_time(dir.path()).unwrap();

@@ -1,7 +1,7 @@
-//! A start without a state: the log is there, but no checkpoint or history before it can be read here any more.
+//! Resynchronizes a node whose log exists but whose checkpoints or history are unreadable.
 //!
-//! What always holds: nothing on this disk is given up before another node has offered a replacement; the node
-//! takes no part in anything until everything has come, and an interrupted attempt is continued.
+//! Invariants: nothing is deleted before a peer has offered a replacement; the node does not participate until the
+//! transfer is complete; an interrupted transfer resumes.
 
 use std::{collections::BTreeMap, ops::Bound, sync::Arc, time::Duration};
 
@@ -27,16 +27,16 @@ use crate::{
     metrics::Metrics,
 };
 
-/// The pause after an answer that brought nothing.
+/// The delay before trying the next peer.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Can another node bring back what this error says is missing?
+/// Whether a state transfer from a peer can fix this error.
 pub(super) fn can_help(config: &Config, error: &NodeError) -> bool {
     matches!(error, NodeError::Core(CoreError::State(StateError::NoState)))
         && config.cluster.nodes.len() > 1
 }
 
-/// Take checkpoint and history from the other nodes. Says whether to go on: not when asked to stop.
+/// Fetches a checkpoint and history from the peers. Returns false if a stop signal arrived.
 pub(super) async fn fetch(
     config: &Config,
     signals: &mut Signals,
@@ -44,10 +44,10 @@ pub(super) async fn fetch(
 ) -> Result<bool, NodeError> {
     tracing::error!(
         reason = chain(why),
-        "the history is lost here: taking it from the other nodes"
+        "the local history is lost: fetching it from the other nodes"
     );
     let waiting: Arc<str> =
-        format!("node {} has lost its history and takes it from the others", config.node.id).into();
+        format!("node {} has lost its history and is fetching it from the other nodes", config.node.id).into();
     let take = async {
         tokio::select! {
             taken = take(config) => taken.map(|()| true),
@@ -103,12 +103,12 @@ struct Others {
     heard: Heard,
     /// The nodes that are connected.
     up: BTreeMap<NodeId, VoterId>,
-    /// The node that is asked now.
+    /// The peer that currently receives the requests.
     asked: NodeId,
 }
 
 impl Others {
-    /// The answer, if there is one in time.
+    /// Sends a request and returns the response, or `None` on timeout or disconnection.
     async fn ask(&mut self, want: Want) -> Option<Given> {
         let until = Instant::now() + history::ANSWER_MAX;
         let mut is_sent = false;
@@ -143,7 +143,7 @@ impl Others {
         }
     }
 
-    /// Ask another node, a little later.
+    /// Switches to the next peer after a delay.
     async fn turn(&mut self) {
         let after = (Bound::Excluded(self.asked), Bound::Unbounded);
         let next = self.up.range(after).chain(&self.up).next();

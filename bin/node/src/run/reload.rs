@@ -1,10 +1,8 @@
-//! Certificates are taken up without a restart when their files have changed, or on SIGHUP, with which the log
-//! level is read again as well.
+//! Reloads certificates when their files change or on SIGHUP, which also reloads the log level.
 //!
-//! A file that cannot be used is reported in the log and in the node's status, and changes nothing. Existing
-//! connections are not touched. A failed reload is retried until it succeeds, because its cause (file permissions,
-//! the date) can go away while the file stays the same. The node's certificate and the public one are reloaded
-//! independently.
+//! An unusable file is reported in the log and in the node's status, and changes nothing. Existing connections are
+//! not affected. A failed reload is retried until it succeeds, because its cause (file permissions, the date) can
+//! go away while the file stays the same. The node's certificate and the public one are reloaded independently.
 
 use std::{
     fs,
@@ -29,11 +27,11 @@ use crate::{
     telemetry,
 };
 
-/// The files are looked at so often. A change counts when it has lasted from one look to the next: chain and key
-/// are seldom replaced in one moment.
+/// The polling interval. A change must be stable for one interval, because chain and key are rarely replaced at the
+/// same moment.
 pub(super) const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-/// What can be changed while the node runs.
+/// Reloads settings of a running node.
 pub(super) struct Reload {
     config: Config,
     transport: Arc<Transport>,
@@ -47,17 +45,17 @@ impl Reload {
         Self { config: config.clone(), transport: Arc::clone(transport), clients, files }
     }
 
-    /// Reads again what may have changed.
+    /// Reloads the certificates and the log level.
     pub(super) fn run(&mut self, service: &Service) {
         self.files.settle();
         self.take_up(service);
         match self.log_level() {
-            Ok(level) => tracing::info!(?level, "log level read again"),
-            Err(error) => tracing::warn!(%error, "the log level stays"),
+            Ok(level) => tracing::info!(?level, "log level reloaded"),
+            Err(error) => tracing::warn!(%error, "cannot reload the log level"),
         }
     }
 
-    /// Takes certificates up that have been replaced.
+    /// Reloads the certificates if their files have changed.
     pub(super) fn look(&mut self, service: &Service) {
         let has_failed = service.certificate_fault().is_some();
         if self.files.have_changed() || (has_failed && self.files.are_settled()) {
@@ -65,7 +63,7 @@ impl Reload {
         }
     }
 
-    /// Says at the start what browsers will not like. It is no reason to serve nobody.
+    /// Warns at startup about a certificate that browsers will reject. The node still serves.
     pub(super) fn judge(&self, service: &Service) {
         self.report_own(service);
         self.report_public(service);
@@ -86,17 +84,17 @@ impl Reload {
         service.metrics().certificates.set_error(fault.is_some());
         let previous = std::mem::replace(&mut *service.certificate_fault(), fault.clone());
         match &fault {
-            None => tracing::info!("certificates read again"),
+            None => tracing::info!("certificates reloaded"),
             // A retry that fails for the same reason is not logged again.
             Some(_) if fault == previous => {}
-            Some(reason) => tracing::warn!(reason, "the certificates in use stay"),
+            Some(reason) => tracing::warn!(reason, "cannot reload the certificates: keeping the current ones"),
         }
     }
 
     fn reload_own(&self) -> Result<(), NodeError> {
         let genesis = Genesis::load(&self.config.node.data_dir)?;
         certs::check_node_certificate(&self.config, genesis.as_ref())?;
-        // What clients are served with goes first: it may still be refused.
+        // Reload the client listener first, because it may still reject the files.
         self.clients.reload_file(&self.config.tls.cert)?;
         Ok(self.transport.set_tls(&boot::read_tls(&self.config)?)?)
     }
@@ -129,7 +127,7 @@ impl Reload {
         metrics.set_public(summary);
     }
 
-    /// Is the certificate from elsewhere good, if there is one?
+    /// Validates the external certificate, if there is one.
     fn for_clients(&self) -> Result<(), NodeError> {
         let TlsClient::Files { cert, .. } = &self.config.tls.client else { return Ok(()) };
         let public = self.config.cluster.public.as_ref().map(|public| public.at.host.as_str());
@@ -143,7 +141,7 @@ impl Reload {
     }
 }
 
-/// Files that are watched, and what tells that one of them is another.
+/// Watched files, with the metadata that reveals a change.
 struct Files {
     paths: Vec<PathBuf>,
     used: Vec<Option<Stamp>>,
@@ -167,7 +165,7 @@ impl Files {
         Self { paths, used: now.clone(), seen: now }
     }
 
-    /// Are they others than those in use, and the same as at the last look?
+    /// Whether the files differ from those in use and are unchanged since the last poll.
     fn have_changed(&mut self) -> bool {
         let now: Vec<_> = self.paths.iter().map(|path| stamp(path)).collect();
         let is_settled = now == self.seen;
@@ -184,13 +182,13 @@ impl Files {
         self.seen == self.used
     }
 
-    /// Those that are there now are in use.
+    /// Marks the current files as in use.
     fn settle(&mut self) {
         *self = Self::new(std::mem::take(&mut self.paths));
     }
 }
 
-/// A link is followed: tools for certificates keep every one, and a link to the newest.
+/// Follows symlinks, because certificate tools keep every version and link to the newest.
 fn stamp(path: &Path) -> Option<Stamp> {
     let file = fs::metadata(path).ok()?;
     Some((file.ino(), file.len(), file.mtime(), file.mtime_nsec()))
@@ -201,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_counts_once_and_when_it_has_lasted() {
+    fn a_change_is_reported_once_after_it_is_stable() {
         let dir = tempfile::tempdir().unwrap();
         let [cert, key] = ["cert", "key"].map(|name| dir.path().join(name));
         fs::write(&cert, "old").unwrap();
@@ -216,7 +214,7 @@ mod tests {
         assert!(!files.have_changed(), "it is in use");
         fs::remove_file(&key).unwrap();
         assert!(!files.have_changed());
-        assert!(files.have_changed(), "that one is gone is told as well");
+        assert!(files.have_changed(), "a removal is also a change");
         fs::write(&key, "again").unwrap();
         files.settle();
         assert!(!files.have_changed());

@@ -1,9 +1,10 @@
-//! The scrub thread: it reads full segments, checkpoints and history again at a bounded rate, so that damage is found while
-//! other nodes still hold what was lost.
+//! The scrub thread: rereads sealed segments, checkpoints and history at a limited rate, to find corruption while
+//! other nodes still have the data.
 //!
-//! What always holds: over any stretch of time no more is read than the rate allows and one step more;
-//! a pass begins at most once in [`PASS_INTERVAL`]; it runs below everything else, and ends when its
-//! handle is dropped, before the next step.
+//! Invariants:
+//! - in any period it reads at most one step more than the rate allows;
+//! - a pass begins at most once per [`PASS_INTERVAL`];
+//! - it runs at the lowest priority, and exits before the next step once its handle is dropped.
 
 use std::{
     sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel},
@@ -36,7 +37,7 @@ pub(super) struct ScrubThread {
 }
 
 impl ScrubThread {
-    /// Start it; with a rate of 0 there is none.
+    /// Starts the thread, unless the rate is 0.
     pub(super) fn start(
         store: &Store,
         history: &History,
@@ -60,7 +61,7 @@ impl ScrubThread {
             // The priority is this thread's alone. Where the system refuses it, the rate keeps the scrub out of
             // the way.
             if let Err(error) = rustix::process::setpriority_process(None, 19) {
-                tracing::debug!(%error, "the scrub runs like everything else");
+                tracing::debug!(%error, "cannot lower the scrub's priority");
             }
             let begun = Instant::now();
             let mut pace = Pace::new(bytes_per_s);
@@ -70,8 +71,8 @@ impl ScrubThread {
                 metrics.stepped(&step);
                 if step.is_cached && !std::mem::replace(&mut is_cached, true) {
                     tracing::warn!(
-                        "the file system of the data directory lets nobody read past its cache \
-                         (O_DIRECT): what rots on the disk may be found later"
+                        "the data directory's file system does not support O_DIRECT: the scrub may read \
+                         cached data and find corruption late"
                     );
                 }
                 tell(&step);
@@ -89,12 +90,12 @@ impl ScrubThread {
 
 impl Drop for ScrubThread {
     fn drop(&mut self) {
-        // Nobody waits for the thread: it only reads, and on a failing disk a read may take long.
+        // The thread is not joined: it only reads, and a read from a failing disk may take long.
         drop(self.stop.take());
     }
 }
 
-/// The walk through the log and then through the archive behind it; both are one pass.
+/// One pass over the log and then the archive.
 #[derive(Debug)]
 struct Walk {
     log: Scrub,
@@ -135,7 +136,7 @@ impl Walk {
     }
 }
 
-/// Each finding comes once.
+/// Logs each finding once.
 fn tell(step: &ScrubStep) {
     for found in &step.findings {
         let (file, byte) = (found.path.display(), found.offset);
@@ -150,13 +151,13 @@ fn tell(step: &ScrubStep) {
     }
 }
 
-/// When the next step may begin.
+/// The scrub's rate limiter.
 #[derive(Debug)]
 struct Pace {
     bytes_per_s: u64,
     /// The time at which the rate has paid for everything read so far.
     paid_at: Duration,
-    /// When the next pass may begin.
+    /// The earliest start of the next pass.
     next_pass_at: Duration,
 }
 
@@ -169,7 +170,7 @@ impl Pace {
         (self.bytes_per_s / STEPS_PER_S).clamp(1, STEP_BYTES_MAX)
     }
 
-    /// How long to wait after this step, which ended at `now`.
+    /// Returns the delay after a step that ended at `now`.
     fn after(&mut self, now: Duration, step: &ScrubStep) -> Duration {
         if step.read_bytes == 0 && !step.is_pass_over {
             self.next_pass_at = now.saturating_add(IDLE_INTERVAL).saturating_add(PASS_INTERVAL);
@@ -197,7 +198,7 @@ mod tests {
         ScrubStep { read_bytes, ..ScrubStep::default() }
     }
 
-    /// Steps of what is asked for, or sometimes of one large batch, with a disk that is slow at times.
+    /// Steps have the requested size or sometimes one large batch, and the disk's latency varies.
     #[test]
     fn no_more_is_read_than_the_rate_allows_and_one_step() {
         for rate in [1, 1_000, 8 << 20, 1 << 34] {
@@ -246,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn with_nothing_to_read_it_looks_again_later() {
+    fn an_idle_scrub_retries_later() {
         let mut pace = Pace::new(8 << 20);
         assert_eq!(pace.after(Duration::from_secs(5), &ScrubStep::default()), IDLE_INTERVAL);
         assert!(Pace::new(1).step_bytes() >= 1);

@@ -1,17 +1,17 @@
-//! What the system asks of the process.
+//! Signal handling.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::error::NodeError;
 
-/// What a signal asks for.
+/// The action that a signal requests.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Asked {
     Stop,
     Reload,
 }
 
-/// SIGTERM and SIGINT, which stop, and SIGHUP, which has files read again.
+/// SIGTERM and SIGINT stop the node; SIGHUP triggers a reload.
 pub(super) struct Signals {
     terminate: Signal,
     interrupt: Signal,
@@ -21,7 +21,7 @@ pub(super) struct Signals {
 impl Signals {
     pub(super) fn listen() -> Result<Self, NodeError> {
         let listen = |kind| {
-            signal(kind).map_err(|source| NodeError::System { action: "start a thread", source })
+            signal(kind).map_err(|source| NodeError::System { action: "listen for signals", source })
         };
         Ok(Self {
             terminate: listen(SignalKind::terminate())?,
