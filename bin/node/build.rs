@@ -53,7 +53,9 @@ fn put(page: &str, load: &str, tag: &str, text: &str) -> Result<String> {
     // These would end the element or start an HTML comment.
     for sign in [format!("</{name}"), "<!--".to_owned()] {
         if text.contains(&sign) {
-            return Err(format!("the inlined {name} contains {sign}: split it into two strings").into());
+            return Err(
+                format!("the inlined {name} contains {sign}: split it into two strings").into()
+            );
         }
     }
     let (before, after) =
@@ -83,14 +85,15 @@ impl Modules<'_> {
         let (mut body, mut exports) = (String::new(), Vec::new());
         let mut lines = text.lines().enumerate();
         while let Some((at, line)) = lines.next() {
-            let wrong = || format!("assets/{name}:{}: unsupported import or export: {line}", at + 1);
+            let wrong =
+                || format!("assets/{name}:{}: unsupported import or export: {line}", at + 1);
             if line.starts_with("import ") {
                 let mut whole = line.to_owned();
                 while !whole.ends_with(';') {
                     whole.push_str(lines.next().ok_or_else(wrong)?.1.trim());
                 }
                 let (names, from) = import(&whole).ok_or_else(wrong)?;
-                let from = beside(name, from);
+                let from = resolve(name, from);
                 self.add(&from)?;
                 body.push_str(&format!("const {{{names}}} = {};\n", scope(&from)));
             } else if let Some(declared) = line.strip_prefix("export ") {
@@ -129,7 +132,7 @@ fn export(declared: &str) -> Option<&str> {
 }
 
 /// Resolves `path` relative to the module `name`.
-fn beside(name: &str, path: &str) -> String {
+fn resolve(name: &str, path: &str) -> String {
     let mut parts: Vec<&str> = name.split('/').collect();
     parts.pop();
     for part in path.split('/') {

@@ -11,7 +11,7 @@ use tests::{
 
 use crate::{
     PROGRAMS, chatctl_of,
-    crashes::{all_go_on, general},
+    crashes::{await_progress, general},
 };
 
 /// Small enough that the test produces checkpoints, log purges and history files.
@@ -60,7 +60,7 @@ async fn a_backup_taken_under_load_restores_completely() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("friday.backup");
     let told = back_up(&old, &file);
-    all_go_on(&speakers).await;
+    await_progress(&speakers).await;
     for speaker in speakers {
         speaker.stop().await;
     }

@@ -6,14 +6,14 @@ use chatctl::{Client, Target};
 use tests::cluster::Cluster;
 use tokio::sync::mpsc;
 
-use crate::gateway::{self, Line};
+use crate::gateway::{self, LineClient};
 
 /// The number of messages measured.
 const MESSAGES: u64 = 4_000;
 
 /// The nodes' cumulative resource usage.
 #[derive(Debug)]
-struct Used {
+struct Usage {
     /// Heap allocations.
     allocations: u64,
     /// Voluntary context switches.
@@ -22,11 +22,11 @@ struct Used {
     calls: u64,
 }
 
-impl Used {
+impl Usage {
     async fn by(cluster: &Cluster) -> Self {
         let mut used = Self { allocations: 0, wakes: 0, calls: 0 };
         for id in cluster.ids() {
-            let allocated = Line::to(cluster, id).await.ask(&["allocated"]).await;
+            let allocated = LineClient::to(cluster, id).await.ask(&["allocated"]).await;
             used.allocations += allocated.parse::<u64>().unwrap();
             let process = format!("/proc/{}", cluster.pid(id));
             for task in fs::read_dir(format!("{process}/task")).unwrap() {
@@ -66,9 +66,9 @@ async fn a_message_stays_within_its_resource_budget() {
     owner.create_channel("general", false, None).await.unwrap();
     let to = "#general".parse().unwrap();
     say(&owner, &to, MESSAGES / 4).await;
-    let before = Used::by(&cluster).await;
+    let before = Usage::by(&cluster).await;
     say(&owner, &to, MESSAGES).await;
-    let after = Used::by(&cluster).await;
+    let after = Usage::by(&cluster).await;
     let each = |after: u64, before: u64| (after - before) as f64 / MESSAGES as f64;
     let costs = [
         ("allocations", each(after.allocations, before.allocations), 70.0),

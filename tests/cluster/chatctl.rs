@@ -17,12 +17,12 @@ use crate::{PROGRAMS, chatctl_of};
 const LINES_KEPT_MAX: usize = 1024;
 
 /// Runs `chatctl` with one profile per user.
-struct Desk<'a> {
+struct Profiles<'a> {
     cluster: &'a Cluster,
     home: TempDir,
 }
 
-impl Desk<'_> {
+impl Profiles<'_> {
     fn command(&self, user: &str, arguments: &[&str]) -> Command {
         let mut command = chatctl_of(self.home.path(), self.cluster, &self.cluster.ids());
         command.args(["--profile", user]).args(arguments);
@@ -71,36 +71,36 @@ fn texts(messages: &[Value]) -> Vec<&str> {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_chatctl_command_works() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    let desk = Desk { cluster: &cluster, home: tempfile::tempdir().unwrap() };
-    accounts(&desk);
-    settings(&desk);
-    channels(&desk);
-    faces(&desk);
-    messages(&desk).await;
-    changes(&desk).await;
-    the_cluster(&desk).await;
-    load(&desk, desk.home.path());
-    quietly(&desk);
-    endings(&desk);
-    let home = desk.home;
+    let cli = Profiles { cluster: &cluster, home: tempfile::tempdir().unwrap() };
+    accounts(&cli);
+    settings(&cli);
+    channels(&cli);
+    avatars_and_emoji(&cli);
+    messages(&cli).await;
+    changes(&cli).await;
+    the_cluster(&cli).await;
+    load(&cli, cli.home.path());
+    quietly(&cli);
+    endings(&cli);
+    let home = cli.home;
     cluster.kill(3);
-    let desk = Desk { cluster: &cluster, home };
-    with_a_node_down(&desk).await;
+    let cli = Profiles { cluster: &cluster, home };
+    with_a_node_down(&cli).await;
 }
 
-fn accounts(desk: &Desk<'_>) {
-    let token = desk.cluster.owner_token();
+fn accounts(cli: &Profiles<'_>) {
+    let token = cli.cluster.owner_token();
     assert_eq!(
-        desk.said("alice", &["register", "alice", "--invite", &token]),
+        cli.said("alice", &["register", "alice", "--invite", &token]),
         "registered as alice (owner)\n"
     );
-    assert_eq!(desk.said("bob", &["register", "bob"]), "registered as bob (member)\n");
-    assert_eq!(desk.said("carol", &["register", "carol"]), "registered as carol (member)\n");
-    assert_eq!(desk.refused("dave", &["register", "bob"]), (1, "name_taken".to_owned()));
-    assert_eq!(desk.refused("dave", &["whoami"]), (1, "unauthenticated".to_owned()));
-    assert_eq!(desk.told("bob", &["whoami"])[0]["role"], "member");
+    assert_eq!(cli.said("bob", &["register", "bob"]), "registered as bob (member)\n");
+    assert_eq!(cli.said("carol", &["register", "carol"]), "registered as carol (member)\n");
+    assert_eq!(cli.refused("dave", &["register", "bob"]), (1, "name_taken".to_owned()));
+    assert_eq!(cli.refused("dave", &["whoami"]), (1, "unauthenticated".to_owned()));
+    assert_eq!(cli.told("bob", &["whoami"])[0]["role"], "member");
     let names = |arguments: &[&str]| -> Vec<String> {
-        let users = desk.told("bob", arguments);
+        let users = cli.told("bob", arguments);
         users.iter().map(|user| user["name"].as_str().unwrap().to_owned()).collect()
     };
     assert_eq!(names(&["users"]), ["alice", "bob", "carol"]);
@@ -108,165 +108,162 @@ fn accounts(desk: &Desk<'_>) {
     assert_eq!(names(&["users", "--limit", "1", "--after", "alice"]), ["bob"]);
 }
 
-fn settings(desk: &Desk<'_>) {
+fn settings(cli: &Profiles<'_>) {
     let shown = "registration  open\nerase-within  24h\nretention     forever\n";
-    assert_eq!(desk.said("alice", &["admin", "settings"]), shown);
+    assert_eq!(cli.said("alice", &["admin", "settings"]), shown);
     let set = ["admin", "settings", "--erase-within", "1d", "--registration", "closed"];
-    assert_eq!(desk.told("alice", &set)[0]["registration"], "closed");
-    assert_eq!(desk.refused("ivy", &["register", "ivy"]).1, "registration_closed");
-    let invite = desk.run("alice", &["admin", "settings", "--registration", "invite"]);
+    assert_eq!(cli.told("alice", &set)[0]["registration"], "closed");
+    assert_eq!(cli.refused("ivy", &["register", "ivy"]).1, "registration_closed");
+    let invite = cli.run("alice", &["admin", "settings", "--registration", "invite"]);
     assert_eq!(invite.status.code(), Some(0), "it is taken");
-    assert_eq!(desk.refused("ivy", &["register", "ivy"]).1, "invite_required");
-    let link = desk.said("alice", &["admin", "invite"]);
+    assert_eq!(cli.refused("ivy", &["register", "ivy"]).1, "invite_required");
+    let link = cli.said("alice", &["admin", "invite"]);
     assert_eq!(
-        desk.said("ivy", &["register", "ivy", "--invite", link.trim()]),
+        cli.said("ivy", &["register", "ivy", "--invite", link.trim()]),
         "registered as ivy (member)\n"
     );
-    assert_eq!(desk.told("alice", &["admin", "audit", "--limit", "1"])[0]["act"], "invite");
-    desk.said("ivy", &["account", "delete", "--yes"]);
-    desk.said("alice", &["admin", "settings", "--registration", "open"]);
-    assert_eq!(desk.refused("bob", &["admin", "settings"]), (1, "not_allowed".to_owned()));
+    assert_eq!(cli.told("alice", &["admin", "audit", "--limit", "1"])[0]["act"], "invite");
+    cli.said("ivy", &["account", "delete", "--yes"]);
+    cli.said("alice", &["admin", "settings", "--registration", "open"]);
+    assert_eq!(cli.refused("bob", &["admin", "settings"]), (1, "not_allowed".to_owned()));
 }
 
-fn channels(desk: &Desk<'_>) {
-    desk.said("alice", &["channel", "create", "general", "--topic", "all of us"]);
-    desk.said("alice", &["channel", "create", "staff", "--private"]);
-    desk.said("bob", &["channel", "join", "general"]);
-    desk.said("carol", &["channel", "join", "#general"]);
-    assert_eq!(desk.refused("bob", &["channel", "join", "staff"]).0, 1);
-    desk.said("alice", &["channel", "invite", "staff", "@bob"]);
-    desk.said("bob", &["channel", "join", "staff"]);
-    assert_eq!(desk.said("bob", &["channel", "members", "staff"]), "alice\nbob\n");
-    desk.said("bob", &["channel", "leave", "staff"]);
-    assert_eq!(desk.said("carol", &["channels"]), "#general: all of us\n");
+fn channels(cli: &Profiles<'_>) {
+    cli.said("alice", &["channel", "create", "general", "--topic", "all of us"]);
+    cli.said("alice", &["channel", "create", "staff", "--private"]);
+    cli.said("bob", &["channel", "join", "general"]);
+    cli.said("carol", &["channel", "join", "#general"]);
+    assert_eq!(cli.refused("bob", &["channel", "join", "staff"]).0, 1);
+    cli.said("alice", &["channel", "invite", "staff", "@bob"]);
+    cli.said("bob", &["channel", "join", "staff"]);
+    assert_eq!(cli.said("bob", &["channel", "members", "staff"]), "alice\nbob\n");
+    cli.said("bob", &["channel", "leave", "staff"]);
+    assert_eq!(cli.said("carol", &["channels"]), "#general: all of us\n");
     assert_eq!(
-        desk.said("alice", &["channels", "--limit", "1", "--after", "general"]),
+        cli.said("alice", &["channels", "--limit", "1", "--after", "general"]),
         "#staff (private)\n"
     );
 }
 
 /// Avatars and custom emoji.
-fn faces(desk: &Desk<'_>) {
+fn avatars_and_emoji(cli: &Profiles<'_>) {
     let file = |name: &str, text: &str| {
-        let path = desk.home.path().join(name);
+        let path = cli.home.path().join(name);
         fs::write(&path, text).unwrap();
         path.to_str().unwrap().to_owned()
     };
     let (ship, notes) = (file("ship.gif", "GIF89a"), file("notes.txt", "one"));
-    let said = desk.said("bob", &["account", "picture", &ship]);
+    let said = cli.said("bob", &["account", "picture", &ship]);
     assert_eq!(said, "others see your picture now\n");
-    let seen = &desk.told("carol", &["users", "bob"])[0]["picture"];
+    let seen = &cli.told("carol", &["users", "bob"])[0]["picture"];
     assert!(seen.as_str().unwrap().starts_with("/v1/files/"), "{seen}");
-    let refused = desk.refused("bob", &["account", "picture", &notes]);
+    let refused = cli.refused("bob", &["account", "picture", &notes]);
     assert_eq!(refused, (1, "not_a_picture".to_owned()));
-    assert_eq!(desk.said("bob", &["account", "picture", "--remove"]), "you have no picture\n");
-    assert_eq!(desk.said("bob", &["emoji", "add", "ship", &ship]), ":ship: is there\n");
-    assert_eq!(desk.said("carol", &["emoji"]), ":ship: by bob\n");
-    let refused = desk.refused("carol", &["emoji", "remove", "ship"]);
+    assert_eq!(cli.said("bob", &["account", "picture", "--remove"]), "you have no picture\n");
+    assert_eq!(cli.said("bob", &["emoji", "add", "ship", &ship]), ":ship: is there\n");
+    assert_eq!(cli.said("carol", &["emoji"]), ":ship: by bob\n");
+    let refused = cli.refused("carol", &["emoji", "remove", "ship"]);
     assert_eq!(refused, (1, "not_allowed".to_owned()));
-    assert_eq!(desk.said("alice", &["emoji", "remove", ":ship:"]), ":ship: is gone\n");
-    assert!(desk.told("carol", &["emoji"]).is_empty());
+    assert_eq!(cli.said("alice", &["emoji", "remove", ":ship:"]), ":ship: is gone\n");
+    assert!(cli.told("carol", &["emoji"]).is_empty());
 }
 
-async fn messages(desk: &Desk<'_>) {
-    let mut following = Following::start(desk, "carol");
+async fn messages(cli: &Profiles<'_>) {
+    let mut following = Following::start(cli, "carol");
     following.stands().await;
-    let first = desk.told("alice", &["send", "#general", "one"]);
+    let first = cli.told("alice", &["send", "#general", "one"]);
     let request = first[0]["request_id"].as_str().unwrap();
-    let again = desk.told("alice", &["send", "#general", "one", "--request-id", request]);
+    let again = cli.told("alice", &["send", "#general", "one", "--request-id", request]);
     assert_eq!(again[0]["id"], first[0]["id"], "a retry is the same message");
-    let piped = desk.with_input("alice", &["send", "#general", "--lines"], "two\nthree\n");
+    let piped = cli.with_input("alice", &["send", "#general", "--lines"], "two\nthree\n");
     assert_eq!(piped.status.code(), Some(0), "{piped:?}");
-    desk.said("bob", &["send", "@alice", "psst", "--read", "session"]);
+    cli.said("bob", &["send", "@alice", "psst", "--read", "session"]);
 
-    let page = desk.told("bob", &["read", "#general", "--limit", "2", "--read", "session"]);
+    let page = cli.told("bob", &["read", "#general", "--limit", "2", "--read", "session"]);
     assert_eq!(texts(&page), ["two", "three"]);
-    let older = desk.told("bob", &["read", "#general", "--before", "2"]);
+    let older = cli.told("bob", &["read", "#general", "--before", "2"]);
     assert_eq!(texts(&older), ["one"]);
-    let newer = desk.told("bob", &["read", "#general", "--after", "1", "--limit", "1"]);
+    let newer = cli.told("bob", &["read", "#general", "--after", "1", "--limit", "1"]);
     assert_eq!(texts(&newer), ["two"]);
-    assert!(desk.said("alice", &["inbox", "--read", "stale"]).contains("conversation"));
-    assert_eq!(texts(&desk.told("alice", &["read"])), ["psst"]);
-    desk.said("bob", &["mark", "#general", "--upto", "2"]);
-    assert_eq!(texts(&desk.told("bob", &["read", "--unread", "#general"])), ["three"]);
+    assert!(cli.said("alice", &["inbox", "--read", "stale"]).contains("conversation"));
+    assert_eq!(texts(&cli.told("alice", &["read"])), ["psst"]);
+    cli.said("bob", &["mark", "#general", "--upto", "2"]);
+    assert_eq!(texts(&cli.told("bob", &["read", "--unread", "#general"])), ["three"]);
     let newest = "#general is read up to 3\n";
-    assert_eq!(desk.said("bob", &["mark", "#general", "--upto", "99"]), newest);
+    assert_eq!(cli.said("bob", &["mark", "#general", "--upto", "99"]), newest);
     assert_eq!(
-        desk.said("bob", &["mark", "#general", "--upto", "1"]),
+        cli.said("bob", &["mark", "#general", "--upto", "1"]),
         newest,
         "the read marker never moves back"
     );
-    desk.said("bob", &["read", "--mark"]);
-    assert_eq!(desk.told("bob", &["whoami"])[0]["unread"], 0);
-    desk.said("alice", &["mark", "@bob"]);
-    assert_eq!(desk.told("alice", &["whoami"])[0]["unread"], 0);
+    cli.said("bob", &["read", "--mark"]);
+    assert_eq!(cli.told("bob", &["whoami"])[0]["unread"], 0);
+    cli.said("alice", &["mark", "@bob"]);
+    assert_eq!(cli.told("alice", &["whoami"])[0]["unread"], 0);
 
     let evil = "\u{1b}]52;c;cm0gLXJm\u{7}";
-    assert_eq!(desk.refused("bob", &["send", "@alice", evil]), (1, "text_control".to_owned()));
-    desk.said("bob", &["send", "#general", "a\u{202e}b"]);
-    assert!(desk.said("alice", &["read", "#general", "--limit", "1"]).contains(r"a\u{202e}b"));
+    assert_eq!(cli.refused("bob", &["send", "@alice", evil]), (1, "text_control".to_owned()));
+    cli.said("bob", &["send", "#general", "a\u{202e}b"]);
+    assert!(cli.said("alice", &["read", "#general", "--limit", "1"]).contains(r"a\u{202e}b"));
     following.heard(&["one", "two", "three", "a\u{202e}b"]).await;
 }
 
-async fn changes(desk: &Desk<'_>) {
-    let mut following = Following::start(desk, "carol");
+async fn changes(cli: &Profiles<'_>) {
+    let mut following = Following::start(cli, "carol");
     following.stands().await;
-    let sent = desk.told("alice", &["send", "#general", "draft"]);
+    let sent = cli.told("alice", &["send", "#general", "draft"]);
     let id = sent[0]["id"].as_str().unwrap();
-    assert!(desk.said("alice", &["edit", id, "final"]).ends_with("alice: final (edited)\n"));
-    assert_eq!(desk.refused("bob", &["edit", id, "mine"]).0, 1);
-    assert_eq!(desk.told("bob", &["delete", id])[0]["deleted_for"], "you");
+    assert!(cli.said("alice", &["edit", id, "final"]).ends_with("alice: final (edited)\n"));
+    assert_eq!(cli.refused("bob", &["edit", id, "mine"]).0, 1);
+    assert_eq!(cli.told("bob", &["delete", id])[0]["deleted_for"], "you");
     let newest = ["read", "#general", "--limit", "1"];
-    assert_eq!(texts(&desk.told("bob", &newest)), ["-"]);
-    assert_eq!(texts(&desk.told("carol", &newest)), ["final"]);
-    assert_eq!(desk.told("alice", &["delete", id])[0]["deleted_for"], "everyone");
-    assert_eq!(desk.told("carol", &newest)[0]["deleted"], true);
+    assert_eq!(texts(&cli.told("bob", &newest)), ["-"]);
+    assert_eq!(texts(&cli.told("carol", &newest)), ["final"]);
+    assert_eq!(cli.told("alice", &["delete", id])[0]["deleted_for"], "everyone");
+    assert_eq!(cli.told("carol", &newest)[0]["deleted"], true);
 
     for (name, erase) in [("dave", false), ("eve", true)] {
-        desk.said(name, &["register", name]);
-        desk.said(name, &["channel", "join", "general"]);
-        desk.said(name, &["send", "#general", "I was here"]);
-        desk.said("alice", &["send", &format!("@{name}"), "stay"]);
+        cli.said(name, &["register", name]);
+        cli.said(name, &["channel", "join", "general"]);
+        cli.said(name, &["send", "#general", "I was here"]);
+        cli.said("alice", &["send", &format!("@{name}"), "stay"]);
         let mut arguments = vec!["account", "delete", "--yes"];
         arguments.extend(erase.then_some("--erase-messages"));
-        assert_eq!(desk.told(name, &arguments)[0]["unread"], 1);
-        assert_eq!(desk.refused(name, &["whoami"]), (1, "unauthenticated".to_owned()));
-        assert_eq!(desk.refused(name, &["register", name]), (1, "name_taken".to_owned()));
-        let left = desk.told("carol", &newest);
+        assert_eq!(cli.told(name, &arguments)[0]["unread"], 1);
+        assert_eq!(cli.refused(name, &["whoami"]), (1, "unauthenticated".to_owned()));
+        assert_eq!(cli.refused(name, &["register", name]), (1, "name_taken".to_owned()));
+        let left = cli.told("carol", &newest);
         let wanted = if erase { Value::Null } else { "deleted user".into() };
         assert_eq!(left[0]["author"], wanted, "{left:?}");
-        assert_eq!(desk.refused("alice", &["send", &format!("@{name}"), "come back"]).0, 1);
+        assert_eq!(cli.refused("alice", &["send", &format!("@{name}"), "come back"]).0, 1);
     }
-    assert_eq!(
-        desk.refused("alice", &["account", "delete", "--no-input"]),
-        (2, "usage".to_owned())
-    );
-    let owner = desk.refused("alice", &["account", "delete", "--yes"]);
+    assert_eq!(cli.refused("alice", &["account", "delete", "--no-input"]), (2, "usage".to_owned()));
+    let owner = cli.refused("alice", &["account", "delete", "--yes"]);
     assert_eq!(owner, (1, "last_owner".to_owned()));
     // Sent, edited and deleted; then twice: sent, and the account gone.
     following.heard(&["draft", "final", "-", "I was here", "-", "I was here", "-"]).await;
 
     let change = |old: &str, new: &str| {
         let lines = format!("{old}\n{new}\n");
-        desk.with_input("carol", &["passwd", "--password-stdin"], &lines).status.code()
+        cli.with_input("carol", &["passwd", "--password-stdin"], &lines).status.code()
     };
     assert_eq!(change("not the one", "another password"), Some(1));
     assert_eq!(change(PASSWORD, "another password"), Some(0));
-    assert_eq!(desk.told("carol", &["whoami"])[0]["name"], "carol", "this session stays valid");
+    assert_eq!(cli.told("carol", &["whoami"])[0]["name"], "carol", "this session stays valid");
     assert_eq!(
-        desk.refused("carol-at-home", &["login", "carol"]),
+        cli.refused("carol-at-home", &["login", "carol"]),
         (1, "bad_credentials".to_owned())
     );
     assert_eq!(change("another password", PASSWORD), Some(0));
 }
 
-async fn the_cluster(desk: &Desk<'_>) {
-    let status = desk.told("bob", &["cluster", "status"]);
+async fn the_cluster(cli: &Profiles<'_>) {
+    let status = cli.told("bob", &["cluster", "status"]);
     assert_eq!(status[0]["nodes"].as_array().unwrap().len(), 3);
-    assert!(desk.said("bob", &["cluster", "verify"]).contains("same"));
+    assert!(cli.said("bob", &["cluster", "verify"]).contains("same"));
     eventually("the doctor finds nothing", async || {
         // A briefly slow node can fail one run.
-        let output = desk.run("bob", &["doctor", "-o", "json"]);
+        let output = cli.run("bob", &["doctor", "-o", "json"]);
         let text = String::from_utf8(output.stdout).unwrap();
         let checks: Vec<Value> =
             text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -278,18 +275,18 @@ async fn the_cluster(desk: &Desk<'_>) {
         )
     })
     .await;
-    assert!(desk.said("nobody", &["completions", "bash"]).contains("_chatctl"));
-    assert!(desk.said("nobody", &["man"]).contains(".TH chatctl"));
+    assert!(cli.said("nobody", &["completions", "bash"]).contains("_chatctl"));
+    assert!(cli.said("nobody", &["man"]).contains(".TH chatctl"));
 }
 
-fn load(desk: &Desk<'_>, folder: &Path) {
-    let history = folder.join("history.jsonl");
+fn load(cli: &Profiles<'_>, dir: &Path) {
+    let history = dir.join("history.jsonl");
     let arguments =
         ["bench", "send", "--clients", "3", "--inflight", "4", "--duration", "500ms", "--history"];
     let file = history.to_str().unwrap();
-    let busy = desk.command("alice", &[&arguments[..], &[file, "-o", "json"]].concat()).spawn();
+    let busy = cli.command("alice", &[&arguments[..], &[file, "-o", "json"]].concat()).spawn();
     for _ in 0..3 {
-        let verified = desk.said("bob", &["cluster", "verify"]);
+        let verified = cli.said("bob", &["cluster", "verify"]);
         assert_eq!(verified.matches("same").count(), 3, "under load: {verified}");
     }
     let output = busy.unwrap().wait_with_output().unwrap();
@@ -300,9 +297,9 @@ fn load(desk: &Desk<'_>, folder: &Path) {
     let count = |kind: &str| text.lines().filter(|line| line.contains(kind)).count() as u64;
     assert_eq!(count(r#""type":"ok""#), acknowledged);
     assert_eq!(count(r#""type":"invoke""#), acknowledged);
-    let newest = desk.told("alice", &["read", "#bench", "--limit", "1"]);
+    let newest = cli.told("alice", &["read", "#bench", "--limit", "1"]);
     assert_eq!(newest[0]["seq"].as_u64().unwrap(), acknowledged, "each is there once");
-    assert!(desk.said("alice", &["cluster", "verify"]).contains("same"));
+    assert!(cli.said("alice", &["cluster", "verify"]).contains("same"));
 }
 
 /// With this many sends in flight, the first connections always have a response ready. Responses arrive in bursts,
@@ -310,11 +307,11 @@ fn load(desk: &Desk<'_>, folder: &Path) {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_load_generator_is_fair_to_all_clients() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
-    let desk = Desk { cluster: &cluster, home: tempfile::tempdir().unwrap() };
-    desk.said("alice", &["register", "alice"]);
-    let history = desk.home.path().join("shares.jsonl");
+    let cli = Profiles { cluster: &cluster, home: tempfile::tempdir().unwrap() };
+    cli.said("alice", &["register", "alice"]);
+    let history = cli.home.path().join("shares.jsonl");
     let load = ["bench", "send", "--clients", "8", "--inflight", "64", "--duration", "6s"];
-    desk.said("alice", &[&load[..], &["--history", history.to_str().unwrap()]].concat());
+    cli.said("alice", &[&load[..], &["--history", history.to_str().unwrap()]].concat());
     let text = fs::read_to_string(history).unwrap();
     let ended = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let mut shares = [0_u64; 8];
@@ -326,8 +323,8 @@ async fn the_load_generator_is_fair_to_all_clients() {
 }
 
 /// `-q` prints only errors and requested data.
-fn quietly(desk: &Desk<'_>) {
-    let file = desk.home.path().join("quiet.backup");
+fn quietly(cli: &Profiles<'_>) {
+    let file = cli.home.path().join("quiet.backup");
     for arguments in [
         &["register", "quinn"][..],
         &["login", "quinn"],
@@ -343,7 +340,7 @@ fn quietly(desk: &Desk<'_>) {
         &["login", "quinn"],
         &["account", "delete", "--yes"],
     ] {
-        let output = desk.run("quinn", &[&["-q"], arguments].concat());
+        let output = cli.run("quinn", &[&["-q"], arguments].concat());
         assert_eq!(output.status.code(), Some(0), "{arguments:?}: {output:?}");
         assert!(output.stdout.is_empty() && output.stderr.is_empty(), "{arguments:?}: {output:?}");
     }
@@ -352,33 +349,37 @@ fn quietly(desk: &Desk<'_>) {
         &["cluster", "transfer"],
         &["backup", file.to_str().unwrap()],
     ] {
-        assert_eq!(desk.said("alice", &[&["-q"], arguments].concat()), "", "{arguments:?}");
+        assert_eq!(cli.said("alice", &[&["-q"], arguments].concat()), "", "{arguments:?}");
     }
-    assert!(!desk.said("alice", &["-q", "whoami"]).is_empty(), "requested data is printed");
-    assert_eq!(desk.told("alice", &["-q", "send", "@bob", "hush"]).len(), 1, "JSON output is printed");
+    assert!(!cli.said("alice", &["-q", "whoami"]).is_empty(), "requested data is printed");
+    assert_eq!(
+        cli.told("alice", &["-q", "send", "@bob", "hush"]).len(),
+        1,
+        "JSON output is printed"
+    );
 }
 
-fn endings(desk: &Desk<'_>) {
+fn endings(cli: &Profiles<'_>) {
     // A second login of bob's, which is ended from the first.
-    desk.said("bob-at-home", &["login", "bob"]);
-    let logins = desk.told("bob", &["account", "sessions"]);
+    cli.said("bob-at-home", &["login", "bob"]);
+    let logins = cli.told("bob", &["account", "sessions"]);
     let other = logins.iter().find(|login| login["current"] == false).unwrap();
-    desk.said("bob", &["account", "sessions", "--end", other["id"].as_str().unwrap()]);
-    assert_eq!(desk.refused("bob-at-home", &["whoami"]), (1, "session_ended".to_owned()));
+    cli.said("bob", &["account", "sessions", "--end", other["id"].as_str().unwrap()]);
+    assert_eq!(cli.refused("bob-at-home", &["whoami"]), (1, "session_ended".to_owned()));
 
-    assert_eq!(desk.said("bob", &["logout"]), "bob is logged out\n");
-    assert_eq!(desk.refused("bob", &["whoami"]), (1, "unauthenticated".to_owned()));
+    assert_eq!(cli.said("bob", &["logout"]), "bob is logged out\n");
+    assert_eq!(cli.refused("bob", &["whoami"]), (1, "unauthenticated".to_owned()));
 }
 
-async fn with_a_node_down(desk: &Desk<'_>) {
+async fn with_a_node_down(cli: &Profiles<'_>) {
     let mut status = Vec::new();
     eventually("the node counts as down", async || {
-        status = desk.told("alice", &["cluster", "status"]);
+        status = cli.told("alice", &["cluster", "status"]);
         status[0]["nodes"][2]["reachable"] == false
     })
     .await;
-    assert_eq!(desk.refused("alice", &["cluster", "verify"]), (3, "incomplete".to_owned()));
-    assert_eq!(desk.refused("alice", &["doctor"]), (1, "unhealthy".to_owned()));
+    assert_eq!(cli.refused("alice", &["cluster", "verify"]), (3, "incomplete".to_owned()));
+    assert_eq!(cli.refused("alice", &["doctor"]), (1, "unhealthy".to_owned()));
 }
 
 /// A `chatctl follow` in the background.
@@ -389,8 +390,8 @@ struct Following {
 }
 
 impl Following {
-    fn start(desk: &Desk<'_>, user: &str) -> Self {
-        let mut child = desk.command(user, &["follow", "#general", "-o", "json"]).spawn().unwrap();
+    fn start(cli: &Profiles<'_>, user: &str) -> Self {
+        let mut child = cli.command(user, &["follow", "#general", "-o", "json"]).spawn().unwrap();
         let lines = lines_of(child.stdout.take().unwrap());
         let notes = lines_of(child.stderr.take().unwrap());
         Self { child, lines, notes }

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use crate::{
     PROGRAMS,
     cli::{Cli, send, status_where},
-    crashes::{general, talk_in},
+    crashes::{general, set_up_channel},
 };
 
 const OLD_TEXT: &str = "sent before the jump";
@@ -25,7 +25,7 @@ async fn jumped(nodes: usize) -> (Cluster, Client, Cli) {
     let mut cluster = Cluster::init(PROGRAMS, nodes);
     cluster.set_clocks("+0");
     cluster.spawn_all().await;
-    let token = talk_in(&cluster).await.token();
+    let token = set_up_channel(&cluster).await.token();
     let (owner, cli) = (cluster.client_with(&[1], token), Cli::logged_in(&cluster, "owner"));
     cli.expect(0, &["admin", "settings", "--retention", "30d"]);
     send(&owner, OLD_TEXT).await;

@@ -12,12 +12,12 @@ use uuid::Uuid;
 
 use crate::{
     PROGRAMS, chatctl_of,
-    crashes::{general, talk_in},
+    crashes::{general, set_up_channel},
 };
 
 const TWO_DAYS_S: i64 = 2 * 86_400;
 /// Requests from correct clocks are accepted again within this time.
-const HEARD_WITHIN: Duration = Duration::from_secs(60);
+const ACCEPTED_WITHIN: Duration = Duration::from_secs(60);
 
 /// Seconds by which a message's timestamp is ahead of this host's clock.
 fn ahead_s(message: &Message) -> i64 {
@@ -44,7 +44,7 @@ async fn a_three_second_clock_jump_has_no_effect() {
     let mut cluster = Cluster::init(PROGRAMS, 1);
     cluster.set_clocks("+0");
     cluster.spawn_all().await;
-    let owner = talk_in(&cluster).await;
+    let owner = set_up_channel(&cluster).await;
     cluster.set_clocks("+2d");
     let leapt = Instant::now();
     while leapt.elapsed() < Duration::from_secs(3) {
@@ -67,7 +67,7 @@ async fn after_a_wrong_first_start_correct_clocks_work_and_frozen_timestamps_are
     let mut cluster = Cluster::init(PROGRAMS, 3);
     cluster.set_clocks("+2d");
     cluster.spawn_all().await;
-    let owner = talk_in(&cluster).await;
+    let owner = set_up_channel(&cluster).await;
     let early = say(&owner, None).await.unwrap();
     assert!((ahead_s(&early) - TWO_DAYS_S).abs() < 60, "all clocks are ahead: {early:?}");
 
@@ -77,7 +77,7 @@ async fn after_a_wrong_first_start_correct_clocks_work_and_frozen_timestamps_are
     let first = loop {
         match say(&owner, Some(key)).await {
             Ok(message) => break message,
-            Err(error) => assert!(set_right.elapsed() < HEARD_WITHIN, "{error}"),
+            Err(error) => assert!(set_right.elapsed() < ACCEPTED_WITHIN, "{error}"),
         }
         sleep(Duration::from_millis(500)).await;
     };

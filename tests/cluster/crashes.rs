@@ -17,14 +17,14 @@ pub(crate) fn general() -> Target {
 }
 
 /// Starts a cluster with the test channel, and returns it with its owner.
-pub(crate) async fn talking_cluster(count: usize) -> (Cluster, Client) {
+pub(crate) async fn cluster_with_channel(count: usize) -> (Cluster, Client) {
     let cluster = Cluster::start(PROGRAMS, count).await;
-    let owner = talk_in(&cluster).await;
+    let owner = set_up_channel(&cluster).await;
     (cluster, owner)
 }
 
 /// Registers the owner of a new cluster and creates the test channel.
-pub(crate) async fn talk_in(cluster: &Cluster) -> Client {
+pub(crate) async fn set_up_channel(cluster: &Cluster) -> Client {
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
     owner
@@ -32,11 +32,11 @@ pub(crate) async fn talk_in(cluster: &Cluster) -> Client {
 
 /// Kills `victims` at once under write load. Writes must continue if a quorum remains, and all nodes must converge
 /// after the restart.
-async fn kill_while_talking(cluster: &mut Cluster, owner: &Client, victims: &[u64], round: &str) {
-    while_talking(cluster, owner, round, async |cluster, speakers| {
+async fn kill_under_load(cluster: &mut Cluster, owner: &Client, victims: &[u64], round: &str) {
+    under_load(cluster, owner, round, async |cluster, speakers| {
         cluster.kill_all(victims);
         if victims.len() * 2 < cluster.ids().len() {
-            all_go_on(speakers).await;
+            await_progress(speakers).await;
         }
         for id in victims {
             cluster.spawn(*id);
@@ -47,7 +47,7 @@ async fn kill_while_talking(cluster: &mut Cluster, owner: &Client, victims: &[u6
 
 /// Runs two writers through different nodes before, during and after `trouble`. Then checks that all nodes have the
 /// same history, with every acknowledged message.
-pub(crate) async fn while_talking(
+pub(crate) async fn under_load(
     cluster: &mut Cluster,
     owner: &Client,
     round: &str,
@@ -62,9 +62,9 @@ pub(crate) async fn while_talking(
             Speaker::start(client, general(), &format!("{round} {name}"))
         })
         .collect();
-    all_go_on(&speakers).await;
+    await_progress(&speakers).await;
     trouble(cluster, &speakers).await;
-    all_go_on(&speakers).await;
+    await_progress(&speakers).await;
     let mut spoken = Vec::new();
     for speaker in speakers {
         spoken.push(speaker.stop().await);
@@ -98,7 +98,7 @@ pub(crate) async fn while_talking(
 }
 
 /// Waits until each writer has had more messages acknowledged.
-pub(crate) async fn all_go_on(speakers: &[Speaker]) {
+pub(crate) async fn await_progress(speakers: &[Speaker]) {
     for speaker in speakers {
         speaker.goes_on(STRETCH).await;
     }
@@ -106,28 +106,28 @@ pub(crate) async fn all_go_on(speakers: &[Speaker]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn killing_the_leader_or_a_follower_of_three_loses_nothing() {
-    let (mut cluster, owner) = talking_cluster(3).await;
+    let (mut cluster, owner) = cluster_with_channel(3).await;
     let leader = cluster.leader(&owner).await;
-    kill_while_talking(&mut cluster, &owner, &[leader], "leader").await;
+    kill_under_load(&mut cluster, &owner, &[leader], "leader").await;
     let leader = cluster.leader(&owner).await;
     let follower = cluster.ids().into_iter().find(|id| *id != leader).unwrap();
-    kill_while_talking(&mut cluster, &owner, &[follower], "follower").await;
+    kill_under_load(&mut cluster, &owner, &[follower], "follower").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn killing_all_of_three_loses_nothing() {
-    let (mut cluster, owner) = talking_cluster(3).await;
-    kill_while_talking(&mut cluster, &owner, &[1, 2, 3], "all").await;
-    kill_while_talking(&mut cluster, &owner, &[1, 2, 3], "again").await;
+    let (mut cluster, owner) = cluster_with_channel(3).await;
+    kill_under_load(&mut cluster, &owner, &[1, 2, 3], "all").await;
+    kill_under_load(&mut cluster, &owner, &[1, 2, 3], "again").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn killing_any_pair_of_five_at_once_loses_nothing() {
-    let (mut cluster, owner) = talking_cluster(5).await;
+    let (mut cluster, owner) = cluster_with_channel(5).await;
     for first in 1..=5 {
         for second in first + 1..=5 {
             let round = format!("{first}+{second}");
-            kill_while_talking(&mut cluster, &owner, &[first, second], &round).await;
+            kill_under_load(&mut cluster, &owner, &[first, second], &round).await;
         }
     }
 }

@@ -10,18 +10,18 @@ use tests::{
     trace::{Trace, can_trace},
 };
 
-use crate::crashes::{all_go_on, talking_cluster, while_talking};
+use crate::crashes::{await_progress, cluster_with_channel, under_load};
 
 /// Fails the fifth call of one kind in each thread of a node, waits for the node to exit, and restarts it.
-async fn fail_while_talking(cluster: &mut Cluster, owner: &Client, id: u64, fault: &str) {
+async fn fail_under_load(cluster: &mut Cluster, owner: &Client, id: u64, fault: &str) {
     let others = cluster.ids().len() - 1;
-    while_talking(cluster, owner, fault, async |cluster, speakers| {
+    under_load(cluster, owner, fault, async |cluster, speakers| {
         let trace = Trace::new(&format!("{fault}:when=5"));
         let mut strace = trace.attach(cluster.pid(id));
         assert_eq!(cluster.ended(id).await, Some(1), "{fault}: {}", cluster.said(id));
         eventually("strace ends with its process", async || strace.try_wait().unwrap().is_some())
             .await;
-        check_last_words(cluster, id, fault);
+        check_final_error(cluster, id, fault);
         let struck = trace.struck();
         assert!(!struck.is_empty(), "{fault}");
         for strike in struck.iter().filter(|strike| !strike.is_spare()) {
@@ -29,7 +29,7 @@ async fn fail_while_talking(cluster: &mut Cluster, owner: &Client, id: u64, faul
             assert_eq!(touched, None, "{fault}: after it failed");
         }
         if others > 0 {
-            all_go_on(speakers).await;
+            await_progress(speakers).await;
         }
         cluster.spawn(id);
     })
@@ -37,7 +37,7 @@ async fn fail_while_talking(cluster: &mut Cluster, owner: &Client, id: u64, faul
 }
 
 /// Checks that the final error names the file, the failure and the fix.
-fn check_last_words(cluster: &Cluster, id: u64, fault: &str) {
+fn check_final_error(cluster: &Cluster, id: u64, fault: &str) {
     let said = cluster.said(id);
     let last = said.lines().last().unwrap();
     let dir = cluster.node_dir(id).join("data").display().to_string();
@@ -52,18 +52,18 @@ async fn a_failed_write_or_sync_ends_its_node_and_loses_nothing() {
     if !can_trace() {
         return;
     }
-    let (mut alone, owner) = talking_cluster(1).await;
-    fail_while_talking(&mut alone, &owner, 1, "fdatasync:error=EIO").await;
+    let (mut alone, owner) = cluster_with_channel(1).await;
+    fail_under_load(&mut alone, &owner, 1, "fdatasync:error=EIO").await;
     drop(alone);
 
-    let (mut cluster, owner) = talking_cluster(3).await;
+    let (mut cluster, owner) = cluster_with_channel(3).await;
     for fault in ["fdatasync:error=EIO", "pwrite64:error=ENOSPC"] {
         let leader = cluster.leader(&owner).await;
-        fail_while_talking(&mut cluster, &owner, leader, fault).await;
+        fail_under_load(&mut cluster, &owner, leader, fault).await;
     }
     let leader = cluster.leader(&owner).await;
     let follower = cluster.ids().into_iter().find(|id| *id != leader).unwrap();
-    fail_while_talking(&mut cluster, &owner, follower, "pwrite64:error=EIO").await;
+    fail_under_load(&mut cluster, &owner, follower, "pwrite64:error=EIO").await;
     Mark::new(env!("CARGO_TARGET_TMPDIR"), "node-faults").leave();
 }
 
@@ -73,15 +73,15 @@ async fn a_leader_with_a_hung_disk_transfers_leadership_and_no_send_fails() {
     if !can_trace() {
         return;
     }
-    let (mut cluster, owner) = talking_cluster(3).await;
+    let (mut cluster, owner) = cluster_with_channel(3).await;
     let old = cluster.leader(&owner).await;
-    while_talking(&mut cluster, &owner, "hanging", async |cluster, speakers| {
+    under_load(&mut cluster, &owner, "hanging", async |cluster, speakers| {
         let trace = Trace::new("fdatasync:delay_enter=3000000");
         let mut strace = trace.attach(cluster.pid(old));
         let others: Vec<u64> = cluster.ids().into_iter().filter(|id| *id != old).collect();
         let client = cluster.client_with(&others, owner.token());
         eventually("another one leads", async || cluster.leader(&client).await != old).await;
-        all_go_on(speakers).await;
+        await_progress(speakers).await;
         strace.kill().unwrap();
         strace.wait().unwrap();
     })

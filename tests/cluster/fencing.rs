@@ -16,7 +16,7 @@ use tokio::time::sleep;
 use crate::{
     PROGRAMS,
     cli::{Cli, send, status_where, summary},
-    crashes::talk_in,
+    crashes::set_up_channel,
 };
 
 /// Starts a grandchild of the node that would run for a minute, and records its process id.
@@ -42,7 +42,7 @@ impl Fenced {
             fs::write(dir.join("fence.sh"), "exit 1").unwrap();
         }
         cluster.spawn_all().await;
-        let owner = talk_in(&cluster).await;
+        let owner = set_up_channel(&cluster).await;
         status_where(&owner, "any loss is tolerated", |status| status.survives.len() == nodes)
             .await;
         Self { cluster, owner }

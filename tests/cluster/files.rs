@@ -18,7 +18,7 @@ use tests::{
 
 use crate::{
     PROGRAMS, chatctl_of,
-    crashes::{all_go_on, talking_cluster, while_talking},
+    crashes::{await_progress, cluster_with_channel, under_load},
 };
 
 const LARGE_BYTES: usize = 25 << 20;
@@ -51,11 +51,11 @@ async fn check_same_file(cluster: &Cluster, owner: &Client, id: &str, bytes: &[u
 /// The leader dies halfway through the upload and stays down until it is complete.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upload_survives_the_leaders_death_and_works_with_one_node_down() {
-    let (mut cluster, owner) = talking_cluster(3).await;
+    let (mut cluster, owner) = cluster_with_channel(3).await;
     owner.create_channel("files", false, None).await.unwrap();
     let bytes = noise("large", LARGE_BYTES);
     let mut id = String::new();
-    while_talking(&mut cluster, &owner, "files", async |cluster, speakers| {
+    under_load(&mut cluster, &owner, "files", async |cluster, speakers| {
         let leader = cluster.leader(&owner).await;
         let mut ids = cluster.ids();
         // The leader is the last.
@@ -79,7 +79,7 @@ async fn an_upload_survives_the_leaders_death_and_works_with_one_node_down() {
         .await;
         assert!(!sending.is_finished());
         cluster.kill(leader);
-        all_go_on(speakers).await;
+        await_progress(speakers).await;
         id = sending.await.unwrap();
         let (alive, late) = (courier(cluster, &ids[..2], &owner), noise("late", MANY_BYTES));
         assert!(alive.get(&alive.send(&late).await).await == late, "a new upload is complete");
@@ -93,7 +93,7 @@ async fn an_upload_survives_the_leaders_death_and_works_with_one_node_down() {
 /// The node that `chatctl` talks to dies in the middle of the first of two files.
 #[tokio::test(flavor = "multi_thread")]
 async fn chatctl_sends_files_through_a_kill_and_gets_them_back() {
-    let (mut cluster, owner) = talking_cluster(3).await;
+    let (mut cluster, owner) = cluster_with_channel(3).await;
     let home = tempfile::tempdir().unwrap();
     let sent = [("large.bin", noise("large", LARGE_BYTES / 2)), ("small.txt", noise("small", 9))];
     for (name, bytes) in &sent {
@@ -127,8 +127,8 @@ async fn chatctl_sends_files_through_a_kill_and_gets_them_back() {
         said(chatctl(&cluster, &get).output().unwrap());
         assert!(fs::read(home.path().join(name)).unwrap() == *bytes, "{name} is whole");
     }
-    let room = said(chatctl(&cluster, "-o json admin files --each 50MiB").output().unwrap());
-    assert_eq!((&room["files"], &room["file_bytes"]), (&2.into(), &(50 << 20).into()));
+    let limits = said(chatctl(&cluster, "-o json admin files --each 50MiB").output().unwrap());
+    assert_eq!((&limits["files"], &limits["file_bytes"]), (&2.into(), &(50 << 20).into()));
 }
 
 /// Archived attachments are compacted, reach an empty node by state transfer, and survive a full restart.
@@ -179,9 +179,9 @@ async fn a_corrupt_chunk_is_repaired_from_peers() {
     assert_eq!(cluster.terminate(2).await, Some(0));
     let part = &bytes[PIECE_BYTES_MAX * 5 + 100..][..64];
     let (path, at) = find(&cluster, 2, part).unwrap();
-    let mut rotten = fs::read(&path).unwrap();
-    rotten[at] ^= 4;
-    fs::write(&path, rotten).unwrap();
+    let mut corrupted = fs::read(&path).unwrap();
+    corrupted[at] ^= 4;
+    fs::write(&path, corrupted).unwrap();
     cluster.spawn(2);
     cluster.ready(2).await;
     check_same_file(&cluster, &owner, &id, &bytes).await;

@@ -24,10 +24,10 @@ use wal::{Archive, Entry, EntryKind, Log, Options, RealIo, Store};
 
 use crate::{
     PROGRAMS,
-    copies::{WRITTEN_DOWN, copy, put_back},
-    crashes::{general, talk_in},
-    history::{SETTINGS, talk_at_length},
-    membership::{Desk, seen},
+    crashes::{general, set_up_channel},
+    disk_copies::{WATERMARKS_PERSISTED, copy, restore_snapshot},
+    history::{SETTINGS, send_until_purged},
+    membership::{OwnerCli, seen},
 };
 
 /// Messages that each history gets after the fork.
@@ -86,7 +86,7 @@ async fn pair(
         cluster.install(id, level);
     }
     cluster.spawn_all().await;
-    let owner = talk_in(&cluster).await;
+    let owner = set_up_channel(&cluster).await;
     owner.create_channel("long", false, None).await.unwrap();
     cluster.client(&[1, 2, 3]).register("bob", PASSWORD, None).await.unwrap();
     seen(&owner, "the level is raised", |status| status.level == Some(level)).await;
@@ -117,16 +117,16 @@ async fn fork(level: u16, lost_to: &str, checkpoints: bool) -> Forked {
     let courier = Courier::new(&cluster, &[returning], &owner.token().unwrap());
     let file = courier.send(&noise("attached", 100_000)).await;
     courier.post(lost_to, "with a file", &[&file]).await;
-    tokio::time::sleep(WRITTEN_DOWN).await;
+    tokio::time::sleep(WATERMARKS_PERSISTED).await;
     cluster.kill_all(&[restored, returning]);
 
-    put_back(&cluster, restored, &snapshot);
+    restore_snapshot(&cluster, restored, &snapshot);
     cluster.spawn(restored);
     cluster.ready(restored).await;
     let owner = cluster.client_with(&[restored], owner.token());
     send_all(&owner, "#general", "public").await;
     if checkpoints {
-        talk_at_length(&owner, "after the fork").await;
+        send_until_purged(&owner, "after the fork").await;
         let data = cluster.node_dir(restored).join("data");
         let is_history = |name: &str| name.starts_with("history-");
         let names = || fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name());
@@ -202,15 +202,15 @@ async fn a_forked_node_stops_is_named_is_salvaged_and_rejoins_empty() {
         seen(&client, "the fork is still named", |status| forked_nodes(status) == [returning])
             .await;
     }
-    let desk = Desk::login(&cluster);
+    let cli = OwnerCli::login(&cluster);
     let named = format!("node {returning} has a forked history");
-    assert!(desk.told(&cluster, &["cluster", "status"]).contains(&named));
-    let doctor = String::from_utf8(desk.run(&cluster, &["doctor"]).stdout).unwrap();
+    assert!(cli.told(&cluster, &["cluster", "status"]).contains(&named));
+    let doctor = String::from_utf8(cli.run(&cluster, &["doctor"]).stdout).unwrap();
     let line = doctor.lines().find(|line| line.starts_with("FAIL  history")).expect(&doctor);
     assert!(line.contains(&named) && line.contains("node salvage"), "{line}");
 
     cluster.wipe(returning);
-    desk.told(&cluster, &["cluster", "replace", &returning.to_string()]);
+    cli.told(&cluster, &["cluster", "replace", &returning.to_string()]);
     cluster.spawn(returning);
     cluster.ready(returning).await;
     assert_eq!(
@@ -218,7 +218,7 @@ async fn a_forked_node_stops_is_named_is_salvaged_and_rejoins_empty() {
         numbered("public")
     );
     assert_eq!(forked_nodes(&cluster.converged(&owner).await), [0; 0]);
-    assert_eq!(desk.told(&cluster, &["cluster", "verify"]).matches("same").count(), 3);
+    assert_eq!(cli.told(&cluster, &["cluster", "verify"]).matches("same").count(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -256,7 +256,8 @@ async fn after_a_lying_fence_both_serve_and_raise_the_alarm_until_one_is_restart
         fs::write(&file, text.replacen("[cluster]\n", "[cluster]\nfence = \"true\"\n", 1)).unwrap();
     }
     let (mut cluster, owner, bystander, _) = pair(cluster, LINEAGE_LEVEL, "fenced").await;
-    seen(&owner, "either node may become the sole voter", |status| status.survives.len() == 2).await;
+    seen(&owner, "either node may become the sole voter", |status| status.survives.len() == 2)
+        .await;
     let [one, two] = [bystander % 3 + 1, (bystander + 1) % 3 + 1];
     let clients = [one, two].map(|id| cluster.client_with(&[id], owner.token()));
     // Each node in turn is paused while the other trusts the fence command and becomes the sole voter.
@@ -332,7 +333,7 @@ async fn a_node_that_an_earlier_release_mixed_up_leaks_nothing_and_verify_finds_
         assert_eq!(response.status(), 503, "{path}");
         assert!(!response.text().await.unwrap().contains("secret"));
     }
-    let output = Desk::login(&cluster).run(&cluster, &["cluster", "verify"]);
+    let output = OwnerCli::login(&cluster).run(&cluster, &["cluster", "verify"]);
     let error = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(4), "{error}");
     assert!(

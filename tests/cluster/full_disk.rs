@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::{
     PROGRAMS,
-    crashes::{general, while_talking},
+    crashes::{general, under_load},
     membership::seen,
 };
 
@@ -72,7 +72,7 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
             .await;
         assert_eq!(read(&cluster, id).await[0], "before");
     }
-    seen(&owner, "the full disks are reported", |status| rooms(status) == ["low"; 3]).await;
+    seen(&owner, "the full disks are reported", |status| disk_states(status) == ["low"; 3]).await;
     let refused_at = read(&cluster, 1).await;
 
     disk.empty();
@@ -82,7 +82,7 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
         })
         .await;
     }
-    seen(&owner, "free space is reported", |status| rooms(status) == ["enough"; 3]).await;
+    seen(&owner, "free space is reported", |status| disk_states(status) == ["enough"; 3]).await;
     let all = read(&cluster, 1).await;
     assert!(all.starts_with(&refused_at), "{all:?}");
     assert_eq!(all.len(), refused_at.len() + 3, "what was refused was not done: {all:?}");
@@ -101,7 +101,7 @@ async fn a_full_disk_refuses_writes_serves_reads_and_recovers_by_itself() {
 }
 
 /// The disk space state that each node reports.
-fn rooms(status: &ClusterStatus) -> Vec<&str> {
+fn disk_states(status: &ClusterStatus) -> Vec<&str> {
     status.nodes.iter().map(|node| node.more["room"].as_str().unwrap_or("?")).collect()
 }
 
@@ -121,7 +121,7 @@ async fn followers_with_full_disks_block_writes_and_lose_none() {
     }
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
-    while_talking(&mut cluster, &owner, "short", async |cluster, speakers| {
+    under_load(&mut cluster, &owner, "short", async |cluster, speakers| {
         let leader = cluster.leader(&owner).await;
         let followers = (1..).zip(&disks).filter(|(id, _)| *id != leader);
         for (_, disk) in followers.clone() {
@@ -192,7 +192,7 @@ async fn an_upload_completes_when_one_disk_fills_up() {
     let id = courier.begin(bytes.len()).await;
     courier.bring(&id, &bytes[..bytes.len() / 2]).await;
     disk.fill_up_to(RESERVE_BYTES / 4);
-    seen(&owner, "the full disk is reported", |status| rooms(status)[2] != "enough").await;
+    seen(&owner, "the full disk is reported", |status| disk_states(status)[2] != "enough").await;
     courier.bring(&id, &bytes).await;
     assert!(courier.get(&id).await == bytes, "the others have it whole");
     disk.empty();
@@ -223,7 +223,8 @@ async fn a_leader_with_a_full_disk_transfers_leadership() {
     }
     disk.fill_up_to(RESERVE_BYTES * 3 / 4);
     let others = cluster.client_with(&[2, 3], owner.token());
-    eventually("a node with free space is the leader", async || cluster.leader(&others).await != 1).await;
+    eventually("a node with free space is the leader", async || cluster.leader(&others).await != 1)
+        .await;
     let client = cluster.client_with(&[1], owner.token());
     let message = Outgoing {
         to: general(),
@@ -253,7 +254,7 @@ async fn a_checkpoint_failure_on_a_full_disk_is_not_fatal() {
     owner.create_channel("general", false, None).await.unwrap();
     let mut taken = 0;
     disk.fill_up_to(0);
-    let no_room = "no room for checkpoints";
+    let out_of_space = "no room for checkpoints";
     eventually("a checkpoint fails for lack of space", async || {
         let message = Outgoing {
             to: general(),
@@ -263,12 +264,12 @@ async fn a_checkpoint_failure_on_a_full_disk_is_not_fatal() {
             request_id: None,
         };
         taken += usize::from(owner.send(&message).await.is_ok());
-        cluster.said(1).contains(no_room)
+        cluster.said(1).contains(out_of_space)
     })
     .await;
     disk.empty();
     eventually("there is a checkpoint", async || {
-        cluster.said(1).rsplit(no_room).next().unwrap().contains("checkpoint index=")
+        cluster.said(1).rsplit(out_of_space).next().unwrap().contains("checkpoint index=")
     })
     .await;
     assert!(whole_history(&owner, &general()).await.len() >= taken);

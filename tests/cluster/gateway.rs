@@ -13,9 +13,9 @@ use tokio::{
 use super::PROGRAMS;
 
 /// A connection to the line-based gateway.
-pub(crate) struct Line(BufReader<TcpStream>);
+pub(crate) struct LineClient(BufReader<TcpStream>);
 
-impl Line {
+impl LineClient {
     pub(crate) async fn to(cluster: &Cluster, node: u64) -> Self {
         let place = cluster.node_dir(node).join("line");
         let address = fs::read_to_string(place).unwrap();
@@ -63,9 +63,9 @@ pub(crate) async fn start() -> Cluster {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_non_http_gateway_works() {
     let mut cluster = start().await;
-    let mut ann = Line::to(&cluster, 1).await;
+    let mut ann = LineClient::to(&cluster, 1).await;
     let token = ann.session(&["register", "ann", PASSWORD, &cluster.owner_token()]).await;
-    let mut bob = Line::to(&cluster, 2).await;
+    let mut bob = LineClient::to(&cluster, 2).await;
     bob.session(&["register", "bob", PASSWORD, ""]).await;
     assert_eq!(bob.ask(&["login", "ann", "not her password"]).await, "refused\tbad_credentials");
     bob.session(&["login", "bob", PASSWORD]).await;
@@ -74,7 +74,7 @@ async fn a_non_http_gateway_works() {
     assert_eq!(ann.ask(&["create", "secret"]).await, "done");
     assert_eq!(ann.ask(&["send", &request(1), "#secret", "to myself"]).await, "sent\t1");
     assert_eq!(bob.ask(&["send", &request(2), "#secret", "hi"]).await, "refused\tno_such_channel");
-    let mut listener = Line::to(&cluster, 3).await;
+    let mut listener = LineClient::to(&cluster, 3).await;
     listener.session(&["login", "bob", PASSWORD]).await;
     listener.say(&["follow", "0"]).await;
     assert_eq!(ann.ask(&["send", &request(3), "@bob", "one"]).await, "sent\t1");
@@ -96,7 +96,7 @@ async fn a_non_http_gateway_works() {
     assert!(heard.ends_with("\ttwo"), "{heard}");
     cluster.kill(3);
     let (cursor, _) = heard.split_once('\t').unwrap();
-    let mut listener = Line::to(&cluster, 2).await;
+    let mut listener = LineClient::to(&cluster, 2).await;
     listener.session(&["login", "bob", PASSWORD]).await;
     listener.say(&["follow", cursor]).await;
     assert_eq!(ann.ask(&["send", &request(5), "@bob", "three"]).await, "sent\t3");
@@ -106,7 +106,7 @@ async fn a_non_http_gateway_works() {
     // An ended session is rejected on every node.
     assert_eq!(ann.ask(&["logout"]).await, "done");
     assert_eq!(ann.ask(&["send", &request(6), "@bob", "four"]).await, "refused\tsession_ended");
-    let mut again = Line::to(&cluster, 2).await;
+    let mut again = LineClient::to(&cluster, 2).await;
     eventually("the session has ended at the other node too", async || {
         again.ask(&["resume", &token]).await == "refused\tsession_ended"
     })

@@ -16,8 +16,8 @@ use tokio::sync::mpsc;
 
 use crate::{
     PROGRAMS,
-    crashes::{all_go_on, while_talking},
-    damage::verify,
+    corruption::verify,
+    crashes::{await_progress, under_load},
 };
 
 /// A checkpoint after every few large messages, and small files.
@@ -45,7 +45,7 @@ fn long() -> Target {
 }
 
 /// Sends enough data that every log is purged.
-pub(crate) async fn talk_at_length(owner: &Client, name: &str) {
+pub(crate) async fn send_until_purged(owner: &Client, name: &str) {
     for number in 0..MANY {
         let text = format!("{name} {number} {}", "x".repeat(TEXT_BYTES_MAX / 2));
         let (to, reply_to, after_request, request_id) = (long(), None, None, None);
@@ -74,19 +74,19 @@ async fn check_same_history(cluster: &Cluster, owner: &Client) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_was_down_for_long_receives_a_checkpoint_under_load() {
     let (mut cluster, owner) = start(3).await;
-    talk_at_length(&owner, "before").await;
-    while_talking(&mut cluster, &owner, "away", async |cluster, speakers| {
+    send_until_purged(&owner, "before").await;
+    under_load(&mut cluster, &owner, "away", async |cluster, speakers| {
         let leader = cluster.leader(&owner).await;
         let away = leader % 3 + 1;
         cluster.kill(away);
-        talk_at_length(&owner, "between").await;
+        send_until_purged(&owner, "between").await;
         cluster.spawn(away);
         cluster.ready(away).await;
         assert!(cluster.said(away).contains("a checkpoint has come"));
         // The node counts towards the quorum: the cluster survives losing another one.
         let other = away % 3 + 1;
         cluster.kill(if other == leader { other % 3 + 1 } else { other });
-        all_go_on(speakers).await;
+        await_progress(speakers).await;
         cluster.spawn(if other == leader { other % 3 + 1 } else { other });
     })
     .await;
@@ -96,13 +96,13 @@ async fn a_node_that_was_down_for_long_receives_a_checkpoint_under_load() {
 #[tokio::test(flavor = "multi_thread")]
 async fn all_nodes_start_from_their_checkpoints_and_a_lost_disk_comes_back() {
     let (mut cluster, owner) = start(3).await;
-    talk_at_length(&owner, "one").await;
+    send_until_purged(&owner, "one").await;
     eventually("the log is purged", async || !files(&cluster, 1, "history-").is_empty()).await;
     cluster.kill_all(&[1, 2, 3]);
     for id in cluster.ids() {
         cluster.spawn(id);
     }
-    talk_at_length(&owner, "two").await;
+    send_until_purged(&owner, "two").await;
     cluster.kill(3);
     cluster.wipe(3);
     owner.replace_node(3, None).await.unwrap();
@@ -127,7 +127,7 @@ fn holds(cluster: &Cluster, id: u64, wanted: &[u8]) -> Option<PathBuf> {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_byte_of_a_deleted_text_is_left_after_the_deadline() {
     let (mut cluster, owner) = start(3).await;
-    talk_at_length(&owner, "before").await;
+    send_until_purged(&owner, "before").await;
     let say = async |text: &str| {
         let (to, text, reply_to) = (long(), text.to_owned(), None);
         let message = Outgoing { to, text, reply_to, after_request: None, request_id: None };
@@ -142,7 +142,7 @@ async fn no_byte_of_a_deleted_text_is_left_after_the_deadline() {
     }
     drop(lines);
     assert_eq!(owner.stream_send(&long(), rest, |_| {}).await.acknowledged, LINES as u64);
-    talk_at_length(&owner, "after").await;
+    send_until_purged(&owner, "after").await;
     for id in cluster.ids() {
         eventually("the index has it", async || holds(&cluster, id, b"deletedtext").is_some())
             .await;
@@ -171,11 +171,11 @@ async fn no_byte_of_a_deleted_text_is_left_after_the_deadline() {
 #[tokio::test(flavor = "multi_thread")]
 async fn archive_corruption_is_repaired() {
     let (mut cluster, owner) = start(3).await;
-    talk_at_length(&owner, "rot").await;
+    send_until_purged(&owner, "rot").await;
     cluster.converged(&owner).await;
     assert_eq!(cluster.terminate(2).await, Some(0));
     // Skip a checkpoint's first page, which is redundant.
-    let rotten = [("checkpoint-", 5_000), ("history-", 100_000)].map(|(prefix, at)| {
+    let corrupted = [("checkpoint-", 5_000), ("history-", 100_000)].map(|(prefix, at)| {
         let path = files(&cluster, 2, prefix).swap_remove(0);
         let mut bytes = fs::read(&path).unwrap();
         bytes[at] ^= 4;
@@ -185,7 +185,7 @@ async fn archive_corruption_is_repaired() {
     assert_eq!(verify(&cluster, 2)["archive"]["faults"].as_array().unwrap().len(), 2);
     cluster.spawn(2);
     cluster.ready(2).await;
-    for (path, at, byte) in rotten {
+    for (path, at, byte) in corrupted {
         // The file is repaired in place or replaced.
         eventually("the file is repaired", async || {
             fs::read(&path).map_or(true, |bytes| bytes[at] != byte)
@@ -201,7 +201,7 @@ async fn archive_corruption_is_repaired() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_without_a_readable_checkpoint_takes_one_before_it_starts() {
     let (mut cluster, owner) = start(3).await;
-    talk_at_length(&owner, "state").await;
+    send_until_purged(&owner, "state").await;
     cluster.converged(&owner).await;
     for (id, prefix) in [(2, "checkpoint-"), (3, "ARCHIVE")] {
         assert_eq!(cluster.terminate(id).await, Some(0));
@@ -214,6 +214,6 @@ async fn a_node_without_a_readable_checkpoint_takes_one_before_it_starts() {
         assert!(cluster.said(id).contains("the local history is lost"), "{}", cluster.said(id));
         check_same_history(&cluster, &owner).await;
     }
-    talk_at_length(&owner, "again").await;
+    send_until_purged(&owner, "again").await;
     check_same_history(&cluster, &owner).await;
 }

@@ -9,13 +9,13 @@ use tests::{
 use crate::{
     PROGRAMS,
     cli::{Cli, send, status_where, summary},
-    crashes::{general, talk_in},
+    crashes::{general, set_up_channel},
 };
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_loss_of_the_survivors_disk_leads_to_node_recover() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    let owner = cluster.client_with(&[1], talk_in(&cluster).await.token());
+    let owner = cluster.client_with(&[1], set_up_channel(&cluster).await.token());
     let cli = Cli::logged_in(&cluster, "owner");
     cli.expect(0, &["cluster", "transfer", "1"]);
     cluster.kill(3);
@@ -60,7 +60,7 @@ async fn the_loss_of_the_survivors_disk_leads_to_node_recover() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_loss_of_one_disk_of_three_leads_to_cluster_replace() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    let owner = cluster.client_with(&[1], talk_in(&cluster).await.token());
+    let owner = cluster.client_with(&[1], set_up_channel(&cluster).await.token());
     let cli = Cli::logged_in(&cluster, "owner");
     cli.expect(0, &["cluster", "set", "auto_shrink", "off"]);
     cluster.kill_all(&[2, 3]);

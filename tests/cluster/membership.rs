@@ -12,23 +12,23 @@ use tests::{
 
 use crate::{
     chatctl_of,
-    crashes::{general, talking_cluster},
+    crashes::{cluster_with_channel, general},
 };
 
 /// Messages acknowledged between two changes.
 const STRETCH: usize = 15;
 
 /// `chatctl`, logged in as the owner.
-pub(crate) struct Desk {
+pub(crate) struct OwnerCli {
     home: TempDir,
 }
 
-impl Desk {
+impl OwnerCli {
     pub(crate) fn login(cluster: &Cluster) -> Self {
-        let desk = Self { home: tempfile::tempdir().unwrap() };
-        let output = desk.run(cluster, &["login", "owner"]);
+        let cli = Self { home: tempfile::tempdir().unwrap() };
+        let output = cli.run(cluster, &["login", "owner"]);
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        desk
+        cli
     }
 
     pub(crate) fn run(&self, cluster: &Cluster, arguments: &[&str]) -> Output {
@@ -53,15 +53,19 @@ pub(crate) fn speakers(cluster: &Cluster, owner: &Client) -> Vec<Speaker> {
     [("a", [1, 2, 3]), ("b", [2, 3, 1])].into_iter().map(speak).collect()
 }
 
-pub(crate) async fn all_go_on(speakers: &[Speaker]) {
+pub(crate) async fn await_progress(speakers: &[Speaker]) {
     for speaker in speakers {
         speaker.goes_on(STRETCH).await;
     }
 }
 
 /// Checks that every send got a response and that each message is at its acknowledged position.
-pub(crate) async fn kept_its_promises(cluster: &Cluster, owner: &Client, speakers: Vec<Speaker>) {
-    all_go_on(&speakers).await;
+pub(crate) async fn assert_no_send_failed(
+    cluster: &Cluster,
+    owner: &Client,
+    speakers: Vec<Speaker>,
+) {
+    await_progress(&speakers).await;
     let mut spoken = Vec::new();
     for speaker in speakers {
         spoken.push(speaker.stop().await);
@@ -87,10 +91,10 @@ pub(crate) async fn seen(client: &Client, what: &str, condition: impl Fn(&Cluste
 /// Trap 25. Also covers a returning follower that has never seen the current leader.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
-    let (mut cluster, owner) = talking_cluster(5).await;
-    let desk = Desk::login(&cluster);
+    let (mut cluster, owner) = cluster_with_channel(5).await;
+    let cli = OwnerCli::login(&cluster);
     let speakers = speakers(&cluster, &owner);
-    all_go_on(&speakers).await;
+    await_progress(&speakers).await;
 
     let (six, peer) = cluster.issue();
     let client = cluster.url(six).to_owned();
@@ -116,10 +120,10 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     let away = if leader == 5 { 4 } else { 5 };
     cluster.kill(away);
     let words: Vec<&str> = admission.split(' ').skip(1).chain(["--wait"]).collect();
-    assert!(desk.told(&cluster, &words).contains("node 6 is a voter"));
-    assert!(desk.told(&cluster, &words).contains("node 6 is a voter"), "the command is idempotent");
-    all_go_on(&speakers).await;
-    assert!(desk.told(&cluster, &["cluster", "transfer", "6"]).contains("node 6 leads now"));
+    assert!(cli.told(&cluster, &words).contains("node 6 is a voter"));
+    assert!(cli.told(&cluster, &words).contains("node 6 is a voter"), "the command is idempotent");
+    await_progress(&speakers).await;
+    assert!(cli.told(&cluster, &["cluster", "transfer", "6"]).contains("node 6 leads now"));
     cluster.spawn(away);
     cluster.ready(away).await;
     seen(&owner, "all six vote", |status| {
@@ -128,24 +132,24 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     .await;
 
     // Remove the leader itself.
-    desk.told(&cluster, &["cluster", "transfer", "1"]);
-    assert!(desk.told(&cluster, &["cluster", "remove", "1"]).contains("node 1 is out"));
+    cli.told(&cluster, &["cluster", "transfer", "1"]);
+    assert!(cli.told(&cluster, &["cluster", "remove", "1"]).contains("node 1 is out"));
     assert_eq!(cluster.ended(1).await, Some(1));
     assert!(cluster.said(1).contains("this node was removed from the cluster"));
     seen(&owner, "five are left", |status| {
         status.nodes.len() == 5 && part(status, 1).is_none() && part(status, 6) == Some("voter")
     })
     .await;
-    kept_its_promises(&cluster, &owner, speakers).await;
+    assert_no_send_failed(&cluster, &owner, speakers).await;
 }
 
 /// Traps 16 and 18: a wiped disk's votes and acknowledgements do not carry over; it returns as a new store.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wiped_voter_is_replaced_and_returns_as_a_new_store() {
-    let (mut cluster, owner) = talking_cluster(3).await;
-    let desk = Desk::login(&cluster);
+    let (mut cluster, owner) = cluster_with_channel(3).await;
+    let cli = OwnerCli::login(&cluster);
     let speakers = speakers(&cluster, &owner);
-    all_go_on(&speakers).await;
+    await_progress(&speakers).await;
     cluster.kill(3);
     cluster.wipe(3);
     cluster.spawn(3);
@@ -153,14 +157,14 @@ async fn a_wiped_voter_is_replaced_and_returns_as_a_new_store() {
         cluster.said(3).contains("`chatctl cluster replace 3`")
     })
     .await;
-    all_go_on(&speakers).await;
+    await_progress(&speakers).await;
 
-    assert!(desk.told(&cluster, &["cluster", "replace", "3"]).contains("node 3 is a learner"));
+    assert!(cli.told(&cluster, &["cluster", "replace", "3"]).contains("node 3 is a learner"));
     cluster.ready(3).await;
     seen(&owner, "the replaced one votes again", |status| part(status, 3) == Some("voter")).await;
     // The node counts towards the quorum: the cluster survives losing another one.
     cluster.kill(2);
-    all_go_on(&speakers).await;
+    await_progress(&speakers).await;
     cluster.spawn(2);
     cluster.ready(2).await;
     let mut spoken = Vec::new();
@@ -173,34 +177,34 @@ async fn a_wiped_voter_is_replaced_and_returns_as_a_new_store() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_moves_on_request_and_no_send_fails() {
-    let (cluster, owner) = talking_cluster(3).await;
-    let desk = Desk::login(&cluster);
+    let (cluster, owner) = cluster_with_channel(3).await;
+    let cli = OwnerCli::login(&cluster);
     let speakers = speakers(&cluster, &owner);
-    all_go_on(&speakers).await;
+    await_progress(&speakers).await;
     let leader = cluster.leader(&owner).await;
     let heir = leader % 3 + 1;
-    let told = desk.told(&cluster, &["cluster", "transfer", &heir.to_string()]);
+    let told = cli.told(&cluster, &["cluster", "transfer", &heir.to_string()]);
     assert!(told.contains(&format!("node {heir} leads now")), "{told}");
-    all_go_on(&speakers).await;
-    let told = desk.told(&cluster, &["cluster", "transfer", "-o", "json"]);
+    await_progress(&speakers).await;
+    let told = cli.told(&cluster, &["cluster", "transfer", "-o", "json"]);
     assert!(!told.contains(&format!("\"leader\":{heir},")), "{told}");
-    all_go_on(&speakers).await;
+    await_progress(&speakers).await;
 
     let leader = cluster.leader(&owner).await;
-    let told = desk.told(&cluster, &["cluster", "drain", &leader.to_string()]);
+    let told = cli.told(&cluster, &["cluster", "drain", &leader.to_string()]);
     assert!(told.contains("leads no more, until `chatctl cluster drain"), "{told}");
     assert_ne!(cluster.leader(&owner).await, leader);
-    assert!(desk.told(&cluster, &["cluster", "status"]).contains("follower, drained"));
+    assert!(cli.told(&cluster, &["cluster", "status"]).contains("follower, drained"));
     let refused =
-        desk.run(&cluster, &["--timeout", "2s", "cluster", "transfer", &leader.to_string()]);
+        cli.run(&cluster, &["--timeout", "2s", "cluster", "transfer", &leader.to_string()]);
     // The timeout is so short that the outcome may be unknown.
     assert!(matches!(refused.status.code(), Some(3 | 5)), "{refused:?}");
     assert_ne!(cluster.leader(&owner).await, leader);
-    desk.told(&cluster, &["cluster", "drain", &leader.to_string(), "--undo"]);
-    let told = desk.told(&cluster, &["cluster", "transfer", &leader.to_string()]);
+    cli.told(&cluster, &["cluster", "drain", &leader.to_string(), "--undo"]);
+    let told = cli.told(&cluster, &["cluster", "transfer", &leader.to_string()]);
     assert!(told.contains(&format!("node {leader} leads now")), "{told}");
-    let unknown = desk.run(&cluster, &["cluster", "drain", "9"]);
+    let unknown = cli.run(&cluster, &["cluster", "drain", "9"]);
     assert_eq!(unknown.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&unknown.stderr).contains("not_member"));
-    kept_its_promises(&cluster, &owner, speakers).await;
+    assert_no_send_failed(&cluster, &owner, speakers).await;
 }

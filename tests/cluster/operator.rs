@@ -14,11 +14,11 @@ use crate::{CHATCTL, PROGRAMS};
 /// The client fails sooner than this only if it knows that retrying cannot help.
 const AT_ONCE: Duration = Duration::from_secs(8);
 
-struct Desk {
+struct BareCli {
     home: TempDir,
 }
 
-impl Desk {
+impl BareCli {
     fn new() -> Self {
         Self { home: tempfile::tempdir().unwrap() }
     }
@@ -39,11 +39,11 @@ async fn a_cluster_without_a_quorum_reports_the_outage_and_the_missing_nodes() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let ca = cluster.ca().to_str().unwrap().to_owned();
     let urls: Vec<String> = cluster.ids().iter().map(|id| cluster.url(*id).to_owned()).collect();
-    let desk = Desk::new();
+    let cli = BareCli::new();
     let run = |arguments: &[&str]| {
         let mut all = vec!["--ca", &ca];
         all.extend(urls.iter().flat_map(|url| ["--endpoint", url]));
-        desk.run(&[&all, arguments].concat())
+        cli.run(&[&all, arguments].concat())
     };
     let token = cluster.owner_token();
     assert!(run(&["register", "owner", "--invite", &token]).status.success());
@@ -83,8 +83,8 @@ async fn connection_errors_are_explained_immediately() {
     let named = url.replace("127.0.0.1", "localhost");
     let plain = url.replace("https://", "http://");
     let secure = clear.url(1).replace("http://", "https://");
-    let desk = Desk::new();
-    for (arguments, what, mend) in [
+    let cli = BareCli::new();
+    for (arguments, what, fix) in [
         (&["--endpoint", url][..], "an authority that is not trusted here", "--ca"),
         (&["--endpoint", url, "--ca", wrong], "an authority that is not trusted here", "--ca"),
         (&["--endpoint", &named, "--ca", ca], "does not have this name, but", "--endpoint"),
@@ -93,11 +93,11 @@ async fn connection_errors_are_explained_immediately() {
     ] {
         for command in [&["login", "owner"][..], &["doctor"]] {
             let begun = Instant::now();
-            let output = desk.run(&[arguments, command].concat());
+            let output = cli.run(&[arguments, command].concat());
             let err = text(&output.stderr);
             assert_eq!(output.status.code(), Some(3), "{arguments:?}: {err}");
             let (message, hint) = err.split_once("\nhint: ").unwrap();
-            assert!(message.contains(what) && hint.contains(mend), "{arguments:?}: {err}");
+            assert!(message.contains(what) && hint.contains(fix), "{arguments:?}: {err}");
             assert!(begun.elapsed() < AT_ONCE, "{arguments:?} took {:?}", begun.elapsed());
         }
     }

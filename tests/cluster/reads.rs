@@ -17,13 +17,13 @@ const LAST_STALE: &str = "/v1/channels/general/messages?limit=1&consistency=stal
 /// The timeout for requests that cannot succeed.
 const SHORT_MS: &str = "300";
 
-struct Answer {
+struct JsonResponse {
     status: StatusCode,
     headers: HeaderMap,
     json: Value,
 }
 
-impl Answer {
+impl JsonResponse {
     async fn of(request: RequestBuilder) -> Self {
         let response = request.send().await.unwrap();
         let (status, headers) = (response.status(), response.headers().clone());
@@ -49,13 +49,13 @@ impl Answer {
 }
 
 /// A logged-in user who sends requests to specific nodes.
-struct Someone {
+struct ApiUser {
     http: Client,
     urls: Vec<String>,
     token: String,
 }
 
-impl Someone {
+impl ApiUser {
     async fn on(cluster: &Cluster) -> Self {
         let owner = cluster.owner().await;
         owner.create_channel("general", false, None).await.unwrap();
@@ -68,19 +68,20 @@ impl Someone {
         self.http.request(method, format!("{url}{path}")).bearer_auth(&self.token)
     }
 
-    async fn get(&self, node: u64, path: &str) -> Answer {
-        Answer::of(self.ask(node, Method::GET, path).header("Holdfast-Timeout-Ms", SHORT_MS)).await
+    async fn get(&self, node: u64, path: &str) -> JsonResponse {
+        JsonResponse::of(self.ask(node, Method::GET, path).header("Holdfast-Timeout-Ms", SHORT_MS))
+            .await
     }
 
-    async fn get_since(&self, node: u64, index: u64) -> Answer {
+    async fn get_since(&self, node: u64, index: u64) -> JsonResponse {
         let request = self.ask(node, Method::GET, LAST).header("Holdfast-Min-Index", index);
-        Answer::of(request.header("Holdfast-Timeout-Ms", SHORT_MS)).await
+        JsonResponse::of(request.header("Holdfast-Timeout-Ms", SHORT_MS)).await
     }
 
     /// Sends a message and returns its log index.
     async fn write(&self, node: u64, text: &str) -> u64 {
         let body = json!({"to": "#general", "text": text});
-        let sent = Answer::of(self.ask(node, Method::POST, "/v1/messages").json(&body)).await;
+        let sent = JsonResponse::of(self.ask(node, Method::POST, "/v1/messages").json(&body)).await;
         assert_eq!(sent.status, StatusCode::CREATED, "{}", sent.json);
         sent.number("holdfast-index")
     }
@@ -89,20 +90,20 @@ impl Someone {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_on_one_node_is_readable_on_another() {
     let cluster = Cluster::start(PROGRAMS, 3).await;
-    let someone = Someone::on(&cluster).await;
+    let user = ApiUser::on(&cluster).await;
     let mut index = 0;
     for round in 0..ROUNDS {
         let (one, other) = (round % 3 + 1, (round + 1 + round % 2) % 3 + 1);
         let text = format!("round {round}");
-        index = someone.write(one, &text).await;
-        let read = someone.ask(other, Method::GET, LAST).header("Holdfast-Min-Index", index);
-        let read = Answer::of(read).await;
+        index = user.write(one, &text).await;
+        let read = user.ask(other, Method::GET, LAST).header("Holdfast-Min-Index", index);
+        let read = JsonResponse::of(read).await;
         assert_eq!(read.status, StatusCode::OK, "{}", read.json);
         assert_eq!(read.text(), text, "node {other} reads what node {one} acknowledged");
         assert!(read.number("holdfast-index") >= index);
     }
     let begun = Instant::now();
-    let beyond = someone.get_since(1, index + 1_000_000).await;
+    let beyond = user.get_since(1, index + 1_000_000).await;
     assert!(beyond.is_unavailable() && beyond.code() == "behind", "{}", beyond.json);
     assert!(begun.elapsed() < Duration::from_secs(5), "it waited no longer than the client");
 }
@@ -110,24 +111,27 @@ async fn a_write_on_one_node_is_readable_on_another() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_isolated_node_serves_stale_reads_and_reports_their_age() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    let someone = Someone::on(&cluster).await;
-    let index = someone.write(2, "the last word").await;
+    let user = ApiUser::on(&cluster).await;
+    let index = user.write(2, "the last word").await;
     let alone = 1;
-    let seen = someone.ask(alone, Method::GET, LAST).header("Holdfast-Min-Index", index);
-    assert_eq!(Answer::of(seen).await.text(), "the last word");
-    assert_eq!(someone.get(alone, LAST).await.status, StatusCode::OK);
+    let seen = user.ask(alone, Method::GET, LAST).header("Holdfast-Min-Index", index);
+    assert_eq!(JsonResponse::of(seen).await.text(), "the last word");
+    assert_eq!(user.get(alone, LAST).await.status, StatusCode::OK);
 
     cluster.kill_all(&[2, 3]);
     let killed = Instant::now();
     let mut ages = Vec::new();
     eventually("a stale answer is two seconds old", async || {
         let since = killed.elapsed();
-        let stale = someone.get(alone, LAST_STALE).await;
+        let stale = user.get(alone, LAST_STALE).await;
         assert_eq!(stale.status, StatusCode::OK, "{}", stale.json);
         assert_eq!(stale.text(), "the last word");
         assert!(stale.number("holdfast-index") >= index);
         let age = Duration::from_millis(stale.number("holdfast-age-ms") + 1);
-        assert!(age >= since, "freshness cannot have been confirmed since the others died: {age:?}");
+        assert!(
+            age >= since,
+            "freshness cannot have been confirmed since the others died: {age:?}"
+        );
         ages.push(age);
         age > Duration::from_secs(2)
     })
@@ -135,29 +139,29 @@ async fn an_isolated_node_serves_stale_reads_and_reports_their_age() {
     assert!(ages.is_sorted(), "{ages:?}");
 
     let begun = Instant::now();
-    let current = someone.get(alone, LAST).await;
+    let current = user.get(alone, LAST).await;
     assert!(current.is_unavailable() && current.code() == "unavailable", "{}", current.json);
-    let ahead = someone.get_since(alone, index + 1_000_000).await;
+    let ahead = user.get_since(alone, index + 1_000_000).await;
     assert!(ahead.is_unavailable() && ahead.code() == "behind", "{}", ahead.json);
     assert!(begun.elapsed() < Duration::from_secs(5), "it waited no longer than the client");
-    assert_eq!(someone.get_since(alone, index).await.text(), "the last word");
+    assert_eq!(user.get_since(alone, index).await.text(), "the last word");
 
     for id in [2, 3] {
         cluster.spawn(id);
     }
     eventually("reads are current again", async || {
-        someone.get(alone, LAST).await.status == StatusCode::OK
+        user.get(alone, LAST).await.status == StatusCode::OK
     })
     .await;
     // Two of three are enough for that.
     eventually("node 3 is there as well", async || {
-        someone.ask(3, Method::GET, LAST).send().await.is_ok_and(|read| read.status().is_success())
+        user.ask(3, Method::GET, LAST).send().await.is_ok_and(|read| read.status().is_success())
     })
     .await;
-    let index = someone.write(3, "one more").await;
-    assert_eq!(someone.get_since(alone, index).await.text(), "one more");
+    let index = user.write(3, "one more").await;
+    assert_eq!(user.get_since(alone, index).await.text(), "one more");
     eventually("stale reads are fresh again", async || {
-        someone.get(alone, LAST_STALE).await.number("holdfast-age-ms") < 1_000
+        user.get(alone, LAST_STALE).await.number("holdfast-age-ms") < 1_000
     })
     .await;
 }

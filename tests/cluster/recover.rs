@@ -16,7 +16,7 @@ use tests::{
 
 use crate::{
     PROGRAMS,
-    crashes::{all_go_on, general, talk_in},
+    crashes::{await_progress, general, set_up_channel},
     membership::seen,
 };
 
@@ -53,7 +53,7 @@ async fn signed_in(cluster: &Cluster, name: &str) -> Client {
 
 /// Fills three nodes with a conversation. Returns it with the writers' acknowledgements.
 async fn three_that_talked(cluster: &Cluster) -> (Vec<Message>, Vec<Spoken>) {
-    let owner = talk_in(cluster).await;
+    let owner = set_up_channel(cluster).await;
     cluster.client(&[2]).register("bob", PASSWORD, None).await.unwrap();
     let speakers: Vec<Speaker> = ["a", "b"]
         .into_iter()
@@ -62,8 +62,8 @@ async fn three_that_talked(cluster: &Cluster) -> (Vec<Message>, Vec<Spoken>) {
             Speaker::start(client, general(), &format!("{name} {}", "x".repeat(4000)))
         })
         .collect();
-    all_go_on(&speakers).await;
-    all_go_on(&speakers).await;
+    await_progress(&speakers).await;
+    await_progress(&speakers).await;
     let mut spoken = Vec::new();
     for speaker in speakers {
         spoken.push(speaker.stop().await);
@@ -126,7 +126,11 @@ async fn left_behind(old: &mut Cluster, new: &mut Cluster, owner: &Client) {
     })
     .await;
     let status = owner.cluster().await.unwrap();
-    assert_eq!((status.leader, status.term), (before.leader, before.term), "the new cluster is undisturbed");
+    assert_eq!(
+        (status.leader, status.term),
+        (before.leader, before.term),
+        "the new cluster is undisturbed"
+    );
     let nodes: Vec<u64> = status.nodes.iter().map(|node| node.id).collect();
     assert_eq!(nodes, [1, 2, 3]);
     let ready = old.http().get(format!("{}/readyz", old.url(2))).send().await.unwrap();
@@ -135,11 +139,11 @@ async fn left_behind(old: &mut Cluster, new: &mut Cluster, owner: &Client) {
     // Its data is also rejected in a node directory of the new cluster.
     old.kill(2);
     new.kill(2);
-    let folder = new.node_dir(2);
-    fs::rename(folder.join("data"), folder.join("own")).unwrap();
-    fs::create_dir(folder.join("data")).unwrap();
+    let node_dir = new.node_dir(2);
+    fs::rename(node_dir.join("data"), node_dir.join("own")).unwrap();
+    fs::create_dir(node_dir.join("data")).unwrap();
     for (name, bytes) in files(&old.node_dir(2).join("data")) {
-        fs::write(folder.join("data").join(name), bytes).unwrap();
+        fs::write(node_dir.join("data").join(name), bytes).unwrap();
     }
     new.spawn(2);
     assert_eq!(new.ended(2).await, Some(2));
@@ -156,7 +160,7 @@ fn has_checkpoint(cluster: &Cluster) -> bool {
 }
 
 /// Flip a bit in every copy of a text.
-fn rot(data: &Path, text: &[u8]) {
+fn corrupt(data: &Path, text: &[u8]) {
     let mut places = 0;
     for (name, mut bytes) in files(data) {
         let found: Vec<usize> =
@@ -175,7 +179,7 @@ fn rot(data: &Path, text: &[u8]) {
 async fn recovery_from_a_corrupt_disk_keeps_everything_readable() {
     const TEXTS: usize = 100;
     let mut old = Cluster::start_with(PROGRAMS, 1, SMALL).await;
-    let owner = talk_in(&old).await;
+    let owner = set_up_channel(&old).await;
     let text = |number: usize| format!("text {number} {}", "x".repeat(1000));
     for number in 0..TEXTS {
         let message = Outgoing {
@@ -191,8 +195,8 @@ async fn recovery_from_a_corrupt_disk_keeps_everything_readable() {
     assert_eq!(old.terminate(1).await, Some(0));
     let data = old.node_dir(1).join("data");
     // One that the checkpoint knows of, and one that came later.
-    rot(&data, b"text 10 ");
-    rot(&data, b"text 95 ");
+    corrupt(&data, b"text 10 ");
+    corrupt(&data, b"text 95 ");
 
     let (mut new, said) = old.recover();
     assert!(said.contains("cannot read 1 message (entries "), "{said}");

@@ -51,16 +51,16 @@ fn golden(name: &str) -> PathBuf {
 }
 
 /// One user's recorded view of one message.
-struct Seen {
+struct RecordedView {
     reader: String,
     message: Value,
 }
 
-fn all_seen() -> Vec<Seen> {
+fn all_seen() -> Vec<RecordedView> {
     let text = fs::read_to_string(golden("texts.jsonl")).unwrap();
     let seen = text.lines().map(|line| {
         let mut line: Value = serde_json::from_str(line).unwrap();
-        Seen {
+        RecordedView {
             reader: line["reader"].as_str().unwrap().to_owned(),
             message: line["message"].take(),
         }
@@ -69,19 +69,19 @@ fn all_seen() -> Vec<Seen> {
 }
 
 /// `chatctl`, with its configuration file and nothing else.
-struct Desk<'a> {
+struct GoldenCli<'a> {
     cluster: &'a Cluster,
     home: PathBuf,
 }
 
-impl<'a> Desk<'a> {
+impl<'a> GoldenCli<'a> {
     /// Logs in every user with their password.
     fn of(cluster: &'a Cluster) -> Self {
-        let desk = Self { cluster, home: cluster.dir().join("home") };
+        let cli = Self { cluster, home: cluster.dir().join("home") };
         for (name, password) in PEOPLE {
-            desk.told(name, password, &["login", name]);
+            cli.told(name, password, &["login", name]);
         }
-        desk
+        cli
     }
 
     fn told(&self, name: &str, password: &str, arguments: &[&str]) -> Vec<Value> {
@@ -101,7 +101,7 @@ impl<'a> Desk<'a> {
     }
 
     /// Checks that every user reads the recorded messages. Later releases may add fields.
-    fn reads_all(&self, then: &[Seen]) {
+    fn reads_all(&self, then: &[RecordedView]) {
         let places: BTreeSet<(&str, &str)> = then
             .iter()
             .map(|seen| (&*seen.reader, seen.message["conversation"].as_str().unwrap()))
@@ -111,7 +111,9 @@ impl<'a> Desk<'a> {
             let read = ["read", to, "--after", "0", "--limit", "1000"];
             let mut now = self.told(reader, "", &read).into_iter();
             let mine = then.iter().filter(|seen| seen.reader == reader);
-            for Seen { message, .. } in mine.filter(|seen| seen.message["conversation"] == to) {
+            for RecordedView { message, .. } in
+                mine.filter(|seen| seen.message["conversation"] == to)
+            {
                 let now = now.next().unwrap_or_default();
                 for (key, value) in message.as_object().unwrap() {
                     assert_eq!(&now[key], value, "{key} of {message}, as {reader} reads it");
@@ -122,9 +124,9 @@ impl<'a> Desk<'a> {
 }
 
 /// Checks that search finds old messages, as edited, and only for users who may read them.
-fn finds_old_texts(desk: &Desk<'_>) {
+fn finds_old_texts(cli: &GoldenCli<'_>) {
     let texts = |who, words: &str| -> Vec<Value> {
-        let found = desk.told(who, "", &["search", words]);
+        let found = cli.told(who, "", &["search", words]);
         found.into_iter().map(|mut message| message["text"].take()).collect()
     };
     assert_eq!(texts("ann", "edit"), ["edited in part 3", "edited in part 2", "edited in part 1"]);
@@ -160,11 +162,11 @@ async fn a_released_data_directory_opens_intact_and_continues() {
     assert_eq!(hash, state["hash"], "the same entries give the same state");
 
     let then = all_seen();
-    let desk = Desk::of(&cluster);
-    desk.reads_all(&then);
-    finds_old_texts(&desk);
+    let cli = GoldenCli::of(&cluster);
+    cli.reads_all(&then);
+    finds_old_texts(&cli);
     let last = then.iter().rfind(|seen| seen.message["conversation"] == "#general").unwrap();
-    let sent = desk.told("bob", "", &["send", "#general", "and on it goes"]).remove(0);
+    let sent = cli.told("bob", "", &["send", "#general", "and on it goes"]).remove(0);
     assert_eq!(sent["seq"].as_u64(), last.message["seq"].as_u64().map(|seq| seq + 1));
     let courier = Courier::new(&cluster, &[1], &client.token().unwrap());
     let bytes = noise("what did not exist then", 100_000);
@@ -173,9 +175,9 @@ async fn a_released_data_directory_opens_intact_and_continues() {
 
     assert_eq!(cluster.terminate(1).await, Some(0));
     cluster.spawn_all().await;
-    let desk = Desk::of(&cluster);
-    desk.reads_all(&then);
-    let read = desk.told("ann", "", &["read", "#general", "--limit", "2"]);
+    let cli = GoldenCli::of(&cluster);
+    cli.reads_all(&then);
+    let read = cli.told("ann", "", &["read", "#general", "--limit", "2"]);
     assert_eq!(read[0]["text"], "and on it goes");
     assert_eq!(read[1]["files"][0]["id"], file);
     assert!(courier.get(&file).await == bytes, "the file is whole");
@@ -195,10 +197,10 @@ fn assert_clean_log(cluster: &Cluster) {
 async fn a_released_backup_is_restored_whole() {
     let mut cluster = Cluster::restore(PROGRAMS, 1, &golden("team.backup"));
     cluster.spawn_all().await;
-    let desk = Desk::of(&cluster);
-    desk.reads_all(&all_seen());
-    finds_old_texts(&desk);
-    desk.told("bob", "", &["send", "@ann", "we are back"]);
+    let cli = GoldenCli::of(&cluster);
+    cli.reads_all(&all_seen());
+    finds_old_texts(&cli);
+    cli.told("bob", "", &["send", "@ann", "we are back"]);
 }
 
 /// The names of all commands in the log of a stopped node.

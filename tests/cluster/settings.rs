@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use crate::{
     PROGRAMS,
     cli::{Cli, send, status_where},
-    crashes::talk_in,
+    crashes::set_up_channel,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -71,7 +71,7 @@ async fn delays_below_four_heartbeats_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn with_two_copies_any_two_of_three_nodes_serve() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    let owner = talk_in(&cluster).await;
+    let owner = set_up_channel(&cluster).await;
     owner.set_cluster(json!({"min_copies": 2})).await.unwrap();
     owner.set_cluster(json!({"dead_after_ms": 500})).await.unwrap();
     cluster.kill(3);
@@ -82,7 +82,10 @@ async fn with_two_copies_any_two_of_three_nodes_serve() {
     assert!(status.mode == "majority" && !status.more.contains_key("ready_in_s"), "{status:?}");
 
     assert_eq!(cluster.terminate(2).await, Some(0));
-    assert!(!cluster.said(2).contains("leadership transfer timed out"), "SIGTERM waited for a shrink");
+    assert!(
+        !cluster.said(2).contains("leadership transfer timed out"),
+        "SIGTERM waited for a shrink"
+    );
     cluster.spawn(3);
     send(&owner, "without node 2").await;
 }

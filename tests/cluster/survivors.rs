@@ -17,8 +17,8 @@ use tests::{
 
 use crate::{
     CHATCTL, PROGRAMS,
-    crashes::{general, talk_in},
-    damage::{rot, segments, verify},
+    corruption::{corrupt, segments, verify},
+    crashes::{general, set_up_channel},
 };
 
 /// Messages acknowledged before and after each loss.
@@ -27,7 +27,7 @@ const STRETCH: usize = 15;
 /// The maximum time to detect a kill, even on a busy machine.
 const NOTICED: Duration = Duration::from_millis(500);
 /// The time from killing the wrong node until the status names it: 2 s, doubled for a busy machine.
-const TOLD: Duration = Duration::from_secs(4);
+const REPORTED_WITHIN: Duration = Duration::from_secs(4);
 
 fn key<'a>(status: &'a ClusterStatus, name: &str) -> &'a Value {
     status.more.get(name).unwrap_or(&Value::Null)
@@ -103,13 +103,13 @@ async fn the_status_stays_accurate_while_two_of_three_nodes_fail() {
 }
 
 /// Runs `chatctl` against all nodes.
-struct Desk {
+struct TimedCli {
     home: TempDir,
     ca: String,
     urls: Vec<String>,
 }
 
-impl Desk {
+impl TimedCli {
     fn new(cluster: &Cluster) -> Self {
         let urls = cluster.ids().iter().map(|id| cluster.url(*id).to_owned()).collect();
         let ca = cluster.ca().to_str().unwrap().to_owned();
@@ -132,9 +132,9 @@ async fn after_the_survivor_is_killed_the_status_names_it() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
-    let desk = Desk::new(&cluster);
-    assert!(desk.run(&["register", "bob"]).0.status.success());
-    assert!(desk.run(&["channel", "join", "general"]).0.status.success());
+    let cli = TimedCli::new(&cluster);
+    assert!(cli.run(&["register", "bob"]).0.status.success());
+    assert!(cli.run(&["channel", "join", "general"]).0.status.success());
     let first = cluster.leader(&owner).await;
     cluster.kill(first);
     // There is no fencing here, so one of the two is the designated survivor.
@@ -157,18 +157,20 @@ async fn after_the_survivor_is_killed_the_status_names_it() {
     let wanted = format!("chat is down: start node {wrong}");
     for asked in [spare, first] {
         let client = cluster.client_with(&[asked], owner.token());
-        let told =
-            until(&client, "the status names the node to start", |it| summary(it).starts_with(&wanted)).await;
+        let told = until(&client, "the status names the node to start", |it| {
+            summary(it).starts_with(&wanted)
+        })
+        .await;
         assert_eq!(key(&told, "needs"), &serde_json::json!([[wrong]]), "node {asked}");
         assert_eq!((told.survives.len(), key(&told, "serves")), (0, &Value::from(false)));
-        assert!(killed.elapsed() < TOLD, "node {asked} took {:?}", killed.elapsed());
+        assert!(killed.elapsed() < REPORTED_WITHIN, "node {asked} took {:?}", killed.elapsed());
     }
     for arguments in [&["cluster", "status"][..], &["send", "#general", "is anybody there?"]] {
-        let (output, took) = desk.run(arguments);
+        let (output, took) = cli.run(arguments);
         let error = String::from_utf8(output.stderr).unwrap();
         assert!(error.contains(&wanted), "{arguments:?}: {error}");
         assert_eq!(output.status.code(), Some(3), "{arguments:?}: nothing was done: {error}");
-        assert!(took < TOLD, "{arguments:?} took {took:?}");
+        assert!(took < REPORTED_WITHIN, "{arguments:?} took {took:?}");
     }
 
     cluster.spawn(wrong);
@@ -190,7 +192,7 @@ impl Survivor {
         let mut cluster = Cluster::init(PROGRAMS, 3);
         cluster.share_a_machine();
         cluster.spawn_all().await;
-        let owner = talk_in(&cluster).await;
+        let owner = set_up_channel(&cluster).await;
         // The corruption helpers look for this prefix.
         let speaker =
             Speaker::start(cluster.client_with(&cluster.ids(), owner.token()), general(), "rot");
@@ -213,7 +215,7 @@ impl Survivor {
     }
 
     /// Checks that all three nodes vote again and have every acknowledged message.
-    async fn ends_well(self) {
+    async fn assert_recovers(self) {
         let Self { cluster, owner, speaker, .. } = self;
         speaker.goes_on(STRETCH).await;
         until(&owner, "all are back", |it| it.mode == "majority" && it.survives.len() == 3).await;
@@ -234,13 +236,14 @@ async fn corruption_on_the_sole_voter_is_repaired_from_former_voters() {
     cluster.kill(id);
     let files = segments(cluster, id);
     // These messages predate the first failure, so they are on all disks.
-    rot(&cluster.node_dir(id).join("data").join(&files[0]), &[2, 10]);
+    corrupt(&cluster.node_dir(id).join("data").join(&files[0]), &[2, 10]);
     let found = verify(cluster, id);
     assert!(!found["lost"].as_array().unwrap().is_empty(), "{found}");
     cluster.spawn(id);
     let alone = cluster.client_with(&[id], all.owner.token());
-    let told =
-        until(&alone, "the status reports the outage", |it| summary(it).starts_with("chat is down: "));
+    let told = until(&alone, "the status reports the outage", |it| {
+        summary(it).starts_with("chat is down: ")
+    });
     let told = told.await;
     let words = format!("chat is down: node {id} cannot read a part of its log");
     assert!(summary(&told).starts_with(&words), "{}", summary(&told));
@@ -249,7 +252,7 @@ async fn corruption_on_the_sole_voter_is_repaired_from_former_voters() {
         cluster.spawn(lost);
     }
     eventually("the log is repaired", async || cluster.said(id).contains("the log is whole")).await;
-    all.ends_well().await;
+    all.assert_recovers().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -268,5 +271,5 @@ async fn a_stopping_sole_voter_is_succeeded_by_a_caught_up_learner() {
     assert_eq!(next.mode, "solo");
     all.cluster.spawn(all.lost[1]);
     all.cluster.spawn(all.id);
-    all.ends_well().await;
+    all.assert_recovers().await;
 }

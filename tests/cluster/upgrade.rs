@@ -7,8 +7,8 @@ use tests::cluster::{Cluster, eventually};
 
 use crate::{
     PROGRAMS,
-    crashes::talk_in,
-    membership::{all_go_on, kept_its_promises, seen, speakers},
+    crashes::set_up_channel,
+    membership::{assert_no_send_failed, await_progress, seen, speakers},
 };
 
 const OLD: u16 = 1;
@@ -36,19 +36,19 @@ async fn the_level_rises_when_the_last_node_runs_the_next_build_and_no_send_fail
         cluster.install(id, OLD);
     }
     cluster.spawn_all().await;
-    let owner = talk_in(&cluster).await;
+    let owner = set_up_channel(&cluster).await;
     let speakers = speakers(&cluster, &owner);
-    all_go_on(&speakers).await;
+    await_progress(&speakers).await;
     for id in cluster.ids() {
         assert_eq!(level_now(&owner).await, OLD, "node {id} runs the old build");
         assert_eq!(cluster.terminate(id).await, Some(0), "a clean exit");
         cluster.install(id, NEW);
         cluster.spawn(id);
         cluster.ready(id).await;
-        all_go_on(&speakers).await;
+        await_progress(&speakers).await;
     }
     seen(&owner, "the level has risen", |status| level(status) == NEW).await;
-    kept_its_promises(&cluster, &owner, speakers).await;
+    assert_no_send_failed(&cluster, &owner, speakers).await;
 
     let late = 2;
     assert_eq!(cluster.terminate(late).await, Some(0), "a clean exit");

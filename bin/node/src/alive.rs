@@ -22,7 +22,7 @@ const TRY_EVERY: Duration = Duration::from_millis(10);
 
 /// This process's lock, held until it exits.
 #[derive(Debug)]
-pub(crate) struct Alive {
+pub(crate) struct LivenessLock {
     _locked: File,
 }
 
@@ -32,9 +32,12 @@ pub(crate) struct Watched {
     file: File,
 }
 
-impl Alive {
+impl LivenessLock {
     /// Acquires the lock. Only the process that has the log open may call this.
-    #[expect(clippy::disallowed_methods, reason = "there is no notification when a lock is released")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "there is no notification when a lock is released"
+    )]
     pub(crate) fn claim(data_dir: &Path, disk: StoreId) -> io::Result<Self> {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false);
@@ -100,7 +103,7 @@ mod tests {
     fn a_free_lock_proves_exit_and_holding_it_blocks_a_restart() {
         let dir = tempfile::tempdir().unwrap();
         assert!(Watched::open(dir.path(), DISK).is_err(), "a missing file proves nothing");
-        let alive = Alive::claim(dir.path(), DISK).unwrap();
+        let alive = LivenessLock::claim(dir.path(), DISK).unwrap();
         let watched = Watched::open(dir.path(), DISK).unwrap().expect("it lives");
         assert!(!watched.take().unwrap());
         assert!(Watched::open(dir.path(), StoreId(8)).unwrap().is_none(), "another disk");
@@ -108,7 +111,8 @@ mod tests {
         assert!(watched.take().unwrap());
         let path = dir.path().to_owned();
         let (started, starts) = std::sync::mpsc::sync_channel(1);
-        let start = std::thread::spawn(move || started.send(Alive::claim(&path, DISK)).unwrap());
+        let start =
+            std::thread::spawn(move || started.send(LivenessLock::claim(&path, DISK)).unwrap());
         starts.recv_timeout(Duration::from_millis(100)).expect_err("it waits");
         watched.let_go().unwrap();
         let again = starts.recv().unwrap().unwrap();

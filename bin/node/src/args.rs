@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 
 use crate::{
-    called,
     config::{ClientUrl, HostPort, PEER_PORT_DEFAULT, is_cluster_name},
+    program_name,
 };
 
 /// Run a Holdfast chat server node, or set up and maintain a cluster.
@@ -104,7 +104,7 @@ pub struct ClearForkArgs {
 pub struct InstallArgs {
     /// The node directory that `node init`, `node certs issue` or `node restore` created for this host.
     #[arg(value_name = "NODE_DIR")]
-    pub folder: PathBuf,
+    pub node_dir: PathBuf,
     /// Destination of node.toml and the certificates.
     #[arg(long, value_name = "DIR", default_value = "/etc/holdfast")]
     pub etc: PathBuf,
@@ -127,23 +127,24 @@ pub enum DocsCommand {
     /// Print the manual page, or write one page per command into a directory.
     #[command(after_help = "Example:\n  node man | man -l -")]
     Man {
-        /// Where to write the pages.
+        /// The output directory.
         dir: Option<PathBuf>,
     },
 }
 
 /// Returns the command definition, using the name that the program was invoked as.
 pub(crate) fn command() -> clap::Command {
-    as_called(Cli::command().name(called::name()))
+    with_program_name(Cli::command().name(program_name::name()))
 }
 
-fn as_called(command: clap::Command) -> clap::Command {
-    let help = command.get_after_help().map(|help| called::text(&help.to_string()).into_owned());
+fn with_program_name(command: clap::Command) -> clap::Command {
+    let help =
+        command.get_after_help().map(|help| program_name::text(&help.to_string()).into_owned());
     let command = match help {
         Some(help) => command.after_help(help),
         None => command,
     };
-    command.mut_subcommands(as_called)
+    command.mut_subcommands(with_program_name)
 }
 
 /// Parses the process's arguments.
@@ -199,12 +200,12 @@ pub struct InitArgs {
     pub public: Option<ClientUrl>,
     /// The sign-up policy for everyone except the owner.
     #[arg(long, value_name = "WHO", default_value = "open")]
-    pub registration: WhoRegisters,
+    pub registration: RegistrationPolicy,
 }
 
 /// The rule for registering new accounts.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-pub enum WhoRegisters {
+pub enum RegistrationPolicy {
     /// Anyone can sign up.
     Open,
     /// Signing up requires an invite.
@@ -213,12 +214,12 @@ pub enum WhoRegisters {
     Closed,
 }
 
-impl From<WhoRegisters> for chat::Registration {
-    fn from(who: WhoRegisters) -> Self {
+impl From<RegistrationPolicy> for chat::Registration {
+    fn from(who: RegistrationPolicy) -> Self {
         match who {
-            WhoRegisters::Open => Self::Open,
-            WhoRegisters::Invite => Self::Invite,
-            WhoRegisters::Closed => Self::Closed,
+            RegistrationPolicy::Open => Self::Open,
+            RegistrationPolicy::Invite => Self::Invite,
+            RegistrationPolicy::Closed => Self::Closed,
         }
     }
 }

@@ -204,7 +204,9 @@ pub(crate) fn describe(certificate: &Certificate) -> Result<NodeCertificate, Str
     }
     let hosts = hosts.iter().filter(|host| **host != own_name).cloned().collect();
     if !certificate.serves_and_dials {
-        return Err("its extended key usage must allow both server and client authentication".to_owned());
+        return Err(
+            "its extended key usage must allow both server and client authentication".to_owned()
+        );
     }
     Ok(NodeCertificate { cluster, node, hosts, not_after_s: *not_after_s })
 }

@@ -36,11 +36,11 @@ const CLOCKS_MIN: usize = 3;
 #[derive(Debug)]
 pub(crate) struct Clock {
     start: Instant,
-    known: Mutex<Known>,
+    known: Mutex<ClockState>,
 }
 
 #[derive(Debug, Default)]
-struct Known {
+struct ClockState {
     wall: SteadyClock,
     has_leapt: bool,
     /// The cluster's median minus [`steady`], once a leader has published it.
@@ -53,7 +53,7 @@ struct Known {
     /// Request ids newer than this have not expired. `None` if they are checked against log time.
     floor_us: Option<u64>,
     /// The cluster time at which log time was first seen to be far ahead.
-    stands_since_us: Option<u64>,
+    frozen_since_us: Option<u64>,
     voters: usize,
     /// The cluster has other nodes, whether they vote or not.
     has_peers: bool,
@@ -174,7 +174,7 @@ impl Clock {
         // Log time still advances, but too slowly to notice.
         let until_us = known.log_time_us.next_multiple_of(SECOND_US);
         known.is_log_ahead_of(right_us).then(|| TimesStand {
-            since: show(known.stands_since_us.unwrap_or(right_us)),
+            since: show(known.frozen_since_us.unwrap_or(right_us)),
             until: show(until_us),
         })
     }
@@ -195,10 +195,10 @@ impl Clock {
             }
         }
         let is_ahead = known.is_log_ahead_of(right_us);
-        if is_ahead == known.stands_since_us.is_some() {
+        if is_ahead == known.frozen_since_us.is_some() {
             return;
         }
-        known.stands_since_us = is_ahead.then_some(right_us);
+        known.frozen_since_us = is_ahead.then_some(right_us);
         if is_ahead {
             tracing::warn!(
                 until = show(known.log_time_us),
@@ -210,12 +210,12 @@ impl Clock {
         }
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, ClockState> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Known {
+impl ClockState {
     fn doubt_remembered(&mut self) {
         let median_us = self.median_ahead_us.and_then(known_us);
         let latest_us = median_us.map_or(0, |us| us.saturating_add(SECOND_US));
@@ -346,6 +346,9 @@ mod tests {
             clock.now().wall.0
         };
         assert!(near(restarted(host_us() - 2 * DAY_US), host_us() - 2 * DAY_US));
-        assert!(near(restarted(host_us() - SECOND_US), host_us()), "the clock was corrected in between");
+        assert!(
+            near(restarted(host_us() - SECOND_US), host_us()),
+            "the clock was corrected in between"
+        );
     }
 }

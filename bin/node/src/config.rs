@@ -2,7 +2,7 @@
 //!
 //! `file -> RawConfig` (serde, unknown keys rejected) `-> Config` (ranges, addresses, paths). Errors name the file,
 //! line, key and allowed values; nothing is guessed or clamped. Every [`Config`] is valid: its paths are resolved
-//! against the file's directory, and every number is within its [`Bounded`].
+//! against the file's directory, and every number is within its [`NumericSetting`].
 
 mod address;
 mod check;
@@ -208,7 +208,7 @@ pub enum LogFormat {
 
 /// A numeric setting with its default, inclusive range and unit.
 #[derive(Clone, Copy, Debug)]
-pub struct Bounded {
+pub struct NumericSetting {
     /// `section.key` in `node.toml`.
     pub key: &'static str,
     /// The default value.
@@ -222,11 +222,11 @@ pub struct Bounded {
 }
 
 /// Every number in `node.toml` that has a default.
-pub fn every_bounded() -> impl Iterator<Item = &'static Bounded> {
+pub fn every_bounded() -> impl Iterator<Item = &'static NumericSetting> {
     BOUNDED.into_iter().chain(limits::TABLE)
 }
 
-const BOUNDED: [&Bounded; 13] = [
+const BOUNDED: [&NumericSetting; 13] = [
     &HEARTBEAT_MS,
     &ELECTION_MS,
     &REQUEST_MS,
@@ -242,22 +242,25 @@ const BOUNDED: [&Bounded; 13] = [
     &CHECKPOINT_BYTES,
 ];
 
-const HEARTBEAT_MS: Bounded = bounded("timing.heartbeat_ms", 50, 5, 5_000, "milliseconds");
-const ELECTION_MS: Bounded = bounded("timing.election_ms", 150, 10, 60_000, "milliseconds");
-const REQUEST_MS: Bounded = bounded("timing.request_ms", 10_000, 100, 600_000, "milliseconds");
-const DRAIN_MS: Bounded = bounded("timing.drain_ms", 5_000, 100, 600_000, "milliseconds");
-const HANDSHAKE_MS: Bounded = bounded("timing.handshake_ms", 5_000, 100, 600_000, "milliseconds");
-const HEAD_MS: Bounded = bounded("timing.head_ms", 30_000, 100, 600_000, "milliseconds");
-const BODY_MS: Bounded = bounded("timing.body_ms", 10_000, 100, 600_000, "milliseconds");
-const HELLO_MS: Bounded = bounded("timing.hello_ms", 5_000, 100, 600_000, "milliseconds");
-const SEGMENT_BYTES: Bounded =
+const HEARTBEAT_MS: NumericSetting = bounded("timing.heartbeat_ms", 50, 5, 5_000, "milliseconds");
+const ELECTION_MS: NumericSetting = bounded("timing.election_ms", 150, 10, 60_000, "milliseconds");
+const REQUEST_MS: NumericSetting =
+    bounded("timing.request_ms", 10_000, 100, 600_000, "milliseconds");
+const DRAIN_MS: NumericSetting = bounded("timing.drain_ms", 5_000, 100, 600_000, "milliseconds");
+const HANDSHAKE_MS: NumericSetting =
+    bounded("timing.handshake_ms", 5_000, 100, 600_000, "milliseconds");
+const HEAD_MS: NumericSetting = bounded("timing.head_ms", 30_000, 100, 600_000, "milliseconds");
+const BODY_MS: NumericSetting = bounded("timing.body_ms", 10_000, 100, 600_000, "milliseconds");
+const HELLO_MS: NumericSetting = bounded("timing.hello_ms", 5_000, 100, 600_000, "milliseconds");
+const SEGMENT_BYTES: NumericSetting =
     bounded("storage.segment_bytes", 64 << 20, 1 << 20, 1 << 30, "bytes");
-const SPARE_SEGMENTS: Bounded = bounded("storage.spare_segments", 2, 0, 8, "segments");
-const RESERVE_BYTES: Bounded = bounded("storage.reserve_bytes", 256 << 20, 0, 1 << 40, "bytes");
-const SCRUB_BYTES_PER_S: Bounded =
+const SPARE_SEGMENTS: NumericSetting = bounded("storage.spare_segments", 2, 0, 8, "segments");
+const RESERVE_BYTES: NumericSetting =
+    bounded("storage.reserve_bytes", 256 << 20, 0, 1 << 40, "bytes");
+const SCRUB_BYTES_PER_S: NumericSetting =
     bounded("storage.scrub_bytes_per_s", 8 << 20, 0, 1 << 34, "bytes per second");
 // A checkpoint is due before a segment is full: each one begins a new segment, and leaves the one in use as it is.
-const CHECKPOINT_BYTES: Bounded =
+const CHECKPOINT_BYTES: NumericSetting =
     bounded("storage.checkpoint_bytes", 48 << 20, 64 << 10, 1 << 40, "bytes");
 
 // With free space between half the reserve and all of it, the leader rejects writes but followers still accept
@@ -293,9 +296,9 @@ const fn bounded(
     min: u64,
     max: u64,
     unit: &'static str,
-) -> Bounded {
+) -> NumericSetting {
     assert!(min <= default && default <= max);
-    Bounded { key, default, min, max, unit }
+    NumericSetting { key, default, min, max, unit }
 }
 
 impl Config {

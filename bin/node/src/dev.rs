@@ -12,11 +12,11 @@
 //! banner    getting-started instructions             text only
 //! ```
 
-mod advice;
-mod fleet;
-mod picture;
+mod banner;
+mod children;
 mod prepare;
 mod probe;
+mod status;
 #[cfg(test)]
 mod tests;
 
@@ -38,10 +38,10 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-pub(crate) use self::picture::to_parent;
+pub(crate) use self::status::to_parent;
 use self::{
-    fleet::Fleet,
-    picture::{Picture, Told},
+    children::Children,
+    status::{ClusterView, StatusReport},
 };
 use crate::{NodeError, args::DevArgs, errors::chain, output::say};
 
@@ -52,7 +52,7 @@ const READY_WITHIN: Duration = Duration::from_secs(60);
 /// Time between SIGTERM and SIGKILL.
 const STOPPED_WITHIN: Duration = Duration::from_secs(30);
 /// A status is printed only after it has been stable this long, which hides elections.
-const NEWS_AFTER: Duration = Duration::from_millis(200);
+const STATUS_DEBOUNCE: Duration = Duration::from_millis(200);
 /// Capacity of the event queue. Senders wait when it is full.
 const EVENTS_MAX: usize = 64;
 
@@ -64,7 +64,7 @@ enum Event {
     /// A node passed `/readyz`.
     Ready { node: NodeId },
     /// A node reported the cluster status.
-    Told { node: NodeId, told: Told },
+    StatusReport { node: NodeId, report: StatusReport },
     /// The user typed a line.
     Line(String),
     /// SIGINT or SIGTERM.
@@ -98,8 +98,9 @@ pub(crate) fn follow_parent() -> Result<(), NodeError> {
     let Some(parent) = std::env::var_os(PARENT_VARIABLE) else {
         return Ok(());
     };
-    rustix::process::set_parent_process_death_signal(Some(Signal::TERM))
-        .map_err(|error| NodeError::System { action: "watch the parent process", source: error.into() })?;
+    rustix::process::set_parent_process_death_signal(Some(Signal::TERM)).map_err(|error| {
+        NodeError::System { action: "watch the parent process", source: error.into() }
+    })?;
     let now = rustix::process::getppid().map(|pid| pid.as_raw_nonzero().to_string());
     // The parent may have died before the line above.
     if now.as_deref() == parent.to_str() {
@@ -113,34 +114,34 @@ pub(crate) fn follow_parent() -> Result<(), NodeError> {
 async fn supervise(cluster: &prepare::Cluster) -> Result<(), NodeError> {
     let (sender, mut events) = mpsc::channel(EVENTS_MAX);
     listen_for_signals(&sender)?;
-    let mut fleet = Fleet::new(cluster, sender.clone());
-    let outcome = match fleet.start_all() {
-        Ok(()) => run(cluster, &mut fleet, &mut events, sender).await,
+    let mut children = Children::new(cluster, sender.clone());
+    let outcome = match children.start_all() {
+        Ok(()) => run(cluster, &mut children, &mut events, sender).await,
         Err(error) => Err(error),
     };
-    stop(&mut fleet, &mut events).await?;
+    stop(&mut children, &mut events).await?;
     outcome
 }
 
 /// Runs the event loop until the user quits.
 async fn run(
     cluster: &prepare::Cluster,
-    fleet: &mut Fleet<'_>,
+    children: &mut Children<'_>,
     events: &mut mpsc::Receiver<Event>,
     sender: mpsc::Sender<Event>,
 ) -> Result<(), NodeError> {
     say(&format!("Starting {} nodes in {} ...\n", cluster.nodes.len(), cluster.dir.display()))?;
-    let mut picture = Picture::default();
-    if !wait_ready(cluster, fleet, events, &mut picture).await? {
+    let mut cluster_view = ClusterView::default();
+    if !wait_ready(cluster, children, events, &mut cluster_view).await? {
         return Ok(());
     }
-    say(&advice::text(cluster, &fleet.pids(), &advice::chatctl()))?;
+    say(&banner::text(cluster, &children.pids(), &banner::chatctl()))?;
     read_commands(sender);
     loop {
         let event = tokio::select! {
             event = events.recv() => event,
-            () = sleep(NEWS_AFTER), if picture.news().is_some() => {
-                if let Some(news) = picture.say() {
+            () = sleep(STATUS_DEBOUNCE), if cluster_view.changed_summary().is_some() => {
+                if let Some(news) = cluster_view.take_summary() {
                     say(&format!("{news}\n"))?;
                 }
                 continue;
@@ -149,19 +150,19 @@ async fn run(
         match event {
             None | Some(Event::Interrupt) => return Ok(()),
             Some(Event::Exited { node, how }) => {
-                picture.forget(node);
-                report_exit(fleet, node, &how)?;
+                cluster_view.forget(node);
+                report_exit(children, node, &how)?;
             }
             Some(Event::Ready { node }) => say(&format!("node {node} is ready\n"))?,
-            Some(Event::Told { node, told }) => picture.hear(node, told),
+            Some(Event::StatusReport { node, report }) => cluster_view.record(node, report),
             Some(Event::Line(line)) => match line.parse() {
                 Ok(Request::Quit) => return Ok(()),
-                Ok(Request::Kill(node)) => act(fleet.kill(node))?,
-                Ok(Request::KillLeader) => match picture.leader() {
-                    Some(leader) => act(fleet.kill(leader))?,
+                Ok(Request::Kill(node)) => act(children.kill(node))?,
+                Ok(Request::KillLeader) => match cluster_view.leader() {
+                    Some(leader) => act(children.kill(leader))?,
                     None => say("there is no leader; k N kills node N\n")?,
                 },
-                Ok(Request::Restart(node)) => act(fleet.restart(node))?,
+                Ok(Request::Restart(node)) => act(children.restart(node))?,
                 Err(problem) => say(&problem)?,
             },
         }
@@ -171,18 +172,18 @@ async fn run(
 /// Wait until all nodes are ready; false when it was interrupted.
 async fn wait_ready(
     cluster: &prepare::Cluster,
-    fleet: &mut Fleet<'_>,
+    children: &mut Children<'_>,
     events: &mut mpsc::Receiver<Event>,
-    picture: &mut Picture,
+    cluster_view: &mut ClusterView,
 ) -> Result<bool, NodeError> {
     let deadline = Instant::now() + READY_WITHIN;
     let mut waiting: Vec<NodeId> = cluster.nodes.iter().map(|node| node.node.id).collect();
     while !waiting.is_empty() {
         match tokio::time::timeout_at(deadline, events.recv()).await {
-            Ok(Some(Event::Told { node, told })) => picture.hear(node, told),
+            Ok(Some(Event::StatusReport { node, report })) => cluster_view.record(node, report),
             Ok(Some(Event::Ready { node })) => waiting.retain(|id| *id != node),
             Ok(Some(Event::Exited { node, how })) => {
-                fleet.exited(node)?;
+                children.exited(node)?;
                 return Err(not_ready(cluster, node, &how));
             }
             Ok(Some(Event::Interrupt) | None) => return Ok(false),
@@ -198,24 +199,27 @@ async fn wait_ready(
 }
 
 /// Sends SIGTERM to all nodes and waits. A second interrupt or a timeout kills them.
-async fn stop(fleet: &mut Fleet<'_>, events: &mut mpsc::Receiver<Event>) -> Result<(), NodeError> {
-    if fleet.pids().is_empty() {
+async fn stop(
+    children: &mut Children<'_>,
+    events: &mut mpsc::Receiver<Event>,
+) -> Result<(), NodeError> {
+    if children.pids().is_empty() {
         return Ok(());
     }
     say("Stopping all nodes ...\n")?;
-    fleet.signal_all(Signal::TERM);
+    children.signal_all(Signal::TERM);
     let deadline = Instant::now() + STOPPED_WITHIN;
-    while !fleet.pids().is_empty() {
+    while !children.pids().is_empty() {
         match tokio::time::timeout_at(deadline, events.recv()).await {
             Ok(Some(Event::Exited { node, .. })) => {
-                fleet.forget_restart(node);
-                fleet.exited(node)?;
+                children.forget_restart(node);
+                children.exited(node)?;
             }
-            Ok(Some(Event::Interrupt)) => fleet.signal_all(Signal::KILL),
-            Ok(Some(Event::Line(_) | Event::Ready { .. } | Event::Told { .. })) => {}
+            Ok(Some(Event::Interrupt)) => children.signal_all(Signal::KILL),
+            Ok(Some(Event::Line(_) | Event::Ready { .. } | Event::StatusReport { .. })) => {}
             Ok(None) => break,
             Err(_) => {
-                fleet.signal_all(Signal::KILL);
+                children.signal_all(Signal::KILL);
                 return Err(NodeError::Stopped(format!(
                     "nodes did not stop within {} s and were killed",
                     STOPPED_WITHIN.as_secs()
@@ -226,8 +230,8 @@ async fn stop(fleet: &mut Fleet<'_>, events: &mut mpsc::Receiver<Event>) -> Resu
     say("All nodes have stopped.\n")
 }
 
-fn report_exit(fleet: &mut Fleet<'_>, node: NodeId, how: &str) -> Result<(), NodeError> {
-    act(fleet.exited(node).map(|again| match again {
+fn report_exit(children: &mut Children<'_>, node: NodeId, how: &str) -> Result<(), NodeError> {
+    act(children.exited(node).map(|again| match again {
         Some(pid) => format!("node {node} {how}; started again, pid {pid}\n"),
         None => format!("node {node} {how}; `r {node}` starts it again\n"),
     }))

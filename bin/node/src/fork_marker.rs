@@ -14,7 +14,7 @@ use replication::{Fork, Halt};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    durable::{self, Access},
+    durable_fs::{self, Access},
     errors::{FileError, chain},
 };
 
@@ -53,7 +53,7 @@ pub(crate) fn write_if_forked(data_dir: &Path, halt: &Halt) {
         "# This node's history has forked from the cluster's. See `node salvage --help`.\n{}",
         toml::to_string(&marker).unwrap_or_default()
     );
-    if let Err(error) = durable::replace_file(&path, text.as_bytes(), Access::Private) {
+    if let Err(error) = durable_fs::replace_file(&path, text.as_bytes(), Access::Private) {
         tracing::error!(
             error = chain(&error),
             "cannot write the fork marker: do not start this node again"

@@ -27,7 +27,7 @@ use crate::{
     args::InitArgs,
     certs::Authority,
     config::{ClientUrl, ClusterNode, HostPort},
-    durable::{self, Access},
+    durable_fs::{self, Access},
     genesis::{ClusterId, Genesis, GenesisNode, VOTERS_MAX, random_u128, token_hash},
 };
 
@@ -122,7 +122,10 @@ pub(crate) fn how_to_start(dir: &Path, plan: &Plan) -> String {
 }
 
 pub(crate) fn about_the_ca(dir: &Path) -> String {
-    format!("Keep {}/ca off the nodes: anyone with its key can issue node certificates.\n", dir.display())
+    format!(
+        "Keep {}/ca off the nodes: anyone with its key can issue node certificates.\n",
+        dir.display()
+    )
 }
 
 /// A backup that a new cluster begins with.
@@ -141,9 +144,9 @@ pub(crate) struct Restored<'a> {
 /// Creates a cluster directory and returns the owner's sign-up token.
 pub(crate) fn create(layout: &Layout, plan: &Plan) -> Result<String, NodeError> {
     let owner_token = format!("{:032x}", random_u128());
-    found(layout, plan, &owner_token, None)?;
+    create_cluster(layout, plan, &owner_token, None)?;
     let token = format!("{owner_token}\n");
-    durable::create_file(&layout.owner_token(), token.as_bytes(), Access::Private)?;
+    durable_fs::create_file(&layout.owner_token(), token.as_bytes(), Access::Private)?;
     Ok(owner_token)
 }
 
@@ -154,10 +157,10 @@ pub(crate) fn restore(
     restored: &Restored<'_>,
 ) -> Result<(), NodeError> {
     // The owner token is discarded.
-    found(layout, plan, &format!("{:032x}", random_u128()), Some(restored))
+    create_cluster(layout, plan, &format!("{:032x}", random_u128()), Some(restored))
 }
 
-fn found(
+fn create_cluster(
     layout: &Layout,
     plan: &Plan,
     owner_token: &str,
@@ -174,10 +177,10 @@ fn found(
         write_node(layout, node, &plan.name, &listed, signer)?;
         let data = layout.data(node.id);
         if let Some(Restored { file, name, .. }) = restored {
-            durable::link_file(file, &data.join(name))?;
+            durable_fs::link_file(file, &data.join(name))?;
         }
         let genesis = Genesis { node: node.id, ..genesis.clone() };
-        durable::create_file(&Genesis::path(&data), &genesis.encode(), Access::Private)?;
+        durable_fs::create_file(&Genesis::path(&data), &genesis.encode(), Access::Private)?;
     }
     let urls: Vec<ClientUrl> = plan.nodes.iter().map(PlannedNode::client).collect();
     write_chatctl(layout, &urls, plan.nodes.iter().all(|node| !node.dev))
@@ -190,9 +193,9 @@ pub(crate) fn make_authority(
     name: &str,
 ) -> Result<Authority, NodeError> {
     let (authority, kept) = Authority::create(cluster, name)?;
-    durable::create_dir(&layout.dir.join("ca"))?;
-    durable::create_file(&layout.ca_cert(), kept.cert_pem.as_bytes(), Access::Public)?;
-    durable::create_file(&layout.ca_key(), kept.key_pem.as_bytes(), Access::Private)?;
+    durable_fs::create_dir(&layout.dir.join("ca"))?;
+    durable_fs::create_file(&layout.ca_cert(), kept.cert_pem.as_bytes(), Access::Public)?;
+    durable_fs::create_file(&layout.ca_key(), kept.key_pem.as_bytes(), Access::Private)?;
     Ok(authority)
 }
 
@@ -207,26 +210,34 @@ pub(crate) fn write_node(
     let toml = node_toml(node, cluster_name, listed);
     let mut hosts = vec![node.peer.host.clone()];
     hosts.extend(node.public.as_ref().map(|public| public.at.host.clone()));
-    write_folder(layout, node.id, &hosts, &toml, signer)
+    write_node_dir(layout, node.id, &hosts, &toml, signer)
 }
 
 /// Creates a node's directory with a certificate for `hosts`, the given `node.toml` and an empty data directory.
-pub(crate) fn write_folder(
+pub(crate) fn write_node_dir(
     layout: &Layout,
     node: NodeId,
     hosts: &[String],
     toml: &str,
     signer: Signer<'_>,
 ) -> Result<(), NodeError> {
-    let folder = layout.node(node);
+    let node_dir = layout.node(node);
     let issued = signer.authority.issue(signer.cluster, node, hosts)?;
     let ca = fs::read(layout.ca_cert()).map_err(NodeError::io("read", layout.ca_cert()))?;
-    durable::create_dir(&folder)?;
-    durable::create_dir(&layout.data(node))?;
-    durable::create_file(&folder.join("ca.pem"), &ca, Access::Public)?;
-    durable::create_file(&folder.join("node.pem"), issued.cert_pem.as_bytes(), Access::Public)?;
-    durable::create_file(&folder.join("node.key"), issued.key_pem.as_bytes(), Access::Private)?;
-    Ok(durable::create_file(&folder.join("node.toml"), toml.as_bytes(), Access::Public)?)
+    durable_fs::create_dir(&node_dir)?;
+    durable_fs::create_dir(&layout.data(node))?;
+    durable_fs::create_file(&node_dir.join("ca.pem"), &ca, Access::Public)?;
+    durable_fs::create_file(
+        &node_dir.join("node.pem"),
+        issued.cert_pem.as_bytes(),
+        Access::Public,
+    )?;
+    durable_fs::create_file(
+        &node_dir.join("node.key"),
+        issued.key_pem.as_bytes(),
+        Access::Private,
+    )?;
+    Ok(durable_fs::create_file(&node_dir.join("node.toml"), toml.as_bytes(), Access::Public)?)
 }
 
 /// Writes `chatctl.toml`.
@@ -241,7 +252,7 @@ pub(crate) fn write_chatctl(
         "# chatctl --config FILE, or HOLDFAST_CONFIG. Paths are relative to this file.\n\
          endpoints = [\n{urls}]\n{ca}"
     );
-    Ok(durable::create_file(&layout.dir.join("chatctl.toml"), text.as_bytes(), Access::Public)?)
+    Ok(durable_fs::create_file(&layout.dir.join("chatctl.toml"), text.as_bytes(), Access::Public)?)
 }
 
 impl PlannedNode {
@@ -305,7 +316,7 @@ impl Layout {
     }
 
     /// All node directories, ascending by id.
-    pub(crate) fn node_folders(&self) -> Result<Vec<PathBuf>, NodeError> {
+    pub(crate) fn node_dirs(&self) -> Result<Vec<PathBuf>, NodeError> {
         let failed = || NodeError::io("read", &self.dir);
         let mut numbers = Vec::new();
         for found in fs::read_dir(&self.dir).map_err(failed())? {
@@ -332,9 +343,9 @@ fn check_plan(plan: &Plan) -> Result<(), NodeError> {
                 node.peer
             )));
         }
-        let is_beside = |other: &PlannedNode| other.peer.host == node.peer.host;
+        let is_same_host = |other: &PlannedNode| other.peer.host == node.peer.host;
         if let Some(public) = &node.public
-            && plan.nodes.iter().take(at).any(is_beside)
+            && plan.nodes.iter().take(at).any(is_same_host)
         {
             return Err(NodeError::Usage(format!(
                 "--nodes lists {} twice: with --public every node serves clients on port {}, so each needs a \
@@ -358,7 +369,7 @@ pub(crate) fn make_empty(dir: &Path) -> Result<(), NodeError> {
             if let Some(parent) = dir.parent().filter(|parent| !parent.as_os_str().is_empty()) {
                 fs::create_dir_all(parent).map_err(NodeError::io("create", parent))?;
             }
-            Ok(durable::create_dir(dir)?)
+            Ok(durable_fs::create_dir(dir)?)
         }
         Err(error) => Err(NodeError::io("read", dir)(error)),
     }

@@ -21,7 +21,7 @@ use crate::{
     NodeError,
     args::InstallArgs,
     config::{Config, TlsClient},
-    durable::{self, Access},
+    durable_fs::{self, Access},
 };
 
 /// The lock file held by the process that has the log open.
@@ -29,7 +29,7 @@ const LOG_LOCK: &str = "LOCK";
 
 /// Runs the command and returns its output.
 pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
-    let config = Config::load(&args.folder.join("node.toml"))?;
+    let config = Config::load(&args.node_dir.join("node.toml"))?;
     let (file, data) = (args.etc.join("node.toml"), args.state.join("data"));
     for taken in [&file, &data] {
         if taken.exists() {
@@ -51,9 +51,9 @@ pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
     for (from, to) in files {
         copy(&from, &to, owner)?;
     }
-    move_folder(&config.node.data_dir, &data)?;
-    give(&data, owner)?;
-    durable::create_file(&file, text.as_bytes(), Access::Public)?;
+    move_dir(&config.node.data_dir, &data)?;
+    chown_recursive(&data, owner)?;
+    durable_fs::create_file(&file, text.as_bytes(), Access::Public)?;
     Ok(format!(
         "Installed node {} of cluster \"{}\": {}, with its data in {}.\n\n\
          Start it now and at boot:   systemctl enable --now holdfast\n\
@@ -105,19 +105,19 @@ fn stopped(data_dir: &Path) -> Result<(), NodeError> {
 
 fn copy(from: &Path, to: &Path, (user, group): (u32, u32)) -> Result<(), NodeError> {
     let bytes = fs::read(from).map_err(NodeError::io("read", from))?;
-    durable::replace_file(to, &bytes, Access::Private)?;
+    durable_fs::replace_file(to, &bytes, Access::Private)?;
     chown(to, Some(user), Some(group)).map_err(NodeError::io("change the owner of", to))
 }
 
 /// Renames a directory. Across file systems, copies it completely before removing the original.
-fn move_folder(from: &Path, to: &Path) -> Result<(), NodeError> {
+fn move_dir(from: &Path, to: &Path) -> Result<(), NodeError> {
     match fs::rename(from, to) {
         Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
             let staged = to.with_extension("new");
             if staged.exists() {
                 fs::remove_dir_all(&staged).map_err(NodeError::io("remove", &staged))?;
             }
-            copy_folder(from, &staged)?;
+            copy_dir(from, &staged)?;
             fs::rename(&staged, to).map_err(NodeError::io("move", &staged))?;
             fs::remove_dir_all(from).map_err(NodeError::io("remove", from))
         }
@@ -125,15 +125,15 @@ fn move_folder(from: &Path, to: &Path) -> Result<(), NodeError> {
     }
 }
 
-fn copy_folder(from: &Path, to: &Path) -> Result<(), NodeError> {
-    durable::create_dir(to)?;
+fn copy_dir(from: &Path, to: &Path) -> Result<(), NodeError> {
+    durable_fs::create_dir(to)?;
     for entry in fs::read_dir(from).map_err(NodeError::io("read", from))? {
         let entry = entry.map_err(NodeError::io("read", from))?;
         let (from, to) = (entry.path(), to.join(entry.file_name()));
         if from.is_dir() {
-            copy_folder(&from, &to)?;
+            copy_dir(&from, &to)?;
         } else {
-            durable::write_file(&to, Access::Private, |file| {
+            durable_fs::write_file(&to, Access::Private, |file| {
                 let mut old = File::open(&from).map_err(NodeError::io("read", &from))?;
                 io::copy(&mut old, file).map(drop).map_err(NodeError::io("write", &to))
             })?;
@@ -143,10 +143,10 @@ fn copy_folder(from: &Path, to: &Path) -> Result<(), NodeError> {
 }
 
 /// Changes a directory's owner recursively.
-fn give(path: &Path, owner: (u32, u32)) -> Result<(), NodeError> {
+fn chown_recursive(path: &Path, owner: (u32, u32)) -> Result<(), NodeError> {
     if path.is_dir() {
         for entry in fs::read_dir(path).map_err(NodeError::io("read", path))? {
-            give(&entry.map_err(NodeError::io("read", path))?.path(), owner)?;
+            chown_recursive(&entry.map_err(NodeError::io("read", path))?.path(), owner)?;
         }
     }
     chown(path, Some(owner.0), Some(owner.1)).map_err(NodeError::io("change the owner of", path))

@@ -60,7 +60,7 @@ impl MemoryFile {
 }
 
 /// Reads a stopped node's watermarks without modifying anything.
-pub(crate) fn look(data_dir: &Path) -> Memory {
+pub(crate) fn read_stopped(data_dir: &Path) -> Memory {
     File::open(data_dir.join(FILE)).map_or_else(|_none| Memory::default(), |file| newest(&file).1)
 }
 
@@ -104,14 +104,14 @@ mod tests {
     #[test]
     fn the_newest_valid_slot_wins_and_a_corrupt_file_is_empty() {
         let dir = tempfile::tempdir().unwrap();
-        assert_eq!(look(dir.path()), Memory::default());
+        assert_eq!(read_stopped(dir.path()), Memory::default());
         let (mut file, memory) = MemoryFile::open(dir.path()).unwrap();
         assert_eq!(memory, Memory::default());
         for index in 1..=3 {
             file.write(&committed(index)).unwrap();
             let (_, read) = MemoryFile::open(dir.path()).unwrap();
             assert_eq!(read.committed, held(index));
-            assert_eq!(look(dir.path()), read);
+            assert_eq!(read_stopped(dir.path()), read);
         }
         // The third write went to the second slot.
         let raw = OpenOptions::new().write(true).open(dir.path().join(FILE)).unwrap();

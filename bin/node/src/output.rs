@@ -2,11 +2,11 @@
 
 use std::io::{self, Write};
 
-use crate::{NodeError, called};
+use crate::{NodeError, program_name};
 
 /// Print to stdout; a closed pipe is no error.
 pub(crate) fn say(text: &str) -> Result<(), NodeError> {
-    let text = called::text(text);
+    let text = program_name::text(text);
     let mut out = io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {

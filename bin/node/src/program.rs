@@ -11,16 +11,16 @@ use crate::{
     NodeError,
     args::{self, Cli, Command},
     backup::BACKUP_VERSION,
-    called,
+    certs_command,
     config::Config,
-    dev, docs,
+    dev,
     errors::chain,
     genesis::GENESIS_VERSION,
-    init, install, issue, level, offline,
+    init, install, level, man,
     output::say,
-    recover, restore,
+    program_name, recover, restore,
     run::{self, Gateways},
-    telemetry,
+    telemetry, wal_command,
 };
 
 /// Runs the program.
@@ -44,7 +44,7 @@ pub fn main_with(gateways: Gateways<'_>) -> ExitCode {
     match command(cli, gateways) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            drop(writeln!(io::stderr(), "error: {}", called::text(&chain(&error))));
+            drop(writeln!(io::stderr(), "error: {}", program_name::text(&chain(&error))));
             ExitCode::from(error.exit_code())
         }
     }
@@ -73,15 +73,15 @@ fn command(cli: Cli, gateways: Gateways<'_>) -> Result<(), NodeError> {
             })
         }
         (None, Some(Command::Init(args))) => say(&init::command(&args)?),
-        (None, Some(Command::Certs(command))) => say(&issue::command(&command)?),
+        (None, Some(Command::Certs(command))) => say(&certs_command::command(&command)?),
         (None, Some(Command::Dev(args))) => dev::command(&args),
-        (None, Some(Command::Wal(command))) => offline::command(&command),
+        (None, Some(Command::Wal(command))) => wal_command::command(&command),
         (None, Some(Command::Restore(args))) => say(&restore::command(&args)?),
         (None, Some(Command::Recover(args))) => recover::command(&args),
         (None, Some(Command::Salvage(args))) => say(&recover::salvage::command(&args)?),
         (None, Some(Command::ClearFork(args))) => say(&recover::salvage::clear_fork(&args)?),
         (None, Some(Command::Install(args))) => say(&install::command(&args)?),
-        (None, Some(Command::Docs(command))) => docs::command(&command),
+        (None, Some(Command::Docs(command))) => man::command(&command),
         (None, None) => Err(NodeError::Usage("nothing to do: see `node --help`".to_owned())),
     }
 }

@@ -9,8 +9,8 @@
 //! - nothing is created without `--force` and either the typed cluster name or `--yes`;
 //! - the new cluster has its own id and CA, so no node of the old cluster can join or disturb it.
 
-mod remains;
 pub(crate) mod salvage;
+mod survey;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -24,13 +24,13 @@ use std::{
 use replication::Settings;
 use toml::{Table, Value};
 
-use self::remains::Remains;
+use self::survey::Survey;
 use crate::{
     NodeError,
     args::RecoverArgs,
     backup::contents::Contents,
     config::{Config, TlsClient},
-    durable::{self, Access},
+    durable_fs::{self, Access},
     genesis::{ClusterId, Genesis, GenesisNode, random_u128, token_hash},
     init::{self, Layout},
     output::say,
@@ -38,38 +38,43 @@ use crate::{
 };
 
 /// The default output directory, next to the data directory.
-const FOLDER: &str = "recovered";
+const DEFAULT_DIR: &str = "recovered";
 /// Maximum length of the confirmation input.
 const ANSWER_BYTES_MAX: u64 = 256;
 
 /// Run the command.
 pub(crate) fn command(args: &RecoverArgs) -> Result<(), NodeError> {
     let config = Config::load(&args.config)?;
-    let remains = Remains::of(&config)?;
-    if remains.found.last.index.0 == 0 {
+    let survey = Survey::of(&config)?;
+    if survey.found.last.index.0 == 0 {
         return Err(NodeError::Usage(format!(
             "{} has an empty log: there is nothing to recover",
             config.node.data_dir.display()
         )));
     }
-    let layout = Layout::new(&args.dir.clone().unwrap_or_else(|| beside(&config.node.data_dir)));
-    say(&text::found(&remains.found, &config, layout.dir()))?;
-    allow(args, &config.cluster.name, io::stdin().is_terminal().then(|| io::stdin().lock()))?;
+    let layout =
+        Layout::new(&args.dir.clone().unwrap_or_else(|| default_output_dir(&config.node.data_dir)));
+    say(&text::found(&survey.found, &config, layout.dir()))?;
+    confirm(args, &config.cluster.name, io::stdin().is_terminal().then(|| io::stdin().lock()))?;
     init::make_empty(layout.dir())?;
-    if let Err(error) = make(&remains, &config, &layout) {
+    if let Err(error) = make(&survey, &config, &layout) {
         // The directory was empty before, and a partial cluster would block the next attempt.
         drop(fs::remove_dir_all(layout.dir()));
         return Err(error);
     }
-    say(&text::made(&remains.found, &config, &layout))
+    say(&text::made(&survey.found, &config, &layout))
 }
 
-fn beside(data_dir: &Path) -> PathBuf {
-    data_dir.parent().unwrap_or_else(|| Path::new("")).join(FOLDER)
+fn default_output_dir(data_dir: &Path) -> PathBuf {
+    data_dir.parent().unwrap_or_else(|| Path::new("")).join(DEFAULT_DIR)
 }
 
-/// Requires confirmation. `person` is the terminal input, if there is a terminal.
-fn allow(args: &RecoverArgs, name: &str, person: Option<impl BufRead>) -> Result<(), NodeError> {
+/// Requires confirmation. `terminal` is the terminal input, if there is a terminal.
+fn confirm(
+    args: &RecoverArgs,
+    name: &str,
+    terminal: Option<impl BufRead>,
+) -> Result<(), NodeError> {
     let refused = |why: &str| Err(NodeError::Usage(format!("{why}; nothing was changed")));
     if !args.force {
         return refused("to create the new cluster, add --force");
@@ -77,7 +82,7 @@ fn allow(args: &RecoverArgs, name: &str, person: Option<impl BufRead>) -> Result
     if args.yes {
         return Ok(());
     }
-    let Some(person) = person else {
+    let Some(terminal) = terminal else {
         return refused("there is no terminal for the confirmation prompt: add --yes to skip it");
     };
     let failed = |action| move |source| NodeError::System { action, source };
@@ -86,7 +91,10 @@ fn allow(args: &RecoverArgs, name: &str, person: Option<impl BufRead>) -> Result
         .and_then(|()| err.flush())
         .map_err(failed("write the prompt"))?;
     let mut answer = String::new();
-    person.take(ANSWER_BYTES_MAX).read_line(&mut answer).map_err(failed("read the confirmation"))?;
+    terminal
+        .take(ANSWER_BYTES_MAX)
+        .read_line(&mut answer)
+        .map_err(failed("read the confirmation"))?;
     if chat::plain::word(&answer) == name {
         return Ok(());
     }
@@ -94,7 +102,7 @@ fn allow(args: &RecoverArgs, name: &str, person: Option<impl BufRead>) -> Result
 }
 
 /// Make everything that the new cluster needs.
-fn make(remains: &Remains, config: &Config, layout: &Layout) -> Result<(), NodeError> {
+fn make(survey: &Survey, config: &Config, layout: &Layout) -> Result<(), NodeError> {
     let (id, name, own) = (config.node.id, &config.cluster.name, config.own());
     let cluster = ClusterId(random_u128());
     let authority = init::make_authority(layout, cluster, name)?;
@@ -104,9 +112,15 @@ fn make(remains: &Remains, config: &Config, layout: &Layout) -> Result<(), NodeE
         hosts.push(own.client.at.host.clone());
     }
     let toml = node_toml(config)?;
-    init::write_folder(layout, id, &hosts, &toml, init::Signer { cluster, authority: &authority })?;
+    init::write_node_dir(
+        layout,
+        id,
+        &hosts,
+        &toml,
+        init::Signer { cluster, authority: &authority },
+    )?;
     let backup = layout.data(id).join(BACKUP_FILE);
-    remains.write_backup(&backup, name)?;
+    survey.write_backup(&backup, name)?;
     let genesis = Genesis {
         cluster,
         cluster_name: name.clone(),
@@ -122,12 +136,12 @@ fn make(remains: &Remains, config: &Config, layout: &Layout) -> Result<(), NodeE
         // Reading the whole backup also verifies that the node can start from it.
         backup: Some(Contents::of(&backup)?.digest),
         // With `min_copies` 2, a single node could not commit a sign-in or add a node.
-        settings: Settings { min_copies: 1, ..remains.found.members.settings },
+        settings: Settings { min_copies: 1, ..survey.found.members.settings },
         // The backup contains the sign-up policy.
         registration: chat::Registration::Open,
     };
     let genesis_file = Genesis::path(&layout.data(id));
-    durable::create_file(&genesis_file, &genesis.encode(), Access::Private)?;
+    durable_fs::create_file(&genesis_file, &genesis.encode(), Access::Private)?;
     init::write_chatctl(layout, std::slice::from_ref(&own.client), is_under_ca)
 }
 

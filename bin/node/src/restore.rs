@@ -22,7 +22,7 @@ use crate::{
     args::RestoreArgs,
     backup::contents::{Contents, open, refused},
     config::{CLUSTER_NAME_ALLOWED, HostPort, is_cluster_name},
-    durable,
+    durable_fs,
     errors::FileError,
     genesis::Genesis,
     init::{self, Layout, Plan, PlannedNode, Restored},
@@ -32,7 +32,7 @@ use crate::{
 /// The name of the backup in a data directory that is yet to be started.
 pub(crate) const BACKUP_FILE: &str = "backup";
 /// Bytes of entries that are added to the history at a time.
-const LOT_BYTES: usize = 1 << 20;
+const BATCH_BYTES: usize = 1 << 20;
 
 /// Runs `node restore` and returns its output.
 pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
@@ -105,7 +105,7 @@ fn adapt_settings(settings: Option<Settings>, nodes: usize) -> (Option<Settings>
 
 /// Imports the cluster's initial backup as a checkpoint and history, unless that is already done. Runs at startup
 /// before the state is read. `is_new` means that the log has never been written.
-pub(crate) fn take_up(
+pub(crate) fn import_backup(
     data_dir: &Path,
     genesis: &Genesis,
     is_new: bool,
@@ -127,7 +127,7 @@ pub(crate) fn take_up(
         fill(archive, &contents, &path)?;
         tracing::info!(index = contents.head.index, "restored");
     }
-    Ok(durable::remove_file(&path)?)
+    Ok(durable_fs::remove_file(&path)?)
 }
 
 fn missing(path: &Path) -> NodeError {
@@ -155,17 +155,17 @@ fn fill(archive: &Archive, contents: &Contents, path: &Path) -> Result<(), NodeE
     while let Some(bytes) = reader.state().map_err(refused(path))? {
         write(&bytes)?;
     }
-    let (mut lot, mut lot_bytes) = (Vec::new(), 0);
+    let (mut batch, mut batch_bytes) = (Vec::new(), 0);
     while let Some(entry) = reader.entry().map_err(refused(path))? {
         let Entry { index, ref payload, .. } = entry;
-        lot_bytes += payload.len();
-        lot.push(entry);
-        if lot_bytes >= LOT_BYTES {
-            staging.add(live, std::mem::take(&mut lot), index)?;
-            lot_bytes = 0;
+        batch_bytes += payload.len();
+        batch.push(entry);
+        if batch_bytes >= BATCH_BYTES {
+            staging.add(live, std::mem::take(&mut batch), index)?;
+            batch_bytes = 0;
         }
     }
-    staging.add(live, lot, id.index)?;
+    staging.add(live, batch, id.index)?;
     if staging.adopt()? {
         return Ok(());
     }

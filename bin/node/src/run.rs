@@ -6,14 +6,14 @@
 //! - on SIGTERM the node transfers leadership, then finishes in-flight requests, then closes the log.
 
 mod boot;
-mod clients;
-mod files;
+mod fsync_check;
+mod http_options;
 mod join;
+mod nofile_limit;
 mod port;
-mod promise;
-mod refill;
 mod reload;
-mod resume;
+mod restore_clock;
+mod resync;
 mod scrub;
 mod signals;
 
@@ -37,13 +37,12 @@ use tokio::{
 
 use self::{
     boot::Boot,
-    clients::http_options,
     reload::Reload,
     scrub::ScrubThread,
-    signals::{Asked, Signals},
+    signals::{SignalAction, Signals},
 };
 use crate::{
-    alive::Alive,
+    alive::LivenessLock,
     clock::Clock,
     config::{ClientUrl, Config, size},
     driver::{
@@ -96,8 +95,8 @@ pub fn run(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
 
 /// The number of async worker threads: half the CPUs. The rest is left to the fold, the log writer and the kernel's
 /// network stack. More workers would only compete with those and wake each other.
-fn workers(processors: usize) -> usize {
-    (processors / 2).max(1)
+fn workers(cpus: usize) -> usize {
+    (cpus / 2).max(1)
 }
 
 async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError> {
@@ -105,7 +104,7 @@ async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError>
         return Err(CoreError::Halted { node: config.node.id, halt }.into());
     }
     let mut signals = Signals::listen()?;
-    files::allow(config.limits.connections);
+    nofile_limit::allow(config.limits.connections);
     if !join::fetch(config, &mut signals).await? {
         return Ok(());
     }
@@ -113,11 +112,11 @@ async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError>
     systemd::notify(systemd::READY);
     let mut reminder = tokio::time::interval(join::REMINDER);
     reminder.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut looks = tokio::time::interval(reload::LOOK_EVERY);
-    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut reload_ticks = tokio::time::interval(reload::POLL_INTERVAL);
+    reload_ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            _ = looks.tick() => node.reload.look(&node.core.service),
+            _ = reload_ticks.tick() => node.reload.poll(&node.core.service),
             _ = reminder.tick() => {
                 if let Some(waiting) = node.core.service.awaits_admission() {
                     tracing::warn!("{waiting}");
@@ -140,9 +139,9 @@ async fn serve(config: &Config, gateways: Gateways<'_>) -> Result<(), NodeError>
                     return Err(NodeError::Gateway(error));
                 }
             }
-            asked = signals.next() => match asked {
-                Asked::Stop => break,
-                Asked::Reload => node.reload.run(&node.core.service),
+            action = signals.next() => match action {
+                SignalAction::Stop => break,
+                SignalAction::Reload => node.reload.run(&node.core.service),
             },
         }
     }
@@ -160,12 +159,12 @@ async fn start(
     gateways: Gateways<'_>,
     signals: &mut Signals,
 ) -> Result<Option<Node>, NodeError> {
-    match start_or_leave(config, gateways) {
-        Err(error) if refill::can_help(config, &error) => {
-            if !refill::fetch(config, signals, &error).await? {
+    match start_or_exit(config, gateways) {
+        Err(error) if resync::can_help(config, &error) => {
+            if !resync::fetch(config, signals, &error).await? {
                 return Ok(None);
             }
-            start_or_leave(config, gateways).map(Some)
+            start_or_exit(config, gateways).map(Some)
         }
         started => started.map(Some),
     }
@@ -173,14 +172,14 @@ async fn start(
 
 /// Starts the node, which is slow after a large restore. A stop signal meanwhile exits the process at once, and the
 /// next start resumes the work.
-fn start_or_leave(config: &Config, gateways: Gateways<'_>) -> Result<Node, NodeError> {
+fn start_or_exit(config: &Config, gateways: Gateways<'_>) -> Result<Node, NodeError> {
     #[expect(clippy::exit, reason = "blocking startup cannot be cancelled")]
-    async fn leave_when_asked(mut signals: Signals) {
+    async fn exit_on_signal(mut signals: Signals) {
         signals.stop().await;
         tracing::info!("stop signal received during startup");
         std::process::exit(0);
     }
-    let leaving = tokio::spawn(leave_when_asked(Signals::listen()?).boxed());
+    let leaving = tokio::spawn(exit_on_signal(Signals::listen()?).boxed());
     let started = Node::start(config, gateways);
     leaving.abort();
     started
@@ -211,7 +210,7 @@ struct Core {
     history: History,
     durability: watch::Receiver<Durability>,
     /// The liveness lock, released last.
-    _alive: Option<Alive>,
+    _liveness_lock: Option<LivenessLock>,
 }
 
 /// The peer transport and the events that it produces.
@@ -225,8 +224,8 @@ impl Node {
         let clock = Arc::new(Clock::start());
         let metrics = Metrics::new();
         let boot = boot::open(config, &clock, &metrics.disk)?;
-        resume::restore_clock(&clock, &boot);
-        let listener = http::bind(&http_options(config)?)?;
+        restore_clock::restore_clock(&clock, &boot);
+        let listener = http::bind(&http_options::build(config)?)?;
         let others = gateways(config)?;
         let (events_in, events) = mpsc::channel(PEER_EVENTS_MAX);
         let options = boot.transport_options(config.listen.peer, events_in);
@@ -238,7 +237,7 @@ impl Node {
         let index = core.service.start_index(config.node.data_dir.clone(), log);
         let index =
             index.map_err(|source| NodeError::System { action: "start a thread", source })?;
-        reload.judge(&core.service);
+        reload.check_at_startup(&core.service);
         let (close, close_out) = watch::channel(false);
         let mut gateways = JoinSet::new();
         let http: Box<dyn Gateway> = Box::new(listener);
@@ -256,7 +255,7 @@ impl Node {
         self.core.draining.send_replace(true);
         drop(self.core.scrub.take());
         drop(self.index);
-        let handed_over = hand_over(&self.core.requests, self.core.view.clone());
+        let handed_over = transfer_leadership(&self.core.requests, self.core.view.clone());
         if timeout(self.drain, handed_over).await.is_err() {
             tracing::warn!("leadership transfer timed out");
         }
@@ -310,7 +309,7 @@ impl Core {
             genesis: boot.genesis,
             peer_events,
             requests: requests_in,
-            remembered: Remembered::new(boot.memory),
+            remembered: Remembered::new(boot.peer_memory),
             proofs: Proofs::new(config, fencer.clone()),
             fold: Arc::clone(&fold),
             turn: Arc::clone(&turn),
@@ -350,7 +349,7 @@ impl Core {
             draining,
             scrub,
             durability,
-            _alive: boot.alive,
+            _liveness_lock: boot.lock,
         })
     }
 
@@ -387,7 +386,10 @@ fn announce(config: &Config) {
 }
 
 /// Requests a leadership transfer and waits until the cluster no longer needs this node.
-async fn hand_over(requests: &mpsc::Sender<Request>, mut view: watch::Receiver<CoreStatus>) {
+async fn transfer_leadership(
+    requests: &mpsc::Sender<Request>,
+    mut view: watch::Receiver<CoreStatus>,
+) {
     if requests.send(Request::Leave).await.is_ok() {
         // An error means that the driver has exited, so it is no longer the leader.
         drop(view.wait_for(|view| view.is_spared).await);
@@ -418,7 +420,7 @@ fn spawn_writer(
     metrics: Disk,
 ) -> Result<(wal::Writer, watch::Receiver<Durability>), NodeError> {
     let (sender, receiver) = watch::channel(Durability::Upto(0));
-    let tell = move |result: Result<u64, wal::Error>| {
+    let notify = move |result: Result<u64, wal::Error>| {
         sender.send_replace(match result {
             Ok(ticket) => {
                 metrics.durable(ticket);
@@ -427,7 +429,7 @@ fn spawn_writer(
             Err(error) => Durability::Failed(chain(&error)),
         });
     };
-    Ok((wal::Writer::spawn(log, Box::new(tell))?, receiver))
+    Ok((wal::Writer::spawn(log, Box::new(notify))?, receiver))
 }
 
 /// The lock that serializes folding, with the fold's inputs.

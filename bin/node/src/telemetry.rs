@@ -17,25 +17,25 @@ use tracing_subscriber::{
 };
 
 use crate::{
-    called,
     config::{Log, LogFormat, LogLevel},
+    program_name,
 };
 
 /// Our own crates, whose events contain no secrets.
 const OWN: [&str; 5] = ["chat", "election", "node", "replication", "wal"];
 /// The most verbose level for dependencies, regardless of `log.level`.
-const OF_OTHERS: LevelFilter = LevelFilter::INFO;
+const DEPENDENCY_LEVEL: LevelFilter = LevelFilter::INFO;
 
-static LEVEL: OnceLock<reload::Handle<Told, Registry>> = OnceLock::new();
+static LEVEL: OnceLock<reload::Handle<LogFilter, Registry>> = OnceLock::new();
 
 /// Passes events at this level and above.
 #[derive(Clone, Copy, Debug)]
-struct Told(LevelFilter);
+struct LogFilter(LevelFilter);
 
-impl<S: Subscriber> Layer<S> for Told {
+impl<S: Subscriber> Layer<S> for LogFilter {
     fn enabled(&self, line: &Metadata<'_>, _: Context<'_, S>) -> bool {
         let from = line.target().split("::").next().unwrap_or_default();
-        let least = if OWN.contains(&from) { self.0 } else { self.0.min(OF_OTHERS) };
+        let least = if OWN.contains(&from) { self.0 } else { self.0.min(DEPENDENCY_LEVEL) };
         *line.level() <= least
     }
 
@@ -50,7 +50,7 @@ struct Lines;
 impl Write for Lines {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         match str::from_utf8(line) {
-            Ok(text) => io::stderr().write_all(called::text(text).as_bytes())?,
+            Ok(text) => io::stderr().write_all(program_name::text(text).as_bytes())?,
             Err(_) => io::stderr().write_all(line)?,
         }
         Ok(line.len())
@@ -63,7 +63,7 @@ impl Write for Lines {
 
 /// Starts logging to stderr. A second call has no effect.
 pub fn start(log: Log) {
-    let (level, handle) = reload::Layer::new(Told(log.level.into()));
+    let (level, handle) = reload::Layer::new(LogFilter(log.level.into()));
     let lines = fmt::layer().with_writer(|| Lines).with_target(true);
     let lines = match log.format {
         LogFormat::Text => lines.with_ansi(io::stderr().is_terminal()).boxed(),
@@ -79,7 +79,7 @@ pub fn start(log: Log) {
 /// Changes the log level.
 pub fn set_level(level: LogLevel) {
     if let Some(handle) = LEVEL.get()
-        && let Err(error) = handle.reload(Told(level.into()))
+        && let Err(error) = handle.reload(LogFilter(level.into()))
     {
         tracing::warn!(%error, "cannot change the log level");
     }

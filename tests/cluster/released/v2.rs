@@ -21,7 +21,7 @@ use tests::{
 };
 use wal::{EntryKind, RealIo};
 
-use super::{Desk, assert_clean_log};
+use super::{GoldenCli, assert_clean_log};
 use crate::PROGRAMS;
 
 /// The client address in the configuration files.
@@ -223,9 +223,9 @@ async fn the_data_directory_opens_whole_and_continues() {
     api.assert_all_data().await;
 
     // `chatctl.toml` still leads chatctl to the node.
-    let desk = Desk { cluster: &cluster, home: cluster.dir().join("home") };
-    desk.told("bob", PASSWORD, &["login", "bob"]);
-    assert_eq!(desk.told("bob", "", &["pins", "#general"]).len(), 2);
+    let cli = GoldenCli { cluster: &cluster, home: cluster.dir().join("home") };
+    cli.told("bob", PASSWORD, &["login", "bob"]);
+    assert_eq!(cli.told("bob", "", &["pins", "#general"]).len(), 2);
 
     continue_and_restart(&mut cluster, &api).await;
     assert_clean_log(&cluster);

@@ -64,10 +64,7 @@ impl<R: Read> Reader<R> {
         }
         let version = reader.take(4)?.first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
         if version == 0 {
-            return Err(BackupError::Damaged {
-                offset: 0,
-                what: "invalid format version",
-            });
+            return Err(BackupError::Damaged { offset: 0, what: "invalid format version" });
         }
         if version > BACKUP_VERSION {
             return Err(BackupError::Newer { found: version });

@@ -52,7 +52,8 @@ fn a_newer_version_is_not_reported_as_corruption() {
     std::fs::write(&file, next).unwrap();
     let error = Contents::of(&file).unwrap_err();
     assert_eq!(error.exit_code(), 2);
-    let said = ": the backup has format version 2, but this program supports up to 1: use a newer release";
+    let said =
+        ": the backup has format version 2, but this program supports up to 1: use a newer release";
     assert!(error.to_string().ends_with(said), "{error}");
 }
 
@@ -117,11 +118,7 @@ fn an_invalid_state_is_rejected() {
     let file = dir.path().join("backup");
     for (bytes, exit_code, said) in [
         (with_state(b"\0\xff"), 4, "invalid state at byte 0"),
-        (
-            with_state(b"\x7f"),
-            2,
-            "data that this program does not support: use a newer release",
-        ),
+        (with_state(b"\x7f"), 2, "data that this program does not support: use a newer release"),
         (b"something else".to_vec(), 2, ": not a Holdfast backup"),
     ] {
         std::fs::write(&file, bytes).unwrap();

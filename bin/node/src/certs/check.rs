@@ -48,8 +48,8 @@ pub(super) fn check_at(
         );
         return Err(wrong(path, problem));
     }
-    let mend = format!("issue a new one with `node certs renew --node {}`", config.node.id);
-    check_dates(path, &certificate, now_s, &mend)?;
+    let fix = format!("issue a new one with `node certs renew --node {}`", config.node.id);
+    check_dates(path, &certificate, now_s, &fix)?;
     check_chain(config, authorities, &chain, now_s)?;
     check_key(&config.tls.key, chain)?;
     Ok(found)
@@ -83,8 +83,8 @@ fn check_authorities(
     authorities: &[CertificateDer<'static>],
     now_s: i64,
 ) -> Result<(), NodeError> {
-    let mend = "create a new cluster CA and new certificates";
-    let check = |der| check_dates(path, &parse(path, der)?, now_s, mend);
+    let fix = "create a new cluster CA and new certificates";
+    let check = |der| check_dates(path, &parse(path, der)?, now_s, fix);
     let mut first = Ok(());
     for checked in authorities.iter().map(check) {
         if checked.is_ok() {
@@ -99,11 +99,11 @@ fn check_dates(
     path: &Path,
     certificate: &Certificate,
     now_s: i64,
-    mend: &str,
+    fix: &str,
 ) -> Result<(), NodeError> {
     let (from_s, until_s) = (certificate.not_before_s, certificate.not_after_s);
     if now_s > until_s {
-        Err(wrong(path, format!("it expired at {}: {mend}", show_time(until_s))))
+        Err(wrong(path, format!("it expired at {}: {fix}", show_time(until_s))))
     } else if now_s < from_s {
         let from = show_time(from_s);
         Err(wrong(path, format!("it is not valid before {from}: check this host's clock")))

@@ -5,9 +5,9 @@ use std::{fs, sync::Arc, time::UNIX_EPOCH};
 use super::*;
 use crate::{
     args::{CertsCommand, InitArgs},
+    certs_command::command,
     config::HostPort,
     init::{self, Layout},
-    issue::command,
 };
 
 const NOW_S: u64 = 1_800_000_000;
@@ -405,7 +405,7 @@ impl Cluster {
             nodes,
             name: "team".to_owned(),
             public: None,
-            registration: crate::args::WhoRegisters::Open,
+            registration: crate::args::RegistrationPolicy::Open,
         };
         init::command(&args).unwrap();
         Self { layout, _dir: dir }

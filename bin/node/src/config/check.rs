@@ -34,14 +34,14 @@ pub(super) struct Source<'a> {
 }
 
 pub(super) fn check(source: &Source<'_>, raw: &RawConfig) -> Result<Config, ConfigError> {
-    let folder = source.file.parent().unwrap_or_else(|| Path::new(""));
+    let base_dir = source.file.parent().unwrap_or_else(|| Path::new(""));
     let config = Config {
         file: source.file.to_path_buf(),
         node: Node {
             id: node_id(source, "node.id", &raw.node.id)?,
-            data_dir: path(source, "node.data_dir", &raw.node.data_dir, folder)?,
+            data_dir: path(source, "node.data_dir", &raw.node.data_dir, base_dir)?,
         },
-        cluster: cluster(source, raw, folder)?,
+        cluster: cluster(source, raw, base_dir)?,
         listen: Listen {
             peer: listen(source, "listen.peer", raw.listen.peer.as_ref(), 7410)?,
             client: listen(source, "listen.client", raw.listen.client.as_ref(), 7411)?,
@@ -49,15 +49,15 @@ pub(super) fn check(source: &Source<'_>, raw: &RawConfig) -> Result<Config, Conf
             metrics: listen_metrics(source, raw.listen.metrics.as_ref())?,
         },
         tls: Tls {
-            ca: path(source, "tls.ca", &raw.tls.ca, folder)?,
-            cert: path(source, "tls.cert", &raw.tls.cert, folder)?,
-            key: path(source, "tls.key", &raw.tls.key, folder)?,
-            client: tls_client(source, raw, folder)?,
+            ca: path(source, "tls.ca", &raw.tls.ca, base_dir)?,
+            cert: path(source, "tls.cert", &raw.tls.cert, base_dir)?,
+            key: path(source, "tls.key", &raw.tls.key, base_dir)?,
+            client: tls_client(source, raw, base_dir)?,
         },
         timing: timing(source, &raw.timing)?,
         storage: storage(source, &raw.storage)?,
         limits: limits::check(source, &raw.limits)?,
-        metrics: metrics(source, &raw.metrics, folder)?,
+        metrics: metrics(source, &raw.metrics, base_dir)?,
         log: log(source, &raw.log)?,
     };
     own_node_listed(source, raw, &config)?;
@@ -121,15 +121,15 @@ fn path(
     source: &Source<'_>,
     key: &str,
     written: &At<String>,
-    folder: &Path,
+    base_dir: &Path,
 ) -> Result<PathBuf, ConfigError> {
     if written.get_ref().is_empty() {
         return Err(source.at(written, key, "is empty", "a path, relative to this file"));
     }
-    Ok(folder.join(written.get_ref()))
+    Ok(base_dir.join(written.get_ref()))
 }
 
-fn cluster(source: &Source<'_>, raw: &RawConfig, folder: &Path) -> Result<Cluster, ConfigError> {
+fn cluster(source: &Source<'_>, raw: &RawConfig, base_dir: &Path) -> Result<Cluster, ConfigError> {
     let name = &raw.cluster.name;
     if !is_cluster_name(name.get_ref()) {
         let problem = format!("{:?} is not a valid cluster name", name.get_ref());
@@ -143,7 +143,7 @@ fn cluster(source: &Source<'_>, raw: &RawConfig, folder: &Path) -> Result<Cluste
     }
     let mut nodes: Vec<ClusterNode> = Vec::with_capacity(written.len());
     for one in written {
-        let node = cluster_node(source, one, folder)?;
+        let node = cluster_node(source, one, base_dir)?;
         if nodes.iter().any(|other| other.id == node.id) {
             let problem = format!("node {} is listed twice", node.id);
             return Err(source.at(&one.id, "cluster.nodes.id", problem, "each id once"));
@@ -193,7 +193,7 @@ fn fence_timeout_ms(
 fn cluster_node(
     source: &Source<'_>,
     raw: &RawClusterNode,
-    folder: &Path,
+    base_dir: &Path,
 ) -> Result<ClusterNode, ConfigError> {
     let peer = raw.peer.get_ref().parse().map_err(|()| {
         let problem = format!("{:?} is not a valid address", raw.peer.get_ref());
@@ -204,7 +204,7 @@ fn cluster_node(
         source.at(&raw.client, "cluster.nodes.client", problem, ClientUrl::ALLOWED)
     })?;
     let written = raw.data_dir.as_ref();
-    let data_dir = written.map(|written| path(source, "cluster.nodes.data_dir", written, folder));
+    let data_dir = written.map(|written| path(source, "cluster.nodes.data_dir", written, base_dir));
     let id = node_id(source, "cluster.nodes.id", &raw.id)?;
     Ok(ClusterNode { id, peer, client, data_dir: data_dir.transpose()? })
 }
@@ -241,9 +241,9 @@ fn names(
     }
     let name = |text: &String| {
         let parsed = HostPort::parse_or_port(text, 1).filter(|_| !text.contains(':'));
-        parsed
-            .map(|at| at.host)
-            .ok_or_else(|| source.at(written, key, format!("{text:?} is not a valid host name"), &allowed))
+        parsed.map(|at| at.host).ok_or_else(|| {
+            source.at(written, key, format!("{text:?} is not a valid host name"), &allowed)
+        })
     };
     written.get_ref().iter().map(name).collect()
 }
@@ -266,10 +266,10 @@ fn listen_metrics(
     }
 }
 
-fn metrics(source: &Source<'_>, raw: &RawMetrics, folder: &Path) -> Result<Metrics, ConfigError> {
+fn metrics(source: &Source<'_>, raw: &RawMetrics, base_dir: &Path) -> Result<Metrics, ConfigError> {
     let token_file = match &raw.token_file {
-        Some(written) => path(source, "metrics.token_file", written, folder)?,
-        None => folder.join(METRICS_TOKEN_FILE),
+        Some(written) => path(source, "metrics.token_file", written, base_dir)?,
+        None => base_dir.join(METRICS_TOKEN_FILE),
     };
     Ok(Metrics { token_file })
 }
@@ -277,15 +277,16 @@ fn metrics(source: &Source<'_>, raw: &RawMetrics, folder: &Path) -> Result<Metri
 fn tls_client(
     source: &Source<'_>,
     raw: &RawConfig,
-    folder: &Path,
+    base_dir: &Path,
 ) -> Result<TlsClient, ConfigError> {
     let Some(written) = &raw.tls.client else {
         return Ok(TlsClient::Cluster);
     };
     match written.get_ref() {
-        RawTlsClient::Files(files) => {
-            Ok(TlsClient::Files { cert: folder.join(&files.cert), key: folder.join(&files.key) })
-        }
+        RawTlsClient::Files(files) => Ok(TlsClient::Files {
+            cert: base_dir.join(&files.cert),
+            key: base_dir.join(&files.key),
+        }),
         RawTlsClient::Word(word) if word == "cluster" => Ok(TlsClient::Cluster),
         RawTlsClient::Word(word) if word == "off" => Ok(TlsClient::Off),
         RawTlsClient::Word(word) => {
@@ -317,7 +318,7 @@ fn timing(source: &Source<'_>, raw: &RawTiming) -> Result<Timing, ConfigError> {
             timing.election_ms, timing.heartbeat_ms
         );
         let allowed = "election_ms of at least 2 * heartbeat_ms";
-        return Err(source.complaint(written.map(At::span), key, problem, allowed));
+        return Err(source.error_at(written.map(At::span), key, problem, allowed));
     }
     Ok(timing)
 }
@@ -342,7 +343,7 @@ fn storage(source: &Source<'_>, raw: &RawStorage) -> Result<Storage, ConfigError
         let span = raw.segment_bytes.as_ref().map(At::span);
         let problem = format!("{} is not aligned", storage.segment_bytes);
         let allowed = format!("a multiple of {SEGMENT_ALIGN_BYTES}");
-        return Err(source.complaint(span, "storage.segment_bytes", problem, &allowed));
+        return Err(source.error_at(span, "storage.segment_bytes", problem, &allowed));
     }
     Ok(storage)
 }
@@ -422,7 +423,7 @@ fn plain_only_on_loopback(
         let problem = format!("clients of {} would be served without TLS", config.listen.client);
         let allowed = "\"off\" with listen.client on 127.0.0.1 or [::1] only; else \"cluster\" or \
                        { cert = FILE, key = FILE }";
-        return Err(source.complaint(span, "tls.client", problem, allowed));
+        return Err(source.error_at(span, "tls.client", problem, allowed));
     }
     let written =
         raw.cluster.nodes.get_ref().iter().find(|one| *one.id.get_ref() == config.node.id.0);
@@ -432,13 +433,13 @@ fn plain_only_on_loopback(
         let problem = format!("{} does not match tls.client", own.client);
         let allowed = "https://, or http:// with tls.client = \"off\"";
         let span = written.map(|one| one.client.span());
-        return Err(source.complaint(span, "cluster.nodes.client", problem, allowed));
+        return Err(source.error_at(span, "cluster.nodes.client", problem, allowed));
     }
     if let Some(public) = config.cluster.public.as_ref().filter(|public| !public.https && !off) {
         let problem = format!("{public} does not match tls.client");
         let allowed = "https://, or http:// with tls.client = \"off\"";
         let span = raw.cluster.public.as_ref().map(At::span);
-        return Err(source.complaint(span, "cluster.public", problem, allowed));
+        return Err(source.error_at(span, "cluster.public", problem, allowed));
     }
     Ok(())
 }
@@ -488,10 +489,10 @@ impl<'a> Source<'a> {
         problem: impl Into<String>,
         allowed: &str,
     ) -> ConfigError {
-        self.complaint(Some(written.span()), key, problem, allowed)
+        self.error_at(Some(written.span()), key, problem, allowed)
     }
 
-    fn complaint(
+    fn error_at(
         &self,
         span: Option<std::ops::Range<usize>>,
         key: &str,

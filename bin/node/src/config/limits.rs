@@ -4,7 +4,7 @@
 use serde::Deserialize;
 
 use super::{
-    Bounded, ConfigError, bounded,
+    ConfigError, NumericSetting, bounded,
     check::{Source, number},
     raw::At,
 };
@@ -29,7 +29,7 @@ macro_rules! table {
         }
 
         /// Every number of the section.
-        pub(super) const TABLE: &[Bounded] = &[
+        pub(super) const TABLE: &[NumericSetting] = &[
             $(bounded(concat!("limits.", stringify!($key)), $default, $min, $max, $unit),)+
         ];
 

@@ -34,7 +34,7 @@ fn the_example_documents_unit_default_and_range_of_every_number() {
         let (section, key) = bounded.key.split_once('.').unwrap();
         let (_, body) = EXAMPLE.split_once(&format!("\n[{section}]\n")).unwrap();
         let body = body.split("\n[").next().unwrap();
-        let Bounded { unit, default, min, max, .. } = bounded;
+        let NumericSetting { unit, default, min, max, .. } = bounded;
         let told = format!("# {unit}, default {default}, {min} to {max}\n{key} = {default}\n");
         assert!(format!("{body}\n").contains(&told), "[{section}] should say:\n{told}");
     }
@@ -159,9 +159,21 @@ fn invalid_values_are_rejected() {
             "node.toml:2: node.id: 0 is out of bounds; allowed: 1 to ",
         ),
         ("id = 1\ndata", "id = 2\ndata", "node.toml:2: node.id: node 2 is not among "),
-        ("\"team\"", "\"Team\"", "node.toml:5: cluster.name: \"Team\" is not a valid cluster name; "),
-        (":7410\"", ":0\"", "node.toml:8: cluster.nodes.peer: \"chat1.example.org:0\" is not a valid addr"),
-        ("org:7410", "org", "node.toml:8: cluster.nodes.peer: \"chat1.example.org\" is not a valid address"),
+        (
+            "\"team\"",
+            "\"Team\"",
+            "node.toml:5: cluster.name: \"Team\" is not a valid cluster name; ",
+        ),
+        (
+            ":7410\"",
+            ":0\"",
+            "node.toml:8: cluster.nodes.peer: \"chat1.example.org:0\" is not a valid addr",
+        ),
+        (
+            "org:7410",
+            "org",
+            "node.toml:8: cluster.nodes.peer: \"chat1.example.org\" is not a valid address",
+        ),
         ("https", "http", "node.toml:9: cluster.nodes.client: http://chat1.example.org:7411 does"),
         ("https", "ftp", "node.toml:9: cluster.nodes.client: \"ftp://chat1.example.org:7411\" is "),
         ("7411", "7411/x", "node.toml:9: cluster.nodes.client: \"https://chat1.example.org:7411/x"),
@@ -172,7 +184,10 @@ fn invalid_values_are_rejected() {
         assert!(message.starts_with(wanted), "{message}\nshould start with\n{wanted}");
     }
     let cases = [
-        ("[listen]\npeer = \"chat1:7410\"", "node.toml:15: listen.peer: \"chat1:7410\" is not a valid listen addr"),
+        (
+            "[listen]\npeer = \"chat1:7410\"",
+            "node.toml:15: listen.peer: \"chat1:7410\" is not a valid listen addr",
+        ),
         (
             "[listen]\nclient = \"0.0.0.0:0\"",
             "node.toml:15: listen.client: \"0.0.0.0:0\" is not a valid listen add",
@@ -338,7 +353,8 @@ fn the_metrics_are_open_on_loopback_only() {
     let text = |address: &str| format!("{MINIMAL}[listen]\nmetrics = \"{address}\"\n");
     for address in ["0.0.0.0:7412", "10.0.0.1:7412", "127.0.0.1:0", "127.0.0.1", "on"] {
         let wrong = message(&text(address));
-        let place = format!("node.toml:15: listen.metrics: \"{address}\" is not a loopback address");
+        let place =
+            format!("node.toml:15: listen.metrics: \"{address}\" is not a loopback address");
         assert!(wrong.starts_with(&place), "{wrong}");
     }
     for address in ["127.0.0.1:7412", "[::1]:7412"] {

@@ -41,25 +41,25 @@ pub(super) fn prepare(args: &DevArgs) -> Result<Cluster, NodeError> {
         init::create(&layout, &plan)?;
     }
     let cluster = load(&layout)?;
-    check_asked(args, &cluster)?;
+    check_options(args, &cluster)?;
     check_ports(&cluster.nodes)?;
     Ok(cluster)
 }
 
 impl Cluster {
     /// A node's directory.
-    pub(super) fn folder(&self, node: NodeId) -> PathBuf {
+    pub(super) fn node_dir(&self, node: NodeId) -> PathBuf {
         Layout::new(&self.dir).node(node)
     }
 
     /// A node's log file.
     pub(super) fn log(&self, node: NodeId) -> PathBuf {
-        self.folder(node).join("node.log")
+        self.node_dir(node).join("node.log")
     }
 
     /// The file that holds a running node's process id.
     pub(super) fn pid_file(&self, node: NodeId) -> PathBuf {
-        self.folder(node).join("pid")
+        self.node_dir(node).join("pid")
     }
 }
 
@@ -89,8 +89,8 @@ fn load(layout: &Layout) -> Result<Cluster, NodeError> {
         )));
     };
     let mut nodes = Vec::new();
-    for folder in layout.node_folders()? {
-        let config = Config::load(&folder.join("node.toml"))?;
+    for node_dir in layout.node_dirs()? {
+        let config = Config::load(&node_dir.join("node.toml"))?;
         refuse_foreign(&config)?;
         nodes.push(config);
     }
@@ -108,7 +108,7 @@ fn refuse_foreign(config: &Config) -> Result<(), NodeError> {
     )))
 }
 
-fn check_asked(args: &DevArgs, cluster: &Cluster) -> Result<(), NodeError> {
+fn check_options(args: &DevArgs, cluster: &Cluster) -> Result<(), NodeError> {
     let dir = cluster.dir.display();
     let hint = "omit the option to resume it, or pass --fresh to delete and recreate it";
     let count = cluster.nodes.len();
@@ -146,8 +146,8 @@ fn clear(layout: &Layout) -> Result<(), NodeError> {
         return Ok(());
     }
     let mut configs = Vec::new();
-    for folder in layout.node_folders()? {
-        let file = folder.join("node.toml");
+    for node_dir in layout.node_dirs()? {
+        let file = node_dir.join("node.toml");
         if file.exists() {
             let config = Config::load(&file)?;
             refuse_foreign(&config)?;
@@ -156,7 +156,7 @@ fn clear(layout: &Layout) -> Result<(), NodeError> {
     }
     // A cluster that runs must not be deleted.
     check_ports(&configs)?;
-    let nodes = layout.node_folders()?;
+    let nodes = layout.node_dirs()?;
     let named = ["ca", "chatctl.toml", "owner-token"].map(|name| dir.join(name));
     let ours = |path: &Path| named.iter().chain(&nodes).any(|known| known == path);
     let found = entries(dir)?;

@@ -12,8 +12,8 @@ use tokio::{
 
 use super::Event;
 
-const ASK_EVERY: Duration = Duration::from_millis(50);
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Sends `Ready` once the node is ready, unless its process exits first (`process` closes).
 pub(super) async fn watch(
@@ -22,13 +22,13 @@ pub(super) async fn watch(
     process: mpsc::Sender<Signal>,
     events: mpsc::Sender<Event>,
 ) {
-    let mut ticks = tokio::time::interval(ASK_EVERY);
+    let mut ticks = tokio::time::interval(POLL_INTERVAL);
     loop {
         tokio::select! {
             () = process.closed() => return,
             _ = ticks.tick() => {}
         }
-        let asked = tokio::time::timeout(ANSWER_WITHIN, is_ready(address)).await;
+        let asked = tokio::time::timeout(PROBE_TIMEOUT, is_ready(address)).await;
         if let Ok(Ok(true)) = asked {
             // A send fails only when the parent is exiting.
             drop(events.send(Event::Ready { node }).await);

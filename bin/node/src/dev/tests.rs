@@ -64,7 +64,7 @@ fn a_cluster_of_init_is_neither_run_nor_deleted() {
         nodes,
         name: "team".to_owned(),
         public: None,
-        registration: crate::args::WhoRegisters::Open,
+        registration: crate::args::RegistrationPolicy::Open,
     };
     crate::init::command(&init).unwrap();
     for fresh in [false, true] {
@@ -121,7 +121,7 @@ fn the_banner_shows_addresses_and_the_owner_token() {
     let base = free_base();
     let cluster = prepare::prepare(&args(&dir, Some(2), base)).unwrap();
     let pids = [(NodeId(1), 41), (NodeId(2), 42)].into();
-    let text = advice::text(&cluster, &pids, "target/release/chatctl");
+    let text = banner::text(&cluster, &pids, "target/release/chatctl");
     for wanted in [
         &*format!("node 1   http://127.0.0.1:{}   pid 41\n", base + 11),
         &format!("node 2   http://127.0.0.1:{}   pid 42\n", base + 21),
@@ -139,7 +139,7 @@ fn the_banner_suggests_only_survivable_kills() {
     let kills = |count: u8| {
         let args = args(&dir.path().join(count.to_string()), Some(count), free_base());
         let cluster = prepare::prepare(&args).unwrap();
-        advice::text(&cluster, &[].into(), "chatctl").matches("kill -9 ").count()
+        banner::text(&cluster, &[].into(), "chatctl").matches("kill -9 ").count()
     };
     assert_eq!([1, 2, 3, 4, 5].map(kills), [0, 0, 2, 2, 2]);
 }

@@ -15,12 +15,12 @@ fn all_files_are_created_and_secrets_are_private() {
     let node = |number: u64| {
         let files = ["ca.pem", "data", "data/genesis", "node.key", "node.pem", "node.toml"];
         let modes = ["644", "700", "600", "600", "644", "644"];
-        let folder = format!("700 node-{number}");
+        let node_dir = format!("700 node-{number}");
         let files = modes
             .into_iter()
             .zip(files)
             .map(move |(mode, file)| format!("{mode} node-{number}/{file}"));
-        std::iter::once(folder).chain(files)
+        std::iter::once(node_dir).chain(files)
     };
     let mut wanted =
         vec!["700 ca".to_owned(), "600 ca/ca.key".to_owned(), "644 ca/ca.pem".to_owned()];
@@ -37,8 +37,8 @@ fn every_node_gets_the_same_genesis_and_a_configuration_that_loads() {
     command(&args(layout.dir(), "a.example.org,10.0.0.2,[::1]:7500")).unwrap();
     let token = fs::read_to_string(layout.owner_token()).unwrap();
     let mut seen = Vec::new();
-    for folder in layout.node_folders().unwrap() {
-        let config = Config::load(&folder.join("node.toml")).unwrap();
+    for node_dir in layout.node_dirs().unwrap() {
+        let config = Config::load(&node_dir.join("node.toml")).unwrap();
         let genesis = Genesis::load(&config.node.data_dir).unwrap().unwrap();
         genesis.check_owner(&config).unwrap();
         assert_eq!(genesis.owner_token_hash, token_hash(token.trim_end()));
@@ -84,9 +84,7 @@ fn a_directory_that_is_not_empty_is_left_alone() {
     let error = command(&args(dir.path(), "a")).unwrap_err();
     assert_eq!(error.exit_code(), 2);
     assert!(
-        error
-            .to_string()
-            .ends_with("is not empty: nothing was changed; choose a new directory")
+        error.to_string().ends_with("is not empty: nothing was changed; choose a new directory")
     );
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
     let error = command(&args(&dir.path().join("precious"), "a")).unwrap_err();
@@ -146,7 +144,7 @@ fn args(dir: &Path, nodes: &str) -> InitArgs {
         nodes,
         name: "team".to_owned(),
         public: None,
-        registration: crate::args::WhoRegisters::Open,
+        registration: crate::args::RegistrationPolicy::Open,
     }
 }
 

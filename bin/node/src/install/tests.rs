@@ -9,17 +9,21 @@ fn made(dir: &Path) -> InstallArgs {
         nodes: vec![HostPort { host: "a.example.org".to_owned(), port: 7410 }],
         name: "team".to_owned(),
         public: None,
-        registration: crate::args::WhoRegisters::Open,
+        registration: crate::args::RegistrationPolicy::Open,
     };
     init::command(&args).unwrap();
-    InstallArgs { folder: dir.join("team/node-1"), etc: dir.join("etc"), state: dir.join("state") }
+    InstallArgs {
+        node_dir: dir.join("team/node-1"),
+        etc: dir.join("etc"),
+        state: dir.join("state"),
+    }
 }
 
 #[test]
 fn a_node_is_installed_completely_and_only_once() {
     let dir = tempfile::tempdir().unwrap();
     let args = made(dir.path());
-    let written = fs::read_to_string(args.folder.join("node.toml")).unwrap();
+    let written = fs::read_to_string(args.node_dir.join("node.toml")).unwrap();
     let said = command(&args).unwrap();
     assert!(said.contains("systemctl enable --now holdfast"), "{said}");
 
@@ -31,14 +35,14 @@ fn a_node_is_installed_completely_and_only_once() {
     let place = format!("\"{}\"", config.node.data_dir.display());
     assert_eq!(now, written.replace("\"data\"", &place), "only data_dir changes");
     assert!(
-        !args.folder.join("data").exists(),
+        !args.node_dir.join("data").exists(),
         "no copy of the data is left that could be started"
     );
 
     let again = command(&made(&dir.path().join("other"))).map(drop);
     again.unwrap();
-    let other = InstallArgs { folder: dir.path().join("other/team/node-1"), ..args };
-    fs::create_dir(other.folder.join("data")).unwrap();
+    let other = InstallArgs { node_dir: dir.path().join("other/team/node-1"), ..args };
+    fs::create_dir(other.node_dir.join("data")).unwrap();
     let refused = command(&other).unwrap_err().to_string();
     assert!(refused.contains("this host already has a node; nothing was changed"), "{refused}");
 }
@@ -47,16 +51,16 @@ fn a_node_is_installed_completely_and_only_once() {
 fn an_invalid_installation_is_rejected_before_anything_moves() {
     let dir = tempfile::tempdir().unwrap();
     let args = made(dir.path());
-    let file = args.folder.join("node.toml");
+    let file = args.node_dir.join("node.toml");
     let written = fs::read_to_string(&file).unwrap();
-    fs::rename(args.folder.join("ca.pem"), dir.path().join("team/ca.pem")).unwrap();
+    fs::rename(args.node_dir.join("ca.pem"), dir.path().join("team/ca.pem")).unwrap();
     fs::write(&file, written.replace("\"ca.pem\"", "\"../ca.pem\"")).unwrap();
     let refused = command(&args).unwrap_err().to_string();
     assert!(refused.contains("use an absolute path"), "{refused}");
 
     let whole = dir.path().join("team/ca.pem").display().to_string();
     fs::write(&file, written.replace("ca.pem", &whole)).unwrap();
-    let lock = File::create(args.folder.join("data").join(LOG_LOCK)).unwrap();
+    let lock = File::create(args.node_dir.join("data").join(LOG_LOCK)).unwrap();
     lock.lock().unwrap();
     let refused = command(&args).unwrap_err();
     assert!(matches!(refused, NodeError::InUse { .. }), "{refused}");
@@ -70,6 +74,6 @@ fn data_is_copied_recursively() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir_all(dir.path().join("data/deep")).unwrap();
     fs::write(dir.path().join("data/deep/one"), "1").unwrap();
-    copy_folder(&dir.path().join("data"), &dir.path().join("there")).unwrap();
+    copy_dir(&dir.path().join("data"), &dir.path().join("there")).unwrap();
     assert_eq!(fs::read(dir.path().join("there/deep/one")).unwrap(), b"1");
 }

@@ -13,13 +13,13 @@ use chat::{Body, FileView, Posted};
 use serde::Serialize;
 use wal::Entry;
 
-use super::remains::Remains;
+use super::survey::Survey;
 use crate::{
     NodeError,
     args::{ClearForkArgs, SalvageArgs},
     clock::utc::rfc3339,
     config::Config,
-    durable::{self, Access},
+    durable_fs::{self, Access},
     fold::command_of,
     fork_marker::{self, Marker},
 };
@@ -63,7 +63,7 @@ pub(crate) fn command(args: &SalvageArgs) -> Result<String, NodeError> {
             taken.display()
         )));
     }
-    let salvage = Salvage { remains: Remains::of(&config)?, files_dir };
+    let salvage = Salvage { survey: Survey::of(&config)?, files_dir };
     let count = salvage.write(marker.common, &args.out)?;
     let mut report = format!("messages written to {}: {count}\n", args.out.display());
     if salvage.files_dir.exists() {
@@ -73,7 +73,7 @@ pub(crate) fn command(args: &SalvageArgs) -> Result<String, NodeError> {
         report += "The start of the fork is unknown, so the file has every message of this node. Those sent after \
                    the snapshot was taken, or after the fence command ran, are missing from the cluster.\n";
     }
-    for (first, last) in &salvage.remains.found.lost {
+    for (first, last) in &salvage.survey.found.lost {
         report += &format!(
             "Entries {first} to {last} are damaged; messages in them are missing from the file.\n"
         );
@@ -85,7 +85,7 @@ pub(crate) fn command(args: &SalvageArgs) -> Result<String, NodeError> {
 pub(crate) fn clear_fork(args: &ClearForkArgs) -> Result<String, NodeError> {
     let config = Config::load(&args.config)?;
     marker(&config)?;
-    durable::remove_file(&fork_marker::path(&config.node.data_dir))?;
+    durable_fs::remove_file(&fork_marker::path(&config.node.data_dir))?;
     Ok(format!(
         "node {} can start again. Stop the nodes of the other history first, or it will stop again.\n",
         config.node.id
@@ -103,19 +103,19 @@ fn marker(config: &Config) -> Result<Marker, NodeError> {
 }
 
 struct Salvage {
-    remains: Remains,
+    survey: Survey,
     files_dir: PathBuf,
 }
 
 impl Salvage {
     /// Writes the messages whose body comes after the entry `common`, and returns their number.
     fn write(&self, common: u64, out: &Path) -> Result<usize, NodeError> {
-        let bodies = self.remains.state.bodies(common, u64::MAX);
+        let bodies = self.survey.state.bodies(common, u64::MAX);
         let messages: BTreeMap<u64, Posted> =
             bodies.filter_map(|at| Some((at.body?, at))).collect();
-        durable::write_file(out, Access::Private, |file| {
+        durable_fs::write_file(out, Access::Private, |file| {
             let mut file = BufWriter::new(file);
-            self.remains.each_entry(messages.keys().copied(), |index, entry| {
+            self.survey.each_entry(messages.keys().copied(), |index, entry| {
                 let message = self.message(&messages[&index], entry.as_ref())?;
                 let line = serde_json::to_writer(&mut file, &message).map_err(Into::into);
                 line.and_then(|()| file.write_all(b"\n")).map_err(NodeError::io("write", out))
@@ -126,7 +126,7 @@ impl Salvage {
     }
 
     fn message(&self, at: &Posted, entry: Option<&Entry>) -> Result<SalvagedMessage, NodeError> {
-        let state = &self.remains.state;
+        let state = &self.survey.state;
         let command = entry.and_then(|entry| command_of(entry).ok()).map(|(_, command)| command);
         let view = state.view(at.author, at, command.as_ref());
         let (text, files) = view.map(|view| (view.content, view.details.files)).unwrap_or_default();
@@ -144,21 +144,21 @@ impl Salvage {
             reply_to: at.reply_to.map(|id| id.0.to_string()),
             committed: at
                 .body
-                .is_some_and(|index| index <= self.remains.found.memory.committed.index.0),
+                .is_some_and(|index| index <= self.survey.found.memory.committed.index.0),
             files: files.collect::<Result<_, NodeError>>()?,
         })
     }
 
     /// Writes an attachment under its id, because its name is the user's text.
     fn save_file(&self, at: &Posted, file: &FileView) -> Result<Option<PathBuf>, NodeError> {
-        let Ok(source) = self.remains.state.file(at.author, file.id) else { return Ok(None) };
+        let Ok(source) = self.survey.state.file(at.author, file.id) else { return Ok(None) };
         if !self.files_dir.exists() {
-            durable::create_dir(&self.files_dir)?;
+            durable_fs::create_dir(&self.files_dir)?;
         }
         let path = self.files_dir.join(file.id.0.to_string());
         let mut is_whole = true;
-        durable::write_file(&path, Access::Private, |out| {
-            self.remains.each_entry(source.pieces.into_iter(), |_, entry| {
+        durable_fs::write_file(&path, Access::Private, |out| {
+            self.survey.each_entry(source.pieces.into_iter(), |_, entry| {
                 let command = entry.and_then(|entry| command_of(&entry).ok());
                 let Some(Body::Piece(piece)) = command.as_ref().map(|(_, command)| command.body())
                 else {
@@ -169,7 +169,7 @@ impl Salvage {
             })
         })?;
         if !is_whole {
-            durable::remove_file(&path)?;
+            durable_fs::remove_file(&path)?;
         }
         Ok(is_whole.then_some(path))
     }

@@ -4,7 +4,7 @@ use election::{EntryId, Index, Mode, NodeId, StoreId, Term, VoterId};
 use replication::{ClusterConfig, Member, Memory, Seen, Settings};
 use wal::IndexSet;
 
-use super::{remains::Found, *};
+use super::{survey::Findings, *};
 
 fn args(force: bool, yes: bool) -> RecoverArgs {
     RecoverArgs { config: PathBuf::from("node.toml"), dir: None, force, yes }
@@ -14,7 +14,7 @@ fn args(force: bool, yes: bool) -> RecoverArgs {
 fn nothing_is_made_without_force_and_the_name_or_yes() {
     let ask = |force, yes, answer: Option<&str>| {
         let answer = answer.map(str::as_bytes);
-        allow(&args(force, yes), "team", answer).map_err(|error| {
+        confirm(&args(force, yes), "team", answer).map_err(|error| {
             assert_eq!(error.exit_code(), 2);
             error.to_string()
         })
@@ -25,7 +25,12 @@ fn nothing_is_made_without_force_and_the_name_or_yes() {
     for (force, yes, answer, said) in [
         (false, false, Some("team\n"), "to create the new cluster, add --force"),
         (false, true, Some("team\n"), "to create the new cluster, add --force"),
-        (true, false, None, "there is no terminal for the confirmation prompt: add --yes to skip it"),
+        (
+            true,
+            false,
+            None,
+            "there is no terminal for the confirmation prompt: add --yes to skip it",
+        ),
         (true, false, Some("yes\n"), "the name did not match"),
         (true, false, Some(""), "the name did not match"),
     ] {
@@ -34,7 +39,7 @@ fn nothing_is_made_without_force_and_the_name_or_yes() {
 }
 
 /// Node 3 of these voters, with a log of 20 entries.
-fn found(mode: Mode, voters: &[u64], known: &[u64]) -> Found {
+fn found(mode: Mode, voters: &[u64], known: &[u64]) -> Findings {
     let members = |nodes: &[u64]| {
         let member = |node: &u64| Member {
             node: NodeId(*node),
@@ -44,7 +49,7 @@ fn found(mode: Mode, voters: &[u64], known: &[u64]) -> Found {
         };
         nodes.iter().map(member).collect()
     };
-    Found {
+    Findings {
         last: EntryId { term: Term(4), index: Index(20) },
         members: ClusterConfig {
             mode,
@@ -63,7 +68,7 @@ fn found(mode: Mode, voters: &[u64], known: &[u64]) -> Found {
     }
 }
 
-fn told(found: &Found) -> String {
+fn told(found: &Findings) -> String {
     let dir = tempfile::tempdir().unwrap();
     text::found(found, &config(dir.path(), ""), Path::new("new"))
 }
@@ -78,7 +83,7 @@ fn config(dir: &Path, lines: &str) -> Config {
         nodes: nodes.into(),
         name: "team".to_owned(),
         public: None,
-        registration: crate::args::WhoRegisters::Open,
+        registration: crate::args::RegistrationPolicy::Open,
     };
     init::command(&args).unwrap();
     let file = dir.join("node-3/node.toml");
@@ -90,7 +95,9 @@ fn config(dir: &Path, lines: &str) -> Config {
 #[test]
 fn a_possible_sole_voter_is_named() {
     let went_on = |node: u64| {
-        format!("node {node} may have continued alone after this log ends: start node {node} instead")
+        format!(
+            "node {node} may have continued alone after this log ends: start node {node} instead"
+        )
     };
     for (mode, voters, known, wanted) in [
         (Mode::Armed { survivor: NodeId(2) }, &[2, 3][..], &[1][..], went_on(2)),
@@ -101,7 +108,10 @@ fn a_possible_sole_voter_is_named() {
     ] {
         let said = told(&found(mode, voters, known));
         assert!(said.contains(&wanted), "{mode:?}: {said}");
-        assert!(said.contains("anything that the other nodes acknowledged after entry 20"), "{said}");
+        assert!(
+            said.contains("anything that the other nodes acknowledged after entry 20"),
+            "{said}"
+        );
         assert!(said.contains("last message  2025-12-31 23:58:20 UTC"), "{said}");
     }
 }
@@ -178,5 +188,5 @@ fn a_node_that_never_ran_has_nothing_to_recover() {
     let error = command(&asked).unwrap_err();
     assert_eq!(error.exit_code(), 2);
     assert!(error.to_string().contains("there is no log in"), "{error}");
-    assert!(!beside(&config.node.data_dir).exists());
+    assert!(!default_output_dir(&config.node.data_dir).exists());
 }

@@ -4,21 +4,24 @@ use std::{collections::BTreeMap, fmt::Write as _, path::Path};
 
 use election::{Mode, NodeId};
 
-use super::remains::Found;
+use super::survey::Findings;
 use crate::{clock::utc, config::Config, init::Layout};
 
 /// Maximum number of unreadable ranges that are listed.
 const LISTED_MAX: usize = 8;
 
 /// Describes the data and the planned recovery.
-pub(super) fn found(found: &Found, config: &Config, dir: &Path) -> String {
-    let Found { last, time_us, texts, newest_text_us, accounts, .. } = found;
+pub(super) fn found(found: &Findings, config: &Config, dir: &Path) -> String {
+    let Findings { last, time_us, texts, newest_text_us, accounts, .. } = found;
     let (id, name, data) = (config.node.id, &config.cluster.name, config.node.data_dir.display());
     let mut text = format!("Node {id} of cluster \"{name}\", in {data}:\n");
     let mut field = |name: &str, value: &str| line(&mut text, format_args!("  {name:<13} {value}"));
     field("last entry", &format!("{}, written {}", last.index, time(*time_us)));
     field("last message", &newest_text_us.map_or_else(|| "none".to_owned(), time));
-    field("contains", &format!("{}, {}", many(*accounts as u64, "account"), many(*texts, "message")));
+    field(
+        "contains",
+        &format!("{}, {}", many(*accounts as u64, "account"), many(*texts, "message")),
+    );
     let does = vec![
         format!(
             "it creates a new cluster \"{name}\" in {} from this data, with node {id} as its only node",
@@ -30,7 +33,7 @@ pub(super) fn found(found: &Found, config: &Config, dir: &Path) -> String {
     ];
     for (heading, points) in [
         ("What may be missing", missing(found, id)),
-        ("Alternatives that lose less data", better(found, id)),
+        ("Alternatives that lose less data", alternatives(found, id)),
         ("What `node recover --force` does", does),
     ] {
         line(&mut text, format_args!("\n{heading}:"));
@@ -41,7 +44,7 @@ pub(super) fn found(found: &Found, config: &Config, dir: &Path) -> String {
 }
 
 /// Describes the next steps after a recovery.
-pub(super) fn made(found: &Found, config: &Config, layout: &Layout) -> String {
+pub(super) fn made(found: &Findings, config: &Config, layout: &Layout) -> String {
     let (id, dir) = (config.node.id, layout.dir().display());
     let (node, file) = (layout.node(id), config.file.display());
     let node = node.display();
@@ -70,23 +73,23 @@ pub(super) fn made(found: &Found, config: &Config, layout: &Layout) -> String {
 }
 
 /// The data that this node may lack.
-fn missing(found: &Found, me: NodeId) -> Vec<String> {
+fn missing(found: &Findings, me: NodeId) -> Vec<String> {
     let last = found.last.index.0;
-    let mut said = Vec::new();
+    let mut points = Vec::new();
     if !is_alone(found, me) {
-        said.push(format!(
+        points.push(format!(
             "anything that the other nodes acknowledged after entry {last}: this disk has no record of it"
         ));
     }
     for (node, upto) in ahead(found, me) {
         let more = if upto - last == 1 { "entry" } else { "entries" };
-        said.push(format!(
+        points.push(format!(
             "node {node} had {} more {more}, up to {upto}, at last contact",
             upto - last
         ));
     }
     if let Some(first) = found.doubt {
-        said.push(format!(
+        points.push(format!(
             "the end of this disk's log is damaged: an unknown number of entries from {first} on may be missing"
         ));
     }
@@ -95,58 +98,59 @@ fn missing(found: &Found, me: NodeId) -> Vec<String> {
             0 => first.to_string(),
             _ => format!("{first} to {last}"),
         });
-        said.push(format!("this disk cannot read the changes in entries {}", listed(places)));
+        points.push(format!("this disk cannot read the changes in entries {}", listed(places)));
     }
     let lost = found.lost_texts.count(0, last);
     if lost > 0 {
         let places = found.lost_texts.range(0, last).map(|index| index.to_string());
-        said.push(format!(
+        points.push(format!(
             "this disk cannot read {} (entries {}): a placeholder replaces each lost text",
             many(lost, "message"),
             listed(places)
         ));
     }
-    if said.is_empty() {
-        said.push("nothing: this node has every acknowledged write".to_owned());
+    if points.is_empty() {
+        points.push("nothing: this node has every acknowledged write".to_owned());
     }
-    said
+    points
 }
 
 /// Alternatives that would lose less data.
-fn better(found: &Found, me: NodeId) -> Vec<String> {
+fn alternatives(found: &Findings, me: NodeId) -> Vec<String> {
     let is_damaged =
         !found.lost.is_empty() || found.lost_texts.next(0).is_some() || found.doubt.is_some();
     let voters = found.members.voters.iter().map(|voter| voter.node);
     let voters: Vec<NodeId> = voters.collect();
-    let mut said = Vec::new();
+    let mut points = Vec::new();
     match found.members.mode {
-        Mode::Solo | Mode::Armed { .. } if is_alone(found, me) => said.push(format!(
+        Mode::Solo | Mode::Armed { .. } if is_alone(found, me) => points.push(format!(
             "node {me} can serve without the others: start it normally, and recover only if that fails"
         )),
-        Mode::Solo => said.extend(voters.first().map(|survivor| went_on(*survivor))),
-        Mode::Armed { survivor } => said.push(went_on(survivor)),
+        Mode::Solo => points.extend(voters.first().map(|survivor| went_on(*survivor))),
+        Mode::Armed { survivor } => points.push(went_on(survivor)),
         Mode::Fenced => {
-            said.extend(voters.iter().filter(|voter| **voter != me).map(|other| went_on(*other)));
+            points.extend(voters.iter().filter(|voter| **voter != me).map(|other| went_on(*other)));
         }
-        Mode::Pair => said.push(format!("start both {}: together they resume with no data loss", names(&voters))),
-        Mode::Majority => said.push(format!(
+        Mode::Pair => points.push(format!("start both {}: together they resume with no data loss", names(&voters))),
+        Mode::Majority => points.push(format!(
             "start any {} of {}, on other machines if necessary: they resume with no data loss",
             voters.len() / 2 + 1,
             names(&voters)
         )),
     }
     if let Some((node, _)) = ahead(found, me).first() {
-        said.push(format!("recover from the disk of node {node}, if it exists: its log is longer"));
+        points
+            .push(format!("recover from the disk of node {node}, if it exists: its log is longer"));
     } else if !others(found, me).is_empty() && (is_damaged || !is_alone(found, me)) {
-        said.push(
+        points.push(
             "recover from another node's disk, if its log is longer: check with `node wal inspect DATA_DIR`"
                 .to_owned(),
         );
     }
     if is_damaged {
-        said.push("restore a recent backup: `node restore`".to_owned());
+        points.push("restore a recent backup: `node restore`".to_owned());
     }
-    said
+    points
 }
 
 fn went_on(survivor: NodeId) -> String {
@@ -157,7 +161,7 @@ fn went_on(survivor: NodeId) -> String {
 }
 
 /// Whether this node could serve alone when its log ended.
-fn is_alone(found: &Found, me: NodeId) -> bool {
+fn is_alone(found: &Findings, me: NodeId) -> bool {
     match found.members.mode {
         Mode::Solo => found.members.voters.iter().all(|voter| voter.node == me),
         Mode::Armed { survivor } => survivor == me,
@@ -166,7 +170,7 @@ fn is_alone(found: &Found, me: NodeId) -> bool {
 }
 
 /// The other nodes that the cluster had, ascending.
-fn others(found: &Found, me: NodeId) -> Vec<NodeId> {
+fn others(found: &Findings, me: NodeId) -> Vec<NodeId> {
     let members = &found.members;
     let all = members.voters.iter().chain(&members.learners).chain(&members.known);
     let mut nodes: Vec<NodeId> = all.map(|one| one.node).filter(|node| *node != me).collect();
@@ -175,7 +179,7 @@ fn others(found: &Found, me: NodeId) -> Vec<NodeId> {
 }
 
 /// The nodes known to have longer logs, with their last indexes, longest first.
-fn ahead(found: &Found, me: NodeId) -> Vec<(NodeId, u64)> {
+fn ahead(found: &Findings, me: NodeId) -> Vec<(NodeId, u64)> {
     let mut upto = BTreeMap::new();
     for (disk, seen) in found.memory.disks() {
         if disk.node != me && seen.held.index > found.last.index {

@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 use wal::{Archive, Io, Log, RealIo, Recovery};
 
 use crate::{
-    alive::Alive,
+    alive::LivenessLock,
     certs,
     clock::Clock,
     config::Config,
@@ -31,7 +31,7 @@ use crate::{
     memory::MemoryFile,
     metrics::{Disk, TimedIo},
     restore,
-    run::promise,
+    run::fsync_check,
 };
 
 /// The state loaded from disk at startup.
@@ -47,11 +47,11 @@ pub(super) struct Boot {
     /// The chat before the first entry.
     pub(super) chat: chat::Genesis,
     /// The liveness lock. `None` if the disk is too full to create it.
-    pub(super) alive: Option<Alive>,
+    pub(super) lock: Option<LivenessLock>,
     cluster: u128,
     run: u64,
     /// The watermarks of the peers' stores.
-    pub(super) memory: (Option<MemoryFile>, Memory),
+    pub(super) peer_memory: (Option<MemoryFile>, Memory),
     tls: TlsOptions,
 }
 
@@ -134,10 +134,10 @@ pub(super) fn open(config: &Config, clock: &Clock, metrics: &Disk) -> Result<Boo
     let tls = read_tls(config)?;
     let opened = Opened::new(config, metrics)?;
     // The check writes to the directory, so it runs only after ownership is verified.
-    promise::check(data_dir);
+    fsync_check::check(data_dir);
     let archive = opened.archive()?;
     let Opened { genesis, log, recovery, took, .. } = opened;
-    restore::take_up(data_dir, &genesis, recovery.last.0 == 0, &archive)?;
+    restore::import_backup(data_dir, &genesis, recovery.last.0 == 0, &archive)?;
     let chat = genesis.chat();
     let start = Start::read(&archive, recovery.first_index..=recovery.last.0, chat)?;
     let (held, base) = (recovery.last.0, (start.at.index.0, start.at.term.0));
@@ -164,7 +164,12 @@ pub(super) fn open(config: &Config, clock: &Clock, metrics: &Disk) -> Result<Boo
         tracing::warn!(path = %path.display(), %damage, "a log file was lost and has been recreated");
     }
     for wal::FaultyRange { first, last, kind, .. } in &recovery.faulty {
-        tracing::error!(first, last, ?kind, "entries cannot be read: fetching them from the other nodes");
+        tracing::error!(
+            first,
+            last,
+            ?kind,
+            "entries cannot be read: fetching them from the other nodes"
+        );
     }
     let (last_index, last_term) = recovery.last;
     tracing::info!(
@@ -176,12 +181,10 @@ pub(super) fn open(config: &Config, clock: &Clock, metrics: &Disk) -> Result<Boo
         "log open"
     );
     if !log.writes_directly() {
-        tracing::debug!(
-            "the log's file system does not support direct I/O: using the page cache"
-        );
+        tracing::debug!("the log's file system does not support direct I/O: using the page cache");
     }
     let me = VoterId { node: config.node.id, store: StoreId(recovery.identity.store) };
-    let alive = claim(data_dir, me.store)?;
+    let lock = claim(data_dir, me.store)?;
     let memory = remembered(data_dir);
     // The run id: the directory's open count, and random bits that distinguish two copies of the directory.
     let run = u64::from(recovery.epoch) << 32 | random_u64()? >> 32;
@@ -193,10 +196,10 @@ pub(super) fn open(config: &Config, clock: &Clock, metrics: &Disk) -> Result<Boo
         me,
         genesis: genesis.encode().into(),
         chat,
-        alive,
+        lock,
         cluster: genesis.cluster.0,
         run,
-        memory,
+        peer_memory: memory,
         tls,
         // Read the clock now: a sole voter's wait for other nodes starts once they can reach it, however long
         // startup took.
@@ -217,9 +220,9 @@ fn log_options(config: &Config) -> wal::Options {
 }
 
 /// Acquires the liveness lock before any message is sent. A fencing node may hold it briefly.
-fn claim(data_dir: &Path, disk: StoreId) -> Result<Option<Alive>, NodeError> {
-    match Alive::claim(data_dir, disk) {
-        Ok(alive) => Ok(Some(alive)),
+fn claim(data_dir: &Path, disk: StoreId) -> Result<Option<LivenessLock>, NodeError> {
+    match LivenessLock::claim(data_dir, disk) {
+        Ok(lock) => Ok(Some(lock)),
         Err(error) if error.kind() == std::io::ErrorKind::StorageFull => {
             tracing::warn!(%error, "cannot create the liveness lock: nodes on this host cannot detect whether this one is down");
             Ok(None)

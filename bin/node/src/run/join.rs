@@ -17,11 +17,11 @@ use tokio::{
     time::{MissedTickBehavior, interval},
 };
 
-use super::{Asked, Signals, boot, http_options};
+use super::{SignalAction, Signals, boot, http_options};
 use crate::{
     certs::{self, NodeCertificate},
     config::Config,
-    durable::{self, Access},
+    durable_fs::{self, Access},
     error::NodeError,
     genesis::{ClusterId, Genesis, random_u128},
     http,
@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// Events from the peer transport.
-pub(super) type Heard = mpsc::Receiver<Event>;
+pub(super) type PeerEvents = mpsc::Receiver<Event>;
 
 /// Interval at which a waiting node logs a reminder and retries.
 pub(super) const REMINDER: Duration = Duration::from_secs(5);
@@ -60,10 +60,10 @@ pub(super) async fn fetch(config: &Config, signals: &mut Signals) -> Result<bool
         others(config).map(|(node, _)| node.to_string()).collect::<Vec<_>>().join(" or "),
     )
     .into();
-    let answered = ask(config, &certificate, &waiting, signals);
+    let answered = request_genesis(config, &certificate, &waiting, signals);
     let Some(genesis) = serve_waiting(config, &waiting, answered).await? else { return Ok(false) };
     let path = Genesis::path(data_dir);
-    durable::replace_file(&path, &genesis.encode(), Access::Private)?;
+    durable_fs::replace_file(&path, &genesis.encode(), Access::Private)?;
     tracing::info!(cluster = %genesis.cluster, "the genesis of the cluster is stored");
     Ok(true)
 }
@@ -76,7 +76,7 @@ pub(super) async fn serve_waiting<T>(
 ) -> Result<T, NodeError> {
     let (close, closed) = watch::channel(false);
     let clients = Metrics::new().clients;
-    let listener = http::bind(&http_options(config)?)?;
+    let listener = http::bind(&http_options::build(config)?)?;
     let gateway = tokio::spawn(http::serve_waiting(listener, clients, Arc::clone(waiting), closed));
     systemd::notify(systemd::READY);
     let result = wait.await;
@@ -87,8 +87,11 @@ pub(super) async fn serve_waiting<T>(
 }
 
 /// Connects to the nodes in `node.toml` before this node has joined.
-pub(super) fn dial(config: &Config, cluster: ClusterId) -> Result<(Transport, Heard), NodeError> {
-    let (events, heard) = mpsc::channel(EVENTS_MAX);
+pub(super) fn dial(
+    config: &Config,
+    cluster: ClusterId,
+) -> Result<(Transport, PeerEvents), NodeError> {
+    let (events, peer_events) = mpsc::channel(EVENTS_MAX);
     // The transport only dials, from any port: so the peer port is free when the node starts.
     let transport = Transport::start(Options {
         me: VoterId { node: config.node.id, store: StoreId(random_u128()) },
@@ -101,23 +104,23 @@ pub(super) fn dial(config: &Config, cluster: ClusterId) -> Result<(Transport, He
         queues: boot::QUEUES,
     })?;
     transport.set_peers(others(config).collect());
-    Ok((transport, heard))
+    Ok((transport, peer_events))
 }
 
 /// Requests the genesis until a valid one or a stop signal arrives.
-async fn ask(
+async fn request_genesis(
     config: &Config,
     certificate: &NodeCertificate,
     waiting: &str,
     signals: &mut Signals,
 ) -> Result<Option<Genesis>, NodeError> {
-    let (transport, mut heard) = dial(config, certificate.cluster)?;
+    let (transport, mut peer_events) = dial(config, certificate.cluster)?;
     let mut up = BTreeMap::new();
     let mut reminder = interval(REMINDER);
     reminder.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-                    Some(event) = heard.recv() => match event {
+                    Some(event) = peer_events.recv() => match event {
                         Event::Link { peer: _, event: LinkEvent::Up(voter) } => {
                             up.insert(voter.node, voter);
                             transport.send(voter, Lane::Bulk, Packet::GenesisQuestion);
@@ -145,9 +148,9 @@ async fn ask(
                             transport.send(*voter, Lane::Bulk, Packet::GenesisQuestion);
                         }
                     }
-                    asked = signals.next() => match asked {
-                        Asked::Stop => return Ok(None),
-                        Asked::Reload => {}
+                    action = signals.next() => match action {
+                        SignalAction::Stop => return Ok(None),
+                        SignalAction::Reload => {}
                     },
                 }
     }
@@ -205,16 +208,17 @@ mod tests {
             nodes,
             name: "team".to_owned(),
             public: None,
-            registration: crate::args::WhoRegisters::Open,
+            registration: crate::args::RegistrationPolicy::Open,
         };
         init::command(&args).unwrap();
         let dir = dir.join("team");
         let at = host("c.example.org");
-        crate::issue::command(&CertsCommand::Issue { dir: dir.clone(), node: 3, at }).unwrap();
-        let folder = |node| Layout::new(&dir).node(NodeId(node)).join("node.toml");
-        let founder = Config::load(&folder(1)).unwrap();
+        crate::certs_command::command(&CertsCommand::Issue { dir: dir.clone(), node: 3, at })
+            .unwrap();
+        let node_dir = |node| Layout::new(&dir).node(NodeId(node)).join("node.toml");
+        let founder = Config::load(&node_dir(1)).unwrap();
         let genesis = Genesis::load(&founder.node.data_dir).unwrap().unwrap();
-        (Config::load(&folder(3)).unwrap(), genesis)
+        (Config::load(&node_dir(3)).unwrap(), genesis)
     }
 
     #[test]

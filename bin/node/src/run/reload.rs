@@ -29,7 +29,7 @@ use crate::{
 
 /// The polling interval. A change must be stable for one interval, because chain and key are rarely replaced at the
 /// same moment.
-pub(super) const LOOK_EVERY: Duration = Duration::from_secs(5);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Reloads settings of a running node.
 pub(super) struct Reload {
@@ -48,7 +48,7 @@ impl Reload {
     /// Reloads the certificates and the log level.
     pub(super) fn run(&mut self, service: &Service) {
         self.files.settle();
-        self.take_up(service);
+        self.reload_certificates(service);
         match self.log_level() {
             Ok(level) => tracing::info!(?level, "log level reloaded"),
             Err(error) => tracing::warn!(%error, "cannot reload the log level"),
@@ -56,15 +56,15 @@ impl Reload {
     }
 
     /// Reloads the certificates if their files have changed.
-    pub(super) fn look(&mut self, service: &Service) {
+    pub(super) fn poll(&mut self, service: &Service) {
         let has_failed = service.certificate_fault().is_some();
         if self.files.have_changed() || (has_failed && self.files.are_settled()) {
-            self.take_up(service);
+            self.reload_certificates(service);
         }
     }
 
     /// Warns at startup about a certificate that browsers will reject. The node still serves.
-    pub(super) fn judge(&self, service: &Service) {
+    pub(super) fn check_at_startup(&self, service: &Service) {
         self.report_own(service);
         self.report_public(service);
         if let Err(error) = self.for_clients() {
@@ -75,7 +75,7 @@ impl Reload {
         }
     }
 
-    fn take_up(&self, service: &Service) {
+    fn reload_certificates(&self, service: &Service) {
         let own = self.reload_own().inspect(|()| self.report_own(service));
         let public = self.reload_public().inspect(|()| self.report_public(service));
         let reasons: Vec<String> =
@@ -87,7 +87,9 @@ impl Reload {
             None => tracing::info!("certificates reloaded"),
             // A retry that fails for the same reason is not logged again.
             Some(_) if fault == previous => {}
-            Some(reason) => tracing::warn!(reason, "cannot reload the certificates: keeping the current ones"),
+            Some(reason) => {
+                tracing::warn!(reason, "cannot reload the certificates: keeping the current ones")
+            }
         }
     }
 

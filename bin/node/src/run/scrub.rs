@@ -49,10 +49,10 @@ impl ScrubThread {
             return Ok(None);
         }
         let metrics = metrics.scrub.clone();
-        let mut walk = Walk {
+        let mut walk = ScrubPass {
             log: Scrub::new(&store.reader),
             archive: store.archive.scrub(),
-            is_behind_log: false,
+            in_archive: false,
             has_read: false,
             history: history.clone(),
         };
@@ -64,7 +64,7 @@ impl ScrubThread {
                 tracing::debug!(%error, "cannot lower the scrub's priority");
             }
             let begun = Instant::now();
-            let mut pace = Pace::new(bytes_per_s);
+            let mut pace = ScrubPacer::new(bytes_per_s);
             let mut is_cached = false;
             loop {
                 let step = walk.step(pace.step_bytes());
@@ -75,7 +75,7 @@ impl ScrubThread {
                          cached data and find corruption late"
                     );
                 }
-                tell(&step);
+                log_findings(&step);
                 let wait = pace.after(begun.elapsed(), &step);
                 if stopped.recv_timeout(wait) != Err(RecvTimeoutError::Timeout) {
                     return;
@@ -97,20 +97,20 @@ impl Drop for ScrubThread {
 
 /// One pass over the log and then the archive.
 #[derive(Debug)]
-struct Walk {
+struct ScrubPass {
     log: Scrub,
     archive: ArchiveScrub,
-    is_behind_log: bool,
+    in_archive: bool,
     /// The pass has found something to read.
     has_read: bool,
     history: History,
 }
 
-impl Walk {
+impl ScrubPass {
     fn step(&mut self, bytes_max: u64) -> ScrubStep {
-        if !self.is_behind_log {
+        if !self.in_archive {
             let step = self.log.step(bytes_max);
-            self.is_behind_log = step.is_pass_over || step.read_bytes == 0;
+            self.in_archive = step.is_pass_over || step.read_bytes == 0;
             if step.read_bytes > 0 {
                 self.has_read = true;
                 return ScrubStep { is_pass_over: false, ..step };
@@ -119,7 +119,7 @@ impl Walk {
         let mut found = Vec::new();
         // The thread that writes the archive meets the same error, and ends the node.
         let read_bytes = self.archive.step(&mut found).unwrap_or_default();
-        self.is_behind_log = read_bytes > 0;
+        self.in_archive = read_bytes > 0;
         self.has_read |= read_bytes > 0;
         let is_pass_over = read_bytes == 0 && std::mem::take(&mut self.has_read);
         let findings = found.into_iter().filter_map(|rot| {
@@ -137,7 +137,7 @@ impl Walk {
 }
 
 /// Logs each finding once.
-fn tell(step: &ScrubStep) {
+fn log_findings(step: &ScrubStep) {
     for found in &step.findings {
         let (file, byte) = (found.path.display(), found.offset);
         let entries = found.entries.map(|(first, last)| format!("{first} to {last}"));
@@ -153,7 +153,7 @@ fn tell(step: &ScrubStep) {
 
 /// The scrub's rate limiter.
 #[derive(Debug)]
-struct Pace {
+struct ScrubPacer {
     bytes_per_s: u64,
     /// The time at which the rate has paid for everything read so far.
     paid_at: Duration,
@@ -161,7 +161,7 @@ struct Pace {
     next_pass_at: Duration,
 }
 
-impl Pace {
+impl ScrubPacer {
     const fn new(bytes_per_s: u64) -> Self {
         Self { bytes_per_s, paid_at: Duration::ZERO, next_pass_at: PASS_INTERVAL }
     }
@@ -202,7 +202,7 @@ mod tests {
     #[test]
     fn no_more_is_read_than_the_rate_allows_and_one_step() {
         for rate in [1, 1_000, 8 << 20, 1 << 34] {
-            let mut pace = Pace::new(rate);
+            let mut pace = ScrubPacer::new(rate);
             let (mut now, mut before) = (Duration::ZERO, 0);
             for n in 0_u64..10_000 {
                 let bytes = if n % 7 == 0 { 1 << 20 } else { pace.step_bytes() };
@@ -217,7 +217,7 @@ mod tests {
 
     #[test]
     fn the_rate_is_reached_when_the_disk_is_faster() {
-        let mut pace = Pace::new(8 << 20);
+        let mut pace = ScrubPacer::new(8 << 20);
         let (mut now, mut sum) = (Duration::ZERO, 0);
         while now < Duration::from_secs(60) {
             sum += pace.step_bytes();
@@ -228,7 +228,7 @@ mod tests {
 
     #[test]
     fn a_pass_begins_at_most_once_in_its_interval() {
-        let mut pace = Pace::new(8 << 20);
+        let mut pace = ScrubPacer::new(8 << 20);
         let over = ScrubStep { is_pass_over: true, ..read(1 << 20) };
         let mut now = Duration::ZERO;
         let mut begun = vec![now];
@@ -248,9 +248,9 @@ mod tests {
 
     #[test]
     fn an_idle_scrub_retries_later() {
-        let mut pace = Pace::new(8 << 20);
+        let mut pace = ScrubPacer::new(8 << 20);
         assert_eq!(pace.after(Duration::from_secs(5), &ScrubStep::default()), IDLE_INTERVAL);
-        assert!(Pace::new(1).step_bytes() >= 1);
-        assert_eq!(Pace::new(u64::MAX).step_bytes(), STEP_BYTES_MAX);
+        assert!(ScrubPacer::new(1).step_bytes() >= 1);
+        assert_eq!(ScrubPacer::new(u64::MAX).step_bytes(), STEP_BYTES_MAX);
     }
 }

@@ -6,7 +6,7 @@ use crate::error::NodeError;
 
 /// The action that a signal requests.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Asked {
+pub(super) enum SignalAction {
     Stop,
     Reload,
 }
@@ -21,7 +21,8 @@ pub(super) struct Signals {
 impl Signals {
     pub(super) fn listen() -> Result<Self, NodeError> {
         let listen = |kind| {
-            signal(kind).map_err(|source| NodeError::System { action: "listen for signals", source })
+            signal(kind)
+                .map_err(|source| NodeError::System { action: "listen for signals", source })
         };
         Ok(Self {
             terminate: listen(SignalKind::terminate())?,
@@ -30,15 +31,15 @@ impl Signals {
         })
     }
 
-    pub(super) async fn next(&mut self) -> Asked {
+    pub(super) async fn next(&mut self) -> SignalAction {
         tokio::select! {
-            _ = self.terminate.recv() => Asked::Stop,
-            _ = self.interrupt.recv() => Asked::Stop,
-            _ = self.hangup.recv() => Asked::Reload,
+            _ = self.terminate.recv() => SignalAction::Stop,
+            _ = self.interrupt.recv() => SignalAction::Stop,
+            _ = self.hangup.recv() => SignalAction::Reload,
         }
     }
 
     pub(super) async fn stop(&mut self) {
-        while self.next().await != Asked::Stop {}
+        while self.next().await != SignalAction::Stop {}
     }
 }

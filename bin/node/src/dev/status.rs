@@ -22,11 +22,11 @@ use crate::{
 };
 
 /// Interval at which a node polls its status.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// One node's view of the cluster.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-pub(super) struct Told {
+pub(super) struct StatusReport {
     pub(super) term: u64,
     pub(super) leader: Option<u64>,
     pub(super) is_down: bool,
@@ -35,9 +35,9 @@ pub(super) struct Told {
 
 /// The latest reports of the running nodes.
 #[derive(Debug, Default)]
-pub(super) struct Picture {
-    told: BTreeMap<NodeId, Told>,
-    said: String,
+pub(super) struct ClusterView {
+    report: BTreeMap<NodeId, StatusReport>,
+    printed: String,
 }
 
 /// Returns the gateway that reports to the parent, in a child of `node dev`.
@@ -56,26 +56,26 @@ impl Gateway for ToParent {
         _shutdown: watch::Receiver<bool>,
     ) -> BoxFuture<'static, Result<(), GatewayError>> {
         // A dedicated thread, because the write blocks if the parent does not read.
-        thread::spawn(move || tell(&service));
+        thread::spawn(move || report_status(&service));
         ready(Ok(())).boxed()
     }
 }
 
 #[expect(clippy::disallowed_methods, reason = "the status is polled")]
-fn tell(service: &Service) {
-    let mut last = Told::default();
+fn report_status(service: &Service) {
+    let mut last = StatusReport::default();
     while !*service.draining().borrow() {
         let cluster = service.cluster();
         let (term, leader, is_down) = (cluster.term, cluster.leader, !cluster.needs.is_empty());
-        let told = Told { term, leader, is_down, summary: cluster.summary };
-        if told != last {
-            let line = serde_json::to_string(&told).expect("numbers and a text are JSON");
+        let report = StatusReport { term, leader, is_down, summary: cluster.summary };
+        if report != last {
+            let line = serde_json::to_string(&report).expect("numbers and a text are JSON");
             if say(&format!("{line}\n")).is_err() {
                 return;
             }
-            last = told;
+            last = report;
         }
-        thread::sleep(LOOK_EVERY);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 
@@ -83,44 +83,44 @@ fn tell(service: &Service) {
 pub(super) async fn listen(node: NodeId, output: ChildStdout, events: mpsc::Sender<Event>) {
     let mut lines = BufReader::new(output).lines();
     while let Ok(Some(line)) = lines.next_line().await {
-        if let Ok(told) = serde_json::from_str(&line)
-            && events.send(Event::Told { node, told }).await.is_err()
+        if let Ok(report) = serde_json::from_str(&line)
+            && events.send(Event::StatusReport { node, report }).await.is_err()
         {
             return;
         }
     }
 }
 
-impl Picture {
-    pub(super) fn hear(&mut self, node: NodeId, told: Told) {
-        self.told.insert(node, told);
+impl ClusterView {
+    pub(super) fn record(&mut self, node: NodeId, report: StatusReport) {
+        self.report.insert(node, report);
     }
 
     pub(super) fn forget(&mut self, node: NodeId) {
-        self.told.remove(&node);
+        self.report.remove(&node);
     }
 
     /// The node that reports itself as leader in the highest term.
     pub(super) fn leader(&self) -> Option<NodeId> {
-        let leaders = self.told.iter().filter(|(node, told)| told.leader == Some(node.0));
-        leaders.max_by_key(|(_, told)| told.term).map(|(node, _)| *node)
+        let leaders = self.report.iter().filter(|(node, report)| report.leader == Some(node.0));
+        leaders.max_by_key(|(_, report)| report.term).map(|(node, _)| *node)
     }
 
     /// The best-informed node's summary, unless it was already printed. A paused leader stops reporting, and a node
     /// that has just returned briefly lags.
-    pub(super) fn news(&self) -> Option<&str> {
-        let leader = self.leader().and_then(|leader| self.told.get(&leader));
+    pub(super) fn changed_summary(&self) -> Option<&str> {
+        let leader = self.leader().and_then(|leader| self.report.get(&leader));
         let term = leader.map_or(0, |leader| leader.term);
-        let down = self.told.values().find(|told| told.is_down && told.term >= term);
+        let down = self.report.values().find(|report| report.is_down && report.term >= term);
         let best = down.or(leader);
-        best.map(|told| told.summary.as_str()).filter(|summary| *summary != self.said)
+        best.map(|report| report.summary.as_str()).filter(|summary| *summary != self.printed)
     }
 
     /// Returns the new summary and marks it as printed.
-    pub(super) fn say(&mut self) -> Option<String> {
-        let news = self.news()?.to_owned();
-        self.said.clone_from(&news);
-        Some(news)
+    pub(super) fn take_summary(&mut self) -> Option<String> {
+        let summary = self.changed_summary()?.to_owned();
+        self.printed.clone_from(&summary);
+        Some(summary)
     }
 }
 
@@ -130,24 +130,24 @@ mod tests {
 
     #[test]
     fn the_leader_report_is_preferred_unless_a_node_reports_an_outage() {
-        let told = |term, leader, is_down, summary: &str| {
+        let report = |term, leader, is_down, summary: &str| {
             let summary = summary.to_owned();
-            Told { term, leader, is_down, summary }
+            StatusReport { term, leader, is_down, summary }
         };
-        let mut picture = Picture::default();
-        assert_eq!((picture.leader(), picture.say()), (None, None));
-        picture.hear(NodeId(1), told(1, Some(1), false, "old"));
-        picture.hear(NodeId(2), told(2, Some(2), false, "new"));
-        picture.hear(NodeId(3), told(2, Some(2), false, "late"));
-        assert_eq!(picture.leader(), Some(NodeId(2)));
-        assert_eq!(picture.say().as_deref(), Some("new"));
-        assert_eq!(picture.say(), None, "once");
-        picture.forget(NodeId(2));
-        picture.hear(NodeId(1), told(2, None, false, "an election"));
-        assert_eq!((picture.leader(), picture.say()), (None, None));
-        picture.hear(NodeId(3), told(2, None, true, "start node 2"));
-        assert_eq!(picture.say().as_deref(), Some("start node 2"));
-        picture.hear(NodeId(2), told(3, Some(2), false, "back"));
-        assert_eq!(picture.say().as_deref(), Some("back"), "a later term");
+        let mut cluster_view = ClusterView::default();
+        assert_eq!((cluster_view.leader(), cluster_view.take_summary()), (None, None));
+        cluster_view.record(NodeId(1), report(1, Some(1), false, "old"));
+        cluster_view.record(NodeId(2), report(2, Some(2), false, "new"));
+        cluster_view.record(NodeId(3), report(2, Some(2), false, "late"));
+        assert_eq!(cluster_view.leader(), Some(NodeId(2)));
+        assert_eq!(cluster_view.take_summary().as_deref(), Some("new"));
+        assert_eq!(cluster_view.take_summary(), None, "once");
+        cluster_view.forget(NodeId(2));
+        cluster_view.record(NodeId(1), report(2, None, false, "an election"));
+        assert_eq!((cluster_view.leader(), cluster_view.take_summary()), (None, None));
+        cluster_view.record(NodeId(3), report(2, None, true, "start node 2"));
+        assert_eq!(cluster_view.take_summary().as_deref(), Some("start node 2"));
+        cluster_view.record(NodeId(2), report(3, Some(2), false, "back"));
+        assert_eq!(cluster_view.take_summary().as_deref(), Some("back"), "a later term");
     }
 }

@@ -29,7 +29,7 @@ pub(super) fn text(cluster: &Cluster, pids: &BTreeMap<NodeId, u32>, chatctl: &st
             format!("  node {}   {}   pid {pid}\n", node.node.id, node.own().client)
         })
         .collect();
-    let losses = losses(&dir, cluster.nodes.len());
+    let failover_demo = failover_demo(&dir, cluster.nodes.len());
     format!(
         r#"
 {nodes}
@@ -49,7 +49,7 @@ In a third terminal, sign up as bob and message her:
   export HOLDFAST_CONFIG={config} HOLDFAST_PROFILE=bob
   chatctl register bob
   chatctl send @alice 'hello from bob'
-{losses}
+{failover_demo}
 Here: r N starts or restarts node N, k N kills it (-9), k kills the leader, q or Ctrl-C stops all nodes.
 Node N logs to {dir}/node-N/node.log
 "#
@@ -57,7 +57,7 @@ Node N logs to {dir}/node-N/node.log
 }
 
 /// Instructions for a failover demo: kill the leader, then the next leader.
-fn losses(dir: &str, count: usize) -> String {
+fn failover_demo(dir: &str, count: usize) -> String {
     if count < 3 {
         return "\nShow the cluster status:\n\n  chatctl cluster status\n".to_owned();
     }

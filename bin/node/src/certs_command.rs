@@ -16,7 +16,7 @@ use crate::{
         read_certificates, read_chain, seconds_since_1970, show_time,
     },
     config::{CLUSTER_NODES_MAX, Config, HostPort, NODE_ID_MAX, TlsClient},
-    durable::{self, Access},
+    durable_fs::{self, Access},
     genesis::Genesis,
     init::{self, Layout, PlannedNode},
     pem,
@@ -34,11 +34,11 @@ pub(crate) fn command(command: &CertsCommand) -> Result<String, NodeError> {
 fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     let layout = Layout::new(dir);
     let (config, genesis) = founder(&layout)?;
-    let folder = layout.node(node);
+    let node_dir = layout.node(node);
     if !(1..=NODE_ID_MAX).contains(&node.0) {
         return Err(NodeError::Usage(format!("--node {node}: allowed ids are 1 to {NODE_ID_MAX}")));
     }
-    if folder.exists() || config.cluster.nodes.iter().any(|known| known.id == node) {
+    if node_dir.exists() || config.cluster.nodes.iter().any(|known| known.id == node) {
         let problem = "node ids are never reused, so choose the next free one";
         return Err(NodeError::Usage(format!("node {node} already exists; {problem}")));
     }
@@ -53,8 +53,8 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     let public = config.cluster.public.clone();
     let planned = PlannedNode { dev, public, ..PlannedNode::public(node, at.clone()) };
     let mut nodes = config.cluster.nodes.clone();
-    for folder in layout.node_folders()? {
-        let own = Config::read(&folder.join("node.toml"))?.own().clone();
+    for node_dir in layout.node_dirs()? {
+        let own = Config::read(&node_dir.join("node.toml"))?.own().clone();
         if nodes.iter().all(|known| known.id != own.id) {
             nodes.push(own);
         }
@@ -68,9 +68,9 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     trusted_chain(&layout, &config, &trial.cert_pem)?;
     let signer = init::Signer { cluster: genesis.cluster, authority: &authority };
     init::write_node(&layout, &planned, &config.cluster.name, &nodes, signer)?;
-    let folder = folder.display();
+    let node_dir = node_dir.display();
     Ok(format!(
-        "Created {folder}.\n\nCopy it to {}, run `node --config {folder}/node.toml` there, and add it to the \
+        "Created {node_dir}.\n\nCopy it to {}, run `node --config {node_dir}/node.toml` there, and add it to the \
          cluster:\n  chatctl cluster add {node} --peer {} --client {}\n",
         at.host,
         planned.peer,
@@ -83,8 +83,8 @@ fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
     let authority = Authority::load(&layout.ca_cert(), &layout.ca_key())?;
     // Every certificate is checked before the first file is replaced.
     let mut renewed = Vec::new();
-    for folder in node_folders(dir, only)? {
-        let config = Config::read(&folder.join("node.toml"))?;
+    for node_dir in node_dirs(dir, only)? {
+        let config = Config::read(&node_dir.join("node.toml"))?;
         let old = read(&config.tls.cert)?;
         let key = public_key(&config.tls.key)?;
         let pem = authority.certify(old.cluster, old.node, &old.hosts, &key)?;
@@ -92,7 +92,7 @@ fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
     }
     let mut text = String::new();
     for (pem, config) in renewed {
-        durable::replace_file(&config.tls.cert, pem.as_bytes(), Access::Public)?;
+        durable_fs::replace_file(&config.tls.cert, pem.as_bytes(), Access::Public)?;
         let new = read(&config.tls.cert)?;
         let path = config.tls.cert.display();
         write_line(&mut text, format_args!("{path}: valid until {}", show_time(new.not_after_s)));
@@ -125,8 +125,8 @@ fn trusted_chain(layout: &Layout, config: &Config, leaf_pem: &str) -> Result<Str
 fn show(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
     let now_s = seconds_since_1970(SystemTime::now());
     let mut text = String::new();
-    for folder in node_folders(dir, only)? {
-        let path = folder.join("node.pem");
+    for node_dir in node_dirs(dir, only)? {
+        let path = node_dir.join("node.pem");
         let found = read(&path)?;
         let day = i64::try_from(DAY_SECONDS).unwrap_or(i64::MAX);
         let days = (found.not_after_s - now_s).div_euclid(day);
@@ -154,8 +154,8 @@ fn read(path: &Path) -> Result<NodeCertificate, NodeError> {
 
 /// The configuration and genesis of a node that was there from the start.
 fn founder(layout: &Layout) -> Result<(Config, Genesis), NodeError> {
-    for folder in layout.node_folders()? {
-        let config = Config::read(&folder.join("node.toml"))?;
+    for node_dir in layout.node_dirs()? {
+        let config = Config::read(&node_dir.join("node.toml"))?;
         if let Some(genesis) = Genesis::load(&config.node.data_dir)? {
             return Ok((config, genesis));
         }
@@ -166,15 +166,17 @@ fn founder(layout: &Layout) -> Result<(Config, Genesis), NodeError> {
     )))
 }
 
-fn node_folders(dir: &Path, only: Option<NodeId>) -> Result<Vec<PathBuf>, NodeError> {
+fn node_dirs(dir: &Path, only: Option<NodeId>) -> Result<Vec<PathBuf>, NodeError> {
     let layout = Layout::new(dir);
-    let folders = match only {
+    let dirs = match only {
         Some(node) => vec![layout.node(node)],
-        None => layout.node_folders()?,
+        None => layout.node_dirs()?,
     };
-    match folders.first() {
-        Some(folder) if folder.is_dir() => Ok(folders),
-        Some(folder) => Err(NodeError::Usage(format!("there is no directory {}", folder.display()))),
+    match dirs.first() {
+        Some(node_dir) if node_dir.is_dir() => Ok(dirs),
+        Some(node_dir) => {
+            Err(NodeError::Usage(format!("there is no directory {}", node_dir.display())))
+        }
         None => Err(NodeError::Usage(format!("{} contains no node directories", dir.display()))),
     }
 }

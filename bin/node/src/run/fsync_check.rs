@@ -28,8 +28,8 @@ pub(super) fn check(data_dir: &Path) {
     match found {
         Ok((kind, sync)) => {
             let sync_us = sync.as_micros();
-            if let Some(doubt) = doubt(kind, sync) {
-                tracing::warn!(path = %data_dir.display(), sync_us, "{doubt}");
+            if let Some(durability_warning) = durability_warning(kind, sync) {
+                tracing::warn!(path = %data_dir.display(), sync_us, "{durability_warning}");
             } else {
                 tracing::debug!(sync_us, "measured fsync latency");
             }
@@ -40,7 +40,7 @@ pub(super) fn check(data_dir: &Path) {
 }
 
 /// The warning for this file system and fsync latency, if any.
-fn doubt(kind: i64, sync: Duration) -> Option<&'static str> {
+fn durability_warning(kind: i64, sync: Duration) -> Option<&'static str> {
     match kind {
         TMPFS | RAMFS => Some(
             "the data directory is in memory and will be lost on power failure. Put node.data_dir on a disk",
@@ -89,10 +89,20 @@ mod tests {
     fn implausibly_fast_or_in_memory_storage_causes_a_warning() {
         const EXT4: i64 = 0xef53;
         let (fast, slow) = (Duration::from_micros(1), Duration::from_micros(100));
-        assert!(doubt(EXT4, slow).is_none());
-        assert!(doubt(EXT4, fast).is_some_and(|doubt| doubt.contains("faster than any disk")));
-        assert!(doubt(TMPFS, slow).is_some_and(|doubt| doubt.contains("in memory")));
-        assert!(doubt(OVERLAYFS, slow).is_some_and(|doubt| doubt.contains("volume")));
+        assert!(durability_warning(EXT4, slow).is_none());
+        assert!(
+            durability_warning(EXT4, fast).is_some_and(
+                |durability_warning| durability_warning.contains("faster than any disk")
+            )
+        );
+        assert!(
+            durability_warning(TMPFS, slow)
+                .is_some_and(|durability_warning| durability_warning.contains("in memory"))
+        );
+        assert!(
+            durability_warning(OVERLAYFS, slow)
+                .is_some_and(|durability_warning| durability_warning.contains("volume"))
+        );
     }
 
     /// The probe measures fsync and removes its file (F24).

@@ -100,16 +100,16 @@ mod tests {
     #[test]
     fn secrets_are_private_and_nothing_is_overwritten() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = dir.path().join("private");
-        create_dir(&folder).unwrap();
-        let file = folder.join("secret");
+        let private_dir = dir.path().join("private");
+        create_dir(&private_dir).unwrap();
+        let file = private_dir.join("secret");
         create_file(&file, b"one", Access::Private).unwrap();
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
-        assert_eq!((mode(&folder), mode(&file)), (0o700, 0o600));
+        assert_eq!((mode(&private_dir), mode(&file)), (0o700, 0o600));
         let again = create_file(&file, b"two", Access::Private).unwrap_err();
         assert!(again.to_string().starts_with("cannot create "), "{again}");
         replace_file(&file, b"two", Access::Private).unwrap();
         assert_eq!((fs::read(&file).unwrap(), mode(&file)), (b"two".to_vec(), 0o600));
-        assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
+        assert_eq!(fs::read_dir(&private_dir).unwrap().count(), 1);
     }
 }

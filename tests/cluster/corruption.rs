@@ -10,11 +10,11 @@ use tests::cluster::{Cluster, eventually};
 
 use crate::{
     PROGRAMS,
-    crashes::{general, talking_cluster, while_talking},
+    crashes::{cluster_with_channel, general, under_load},
 };
 
 /// The prefix of every message.
-const SAID: &[u8] = b"rot ";
+const PREFIX: &[u8] = b"rot ";
 /// The minimum segment size.
 const SEGMENT_BYTES: usize = 1 << 20;
 const FULL_SEGMENTS: usize = 5;
@@ -30,9 +30,9 @@ pub(super) fn verify(cluster: &Cluster, id: u64) -> Value {
 }
 
 /// Flips a bit in the messages at these percentiles of a segment file.
-pub(super) fn rot(file: &Path, at: &[usize]) {
+pub(super) fn corrupt(file: &Path, at: &[usize]) {
     let mut bytes = fs::read(file).unwrap();
-    let said: Vec<usize> = (0..bytes.len()).filter(|&i| bytes[i..].starts_with(SAID)).collect();
+    let said: Vec<usize> = (0..bytes.len()).filter(|&i| bytes[i..].starts_with(PREFIX)).collect();
     for percent in at {
         bytes[said[said.len() * percent / 100]] ^= 4;
     }
@@ -63,16 +63,16 @@ async fn fill_segments(owner: &Client, count: usize) {
 
 /// Under write load, stops `victims` gracefully, corrupts their active segments at these percentiles, and restarts
 /// them.
-async fn rot_while_talking(count: usize, victims: &[(u64, &[usize])]) {
-    let (mut cluster, owner) = talking_cluster(count).await;
-    while_talking(&mut cluster, &owner, "rot", async |cluster, _| {
+async fn corrupt_under_load(count: usize, victims: &[(u64, &[usize])]) {
+    let (mut cluster, owner) = cluster_with_channel(count).await;
+    under_load(&mut cluster, &owner, "rot", async |cluster, _| {
         for (id, _) in victims {
             assert_eq!(cluster.terminate(*id).await, Some(0));
         }
         for (id, parts) in victims {
             let data = cluster.node_dir(*id).join("data");
             let files = segments(cluster, *id);
-            rot(&data.join(&files[files.len() - 1]), parts);
+            corrupt(&data.join(&files[files.len() - 1]), parts);
             let found = verify(cluster, *id);
             assert!(!found["lost"].as_array().unwrap().is_empty(), "{found}");
             cluster.spawn(*id);
@@ -94,26 +94,27 @@ async fn rot_while_talking(count: usize, victims: &[(u64, &[usize])]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn corruption_on_one_of_three_is_repaired_from_peers() {
-    rot_while_talking(3, &[(2, &[5, 50, 99])]).await;
+    corrupt_under_load(3, &[(2, &[5, 50, 99])]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn corruption_on_two_of_five_is_repaired_from_peers() {
-    rot_while_talking(5, &[(1, &[30, 60]), (4, &[1, 40, 99])]).await;
+    corrupt_under_load(5, &[(1, &[30, 60]), (4, &[1, 40, 99])]).await;
 }
 
 /// There is no peer to repair it from.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_node_with_a_corrupt_log_does_not_start() {
-    let (mut cluster, owner) = talking_cluster(1).await;
+    let (mut cluster, owner) = cluster_with_channel(1).await;
     fill_segments(&owner, 1).await;
     cluster.kill(1);
-    rot(&cluster.node_dir(1).join("data").join(&segments(&cluster, 1)[0]), &[50]);
+    corrupt(&cluster.node_dir(1).join("data").join(&segments(&cluster, 1)[0]), &[50]);
     cluster.spawn(1);
     assert_eq!(cluster.ended(1).await, Some(4));
     let said = cluster.said(1);
     assert!(
-        said.contains("error: write-ahead log: entry ") && said.contains(" is damaged on this disk"),
+        said.contains("error: write-ahead log: entry ")
+            && said.contains(" is damaged on this disk"),
         "{said}"
     );
 }
@@ -128,13 +129,13 @@ async fn corruption_on_a_running_node_is_found_and_repaired() {
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
     fill_segments(&owner, FULL_SEGMENTS).await;
-    while_talking(&mut cluster, &owner, "scrubbed", async |cluster, _| {
+    under_load(&mut cluster, &owner, "scrubbed", async |cluster, _| {
         // The scrub starts at the oldest segment, far from the corruption.
         assert_eq!(cluster.terminate(2).await, Some(0));
         let files = segments(cluster, 2);
         let file = cluster.node_dir(2).join("data").join(&files[files.len() - 2]);
         let bytes = fs::read(&file).unwrap();
-        let at = (bytes.len() / 2..).find(|&at| bytes[at..].starts_with(SAID)).unwrap();
+        let at = (bytes.len() / 2..).find(|&at| bytes[at..].starts_with(PREFIX)).unwrap();
         cluster.spawn(2);
         cluster.ready(2).await;
         let running = fs::OpenOptions::new().write(true).open(&file).unwrap();

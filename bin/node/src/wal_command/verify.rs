@@ -12,22 +12,22 @@ use std::{
 
 use wal::{File, FileLayer, Inspection, Io, IoLayer, RealIo, SegmentState};
 
-use super::{look, refused, text::size, unfit};
+use super::{inspect, open_error, refused, text::size};
 use crate::NodeError;
 
 /// Interval between progress updates.
-const TOLD_EVERY: Duration = Duration::from_millis(100);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Reads the whole log. A quick inspection first rejects a directory without a log and estimates the total size.
 pub(super) fn verify(dir: &Path) -> Result<Inspection, NodeError> {
-    let all = to_read(&look(dir)?);
-    let reading = Arc::new(Reading {
+    let all = to_read(&inspect(dir)?);
+    let reading = Arc::new(Progress {
         all,
         done: AtomicU64::new(0),
         began: Instant::now(),
-        told: AtomicU64::new(0),
+        updates: AtomicU64::new(0),
     });
-    let disk = RealIo::read_only(dir).map_err(|error| unfit(dir, error))?;
+    let disk = RealIo::read_only(dir).map_err(|error| open_error(dir, error))?;
     let io: Arc<dyn Io> = Arc::new(Metered { io: disk, reading: Arc::clone(&reading) });
     let found = wal::verify(&io).map_err(|error| refused(dir, error));
     reading.end();
@@ -49,30 +49,31 @@ fn to_read(found: &Inspection) -> u64 {
 
 /// The progress of the reading.
 #[derive(Debug)]
-struct Reading {
+struct Progress {
     /// Expected total bytes, and bytes read so far.
     all: u64,
     done: AtomicU64,
     began: Instant,
     /// The number of the last progress update.
-    told: AtomicU64,
+    updates: AtomicU64,
 }
 
-impl Reading {
+impl Progress {
     fn add(&self, bytes: usize) {
         let bytes = u64::try_from(bytes).unwrap_or(0);
         let done = self.done.fetch_add(bytes, Relaxed) + bytes;
         let took = self.began.elapsed();
-        let due = u64::try_from(took.as_millis() / TOLD_EVERY.as_millis()).unwrap_or(u64::MAX);
-        if self.told.fetch_max(due, Relaxed) < due {
-            tell(&line(done, self.all, took));
+        let due =
+            u64::try_from(took.as_millis() / PROGRESS_INTERVAL.as_millis()).unwrap_or(u64::MAX);
+        if self.updates.fetch_max(due, Relaxed) < due {
+            show_progress(&line(done, self.all, took));
         }
     }
 
     /// Clears the progress line.
     fn end(&self) {
-        if self.told.load(Relaxed) > 0 {
-            tell("");
+        if self.updates.load(Relaxed) > 0 {
+            show_progress("");
         }
     }
 }
@@ -85,7 +86,7 @@ fn line(done: u64, all: u64, took: Duration) -> String {
 }
 
 /// Overwrites the terminal's current line, ignoring errors.
-fn tell(line: &str) {
+fn show_progress(line: &str) {
     let mut terminal = io::stderr().lock();
     if terminal.is_terminal() {
         drop(write!(terminal, "\r\x1b[K{line}").and_then(|()| terminal.flush()));
@@ -96,7 +97,7 @@ fn tell(line: &str) {
 #[derive(Debug)]
 struct Metered {
     io: RealIo,
-    reading: Arc<Reading>,
+    reading: Arc<Progress>,
 }
 
 impl IoLayer for Metered {
@@ -112,7 +113,7 @@ impl IoLayer for Metered {
 #[derive(Debug)]
 struct MeteredFile {
     file: Box<dyn File>,
-    reading: Arc<Reading>,
+    reading: Arc<Progress>,
 }
 
 impl FileLayer for MeteredFile {

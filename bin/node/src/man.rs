@@ -7,9 +7,9 @@ use clap::Command;
 use crate::{
     NodeError,
     args::{self, DocsCommand},
-    called,
-    durable::{self, Access},
+    durable_fs::{self, Access},
     output::say,
+    program_name,
 };
 
 /// Run the command.
@@ -17,7 +17,12 @@ pub(crate) fn command(command: &DocsCommand) -> Result<(), NodeError> {
     match command {
         DocsCommand::Completions { shell } => {
             let mut script = Vec::new();
-            clap_complete::generate(*shell, &mut args::command(), called::name(), &mut script);
+            clap_complete::generate(
+                *shell,
+                &mut args::command(),
+                program_name::name(),
+                &mut script,
+            );
             say(&String::from_utf8_lossy(&script))
         }
         DocsCommand::Man { dir } => {
@@ -34,7 +39,7 @@ pub(crate) fn command(command: &DocsCommand) -> Result<(), NodeError> {
 /// Writes the man pages of a command and its subcommands.
 fn pages(command: &Command, dir: &Path) -> Result<(), NodeError> {
     let name = command.get_display_name().unwrap_or_else(|| command.get_name());
-    durable::replace_file(&dir.join(format!("{name}.1")), &page(command)?, Access::Public)?;
+    durable_fs::replace_file(&dir.join(format!("{name}.1")), &page(command)?, Access::Public)?;
     let below = command.get_subcommands().filter(|below| below.get_name() != "help");
     below.into_iter().try_for_each(|below| pages(below, dir))
 }

@@ -10,7 +10,7 @@ use crate::clock::Clock;
 const ENTRIES_SEARCHED_MAX: usize = 1_024;
 
 pub(super) fn restore_clock(clock: &Clock, boot: &Boot) {
-    let (_, memory) = &boot.memory;
+    let (_, memory) = &boot.peer_memory;
     clock.remember_median(memory.clock_ahead_s);
     let log_time_us =
         newest_stamp_us(&boot.log.reader()).unwrap_or(0).max(boot.start.state.time_us());

@@ -42,8 +42,10 @@ async fn sighup_loads_renewed_certificates_and_ignores_invalid_ones() {
     let good = fs::read(dir.join("node.pem")).unwrap();
     fs::write(dir.join("node.pem"), "no certificate").unwrap();
     cluster.hang_up(1);
-    eventually("the invalid certificate is logged", async || log_says("cannot reload the certificates"))
-        .await;
+    eventually("the invalid certificate is logged", async || {
+        log_says("cannot reload the certificates")
+    })
+    .await;
     cluster.ready(1).await;
 
     fs::write(dir.join("node.pem"), good).unwrap();
@@ -54,7 +56,6 @@ async fn sighup_loads_renewed_certificates_and_ignores_invalid_ones() {
         .unwrap();
     assert!(renewed.status.success(), "{}", String::from_utf8_lossy(&renewed.stderr));
     cluster.hang_up(1);
-    eventually("the reload is logged", async || log_says("certificates reloaded"))
-        .await;
+    eventually("the reload is logged", async || log_says("certificates reloaded")).await;
     cluster.ready(1).await;
 }

@@ -10,7 +10,7 @@ use crate::{
     http,
 };
 
-pub(super) fn http_options(config: &Config) -> Result<http::Options, NodeError> {
+pub(super) fn build(config: &Config) -> Result<http::Options, NodeError> {
     // The listener would report a reversed chain as a key mismatch. It reports unreadable files itself.
     if let TlsClient::Files { cert, .. } = &config.tls.client
         && let Ok(chain) = certs::read_certificates(cert)

@@ -17,14 +17,13 @@ use bytes::Bytes;
 use wal::{File, FileLayer, Io, IoLayer, Lock, RealIo};
 
 use super::{
-    refused,
+    open_error, refused,
     report::{Report, Verdict},
-    unfit,
 };
 use crate::NodeError;
 
 /// Maximum number of inspections of a changing log. The last result is used.
-const LOOKS_MAX: usize = 20;
+const ATTEMPTS_MAX: usize = 20;
 /// A file's tail is read backward in chunks of this size. Runs of zero chunks are not stored.
 const PIECE_BYTES: u64 = 4_096;
 /// Chunks that are read at once in unwritten regions.
@@ -33,29 +32,30 @@ const PIECES_AT_ONCE: u64 = 256;
 const LISTS: [&str; 3] = ["MANIFEST", "VOTE", "ARCHIVE"];
 
 /// Inspects the log in `dir` without modifying or locking it.
-pub(super) fn look(dir: &Path) -> Result<Report, NodeError> {
+pub(super) fn inspect_live(dir: &Path) -> Result<Report, NodeError> {
     let mut ends = BTreeMap::new();
     let mut before = None;
-    for _ in 1..LOOKS_MAX {
+    for _ in 1..ATTEMPTS_MAX {
         let lists = Lists::of(dir);
-        let found = look_once(dir, ends.clone());
-        let told = Told::of(&found);
-        if told.is_fine
-            || (before.as_ref() == Some(&(told.clone(), lists.clone())) && lists == Lists::of(dir))
+        let found = inspect_once(dir, ends.clone());
+        let attempt = Attempt::of(&found);
+        if attempt.is_fine
+            || (before.as_ref() == Some(&(attempt.clone(), lists.clone()))
+                && lists == Lists::of(dir))
         {
             return found;
         }
         if let Ok(report) = &found {
             ends = unsealed(report);
         }
-        before = Some((told, lists));
+        before = Some((attempt, lists));
     }
-    look_once(dir, ends)
+    inspect_once(dir, ends)
 }
 
-fn look_once(dir: &Path, ends: BTreeMap<String, u64>) -> Result<Report, NodeError> {
-    let disk = RealIo::read_only(dir).map_err(|error| unfit(dir, error))?;
-    let io: Arc<dyn Io> = Arc::new(Beside { disk, ends, still: Mutex::default() });
+fn inspect_once(dir: &Path, ends: BTreeMap<String, u64>) -> Result<Report, NodeError> {
+    let disk = RealIo::read_only(dir).map_err(|error| open_error(dir, error))?;
+    let io: Arc<dyn Io> = Arc::new(LiveIo { disk, ends, tail: Mutex::default() });
     let found = wal::inspect(&io).map_err(|error| refused(dir, error))?;
     Ok(Report::of(dir, found))
 }
@@ -70,12 +70,12 @@ fn unsealed(report: &Report) -> BTreeMap<String, u64> {
 
 /// The outcome of one inspection.
 #[derive(Clone, Debug, Eq, PartialEq)]
-struct Told {
+struct Attempt {
     is_fine: bool,
     complaints: Vec<String>,
 }
 
-impl Told {
+impl Attempt {
     fn of(found: &Result<Report, NodeError>) -> Self {
         match found {
             Ok(report) => {
@@ -109,20 +109,20 @@ impl Lists {
 
 /// An I/O layer that takes no lock and snapshots the tails of active segments.
 #[derive(Debug)]
-struct Beside {
+struct LiveIo {
     disk: RealIo,
     /// The files that may be written, with the offset where writes start.
     ends: BTreeMap<String, u64>,
     /// The tails of these files, as of their first opening.
-    still: Mutex<BTreeMap<String, Arc<Still>>>,
+    tail: Mutex<BTreeMap<String, Arc<TailCopy>>>,
 }
 
 #[derive(Debug)]
-struct Untaken;
+struct NoLock;
 
-impl Lock for Untaken {}
+impl Lock for NoLock {}
 
-impl IoLayer for Beside {
+impl IoLayer for LiveIo {
     fn below(&self) -> &dyn Io {
         &self.disk
     }
@@ -130,45 +130,45 @@ impl IoLayer for Beside {
     fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
         let file = self.disk.open(name)?;
         let Some(used_bytes) = self.ends.get(name) else { return Ok(file) };
-        let mut all = self.still.lock().unwrap_or_else(PoisonError::into_inner);
-        let still = match all.get(name) {
-            Some(still) => Arc::clone(still),
-            None => Arc::new(Still::of(&*file, *used_bytes)?),
+        let mut all = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
+        let tail = match all.get(name) {
+            Some(tail) => Arc::clone(tail),
+            None => Arc::new(TailCopy::of(&*file, *used_bytes)?),
         };
-        all.insert(name.to_owned(), Arc::clone(&still));
-        Ok(Box::new(StillFile { file, still }))
+        all.insert(name.to_owned(), Arc::clone(&tail));
+        Ok(Box::new(TailCopyFile { file, tail }))
     }
 
     fn lock(&self, _name: &str) -> io::Result<Box<dyn Lock>> {
-        Ok(Box::new(Untaken))
+        Ok(Box::new(NoLock))
     }
 }
 
 /// A snapshot of a file's tail.
 #[derive(Debug)]
-struct Still {
+struct TailCopy {
     /// The tail's offset, aligned to a chunk.
     first_byte: u64,
     /// The chunks by number. Missing chunks are zeros.
     pieces: BTreeMap<u64, Vec<u8>>,
 }
 
-impl Still {
+impl TailCopy {
     fn of(file: &dyn File, used_bytes: u64) -> io::Result<Self> {
         let (first, len) = (used_bytes / PIECE_BYTES, file.len()?);
-        let mut still = Self { first_byte: first * PIECE_BYTES, pieces: BTreeMap::new() };
+        let mut tail = Self { first_byte: first * PIECE_BYTES, pieces: BTreeMap::new() };
         let mut end = len.div_ceil(PIECE_BYTES);
         while end > first {
             let begin = end.saturating_sub(PIECES_AT_ONCE).max(first);
             if read(file, begin..end, len)?.iter().any(|byte| *byte != 0) {
                 for piece in (begin..end).rev() {
                     let bytes = read(file, piece..piece + 1, len)?;
-                    still.pieces.insert(piece, bytes);
+                    tail.pieces.insert(piece, bytes);
                 }
             }
             end = begin;
         }
-        Ok(still)
+        Ok(tail)
     }
 
     /// Copies the bytes at `offset`, which must be within the tail.
@@ -198,21 +198,21 @@ fn read(file: &dyn File, pieces: Range<u64>, len: u64) -> io::Result<Vec<u8>> {
 }
 
 #[derive(Debug)]
-struct StillFile {
+struct TailCopyFile {
     file: Box<dyn File>,
-    still: Arc<Still>,
+    tail: Arc<TailCopy>,
 }
 
-impl FileLayer for StillFile {
+impl FileLayer for TailCopyFile {
     fn below(&self) -> &dyn File {
         &*self.file
     }
 
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.file.read_at(buffer, offset)?;
-        let moving = to_usize(self.still.first_byte.saturating_sub(offset));
+        let moving = to_usize(self.tail.first_byte.saturating_sub(offset));
         if let Some(end) = buffer.get_mut(moving..) {
-            self.still.fill(end, offset.max(self.still.first_byte));
+            self.tail.fill(end, offset.max(self.tail.first_byte));
         }
         Ok(())
     }

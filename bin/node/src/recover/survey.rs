@@ -19,12 +19,11 @@ use crate::{
     NodeError,
     backup::{Head, Writer},
     config::Config,
-    durable::{self, Access},
+    durable_fs::{self, Access},
     fold::{command_of, fold_into},
     genesis::Genesis,
     history::{Start, StateError},
-    memory,
-    offline::{refused, unfit},
+    wal_command::{open_error, refused},
 };
 
 /// Bytes of entries that are folded at once.
@@ -40,7 +39,7 @@ const LOST_TEXT: &str =
 
 /// The cluster's state according to one data directory.
 #[derive(Clone, Debug)]
-pub(super) struct Found {
+pub(super) struct Findings {
     /// The last entry of the log.
     pub(super) last: EntryId,
     /// The members of the cluster at that entry.
@@ -63,8 +62,8 @@ pub(super) struct Found {
 
 /// A stopped node's data and its summary.
 #[derive(Debug)]
-pub(super) struct Remains {
-    pub(super) found: Found,
+pub(super) struct Survey {
+    pub(super) found: Findings,
     pub(super) state: chat::State,
     live: IndexSet,
     store: Store,
@@ -72,11 +71,11 @@ pub(super) struct Remains {
     _log: Log,
 }
 
-impl Remains {
+impl Survey {
     /// Reads the data directory in `config`.
     pub(super) fn of(config: &Config) -> Result<Self, NodeError> {
         let dir = &config.node.data_dir;
-        let disk = RealIo::read_only(dir).map_err(|error| unfit(dir, error))?;
+        let disk = RealIo::read_only(dir).map_err(|error| open_error(dir, error))?;
         let overlay = Overlay::over(Arc::new(disk)).map_err(|error| refused(dir, error))?;
         let io: Arc<dyn Io> = Arc::new(overlay);
         let genesis = Genesis::load(dir)?.ok_or_else(|| NodeError::NoGenesis(dir.clone()))?;
@@ -95,10 +94,10 @@ impl Remains {
         let live: IndexSet = state.live().collect();
         let mut faulty = recovery.faulty.iter();
         let doubt = faulty.find(|range| range.kind == FaultyKind::EndUnknown);
-        let found = Found {
+        let found = Findings {
             last: EntryId { term: Term(term), index: Index(index) },
             members,
-            memory: memory::look(dir),
+            memory: crate::memory::read_stopped(dir),
             time_us: state.time_us(),
             accounts: state.census().accounts,
             lost,
@@ -107,9 +106,9 @@ impl Remains {
             lost_texts: IndexSet::default(),
             newest_text_us: None,
         };
-        let mut remains = Self { found, state, live, store, _log: log };
-        remains.look_at_texts()?;
-        Ok(remains)
+        let mut survey = Self { found, state, live, store, _log: log };
+        survey.look_at_texts()?;
+        Ok(survey)
     }
 
     fn look_at_texts(&mut self) -> Result<(), NodeError> {
@@ -129,7 +128,7 @@ impl Remains {
 
     /// Writes everything as a valid backup, with a placeholder for each lost body.
     pub(super) fn write_backup(&self, path: &Path, cluster_name: &str) -> Result<(), NodeError> {
-        let Found { last, texts, time_us, .. } = &self.found;
+        let Findings { last, texts, time_us, .. } = &self.found;
         let head = Head {
             index: last.index.0,
             term: last.term.0,
@@ -137,7 +136,7 @@ impl Remains {
             entries: *texts,
             cluster_name: cluster_name.to_owned(),
         };
-        durable::write_file(path, Access::Private, |file| {
+        durable_fs::write_file(path, Access::Private, |file| {
             let mut out = Vec::with_capacity(2 * PIECE_BYTES);
             let mut flush = |out: &mut Vec<u8>, bytes_min: usize| {
                 if out.len() >= bytes_min {
@@ -186,19 +185,19 @@ impl Remains {
         mut take: impl FnMut(u64, Option<Entry>) -> Result<(), NodeError>,
     ) -> Result<(), NodeError> {
         loop {
-            let lot: Vec<u64> = wanted.by_ref().take(TEXTS_AT_ONCE).collect();
-            if lot.is_empty() {
+            let batch: Vec<u64> = wanted.by_ref().take(TEXTS_AT_ONCE).collect();
+            if batch.is_empty() {
                 return Ok(());
             }
-            let mut found = self.pick(&lot)?;
+            let mut found = self.pick(&batch)?;
             if found.is_none() {
                 // One of these texts is damaged: read them one by one to find out which.
-                let each = lot.iter().map(|index| self.pick(&[*index]));
+                let each = batch.iter().map(|index| self.pick(&[*index]));
                 let each = each.collect::<Result<Vec<_>, _>>()?;
                 found = Some(each.into_iter().flatten().flatten().collect());
             }
             let mut found = found.into_iter().flatten().peekable();
-            for index in lot {
+            for index in batch {
                 take(index, found.next_if(|entry| entry.index == index))?;
             }
         }

@@ -16,7 +16,7 @@ use wal::{Archive, Store};
 
 use super::{
     Signals, boot,
-    join::{self, Heard},
+    join::{self, PeerEvents},
 };
 use crate::{
     config::Config,
@@ -46,8 +46,11 @@ pub(super) async fn fetch(
         reason = chain(why),
         "the local history is lost: fetching it from the other nodes"
     );
-    let waiting: Arc<str> =
-        format!("node {} has lost its history and is fetching it from the other nodes", config.node.id).into();
+    let waiting: Arc<str> = format!(
+        "node {} has lost its history and is fetching it from the other nodes",
+        config.node.id
+    )
+    .into();
     let take = async {
         tokio::select! {
             taken = take(config) => taken.map(|()| true),
@@ -60,11 +63,11 @@ pub(super) async fn fetch(
 async fn take(config: &Config) -> Result<(), NodeError> {
     let opened = boot::Opened::new(config, &Metrics::new().disk)?;
     let reader = opened.log.reader();
-    let (transport, heard) = join::dial(config, opened.genesis.cluster)?;
-    let mut others = Others { transport, heard, up: BTreeMap::new(), asked: NodeId(0) };
+    let (transport, peer_events) = join::dial(config, opened.genesis.cluster)?;
+    let mut others = PeerClient { transport, peer_events, up: BTreeMap::new(), current: NodeId(0) };
     let first = reader.bounds().0;
     while !matches!(
-        others.ask(Want::Checkpoint).await,
+        others.request(Want::Checkpoint).await,
         Some(Given::Checkpoint(Some(id))) if id.index.saturating_add(1) >= first
     ) {
         others.turn().await;
@@ -83,11 +86,11 @@ async fn take(config: &Config) -> Result<(), NodeError> {
             Next::Done => return Ok(()),
             Next::Sift => history::sift(&mut transfer)?,
             Next::Forked(fork) => {
-                let halt = Halt::Forked { by: others.asked, fork };
+                let halt = Halt::Forked { by: others.current, fork };
                 return Err(CoreError::Halted { node: config.node.id, halt }.into());
             }
             Next::Ask(want) => {
-                let given = others.ask(want).await;
+                let given = others.request(want).await;
                 if !given.map_or(Ok(false), |given| transfer.take(given))? {
                     transfer.leave()?;
                     others.turn().await;
@@ -98,36 +101,36 @@ async fn take(config: &Config) -> Result<(), NodeError> {
 }
 
 /// The other nodes.
-struct Others {
+struct PeerClient {
     transport: Transport,
-    heard: Heard,
+    peer_events: PeerEvents,
     /// The nodes that are connected.
     up: BTreeMap<NodeId, VoterId>,
     /// The peer that currently receives the requests.
-    asked: NodeId,
+    current: NodeId,
 }
 
-impl Others {
+impl PeerClient {
     /// Sends a request and returns the response, or `None` on timeout or disconnection.
-    async fn ask(&mut self, want: Want) -> Option<Given> {
+    async fn request(&mut self, want: Want) -> Option<Given> {
         let until = Instant::now() + history::ANSWER_MAX;
         let mut is_sent = false;
         loop {
-            if let Some(voter) = self.up.get(&self.asked).filter(|_| !is_sent) {
+            if let Some(voter) = self.up.get(&self.current).filter(|_| !is_sent) {
                 self.transport.send(*voter, Lane::Bulk, Packet::Want(want));
                 is_sent = true;
             }
-            match timeout_at(until, self.heard.recv()).await.ok()?? {
+            match timeout_at(until, self.peer_events.recv()).await.ok()?? {
                 Event::Given { given, .. } if want.is_answered_by(&given) => return Some(given),
                 Event::Link { event: LinkEvent::Up(voter), .. } => {
                     self.up.insert(voter.node, voter);
-                    if !self.up.contains_key(&self.asked) {
-                        self.asked = voter.node;
+                    if !self.up.contains_key(&self.current) {
+                        self.current = voter.node;
                     }
                 }
                 Event::Link { peer, event: LinkEvent::Lost | LinkEvent::SteppedDown } => {
                     self.up.remove(&peer);
-                    if peer == self.asked {
+                    if peer == self.current {
                         return None;
                     }
                 }
@@ -145,9 +148,9 @@ impl Others {
 
     /// Switches to the next peer after a delay.
     async fn turn(&mut self) {
-        let after = (Bound::Excluded(self.asked), Bound::Unbounded);
+        let after = (Bound::Excluded(self.current), Bound::Unbounded);
         let next = self.up.range(after).chain(&self.up).next();
-        self.asked = next.map_or(self.asked, |(node, _)| *node);
+        self.current = next.map_or(self.current, |(node, _)| *node);
         sleep(PAUSE).await;
     }
 }

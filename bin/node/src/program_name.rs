@@ -28,8 +28,8 @@ const FOLLOWS: [&str; 12] = [
 pub(crate) fn name() -> &'static str {
     static NAME: OnceLock<&str> = OnceLock::new();
     NAME.get_or_init(|| {
-        let called = env::args_os().next().unwrap_or_default();
-        if Path::new(&called).file_name().is_some_and(|name| name == INSTALLED) {
+        let argv0 = env::args_os().next().unwrap_or_default();
+        if Path::new(&argv0).file_name().is_some_and(|name| name == INSTALLED) {
             INSTALLED
         } else {
             BUILT

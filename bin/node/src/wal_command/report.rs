@@ -237,7 +237,11 @@ impl Fault {
             return Self { file: name_of(path), byte: Some(*offset), what: damage.to_string() };
         }
         if let Error::Missing { path } = error {
-            return Self { file: name_of(path), byte: None, what: "the file is missing".to_owned() };
+            return Self {
+                file: name_of(path),
+                byte: None,
+                what: "the file is missing".to_owned(),
+            };
         }
         if let Error::Io { action, path, source } = error {
             let what = format!("cannot {action}: {source}");

@@ -15,12 +15,12 @@ use tests::{
 
 use crate::{
     PROGRAMS,
-    crashes::{general, talking_cluster},
-    membership::{Desk, seen},
+    crashes::{cluster_with_channel, general},
+    membership::{OwnerCli, seen},
 };
 
 /// Longer than a node needs to persist its peers' watermarks.
-pub(crate) const WRITTEN_DOWN: Duration = Duration::from_millis(800);
+pub(crate) const WATERMARKS_PERSISTED: Duration = Duration::from_millis(800);
 
 pub(crate) fn copy(from: &Path, to: &Path) {
     let copied = Command::new("cp").arg("-r").args([from, to]).status().unwrap();
@@ -28,7 +28,7 @@ pub(crate) fn copy(from: &Path, to: &Path) {
 }
 
 /// Restores a stopped node's data directory from a snapshot.
-pub(crate) fn put_back(cluster: &Cluster, id: u64, then: &Path) {
+pub(crate) fn restore_snapshot(cluster: &Cluster, id: u64, then: &Path) {
     let data = cluster.node_dir(id).join("data");
     fs::remove_dir_all(&data).unwrap();
     copy(then, &data);
@@ -56,7 +56,7 @@ async fn all_are_there(cluster: &Cluster, owner: &chatctl::Client, count: usize)
 /// Both would acknowledge writes as the same node, so a write that seems replicated could be lost with one disk.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clone_of_a_running_node_is_rejected() {
-    let (cluster, owner) = talking_cluster(3).await;
+    let (cluster, owner) = cluster_with_channel(3).await;
     say(&owner, 0, 5).await;
     let twin = cluster.dir().join("twin");
     copy(&cluster.node_dir(2), &twin);
@@ -87,7 +87,7 @@ async fn a_clone_of_a_running_node_is_rejected() {
 /// Stores that lost acknowledged entries are repaired by the one that has them, even if they are a majority.
 #[tokio::test(flavor = "multi_thread")]
 async fn restoring_older_snapshots_loses_nothing() {
-    let (mut cluster, owner) = talking_cluster(3).await;
+    let (mut cluster, owner) = cluster_with_channel(3).await;
     say(&owner, 0, 5).await;
     let old = tempfile::tempdir().unwrap();
     let then = |id: u64| old.path().join(id.to_string());
@@ -97,20 +97,22 @@ async fn restoring_older_snapshots_loses_nothing() {
     }
     cluster.spawn_all().await;
     say(&owner, 5, 25).await;
-    tokio::time::sleep(WRITTEN_DOWN).await;
+    tokio::time::sleep(WATERMARKS_PERSISTED).await;
 
     cluster.kill(2);
-    put_back(&cluster, 2, &then(2));
+    restore_snapshot(&cluster, 2, &then(2));
     cluster.spawn(2);
     cluster.ready(2).await;
     all_are_there(&cluster, &owner, 25).await;
     let lacks = "put back from an older copy";
-    eventually("the rollback is logged", async || [1, 3].iter().any(|id| cluster.said(*id).contains(lacks)))
-        .await;
+    eventually("the rollback is logged", async || {
+        [1, 3].iter().any(|id| cluster.said(*id).contains(lacks))
+    })
+    .await;
 
     cluster.kill_all(&[1, 2, 3]);
-    put_back(&cluster, 1, &then(1));
-    put_back(&cluster, 2, &then(2));
+    restore_snapshot(&cluster, 1, &then(1));
+    restore_snapshot(&cluster, 2, &then(2));
     cluster.spawn_all().await;
     say(&owner, 25, 30).await;
     all_are_there(&cluster, &owner, 30).await;
@@ -122,7 +124,7 @@ const SLOW_START: Duration = Duration::from_millis(1_500);
 /// Its snapshot lists it as the sole voter, but the other nodes have a newer configuration.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_restored_from_its_single_node_days_does_not_lead() {
-    let (mut cluster, owner) = talking_cluster(1).await;
+    let (mut cluster, owner) = cluster_with_channel(1).await;
     say(&owner, 0, 5).await;
     let old = tempfile::tempdir().unwrap();
     cluster.kill(1);
@@ -130,22 +132,19 @@ async fn a_node_restored_from_its_single_node_days_does_not_lead() {
     cluster.spawn(1);
     cluster.ready(1).await;
     let newcomers = [cluster.issue(), cluster.issue()];
-    let desk = Desk::login(&cluster);
+    let cli = OwnerCli::login(&cluster);
     for (id, peer) in &newcomers {
         cluster.spawn(*id);
         let client = cluster.url(*id).to_owned();
         let id = id.to_string();
-        desk.told(
-            &cluster,
-            &["cluster", "add", &id, "--peer", peer, "--client", &client, "--wait"],
-        );
+        cli.told(&cluster, &["cluster", "add", &id, "--peer", peer, "--client", &client, "--wait"]);
     }
     let owner = cluster.client_with(&[1, 2, 3], owner.token());
     say(&owner, 5, 10).await;
-    tokio::time::sleep(WRITTEN_DOWN).await;
+    tokio::time::sleep(WATERMARKS_PERSISTED).await;
 
     cluster.kill(1);
-    put_back(&cluster, 1, &old.path().join("alone"));
+    restore_snapshot(&cluster, 1, &old.path().join("alone"));
     // Startup outlasts the wait for peers, as with a large state. That time must not count towards the wait.
     let alive = fs::File::create(cluster.node_dir(1).join("data/ALIVE")).unwrap();
     alive.lock().unwrap();
@@ -162,7 +161,9 @@ async fn a_node_restored_from_its_single_node_days_does_not_lead() {
     assert!(!said.split_at(before).1.contains("role=Leader"), "{said}");
     let lacks = "put back from an older copy";
     assert!([2, 3].into_iter().any(|id| cluster.said(id).contains(lacks)), "both sides log it");
-    seen(&owner, "another node is the leader", |status| status.leader.is_some_and(|leader| leader != 1))
-        .await;
+    seen(&owner, "another node is the leader", |status| {
+        status.leader.is_some_and(|leader| leader != 1)
+    })
+    .await;
     say(&owner, 10, 12).await;
 }

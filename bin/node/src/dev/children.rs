@@ -16,7 +16,7 @@ use tokio::{
     sync::mpsc,
 };
 
-use super::{Event, PARENT_VARIABLE, picture, prepare::Cluster, probe};
+use super::{Event, PARENT_VARIABLE, prepare::Cluster, probe, status};
 use crate::NodeError;
 
 /// Capacity of a child's signal queue; ample for typed commands.
@@ -24,7 +24,7 @@ const SIGNALS_MAX: usize = 16;
 
 /// All nodes of the cluster.
 #[derive(Debug)]
-pub(super) struct Fleet<'a> {
+pub(super) struct Children<'a> {
     cluster: &'a Cluster,
     events: mpsc::Sender<Event>,
     running: BTreeMap<NodeId, Running>,
@@ -38,7 +38,7 @@ struct Running {
     restart: bool,
 }
 
-impl<'a> Fleet<'a> {
+impl<'a> Children<'a> {
     /// Creates the set, with no node running.
     pub(super) fn new(cluster: &'a Cluster, events: mpsc::Sender<Event>) -> Self {
         Self { cluster, events, running: BTreeMap::new() }
@@ -120,7 +120,7 @@ impl<'a> Fleet<'a> {
         assert!(!self.running.contains_key(&node), "node {node} runs already");
         let mut child = spawn(self.cluster, node)?;
         if let Some(output) = child.stdout.take() {
-            tokio::spawn(picture::listen(node, output, self.events.clone()).boxed());
+            tokio::spawn(status::listen(node, output, self.events.clone()).boxed());
         }
         let pid = child.id().expect("the child has not been reaped");
         let pid_file = self.cluster.pid_file(node);
@@ -141,8 +141,8 @@ impl<'a> Fleet<'a> {
 
 fn send(running: &Running, signal: Signal) {
     if let Err(error) = running.signals.try_send(signal) {
-        // A full channel has as many signals under way already; a closed one means that the child has ended, and
-        // an event says so.
+        // A full channel already has enough signals queued. A closed one means that the child has exited, which an
+        // event reports.
         tracing::debug!(pid = running.pid, %error, "no signal was sent");
     }
 }
@@ -155,7 +155,7 @@ fn spawn(cluster: &Cluster, node: NodeId) -> Result<Child, NodeError> {
     Command::new("/proc/self/exe")
         .arg0("node")
         .arg("--config")
-        .arg(cluster.folder(node).join("node.toml"))
+        .arg(cluster.node_dir(node).join("node.toml"))
         .env(PARENT_VARIABLE, std::process::id().to_string())
         .stdin(Stdio::null())
         .stdout(Stdio::piped())

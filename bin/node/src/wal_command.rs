@@ -5,8 +5,8 @@
 //! - the `wal` crate, not this module, determines a log's contents and integrity;
 //! - the full report is printed before the command fails.
 
-mod beside;
 mod changes;
+mod live_inspect;
 mod repair;
 mod report;
 #[cfg(test)]
@@ -26,7 +26,7 @@ const WANTED: &str = "pass a node's data directory (`data_dir` in its node.toml)
 
 /// The result of a command.
 #[derive(Debug)]
-struct Answer {
+struct CommandOutput {
     /// The text for stdout.
     text: String,
     /// Determines the exit code.
@@ -35,26 +35,26 @@ struct Answer {
 
 /// Run the command.
 pub(crate) fn command(command: &WalCommand) -> Result<(), NodeError> {
-    let answer = answer(command)?;
-    say(&answer.text)?;
-    answer.outcome
+    let output = execute(command)?;
+    say(&output.text)?;
+    output.outcome
 }
 
-fn answer(command: &WalCommand) -> Result<Answer, NodeError> {
+fn execute(command: &WalCommand) -> Result<CommandOutput, NodeError> {
     match command {
         WalCommand::Inspect(args) => {
-            let report = beside::look(&args.data_dir)?;
-            Ok(Answer::of(&report, args.json, text::inspected))
+            let report = live_inspect::inspect_live(&args.data_dir)?;
+            Ok(CommandOutput::of(&report, args.json, text::inspected))
         }
         WalCommand::Verify(args) => {
             let report = Report::of(&args.data_dir, verify::verify(&args.data_dir)?);
-            Ok(Answer::of(&report, args.json, text::verified))
+            Ok(CommandOutput::of(&report, args.json, text::verified))
         }
         WalCommand::Repair(args) => repair::repair(args),
     }
 }
 
-impl Answer {
+impl CommandOutput {
     fn of(report: &Report, json: bool, text: fn(&Report) -> String) -> Self {
         Self { text: if json { to_json(report) } else { text(report) }, outcome: outcome(report) }
     }
@@ -81,12 +81,12 @@ fn to_json(told: &impl Serialize) -> String {
 }
 
 /// Inspects the log in `dir`, read-only.
-fn look(dir: &Path) -> Result<Inspection, NodeError> {
-    let io: Arc<dyn Io> = Arc::new(RealIo::read_only(dir).map_err(|error| unfit(dir, error))?);
+fn inspect(dir: &Path) -> Result<Inspection, NodeError> {
+    let io: Arc<dyn Io> = Arc::new(RealIo::read_only(dir).map_err(|error| open_error(dir, error))?);
     wal::inspect(&io).map_err(|error| refused(dir, error))
 }
 
-pub(crate) fn unfit(dir: &Path, error: std::io::Error) -> NodeError {
+pub(crate) fn open_error(dir: &Path, error: std::io::Error) -> NodeError {
     let shown = dir.display();
     if error.kind() == ErrorKind::NotFound {
         return NodeError::Usage(format!("there is no directory {shown}"));

@@ -18,7 +18,10 @@ pub(super) fn inspected(report: &Report) -> String {
         if report.end != Some(End::Stopped) {
             text.push_str("\nThere is no shutdown record. This is normal for a running node.");
         }
-        line(&mut text, format_args!("\nThe log can be opened. To check every byte: node wal verify {dir}"));
+        line(
+            &mut text,
+            format_args!("\nThe log can be opened. To check every byte: node wal verify {dir}"),
+        );
     }
     text
 }
@@ -40,7 +43,7 @@ pub(super) fn verified(report: &Report) -> String {
     }
     let read = format!("{} in {count} segment{}, {batches} batches", size(bytes), plural(count));
     line(&mut text, format_args!("  read      {read}"));
-    line(&mut text, format_args!("  archive   {}", behind(&report.archive)));
+    line(&mut text, format_args!("  archive   {}", describe_archive(&report.archive)));
     let lacking = report.segments.iter().filter(|segment| {
         segment.state == "sealed" && segment.footer.is_some_and(|footer| footer != "good")
     });
@@ -78,7 +81,7 @@ fn head(text: &mut String, report: &Report) {
         field("disks", &newest(disks));
         field("configs", &newest(contents.configs.iter().map(u64::to_string)));
     }
-    field("archive", &behind(&report.archive));
+    field("archive", &describe_archive(&report.archive));
     field("MANIFEST", &slots(&report.manifest));
     let voted = report.voted.as_ref().map(|voted| format!("; {}", term(voted)));
     field("VOTE", &format!("{}{}", slots(&report.vote), voted.unwrap_or_default()));
@@ -111,7 +114,7 @@ fn entries(contents: &Contents) -> String {
     format!("{first_index} to {last_index}, the last of term {last_term}")
 }
 
-fn behind(archive: &Archive) -> String {
+fn describe_archive(archive: &Archive) -> String {
     if archive.checkpoints.is_empty() {
         return if archive.faults.is_empty() { "nothing" } else { "unreadable" }.to_owned();
     }

@@ -4,16 +4,16 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Descriptors needed in addition to client connections: the log, sockets and the runtime.
-const FILES_ELSE: u64 = 256;
+const OTHER_FILES: u64 = 256;
 
 /// Raises the soft limit to fit this many connections, up to the hard limit.
 pub(super) fn allow(connections_max: u64) {
     let limit = getrlimit(Resource::Nofile);
-    let Some(raised) = raised(limit, connections_max + FILES_ELSE) else { return };
+    let Some(raised) = raised(limit, connections_max + OTHER_FILES) else { return };
     if let Err(error) = setrlimit(Resource::Nofile, raised) {
         tracing::warn!(%error, "cannot raise the open file limit");
     }
-    if let Some(allowed) = raised.current.filter(|allowed| *allowed < connections_max + FILES_ELSE)
+    if let Some(allowed) = raised.current.filter(|allowed| *allowed < connections_max + OTHER_FILES)
     {
         tracing::warn!(
             allowed,

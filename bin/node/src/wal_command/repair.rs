@@ -10,11 +10,11 @@ use serde::Serialize;
 use wal::{Io, Log, Options, Overlay, RealIo};
 
 use super::{
-    Answer,
+    CommandOutput,
     changes::{Action, Change, Recorder},
-    look, outcome, refused,
+    inspect, open_error, outcome, refused,
     report::{Report, Slots, Verdict},
-    text, to_json, unfit,
+    text, to_json,
 };
 use crate::{NodeError, args::WalRepairArgs};
 
@@ -27,30 +27,30 @@ struct Repair {
     log: Report,
 }
 
-pub(super) fn repair(args: &WalRepairArgs) -> Result<Answer, NodeError> {
+pub(super) fn repair(args: &WalRepairArgs) -> Result<CommandOutput, NodeError> {
     let dir = &args.log.data_dir;
-    let before = Report::of(dir, look(dir)?);
-    let disk = RealIo::read_only(dir).map_err(|error| unfit(dir, error))?;
+    let before = Report::of(dir, inspect(dir)?);
+    let disk = RealIo::read_only(dir).map_err(|error| open_error(dir, error))?;
     let overlay = Overlay::over(Arc::new(disk)).map_err(|error| refused(dir, error))?;
-    let (overlay, planned) = mend(dir, Arc::new(overlay), true)?;
-    let planned = worth_it(planned, &before);
+    let (overlay, planned) = repair_by_opening(dir, Arc::new(overlay), true)?;
+    let planned = significant(planned, &before);
     let done = if args.dry_run || planned.is_empty() {
         let found = wal::inspect(&overlay).map_err(|error| refused(dir, error))?;
         Repair { dry_run: args.dry_run, changes: planned, log: Report::of(dir, found) }
     } else {
         drop(overlay);
-        let disk = RealIo::new(dir).map_err(|error| unfit(dir, error))?;
-        let (_, changes) = mend(dir, Arc::new(disk), false)?;
-        let changes = worth_it(changes, &before);
-        Repair { dry_run: false, changes, log: Report::of(dir, look(dir)?) }
+        let disk = RealIo::new(dir).map_err(|error| open_error(dir, error))?;
+        let (_, changes) = repair_by_opening(dir, Arc::new(disk), false)?;
+        let changes = significant(changes, &before);
+        Repair { dry_run: false, changes, log: Report::of(dir, inspect(dir)?) }
     };
     let outcome = outcome(&done.log);
     let text = if args.log.json { to_json(&done) } else { done.to_text() };
-    Ok(Answer { text, outcome })
+    Ok(CommandOutput { text, outcome })
 }
 
 /// Repairs the log in `io` by opening it. A log that cannot be opened is left unchanged.
-fn mend(
+fn repair_by_opening(
     dir: &Path,
     io: Arc<dyn Io>,
     is_planned: bool,
@@ -58,8 +58,8 @@ fn mend(
     let recorder = Arc::new(Recorder::over(Arc::clone(&io)));
     let options = Options { spare_segments: 0, ..Options::default() };
     let opened = Log::open(Arc::clone(&recorder) as Arc<dyn Io>, options);
-    let mended = opened.and_then(|(mut log, _)| log.upkeep());
-    match mended {
+    let repaired = opened.and_then(|(mut log, _)| log.upkeep());
+    match repaired {
         Ok(()) | Err(wal::Error::Damaged { .. }) => Ok((io, recorder.changes())),
         // The report will show that the log cannot be repaired. The overlay's changes are discarded.
         Err(wal::Error::Io { source, .. })
@@ -72,17 +72,17 @@ fn mend(
 }
 
 /// Filters out the changes that every opening makes.
-fn worth_it(mut changes: Vec<Change>, before: &Report) -> Vec<Change> {
+fn significant(mut changes: Vec<Change>, before: &Report) -> Vec<Change> {
     changes.retain(|change| match (&*change.file, change.action) {
-        ("MANIFEST", Action::Written) => is_mended(&before.manifest, change),
-        ("VOTE", Action::Written) => is_mended(&before.vote, change),
+        ("MANIFEST", Action::Written) => repairs_slot(&before.manifest, change),
+        ("VOTE", Action::Written) => repairs_slot(&before.vote, change),
         (_, Action::Made | Action::Removed | Action::Cut | Action::Written) => true,
     });
     changes
 }
 
 /// Whether the written slot was stale or unreadable.
-fn is_mended(before: &Slots, change: &Change) -> bool {
+fn repairs_slot(before: &Slots, change: &Change) -> bool {
     let newest = before.slots.iter().map(|slot| slot.seq).max().flatten();
     let slot = before.slots.get(usize::from(change.first_byte > 0));
     slot.is_none_or(|slot| slot.seq.is_none() || slot.seq < newest)

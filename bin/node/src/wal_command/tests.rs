@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use wal::{Archive, Entry, EntryKind, HardState, Identity, Io, Log, Op, Options, RealIo, Vote};
 
-use super::{Answer, answer};
+use super::{CommandOutput, execute};
 use crate::args::{Cli, Command};
 
 const FIRST: &str = "seg-00000000000000000001.wal";
@@ -91,8 +91,10 @@ fn ask(command: &str) -> (String, u8) {
     let Some(Command::Wal(command)) = Cli::parse_from(words.split(' ')).command else {
         panic!("{words} is no such command");
     };
-    match answer(&command) {
-        Ok(Answer { text, outcome }) => (text, outcome.map_or_else(|e| e.exit_code(), |()| 0)),
+    match execute(&command) {
+        Ok(CommandOutput { text, outcome }) => {
+            (text, outcome.map_or_else(|e| e.exit_code(), |()| 0))
+        }
         Err(error) => (error.to_string(), error.exit_code()),
     }
 }
@@ -354,7 +356,9 @@ fn a_bad_slot_is_reported_and_repaired() {
         let (text, code) = data.ask("repair");
         assert_eq!(code, 0, "{text}");
         assert!(
-            text.ends_with(&format!("  {name}: a bad slot was rewritten\n\nThe log is now intact.\n")),
+            text.ends_with(&format!(
+                "  {name}: a bad slot was rewritten\n\nThe log is now intact.\n"
+            )),
             "{text}"
         );
         let (text, code) = data.ask("repair");
@@ -454,8 +458,5 @@ fn inspect_works_during_concurrent_writes() {
     });
     assert!(written.into_inner() > 10, "it was written to meanwhile");
     let (text, code) = data.ask("inspect");
-    assert!(
-        code == 0 && text.contains("This is normal for a running node"),
-        "{text}"
-    );
+    assert!(code == 0 && text.contains("This is normal for a running node"), "{text}");
 }
