@@ -88,7 +88,7 @@ impl Reload {
             // A retry that fails for the same reason is not logged again.
             Some(_) if fault == previous => {}
             Some(reason) => {
-                tracing::warn!(reason, "cannot reload the certificates: keeping the current ones")
+                tracing::warn!(reason, "cannot reload the certificates: keeping the current ones");
             }
         }
     }
