@@ -1,12 +1,11 @@
-//! The page in a real browser: people talk through it while the nodes behind it are killed.
+//! End-to-end tests of the web client in a real browser, including node failures.
 //!
-//! Every test starts a cluster of three real nodes and plays one script of `scenarios/` in headless
-//! Chromium, with a fresh profile for every person. Whatever a page writes to its console as an
-//! error, throws, or is refused by its content security policy fails the test, as does any request
-//! to a host outside the cluster.
+//! Every test starts a cluster of three real nodes and runs one script from `scenarios/` in headless Chromium, with
+//! a fresh profile per user. A console error, an uncaught exception, a content security policy violation or a
+//! request to a host outside the cluster fails the test.
 //!
-//! - `page`: what the nodes serve: headers, tags, the same page everywhere
-//! - `scenarios`: what people do on it
+//! - `page`: HTTP headers, `ETag`s, and identical content on every node
+//! - `scenarios`: user workflows
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
@@ -15,5 +14,5 @@ mod scenarios;
 
 use tests::cluster::Programs;
 
-/// The programs, built together with these tests.
+/// The binaries built with these tests.
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_victim") };

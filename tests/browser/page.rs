@@ -1,5 +1,4 @@
-//! What the nodes serve to a browser: the headers that hold the page to its word, and the tags by
-//! which a browser asks whether its copy is still good.
+//! Security headers and `ETag` revalidation of the web client's assets.
 
 use reqwest::{
     Client, Response, StatusCode,
@@ -24,7 +23,7 @@ async fn get(http: &Client, url: &str) -> Response {
     response
 }
 
-/// What the page's markup loads from its own node.
+/// Returns the URLs of the assets that the HTML references.
 fn parts(page: &str) -> Vec<String> {
     let mut parts = Vec::new();
     for attribute in ["src=\"", "href=\""] {
@@ -36,7 +35,7 @@ fn parts(page: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_serves_the_same_page_under_a_strict_policy() {
+async fn every_node_serves_the_same_web_client_with_a_strict_csp() {
     let cluster = Cluster::start(PROGRAMS, 3).await;
     let http = cluster.http();
     let mut pages = Vec::new();
@@ -48,20 +47,20 @@ async fn every_node_serves_the_same_page_under_a_strict_policy() {
         check_policy(&header(&response, CONTENT_SECURITY_POLICY), &cluster);
         pages.push(response.text().await.unwrap());
     }
-    assert!(pages.iter().all(|page| *page == pages[0]), "one page for all nodes");
-    assert!(!parts(&pages[0]).is_empty(), "the page loads something");
+    assert!(pages.iter().all(|page| *page == pages[0]), "all nodes serve the same HTML");
+    assert!(!parts(&pages[0]).is_empty(), "the HTML references assets");
     for inline in ["<script>", "<style ", " onclick=\"", " onload=\"", " style=\""] {
-        assert!(!pages[0].contains(inline), "the page holds {inline}");
+        assert!(!pages[0].contains(inline), "the HTML contains {inline}");
     }
     for id in cluster.ids() {
         for part in parts(&pages[0]).iter().chain([&"/".to_owned()]) {
-            assert!(part.starts_with('/') && !part.starts_with("//"), "{part} is of the node");
+            assert!(part.starts_with('/') && !part.starts_with("//"), "{part} must be same-origin");
             check_tag(&http, &format!("{}{part}", cluster.url(id))).await;
         }
     }
 }
 
-/// Nothing but the page's own parts and the cluster's nodes, and no markup made from text.
+/// Checks that the policy allows only the client's own assets and the cluster's nodes, and requires Trusted Types.
 fn check_policy(policy: &str, cluster: &Cluster) {
     let rules: Vec<(&str, Vec<&str>)> = policy
         .split(';')
@@ -76,10 +75,10 @@ fn check_policy(policy: &str, cluster: &Cluster) {
     };
     assert_eq!(rule("default-src"), ["'none'"]);
     for kind in ["script-src", "style-src"] {
-        let [only] = rule(kind)[..] else { panic!("one {kind}, that of the page: {policy}") };
+        let [only] = rule(kind)[..] else { panic!("expected exactly one {kind}: {policy}") };
         assert!(only.starts_with("'sha256-"), "{policy}");
     }
-    // Pictures come with a token, and so by addresses of the page itself; nothing else does.
+    // Images need a token, so they are fetched and shown as `blob:` URLs. Nothing else is.
     assert_eq!(rule("img-src"), ["'self'", "data:", "blob:"]);
     assert_eq!(policy.matches("blob:").count(), 1, "{policy}");
     assert_eq!(rule("base-uri"), ["'none'"]);
@@ -97,10 +96,10 @@ fn check_policy(policy: &str, cluster: &Cluster) {
     let mut reached = rule("connect-src");
     reached.sort_unstable();
     wanted.sort_unstable();
-    assert_eq!(reached, wanted, "whom the page may speak with");
+    assert_eq!(reached, wanted, "allowed connect-src origins");
 }
 
-/// A browser asks each time, and gets the content again only when it has changed.
+/// Checks that a browser must revalidate, and downloads the content again only if it changed.
 async fn check_tag(http: &Client, url: &str) {
     let response = get(http, url).await;
     assert_eq!(header(&response, CACHE_CONTROL), "no-cache", "{url}");

@@ -1,4 +1,4 @@
-//! What people do on the page: one script of `scenarios/` each, on three nodes of its own.
+//! Browser scenarios. Each test runs one script from `scenarios/` on its own cluster.
 
 use std::process::Command;
 
@@ -22,7 +22,7 @@ async fn on_three_nodes(scenario: &str) {
 
 /// The browser refuses what the policy forbids.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_policy_holds_in_a_browser() {
+async fn browser_enforces_the_csp() {
     on_three_nodes("policy").await;
 }
 
@@ -33,39 +33,40 @@ async fn two_people_talk_through_two_nodes() {
     on_three_nodes("talk").await;
 }
 
-/// The first unread message is in sight after opening, a reload, a link, a sleep, and with late answers.
+/// The first unread message is visible after opening, reloading, following a link or waking, and with slow
+/// responses.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unread_conversation_opens_where_reading_stopped() {
     on_three_nodes("unread").await;
 }
 
-/// The team's name, conversations in sections that keep their order, a beginning for who is new.
+/// The team name, sidebar sections with a stable order, and onboarding for new users.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_list_is_calm_and_leads_on() {
+async fn sidebar_is_stable_and_guides_new_users() {
     on_three_nodes("frame").await;
 }
 
-/// Marked texts, code, copying, completing.
+/// Markdown, code blocks, copying and autocompletion.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_team_talks_all_day() {
+async fn formatting_and_autocompletion_work() {
     on_three_nodes("day").await;
 }
 
-/// Notifications of a page out of view; the keyboard alone.
+/// Notifications from a background tab, and keyboard navigation.
 #[tokio::test(flavor = "multi_thread")]
-async fn people_are_called_and_get_there_by_keys() {
+async fn notifications_and_keyboard_navigation_work() {
     on_three_nodes("calls").await;
 }
 
 /// Reactions, mentions, threads, unread again, pins, saved messages, while the leader dies.
 #[tokio::test(flavor = "multi_thread")]
-async fn more_is_done_with_messages_than_writing() {
+async fn reactions_threads_and_pins_survive_failover() {
     on_three_nodes("threads").await;
 }
 
-/// Files and pictures, chosen, pasted and dropped, while the node that takes them dies.
+/// Files and images are selected, pasted and dropped while the receiving node dies.
 #[tokio::test(flavor = "multi_thread")]
-async fn files_go_with_messages() {
+async fn attachments_survive_node_failure() {
     on_three_nodes("files").await;
 }
 
@@ -93,46 +94,46 @@ async fn large_files_are_uploaded_through_nginx() {
     play(&mut cluster, "nginx", urls).await;
 }
 
-/// Texts are found from anywhere, and opened at their place, while the serving node dies.
+/// Search finds a message from any view and jumps to it while the serving node dies.
 #[tokio::test(flavor = "multi_thread")]
-async fn messages_are_found_by_their_texts() {
+async fn search_finds_and_opens_messages() {
     on_three_nodes("search").await;
 }
 
-/// Pictures of people, and the team's own emoji in texts and reactions.
+/// Avatars, and custom emoji in messages and reactions.
 #[tokio::test(flavor = "multi_thread")]
-async fn people_have_pictures_and_the_team_its_emoji() {
+async fn avatars_and_custom_emoji_are_shown() {
     on_three_nodes("faces").await;
 }
 
-/// Thirty conversations and 800 messages: times, bytes, and nothing that jumps.
+/// Thirty conversations and 800 messages: latency, transfer size and layout shifts.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_page_keeps_its_pace() {
+async fn web_client_meets_its_performance_budget() {
     on_three_nodes("pace").await;
 }
 
-/// One conversation more than are listed at first.
+/// One conversation more than the initial list shows.
 #[tokio::test(flavor = "multi_thread")]
-async fn very_many_conversations_are_listed_when_asked() {
+async fn long_conversation_list_loads_on_demand() {
     if can_play().await {
         let mut cluster = Cluster::start(PROGRAMS, 1).await;
         play(&mut cluster, "many", json!({"conversations": 201})).await;
     }
 }
 
-/// The browser's language, and the one that somebody chose.
+/// The browser's language, and a language that the user selects.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_page_speaks_german() {
+async fn web_client_is_localized_in_german() {
     on_three_nodes("language").await;
 }
 
-/// Invited by a link, made admin, suspended and back; a channel renamed, rid of a secret, archived.
+/// A user is invited, made admin, suspended and unsuspended. A channel is renamed, moderated and archived.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_team_is_founded_and_looked_after() {
+async fn team_is_created_and_administered() {
     on_three_nodes("team").await;
 }
 
-/// A private channel, the keyboard alone, a new password, two screens of one account.
+/// A private channel, keyboard-only use, a password change, and two sessions of one account.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_account_is_managed_from_two_screens() {
     on_three_nodes("manage").await;
@@ -150,7 +151,7 @@ async fn a_conversation_survives_its_nodes() {
     on_three_nodes("failover").await;
 }
 
-/// One name leads to three nodes, whose own certificates the browser does not take; two of them die.
+/// One host name resolves to three nodes whose cluster certificates the browser does not trust. Two of them die.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_address_outlives_its_nodes() {
     if !can_play().await || !can_name().await {
@@ -161,7 +162,7 @@ async fn one_address_outlives_its_nodes() {
     play(&mut cluster, "one_name", Value::Null).await;
 }
 
-/// A socket dies in silence while its node answers.
+/// A WebSocket dies silently while its node stays responsive.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_connection_is_noticed_and_replaced() {
     on_three_nodes("asleep").await;
@@ -173,9 +174,9 @@ async fn a_faulty_proxy_is_named() {
     on_three_nodes("proxy").await;
 }
 
-/// Hostile texts are text.
+/// Malicious message bodies are rendered as plain text.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_others_wrote_is_shown_and_never_run() {
+async fn user_content_is_never_executed() {
     on_three_nodes("content").await;
 }
 
@@ -197,28 +198,28 @@ async fn a_phone_goes_from_the_list_to_a_conversation_and_back() {
     on_three_nodes("phone").await;
 }
 
-/// Roles, what is survived, and a dead node.
+/// The cluster view shows roles, fault tolerance and a dead node.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_cluster_view_shows_a_dead_node() {
     on_three_nodes("cluster").await;
 }
 
-/// Rust is enough to test the rest: what else is needed is named, and that fails nothing.
+/// The other tests need only Rust: a missing prerequisite is reported and fails nothing.
 #[test]
-fn a_machine_without_a_browser_is_told_what_brings_one() {
+fn missing_browser_is_reported_with_an_install_hint() {
     let mut other = Command::new(std::env::current_exe().unwrap());
     other.args(["--exact", "scenarios::the_policy_holds_in_a_browser"]);
     let output = other.env("PATH", "/nowhere").env_remove(MUST_RUN).output().unwrap();
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.success(), "{said}");
     assert!(
-        said.contains("LEFT OUT: the page in a browser, since chromium-headless-shell is missing"),
+        said.contains("SKIPPED: browser tests, because chromium-headless-shell is missing"),
         "{said}"
     );
     assert!(said.contains("apt-get install"), "{said}");
 }
 
 #[tokio::test]
-async fn the_pages_modules_pass_their_own_tests() {
+async fn web_client_unit_tests_pass() {
     unit_tests().await;
 }

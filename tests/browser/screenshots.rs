@@ -1,4 +1,4 @@
-//! The README's pictures: `cargo screenshots` takes them again, from a real cluster of three.
+//! Regenerates the README's screenshots from a real three-node cluster: `cargo screenshots`.
 
 use serde_json::json;
 use tests::{

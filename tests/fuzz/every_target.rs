@@ -1,5 +1,5 @@
-//! Every fuzz target over its corpus, and over a fixed number of mutations of it: so that targets and
-//! corpus never rot. With coverage: `cargo fuzz-all`.
+//! Runs every fuzz target on its corpus and on a fixed number of mutations, which keeps both working. For
+//! coverage-guided fuzzing, use `cargo fuzz-all`.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -13,17 +13,17 @@ use tests::{
 
 /// The largest input that is tried.
 const INPUT_BYTES_MAX: usize = 4096;
-/// Those that only a build with bin/node has.
+/// Targets that exist only when bin/node is built in.
 const NODE_TARGETS: [&str; 6] =
     ["node_toml", "genesis", "backup", "client_json", "client_queries", "client_headers"];
-/// The whole corpus, in bytes.
+/// Size limit of the whole corpus.
 const CORPUS_BYTES_MAX: u64 = 200 * 1024;
 
-/// Watched: a length read from an input never becomes an allocation.
+/// Detects allocations sized by a length read from the input.
 #[global_allocator]
 static ALLOCATOR: Allocations = Allocations;
 
-/// What is committed: seeds, and what once found something.
+/// Returns the committed corpus: seeds, and inputs that once found a bug.
 fn corpus(target: &Target) -> Vec<(String, Vec<u8>)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/corpus").join(target.name);
     let mut inputs = Vec::new();
@@ -35,23 +35,23 @@ fn corpus(target: &Target) -> Vec<(String, Vec<u8>)> {
     inputs
 }
 
-/// Of what is nearly right enough is right, so that what lies behind a parser's first look is tried too.
+/// Enough mutated inputs must be accepted to exercise the code beyond a parser's first checks.
 #[test]
-fn no_input_of_the_corpus_nor_near_it_breaks_a_parser() {
-    // One after the other they would leave all processors but one idle.
+fn corpus_and_its_mutations_break_no_parser() {
+    // Run in parallel to use all CPUs.
     thread::scope(|scope| {
         let tries = TARGETS.iter().map(|target| (target, scope.spawn(|| try_all(target))));
         for (Target { name, rounds, .. }, taken) in tries.collect::<Vec<_>>() {
             let taken = taken.join().unwrap();
-            println!("{name}: {taken} of {rounds} taken");
-            assert!(taken > rounds / 50, "{name}: {taken} taken");
+            println!("{name}: {taken} of {rounds} accepted");
+            assert!(taken > rounds / 50, "{name}: only {taken} accepted");
         }
     });
 }
 
-/// The corpus of a target, and what is near it: returns how many of the latter were taken.
+/// Runs a target on its corpus and on mutations of it. Returns the number of accepted mutations.
 fn try_all(target: &Target) -> usize {
-    // What is made once is made now, and counts for no input.
+    // Run one-time initialization now, so that its allocations are not charged to an input.
     (target.run)(&[]);
     let seeds = (target.seeds)().into_iter().map(|seed| ("a seed".to_owned(), seed));
     let inputs: Vec<_> = seeds.chain(corpus(target)).collect();
@@ -68,7 +68,7 @@ fn try_all(target: &Target) -> usize {
     taken
 }
 
-/// Names the input when it breaks the target.
+/// Runs one input, and prints it if the target panics.
 fn try_one(target: &Target, name: &str, input: &[u8]) -> bool {
     std::panic::catch_unwind(|| target.judge(input)).unwrap_or_else(|_| {
         let hex: String = input.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -77,7 +77,7 @@ fn try_one(target: &Target, name: &str, input: &[u8]) -> bool {
 }
 
 #[test]
-fn the_corpus_is_small_and_every_folder_of_it_has_a_target() {
+fn corpus_is_small_and_each_directory_has_a_target() {
     let mut bytes = 0;
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/corpus");
     for entry in fs::read_dir(folder).unwrap() {

@@ -1,4 +1,4 @@
-//! The small models of consensus: no violation with all their rules, and one without any of them.
+//! Model checking of consensus: no violation with all rules in force, and a violation if any one rule is dropped.
 //!
 //! `cargo model` searches further.
 
@@ -45,9 +45,9 @@ fn five_nodes() {
     all_hold(Bounds::of(5, 2, 1), 10_000, 1);
 }
 
-/// Beyond what can be searched.
+/// Random walks, because this state space is too large to search exhaustively.
 #[test]
-fn walks_of_five_nodes_whose_members_change() {
+fn random_walks_of_five_nodes_with_membership_changes() {
     let bounds = Bounds { voters: 4, changes: 4, faults: 2, ..Bounds::of(5, 6, 6) };
     holds(bounds, &Field::Members(bounds, None).walk(200_000), 200_000, 20);
 }
@@ -57,12 +57,12 @@ fn walks_of_five_nodes_whose_members_change() {
 fn every_naive_variant_is_refuted() {
     for naive in Naive::ALL {
         let report = Field::Members(naive.bounds(), Some(naive)).explore(STATES_MAX);
-        let trace = report.violation.unwrap_or_else(|| panic!("{naive:?} breaks no law"));
+        let trace = report.violation.unwrap_or_else(|| panic!("{naive:?} violates no invariant"));
         assert!(trace.len() > 2, "{naive:?}:\n{trace}");
     }
 }
 
-/// Three voters, two, one, and back, in every order that fits.
+/// Shrinks from three voters to one and grows back, in every order within the limits.
 #[test]
 fn three_voters_down_to_one_and_back() {
     for (bounds, states_min, histories_min) in [
@@ -87,12 +87,12 @@ fn walks_of_five_voters_down_to_one_and_back() {
     assert!(report.configs >= 8, "{bounds}: at most {} configurations", report.configs);
 }
 
-/// Each step that is not taken, and each thing that is not taken for a right or a proof.
+/// Each naive variant skips a step, or accepts something invalid as consent or as proof of fencing.
 #[test]
-fn every_naive_way_to_survive_is_refuted() {
+fn every_naive_degraded_mode_variant_is_refuted() {
     for naive in survival::Naive::ALL {
         let report = Field::Survival(naive.bounds(), Some(naive)).explore(STATES_MAX);
-        let trace = report.violation.unwrap_or_else(|| panic!("{naive:?} breaks no law"));
+        let trace = report.violation.unwrap_or_else(|| panic!("{naive:?} violates no invariant"));
         assert!(trace.len() > 2, "{naive:?}:\n{trace}");
     }
 }

@@ -1,11 +1,11 @@
-//! One seed, one history: two processes print the same trace hashes.
+//! Determinism: two processes print the same trace hashes for the same seeds.
 
 use std::process::Command;
 
 #[test]
 fn a_seed_has_the_same_trace_in_two_processes() {
     let first = run("1");
-    // Seeds that share a process must not touch each other either.
+    // Seeds that share a process must not affect each other either.
     let second = run("2");
     assert!(first.contains("trace hash"), "{first}");
     assert_eq!(first, second);

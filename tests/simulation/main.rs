@@ -1,6 +1,6 @@
-//! The simulator as a test: kept seeds, fresh seeds, and one seed in two processes.
+//! Runs the simulator as a test: regression seeds, fresh seeds, and a determinism check.
 //!
-//! `cargo sim --seeds N` runs more of the same; `cargo planted-bugs` proves that it can fail.
+//! `cargo sim --seeds N` runs more seeds. `cargo planted-bugs` proves that the simulator detects bugs.
 
 #![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 

@@ -1,43 +1,43 @@
-//! Seeds keep every law, and between them see everything that should happen sometimes.
+//! Checks that no seed violates an invariant, and that together they cover every expected event.
 
 use tests::sim::{Batch, Fault, Options, Totals};
 
-/// Fresh seeds of this test.
+/// Number of fresh seeds.
 const SEEDS: u64 = 1_000;
 
-/// What must have happened somewhere, or the seeds prove less than they seem to.
+/// Coverage counters that at least one seed must hit.
 const SOMETIMES: &[&str] = &[
-    "a deaf leader gave way",
-    "a lone leader gave way",
-    "a leader with a stalled disk gave way",
-    "a leader apart from a follower went on",
+    "a leader that received nothing was replaced",
+    "an isolated leader was replaced",
+    "a leader with a stalled disk was replaced",
+    "a leader partitioned from a follower continued",
     // Elections.
     "a new leader",
-    "a leader that heard too few stepped down",
-    "a hand-over was taken up",
+    "a leader without a quorum stepped down",
+    "a leadership transfer was accepted",
     "figure 8: an old entry on a majority is overwritten",
     "an old entry on a majority waited for one of the leader's term",
-    "a vote was refused for what may be lost",
+    "a vote was refused because of possibly lost entries",
     "a split vote",
-    "the pace changed",
+    "the timing changed",
     // The log.
     "a suffix was truncated",
     "a conflict backed up",
-    "a crash took unsynced writes",
+    "a crash lost unsynced writes",
     "a leader fetched old entries",
     // Clients.
     "a request took effect",
     "a retry was answered by the first outcome",
     "a write was forwarded",
-    "a write was turned away",
-    "a write was turned away for want of space",
+    "a write was rejected",
+    "a write was rejected for lack of space",
     "a write had an unknown outcome",
     "a read was confirmed",
     "a follower served a read",
     "a leader was deposed while reads waited for it",
     "a forwarded write was answered under another leader",
-    "an operation was given up",
-    "an answer was lost",
+    "an operation was abandoned",
+    "a response was lost",
     "out_of_order",
     "a message was edited",
     "a message was deleted for everyone",
@@ -46,17 +46,17 @@ const SOMETIMES: &[&str] = &[
     "a channel was deleted",
     "account_deleted",
     "message_deleted",
-    "a file was begun",
-    "a piece of a file came",
-    "a message brought a file",
-    "a file was given up",
-    "a file went with its message",
-    // The world.
-    "messages lost, doubled or overtaken",
+    "an upload was started",
+    "an upload chunk arrived",
+    "a message had an attachment",
+    "an upload was abandoned",
+    "an attachment was deleted with its message",
+    // Network and disks.
+    "messages lost, duplicated or reordered",
     "a failed disk ended a process",
-    "a disk had little room",
-    "a disk had no room",
-    "a disk had room again",
+    "a disk was low on space",
+    "a disk was full",
+    "a disk had free space again",
     "a full disk ended a process",
     // Operators.
     "a change was committed",
@@ -64,71 +64,71 @@ const SOMETIMES: &[&str] = &[
     "a configuration was undone",
     "a learner was promoted",
     "a voter was removed",
-    // Down to the last one, and back.
-    "a majority left a silent voter out",
+    // Shrinking to a sole voter, and growing back.
+    "a majority removed an unresponsive voter",
     "a majority became a pair",
     "a pair was armed",
     "a pair was fenced",
-    "the leader of a pair went on alone",
-    "the survivor of an armed pair went on alone",
-    "one of a fenced pair went on alone",
-    "one that made nothing durable gave up its right",
-    "one of two went on without the one whose disk was stalled",
-    "a lock proved that a node is off",
+    "the leader of a pair became sole voter",
+    "the survivor of an armed pair became sole voter",
+    "one of a fenced pair became sole voter",
+    "a node with a stalled disk waived its solo right",
+    "one of a pair removed a peer with a stalled disk",
+    "a lock proved that a node is down",
     "a start waited for its lock",
-    "a command proved that a node is off",
-    "a command switched a node off",
-    "a proof came when nobody wanted it any more",
-    "a node that was left out learns again",
-    "a lone voter took another one in, armed",
-    "a lone voter took another one in, fenced",
+    "a fence command proved that a node is down",
+    "a fence command powered a node off",
+    "a fence result arrived too late",
+    "a removed voter rejoined as a learner",
+    "a sole voter added a peer, armed",
+    "a sole voter added a peer, fenced",
     "an armed pair was disarmed",
     "a fenced pair became a plain one",
     "a pair became a majority",
-    "a node that was to stop was spared",
-    "a lone voter that was to stop took an heir in",
-    "one of a pair rotted",
+    "a stopping node was removed from the voters",
+    "a stopping sole voter added a successor",
+    "one of a pair was corrupted",
     "the last survivor started with a damaged log",
     // Builds.
     "the level was raised",
     "the level was raised among mixed builds",
     "a build that was too old stopped",
     // Damage.
-    "a lost entry was put back",
-    "a damaged node became whole",
+    "a lost entry was repaired",
+    "a damaged node was fully repaired",
     "a damaged log could not be opened",
-    "a disk rotted under a running node",
-    "a running node met damage",
+    "a disk was corrupted under a running node",
+    "a running node detected corruption",
     "the scrub found damage",
-    "a torn tail was cut",
+    "a torn tail was truncated",
     "a crash left garbage",
-    "a garbled node became whole",
-    "an end that no voter could read was given up",
-    "an end was in doubt",
-    "an end in doubt was settled",
+    "a garbled node was fully repaired",
+    "a tail that no voter could read was discarded",
+    "a log tail was in doubt",
+    "a log tail in doubt was resolved",
     // Forks.
     "a disk was restored from a snapshot",
     "a fence command lied",
     "a checkpoint was transferred among forks",
     "a forked node stopped",
     "the start of a fork was found exactly",
-    "a node went on serving beside a fork",
+    "a node kept serving despite a fork",
     // History.
     "a checkpoint was written",
     "a node started from a checkpoint",
     "a checkpoint waited for the log",
     "a log was purged",
-    "a checkpoint was taken from others",
-    "disks were searched for what is dead",
-    "an archive had rotted",
-    "a rotten part of an archive was put back",
+    "a checkpoint was fetched from peers",
+    "disks were searched for deleted data",
+    "an archive was corrupted",
+    "a corrupt part of an archive was repaired",
 ];
 
-/// Faults that are not drawn by themselves.
+/// Faults that are never drawn on their own.
 const NOT_DRAWN: &[Fault] = &[Fault::Garbage, Fault::Weather];
 
 #[test]
-fn kept_seeds_keep_every_law() {
+fn regression_seeds_violate_no_invariant() {
     let kept = include_str!("../scenarios/seeds.txt");
     let numbers = kept.lines().filter(|line| !line.starts_with('#'));
     let seeds: Vec<u64> = numbers
@@ -138,13 +138,13 @@ fn kept_seeds_keep_every_law() {
     check(&Batch::new(seeds, Options::default()).run());
 }
 
-/// Disks rot as well: who cannot read its log elects nobody over it, and loses nothing that counts
-/// (traps 13 and 14).
+/// Includes disk corruption: a node that cannot read its log helps elect no candidate that lacks those entries, and
+/// nothing committed is lost (traps 13 and 14).
 #[test]
-fn fresh_seeds_keep_every_law_and_see_every_thing() {
+fn fresh_seeds_violate_no_invariant_and_hit_every_counter() {
     let totals = Batch::new(0..SEEDS, Options::default()).run();
     check(&totals);
-    // Each seed has made sure of its own share, or it would have failed.
+    // Each seed has already checked its own minimum, or it would have failed.
     assert_eq!(totals.seeds, SEEDS);
     assert!(totals.virtual_us >= SEEDS * 30_000_000);
     assert!(totals.faults >= SEEDS * 20);

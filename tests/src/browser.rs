@@ -1,15 +1,15 @@
-//! A browser in front of a cluster: headless Chromium, led by a script of `tests/browser`.
+//! Drives headless Chromium against a cluster, using a script from `tests/browser`.
 //!
-//! The script knows the page and the people in front of it; the nodes belong to the test. The two
-//! talk in lines of JSON over the script's stdin and stdout: the script asks (`{"do":"kill","node":1}`),
-//! one thing at a time, and each ask is answered (`{"ok":true}`) once it is done.
+//! The script controls the web client; the test controls the nodes. They exchange JSON lines over the script's
+//! stdin and stdout: the script sends one request at a time (`{"do":"kill","node":1}`) and gets `{"ok":true}` when
+//! it is done.
 //!
-//! What always holds:
-//! - a script has passed when it has said `done` and then ended well, and in no other way;
-//! - script and browser end with the test: the script is killed or ends with its stdin, and Chromium
-//!   ends with its pipe;
-//! - the packages of `tests/browser/package-lock.json` are there before a script starts: `npm ci` brings
-//!   them when that file has changed.
+//! Invariants:
+//! - a script passes only if it sends `done` and then exits successfully;
+//! - script and browser end with the test: the script is killed or exits on EOF, and Chromium exits when its pipe
+//!   closes;
+//! - the packages in `tests/browser/package-lock.json` are installed before a script starts. `npm ci` runs whenever
+//!   that file changes.
 
 use std::{
     fs::{self, File},
@@ -35,12 +35,12 @@ use crate::{
 
 /// A script that has not ended after this time fails the test.
 const SCRIPT_TIME_MAX: Duration = Duration::from_secs(150);
-/// `npm ci` that is not done after this time has no registry to ask.
+/// Timeout for `npm ci`, after which the registry is considered unreachable.
 const PACKAGES_TIME_MAX: Duration = Duration::from_secs(300);
 /// The scripts, and the modules they need.
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/browser");
 
-/// What a script may ask for.
+/// A request from the script.
 #[derive(Deserialize)]
 #[serde(tag = "do", rename_all = "snake_case", deny_unknown_fields)]
 enum Ask {
@@ -50,23 +50,23 @@ enum Ask {
     Spawn { node: u64 },
     /// Start a killed node again, and wait until it is ready.
     Start { node: u64 },
-    /// It is over, and this came of it.
+    /// The script has finished with this result.
     Done { value: Value },
 }
 
-/// Can scenarios be played here? If not, it is said. Brings the packages that they need.
+/// Whether browser scenarios can run here. Installs their npm packages, and reports a skip otherwise.
 ///
 /// # Panics
-/// When they cannot and nothing may be left out.
+/// When they cannot run and skipping is forbidden.
 pub async fn can_play() -> bool {
     let stage = tools().await;
-    stage.map_err(|missing| leave_out("the page in a browser", &missing)).is_ok()
+    stage.map_err(|missing| leave_out("browser tests", &missing)).is_ok()
 }
 
-/// Play `scenario` in front of a running cluster, and hand back what it found out.
+/// Runs `scenario` against a running cluster and returns its result.
 ///
 /// # Panics
-/// When the script fails, with what it said, and when [`can_play`] would be false.
+/// When the script fails, or [`can_play`] would be false.
 pub async fn play(cluster: &mut Cluster, scenario: &str, settings: Value) -> Value {
     let tools = tools().await.unwrap_or_else(|Missing { why, mend }| panic!("{why}: {mend}"));
     let log = cluster.dir().join(format!("{scenario}.log"));
@@ -80,24 +80,24 @@ pub async fn play(cluster: &mut Cluster, scenario: &str, settings: Value) -> Val
     let problem = match outcome {
         Ok(Ok(value)) => return value,
         Ok(Err(problem)) => problem,
-        Err(_) => format!("not over after {SCRIPT_TIME_MAX:?}"),
+        Err(_) => format!("timed out after {SCRIPT_TIME_MAX:?}"),
     };
     let said = fs::read_to_string(&log).unwrap_or_default();
     panic!("{scenario}: {problem}\n{said}");
 }
 
-/// Run the unit tests of the page's modules, those in `tests/browser/unit`.
+/// Runs the web client's unit tests in `tests/browser/unit`.
 ///
 /// # Panics
-/// When one fails, with what was said, and without Node when nothing may be left out.
+/// When a test fails, or Node is missing and skipping is forbidden.
 pub async fn unit_tests() {
     let node = match program("node", "nodejs") {
         Ok(node) => node,
-        Err(missing) => return leave_out("the tests of the page's modules", &missing),
+        Err(missing) => return leave_out("web client unit tests", &missing),
     };
     let mut tests: Vec<PathBuf> = fs::read_dir(Path::new(FOLDER).join("unit"))
         .expect("the unit tests can be listed")
-        .map(|entry| entry.expect("a readable folder").path())
+        .map(|entry| entry.expect("a readable directory").path())
         .filter(|path| path.to_string_lossy().ends_with(".test.mjs"))
         .collect();
     tests.sort();
@@ -107,7 +107,7 @@ pub async fn unit_tests() {
     assert!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// Can a browser here be told where a name leads? If not, it is said.
+/// Whether the browser can be given its own `/etc/hosts`. Reports a skip otherwise.
 pub async fn can_name() -> bool {
     let output = Command::new("unshare").args(["--mount", "true"]).output().await;
     let can = output.is_ok_and(|output| output.status.success());
@@ -118,7 +118,7 @@ pub async fn can_name() -> bool {
     can
 }
 
-/// The browser with a file of hosts of its own, in which the team's name leads to three addresses.
+/// Returns a Chromium wrapper whose `/etc/hosts` resolves the team's host name to three addresses.
 fn knowing_the_team(chromium: &Path, dir: &Path) -> PathBuf {
     let (hosts, program) = (dir.join("hosts"), dir.join("chromium"));
     let lines = [1, 2, 3].map(|host| format!("127.0.0.{host} {TEAM}\n")).concat();
@@ -134,7 +134,7 @@ fn knowing_the_team(chromium: &Path, dir: &Path) -> PathBuf {
     program
 }
 
-/// What plays a scenario.
+/// The programs that run a scenario.
 struct Tools {
     node: PathBuf,
     /// Debian's build; Playwright's own downloads are not used.
@@ -142,7 +142,7 @@ struct Tools {
 }
 
 async fn tools() -> Result<Tools, Missing> {
-    // Without windows it needs half the time of the whole browser, which serves as well.
+    // The headless shell takes half the time of the full browser, which also works.
     let shell = program("chromium-headless-shell", "chromium-headless-shell");
     let chromium = shell.or_else(|missing| program("chromium", "").or(Err(missing)))?;
     let node = program("node", "nodejs")?;
@@ -161,11 +161,11 @@ pub async fn node_script(path: &str) -> Result<Command, Missing> {
     Ok(command)
 }
 
-/// Have the packages that the lock file names, and no others.
+/// Installs exactly the packages in the lock file.
 async fn packages() -> Result<(), Missing> {
     let wanted = Path::new(FOLDER).join("package-lock.json");
     let there = Path::new(FOLDER).join("node_modules/.locked");
-    // One at a time, other test programs included: it ends when the file is closed.
+    // Serializes installs across test binaries. The lock is released when the file is closed.
     let lock = File::open(&wanted).expect("the lock file is part of the sources");
     let lock = spawn_blocking(move || lock.lock().map(|()| lock)).await.expect("no panic");
     let _lock = lock.expect("a file can be locked");
@@ -183,9 +183,9 @@ async fn packages() -> Result<(), Missing> {
     let output = output.map_err(|_late| failed("takes too long"))?.expect("npm runs");
     if !output.status.success() {
         let said = String::from_utf8_lossy(&output.stderr);
-        return Err(failed(&format!("fails ({})", said.lines().next().unwrap_or("in silence"))));
+        return Err(failed(&format!("fails ({})", said.lines().next().unwrap_or("no output"))));
     }
-    fs::copy(&wanted, &there).expect("a note beside the packages");
+    fs::copy(&wanted, &there).expect("the install marker can be written");
     Ok(())
 }
 
@@ -247,7 +247,7 @@ impl Script {
     }
 }
 
-/// What a script is told first: where everything is.
+/// Returns the script's first input: addresses, credentials and settings.
 fn stage(tools: &Tools, cluster: &Cluster, settings: Value) -> Value {
     let nodes: Vec<Value> = cluster
         .ids()

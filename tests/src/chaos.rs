@@ -1,8 +1,8 @@
-//! Real processes under every kind of fault at once with clients that talk and read: `cargo chaos`.
+//! Chaos testing with real processes and live clients: `cargo chaos`.
 //!
-//! A seed is a plan; the moments differ a little from run to run. Each kind of fault comes once, then
-//! whatever the seed draws until time is up; after every round the cluster must be whole again by itself.
-//! At the end everything that clients were told is compared with what every node has.
+//! A seed determines the plan, though timing varies between runs. Each kind of fault is injected once, then random
+//! faults until time is up. After every round, the cluster must recover by itself. At the end, all acknowledged
+//! results are compared with every node's history.
 
 mod clients;
 mod fence;
@@ -31,49 +31,49 @@ use crate::{
     trace::can_trace,
 };
 
-/// Hears what happens, line by line.
+/// A callback that receives progress lines.
 pub type Tell = fn(&str);
 
 /// A round that takes longer hangs.
 const ROUND_MAX: Duration = Duration::from_secs(180);
 
-/// So many broken rounds are enough to look into.
+/// The run stops after this many failed rounds.
 const BROKEN_MAX: usize = 5;
 
-/// What to do.
+/// Parameters of a chaos run.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
     /// The program of the nodes.
     pub programs: Programs,
-    /// How long faults come.
+    /// Duration of fault injection.
     pub time: Duration,
-    /// How many nodes.
+    /// Number of nodes.
     pub nodes: u64,
-    /// Which plan.
+    /// The seed of the plan.
     pub seed: u64,
     /// The function that gets the lines of progress.
     pub tell: Tell,
 }
 
-/// What came of it.
+/// Results of a chaos run.
 #[derive(Clone, Debug, Default)]
 pub struct Outcome {
     /// Messages acknowledged.
     pub acknowledged: u64,
-    /// How the history differs from what was promised.
+    /// Differences between the history and the acknowledgements.
     pub wrong: Wrong,
-    /// The longest wait for an acknowledgement after a loss that status called survived.
+    /// The longest wait for an acknowledgement after a failure that the cluster status reported as tolerated.
     pub longest_wait: Duration,
-    /// Broken promises, in words.
+    /// Descriptions of violated guarantees.
     pub broken: Vec<String>,
-    /// Faults that never came.
+    /// Faults that were never injected.
     pub missing: Vec<&'static str>,
 }
 
-/// Live through a plan.
+/// Runs a plan.
 ///
 /// # Panics
-/// When a node does what none may do; its cluster's files are kept then.
+/// When a node misbehaves. The cluster's files are then kept.
 pub async fn run(options: Options) -> Outcome {
     let Options { programs, time, nodes, seed, tell } = options;
     let mut plan = Plan::new(seed, nodes, &possible());
@@ -101,7 +101,7 @@ pub async fn run(options: Options) -> Outcome {
     judge(world, broken).await
 }
 
-/// The kinds of fault that this machine can make. What is left out is said.
+/// Returns the kinds of fault that this machine can inject, and reports the others as skipped.
 fn possible() -> Vec<Kind> {
     let (has_clocks, can_trace, has_network) =
         (Cluster::has_clocks(), can_trace(), Network::is_there());
@@ -121,7 +121,7 @@ fn possible() -> Vec<Kind> {
     kinds
 }
 
-/// After a round that ended in the middle.
+/// Undoes all faults after an aborted round.
 async fn heal(world: &mut World) -> Held {
     for node in world.cluster.ids() {
         world.mend(node).await;
@@ -158,7 +158,7 @@ async fn live(world: &mut World, round: Round) -> Held {
     world.whole().await
 }
 
-/// Compare what clients were told with what every node has.
+/// Compares the clients' results with every node's history.
 async fn judge(mut world: World, mut broken: Vec<String>) -> Outcome {
     let mut wrong = Wrong::default();
     if heal(&mut world).await.is_ok() {
@@ -169,7 +169,7 @@ async fn judge(mut world: World, mut broken: Vec<String>) -> Outcome {
             let history = whole_history(&reader, &world.general).await;
             wrong = wrong.and(world.ledger.compare(&history));
             let count = history.len() as u64;
-            eventually("listeners hear everything", async || world.ledger.have_heard(count)).await;
+            eventually("subscribers receive every message", async || world.ledger.have_heard(count)).await;
         }
     }
     broken.extend(world.ledger.check());
@@ -184,7 +184,7 @@ async fn judge(mut world: World, mut broken: Vec<String>) -> Outcome {
         (world.tell)(&line);
     }
     (world.tell)(&format!(
-        "{} sends acknowledged, {} reads; nobody was served for {} ms at the longest",
+        "{} sends acknowledged, {} reads; longest outage {} ms",
         world.ledger.acknowledged(),
         world.ledger.reads(),
         world.ledger.longest_gap().as_millis()

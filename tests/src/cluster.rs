@@ -1,8 +1,9 @@
-//! Clusters of real processes: made by `node init`, killed with `kill -9`, watched from outside.
+//! Test clusters of real processes, created with `node init` and observed from outside.
 //!
-//! What always holds: every node is its own process with its own directory and real TLS; whatever a
-//! test starts is killed when the [`Cluster`] is dropped, or its process ends; waiting is for a condition, with a
-//! deadline that fails the test.
+//! Invariants:
+//! - every node is a separate process with its own directory and real TLS;
+//! - all nodes are killed when the [`Cluster`] is dropped or the test process exits;
+//! - every wait is for a condition, with a deadline that fails the test.
 
 mod clocks;
 mod hosts;
@@ -25,12 +26,12 @@ use crate::leash;
 
 /// A condition that is not met within this time fails the test.
 pub const PATIENCE: Duration = Duration::from_secs(30);
-/// A name that leads to several nodes.
+/// A host name that resolves to several nodes.
 pub const TEAM: &str = "chat.test";
 /// The password of every account that a test makes.
 pub const PASSWORD: &str = "correct horse battery";
 
-/// Tells the `victim` which feature level it understands.
+/// Environment variable that sets the feature level of the `victim` binary.
 pub const LEVEL: &str = "HOLDFAST_TESTS_LEVEL";
 
 /// The programs under test.
@@ -79,8 +80,8 @@ impl Cluster {
         Self::made(programs, count, &["restore", backup.to_str().expect("a path that is text")])
     }
 
-    /// A cluster of one node that was made long ago, whose clients reach it at `client`: its files as they
-    /// are in this archive, but for the certificate, which lasts a year and is made anew.
+    /// Unpacks a one-node cluster created by an old release, whose client address is `client`. Only the certificate
+    /// is renewed, because it expires after a year.
     ///
     /// # Panics
     /// When `tar` or `node certs renew` fails.
@@ -137,8 +138,7 @@ impl Cluster {
         self.public.as_deref()
     }
 
-    /// Make a new cluster of what the disk of node 1 holds, which does not run, with `node recover`; it is as
-    /// node 1 there, and does not run yet. Gives it with what was said.
+    /// Runs `node recover` on the stopped node 1. Returns the new, unstarted cluster and the command's output.
     ///
     /// # Panics
     /// When `node recover` fails.
@@ -174,8 +174,8 @@ impl Cluster {
         Self { programs, dir, nodes, public: None }
     }
 
-    /// Make the folder of one more node with `node certs issue`; it does not run yet. Gives its number
-    /// and where its peers reach it.
+    /// Creates the directory of an additional node with `node certs issue`, without starting it. Returns its id and
+    /// peer address.
     ///
     /// # Panics
     /// When `node certs issue` fails.
@@ -193,17 +193,17 @@ impl Cluster {
         (id, peer)
     }
 
-    /// Leave a stopped node nothing of its data.
+    /// Deletes a stopped node's data.
     ///
     /// # Panics
-    /// When its data cannot be removed.
+    /// When the data cannot be removed.
     pub fn wipe(&self, id: u64) {
         let data = self.node_dir(id).join("data");
         fs::remove_dir_all(&data).expect("the data can be removed");
         fs::create_dir(&data).expect("an empty directory can be made");
     }
 
-    /// Have every node serve its clients in clear, so that a test can write its own bytes.
+    /// Disables client TLS on every node, so that a test can send raw bytes.
     ///
     /// # Panics
     /// When a node's configuration cannot be rewritten.
@@ -231,8 +231,7 @@ impl Cluster {
         }
     }
 
-    /// Let the nodes see by each other's data directories who is off, and leave out soon who is silent: as under
-    /// `node dev`.
+    /// Lets the nodes detect each other's death through their data directories, as under `node dev`.
     ///
     /// # Panics
     /// When a node's configuration cannot be rewritten.
@@ -279,13 +278,13 @@ impl Cluster {
         (1..).take(self.nodes.len()).collect()
     }
 
-    /// The folder that `node init` made.
+    /// Returns the directory that `node init` created.
     #[must_use]
     pub fn dir(&self) -> PathBuf {
         self.dir.path().join("team")
     }
 
-    /// The folder of one node.
+    /// Returns a node's directory.
     #[must_use]
     pub fn node_dir(&self, id: u64) -> PathBuf {
         self.dir().join(format!("node-{id}"))
@@ -388,7 +387,7 @@ impl Cluster {
         ended.and_then(|status| status.code())
     }
 
-    /// What a node has said on its standard error.
+    /// Returns a node's standard error output.
     ///
     /// # Panics
     /// When it cannot be read.
@@ -415,7 +414,7 @@ impl Cluster {
         kill_process(Pid::from_child(child), Signal::HUP).expect("it can be signalled");
     }
 
-    /// Wait until `/readyz` says yes.
+    /// Waits until `/readyz` succeeds.
     pub async fn ready(&self, id: u64) {
         let url = format!("{}/readyz", self.url(id));
         let http = self.http();

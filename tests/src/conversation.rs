@@ -1,4 +1,4 @@
-//! Speakers that keep talking while nodes die, and the check of what they were promised.
+//! Clients that keep sending while nodes fail, and the check of their delivery guarantees.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,18 +11,18 @@ use std::{
 use chatctl::{Client, ClientError, HistoryQuery, Message, Outgoing, Target};
 use tokio::task::JoinHandle;
 
-/// What one speaker said, in order.
+/// The messages that one sender sent, in order.
 #[derive(Clone, Debug, Default)]
 pub struct Spoken {
     /// Acknowledged: must be there, once, in this order.
     pub acknowledged: Vec<Message>,
     /// Outcome unknown: may be there, once.
     pub unknown: Vec<String>,
-    /// How many were refused for a while.
+    /// Number of sends rejected as unavailable.
     pub unavailable: usize,
 }
 
-/// A speaker that sends one message after the other until told to stop.
+/// A background client that sends messages sequentially until it is stopped.
 #[derive(Debug)]
 pub struct Speaker {
     task: JoinHandle<Spoken>,
@@ -31,7 +31,7 @@ pub struct Speaker {
 }
 
 impl Speaker {
-    /// Start speaking to `target`; every text starts with `name`.
+    /// Starts sending to `target`. Every message body starts with `name`.
     #[must_use]
     pub fn start(client: Client, target: Target, name: &str) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
@@ -61,10 +61,10 @@ impl Speaker {
         .await;
     }
 
-    /// Stop, and hear what was said.
+    /// Stops the sender and returns its messages.
     ///
     /// # Panics
-    /// When the speaker was refused.
+    /// When a send was rejected.
     pub async fn stop(self) -> Spoken {
         self.stop.store(true, Ordering::Relaxed);
         self.task.await.expect("the speaker was never refused")
@@ -138,7 +138,7 @@ pub fn check_promises(history: &[Message], speakers: &[Spoken]) {
     assert!(history.is_sorted_by(|a, b| a.id < b.id && a.time < b.time), "ids and times ascend");
     let texts: Vec<&str> = history.iter().filter_map(|message| message.text.as_deref()).collect();
     let once: BTreeSet<&str> = texts.iter().copied().collect();
-    assert_eq!(once.len(), texts.len(), "no message stands twice");
+    assert_eq!(once.len(), texts.len(), "no message appears twice");
     let by_id: BTreeMap<u64, &Message> =
         history.iter().map(|message| (message.id, message)).collect();
     let mut allowed = BTreeSet::new();
@@ -156,6 +156,6 @@ pub fn check_promises(history: &[Message], speakers: &[Spoken]) {
         allowed.extend(spoken.unknown.iter().map(String::as_str));
     }
     for text in texts {
-        assert!(allowed.contains(text), "nobody said {text:?}");
+        assert!(allowed.contains(text), "{text:?} was never sent");
     }
 }

@@ -1,7 +1,6 @@
-//! Sends files as a client does whose nodes may die: in parts, each from where the last one ended, through
-//! whichever node answers.
+//! A fault-tolerant upload client: sends files in resumable chunks through any node that responds.
 //!
-//! What always holds: an upload of which nothing comes for [`PATIENCE`] fails the test.
+//! Invariant: an upload that makes no progress for [`PATIENCE`] fails the test.
 
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// Bytes of one request.
 const PART_BYTES: usize = 4 << 20;
 
-/// Somebody who sends files and gets them.
+/// A client that uploads and downloads files.
 #[derive(Clone, Debug)]
 pub struct Courier {
     http: Client,
@@ -24,7 +23,7 @@ pub struct Courier {
     urls: Vec<String>,
 }
 
-/// Bytes in which no two places look alike, and which begin with this mark.
+/// Returns pseudorandom bytes that begin with `mark`.
 #[must_use]
 pub fn noise(mark: &str, count: usize) -> Vec<u8> {
     let mut state =
@@ -38,7 +37,7 @@ pub fn noise(mark: &str, count: usize) -> Vec<u8> {
 }
 
 impl Courier {
-    /// A courier who knows these nodes, with the token of a login.
+    /// Creates an uploader for these nodes with a session token.
     #[must_use]
     pub fn new(cluster: &Cluster, ids: &[u64], token: &str) -> Self {
         let urls = ids.iter().map(|id| cluster.url(*id).to_owned()).collect();
@@ -50,10 +49,10 @@ impl Courier {
         self.http.request(method, url).bearer_auth(&self.token).timeout(PATIENCE)
     }
 
-    /// Asks one node after the other until one answers with this status.
+    /// Tries each node in turn until one responds with this status.
     ///
     /// # Panics
-    /// When none does in time, or one refuses it for good.
+    /// When none does in time, or one rejects the request permanently.
     pub async fn ask(
         &self,
         (method, path): (Method, &str),
@@ -75,20 +74,20 @@ impl Courier {
         unreachable!("it goes on until it is done")
     }
 
-    /// Sends a file whole; gives its id.
+    /// Uploads a whole file and returns its id.
     ///
     /// # Panics
-    /// When nothing of it comes for too long.
+    /// When the upload stalls.
     pub async fn send(&self, bytes: &[u8]) -> String {
         let id = self.begin(bytes.len()).await;
         self.bring(&id, bytes).await;
         id
     }
 
-    /// Begins a file of so many bytes; gives its id.
+    /// Starts an upload of this size and returns its id.
     ///
     /// # Panics
-    /// When that takes too long.
+    /// On timeout.
     pub async fn begin(&self, bytes: usize) -> String {
         let begin = (Method::POST, "/v1/files");
         let length = |request: RequestBuilder| request.header("Upload-Length", bytes);
@@ -97,10 +96,10 @@ impl Courier {
         begun["id"].as_str().expect("an id").to_owned()
     }
 
-    /// Brings what is missing of a file's first bytes.
+    /// Uploads the part of `bytes` that the server does not have yet.
     ///
     /// # Panics
-    /// When nothing of them comes for too long.
+    /// When the upload stalls.
     pub async fn bring(&self, id: &str, bytes: &[u8]) {
         let path = format!("/v1/files/{id}");
         let (mut before, mut deadline) = (0, Instant::now() + PATIENCE);
@@ -123,10 +122,10 @@ impl Courier {
         }
     }
 
-    /// Sends a message with files; gives it.
+    /// Sends a message with attachments and returns it.
     ///
     /// # Panics
-    /// When that takes too long.
+    /// On timeout.
     pub async fn post(&self, to: &str, text: &str, files: &[&str]) -> Value {
         let body = json!({"to": to, "text": text, "files": files});
         let send = (Method::POST, "/v1/messages");

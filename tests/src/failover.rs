@@ -1,6 +1,6 @@
-//! Nodes fail while clients talk: how long the clients of each node wait for their next acknowledgement.
+//! Measures how long each node's clients wait for their next acknowledgement when nodes fail.
 //!
-//! Every message is checked at the end: none lost, none doubled, none out of its sender's order.
+//! At the end, no message may be lost, duplicated or out of its sender's order.
 
 use std::{
     sync::{
@@ -18,7 +18,7 @@ use crate::{
     conversation::{Spoken, check_promises, whole_history},
 };
 
-/// How long a client of one node waited.
+/// The wait of one node's client.
 #[derive(Clone, Copy, Debug)]
 pub struct Wait {
     /// The node that the client prefers.
@@ -27,7 +27,7 @@ pub struct Wait {
     pub span: Duration,
 }
 
-/// A cluster in which a client of every node talks.
+/// A cluster with one sending client per node.
 #[derive(Debug)]
 pub struct Talk {
     /// The nodes.
@@ -134,7 +134,7 @@ impl Talk {
         (leader, waits)
     }
 
-    /// Start these again, and wait until all nodes hold the same.
+    /// Restarts these nodes and waits until all nodes converge.
     pub async fn mend(&mut self, victims: &[u64]) {
         for node in victims {
             self.cluster.spawn(*node);
@@ -160,7 +160,7 @@ impl Talk {
         .await;
     }
 
-    /// Everything that was acknowledged is there, once and in order. Gives how many messages that are.
+    /// Checks that every acknowledged message is present once and in order. Returns the number of messages.
     pub async fn check(self) -> usize {
         let history = whole_history(&self.owner, &self.general).await;
         check_promises(&history, &self.spoken);

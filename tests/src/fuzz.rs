@@ -1,8 +1,9 @@
-//! Fuzz targets: every parser of bytes that may come from a disk, a peer or a client.
+//! Fuzz targets for every parser of bytes from a disk, a peer or a client.
 //!
-//! What always holds: a target is a function of its bytes alone; whatever they are it neither panics
-//! nor takes memory beyond its bound. `cargo fuzz-all` drives the targets with coverage (libFuzzer);
-//! `cargo test` runs the corpus and a fixed number of mutations of it through the same functions.
+//! `cargo fuzz-all` runs them under libFuzzer; `cargo test` runs them on the corpus and a fixed number of
+//! mutations.
+//!
+//! Invariant: a target depends only on its input, never panics, and never allocates above its limit.
 
 mod archive_files;
 mod checkpoint;
@@ -22,7 +23,7 @@ use crate::crash::Allocations;
 pub struct Target {
     /// Its name, and that of its corpus: `tests/fuzz/corpus/NAME`.
     pub name: &'static str,
-    /// Judges these bytes, says whether they were taken; panics when something is wrong.
+    /// Runs an input and returns whether it was accepted. Panics on a bug.
     pub run: fn(&[u8]) -> bool,
     /// Inputs to begin with, made by the real encoders.
     pub seeds: fn() -> Vec<Vec<u8>>,
@@ -33,11 +34,11 @@ pub struct Target {
 }
 
 impl Target {
-    /// Judge these bytes, and what memory they take where [`Allocations`] is the allocator. Says whether they
-    /// were taken.
+    /// Runs an input and returns whether it was accepted. Also checks its largest allocation, if [`Allocations`] is
+    /// the global allocator.
     ///
     /// # Panics
-    /// When they break the target.
+    /// When the input triggers a bug.
     #[must_use]
     pub fn judge(&self, input: &[u8]) -> bool {
         let (is_taken, largest) = Allocations::largest(|| (self.run)(input));

@@ -1,14 +1,14 @@
-//! `kill -9` at any moment: a child appends to a log and says what was acknowledged, its parent kills
-//! it and reads what is left.
+//! Crash testing with `kill -9`: a child appends to a log and prints each acknowledgement; its parent kills it and
+//! checks the log.
 //!
 //! ```text
 //!   child   opening -> opened -> durable 1 -> durable 4 -> closing -> closed -> opening ...
 //!                                            ^ killed anywhere
-//!   parent  opens the log twice: everything acknowledged, then a part of what was submitted
+//!   parent  opens the log twice: everything acknowledged, then a prefix of what was submitted
 //! ```
 //!
-//! What always holds: everything that a child writes is drawn from its seed and from what it found, so
-//! the parent knows every byte; only the moment of the kill is left to chance.
+//! Invariant: a child's writes depend only on its seed and the log that it found, so the parent knows every byte.
+//! Only the timing of the kill is nondeterministic.
 
 mod appender;
 mod campaign;
@@ -36,7 +36,7 @@ pub use self::{
 };
 use crate::sim::rng::Rng;
 
-/// A child that says nothing for so long hangs.
+/// A child that prints nothing for this long is considered hung.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Lines of a child that wait to be read.
 const LINES_MAX: usize = 1024;
@@ -51,33 +51,33 @@ pub struct History {
     contents: Contents,
 }
 
-/// What a round came to.
+/// The result of a round.
 #[derive(Clone, Debug)]
 pub struct Round {
-    /// How the child ended.
+    /// The way in which the child ended.
     pub end: End,
-    /// What it was doing.
+    /// The child's phase when it ended.
     pub phase: Phase,
-    /// Operations that it said were acknowledged.
+    /// Number of operations that it reported as acknowledged.
     pub acknowledged: u64,
     /// Records found beyond these.
     pub beyond: u64,
-    /// What recovery said of the end.
+    /// Recovery's verdict on the log's tail.
     pub tail: String,
 }
 
-/// How a child ended.
+/// The way in which a child ended.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum End {
     /// Killed.
     Killed,
     /// It had nothing more to do.
     Finished,
-    /// By itself, with this complaint.
+    /// It exited with this error message.
     Failed(String),
 }
 
-/// When to kill.
+/// The timing of a kill.
 #[derive(Clone, Copy, Debug)]
 struct Moment {
     /// Wait for this first.
@@ -172,7 +172,7 @@ impl Appending {
         let (tell, lines) = sync_channel(LINES_MAX);
         let reader = thread::spawn(move || {
             let mut line = String::new();
-            // A line without its end was never said.
+            // Ignore an unterminated line.
             while out.read_line(&mut line).is_ok_and(|len| len > 0) && line.ends_with('\n') {
                 if tell.send(line.trim_end().to_owned()).is_err() {
                     return;
@@ -183,7 +183,7 @@ impl Appending {
         Self { child, lines, reader: Some(reader) }
     }
 
-    /// Listens until the moment, kills, and listens to what was said before.
+    /// Reads the child's output until the kill time, kills it, and reads the remaining output.
     fn live_and_die(&mut self, moment: Moment, watch: &mut Watch) -> Result<End, String> {
         let mut alive = true;
         if moment.after == After::Acknowledgement {

@@ -1,10 +1,9 @@
-//! Processes that a test starts end with it, however it ends.
+//! Kills a test's child processes when the test exits, using the kernel's parent-death signal.
 //!
-//! The kernel sees to it: a program of the tests asks to be killed when its parent dies. What always
-//! holds: nothing that a test does, fails to do, or does not live to do leaves a process behind.
+//! Invariant: no process outlives its test, however the test ends.
 //!
-//! To the kernel a parent is the *thread* that started the child. A test's own thread is the right one
-//! for what only that test uses; what several tests share is started by [`start`].
+//! The kernel treats the spawning *thread* as the parent. A process that one test uses can be spawned by that
+//! test's thread; a shared one must be spawned with [`start`].
 
 use std::{
     io,
@@ -24,10 +23,10 @@ const WAITING_MAX: usize = 16;
 /// A command, and where its child is handed over.
 type Wish = (Command, SyncSender<io::Result<Child>>);
 
-/// End with whoever started this process. The first thing that a program of the tests does.
+/// Requests SIGKILL when the parent dies. Every test binary calls this first.
 ///
 /// # Panics
-/// When the kernel cannot be asked for it, or the parent has died already.
+/// When the request fails, or the parent has already died.
 pub fn end_with_parent() {
     set_parent_process_death_signal(Some(Signal::KILL)).expect("every signal may be asked for");
     let is_orphan = getppid().is_none_or(rustix::process::Pid::is_init);

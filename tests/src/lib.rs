@@ -1,4 +1,4 @@
-//! The test kit.
+//! The test harness.
 
 #[cfg(feature = "processes")]
 pub mod browser;

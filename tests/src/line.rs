@@ -1,13 +1,13 @@
-//! A tiny gateway: a line of words between tabs is a call, and a line is its answer. It holds the seam to
-//! what it promises: another protocol needs nothing of HTTP.
+//! A minimal line-based gateway with tab-separated requests. It proves that a client protocol can be added without
+//! depending on HTTP.
 //!
 //! ```text
 //! register NAME PASSWORD INVITE | login NAME PASSWORD    -> session TOKEN
 //! resume TOKEN | logout | create CHANNEL | mute MS      -> done
 //! send REQUEST_ID TO TEXT                                -> sent SEQ
 //! allocated                                              -> COUNT, of the whole program
-//! follow CURSOR                                          -> INDEX CONVERSATION AUTHOR TEXT, for ever
-//! whatever is not done                                   -> refused CODE
+//! follow CURSOR                                          -> INDEX CONVERSATION AUTHOR TEXT, indefinitely
+//! any failure                                            -> refused CODE
 //! ```
 
 use std::{fs, io, net::IpAddr, path::PathBuf, time::Duration};
@@ -37,7 +37,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// Events that are asked for at once.
 const EVENTS_MAX: usize = 64;
 
-/// Serves lines where a node's folder has a file `line`, and writes its address there.
+/// Enabled when the node's directory has a file `line`, to which it writes its address.
 #[derive(Debug)]
 struct LineGateway {
     listener: std::net::TcpListener,
@@ -138,7 +138,7 @@ impl Client {
         Ok(format!("session\t{}", opened.token))
     }
 
-    /// What needs a session.
+    /// Handles the requests that need a session.
     async fn act(&self, words: &[&str], request: RequestId) -> Result<String, Refusal> {
         let caller = self.caller.ok_or(chat::Rejection::SessionEnded)?;
         match *words {
@@ -179,7 +179,7 @@ impl Client {
             }
             following.all_written();
         }
-        // Too slow for a test: nobody is told of a gap.
+        // The subscriber lagged. This test protocol cannot report a gap.
         pending().await
     }
 }

@@ -1,12 +1,11 @@
-//! Marks that tests leave which need more than a user's rights: the gate looks for them, so that a
-//! machine on which they were skipped is not taken for one on which they passed.
+//! Marker files written by privileged tests. CI checks for them, so that a skipped test is not mistaken for a pass.
 
 use std::{fs, path::PathBuf};
 
-/// With this variable the gate says that no test may be skipped.
+/// Environment variable with which CI forbids skipping tests.
 pub const MUST_RUN: &str = "HOLDFAST_TESTS_MUST_RUN";
 
-/// Is this a machine where no test may be skipped?
+/// Whether skipping tests is forbidden.
 #[must_use]
 pub fn must_run() -> bool {
     std::env::var_os(MUST_RUN).is_some()

@@ -1,7 +1,8 @@
-//! Bugs that are planted on purpose, in a copy of the working tree: for `cargo planted-bugs`.
+//! Mutation testing support for `cargo planted-bugs`: builds a mutated copy of the working tree.
 //!
-//! What always holds: the working tree is only read; a file whose text is right already is not
-//! written, so that cargo builds only what a mutant changes.
+//! Invariants:
+//! - the working tree is never modified;
+//! - an unchanged file is not rewritten, so cargo rebuilds only what a mutant changes.
 
 use std::{
     collections::BTreeMap,
@@ -15,7 +16,7 @@ mod source;
 
 pub use plant::{Change, SWITCH, plant};
 
-/// What is copied: every package that the lock file knows, and the settings of the workspace.
+/// The paths to copy: every package in the lock file, and the workspace settings.
 const TREE: [&str; 11] = [
     "Cargo.toml",
     "Cargo.lock",
@@ -38,9 +39,9 @@ pub type Changed = BTreeMap<String, String>;
 /// The copy.
 #[derive(Debug)]
 pub struct Copy {
-    /// Where it is.
+    /// The root of the copy.
     pub root: PathBuf,
-    /// Where it is built: apart, since cargo would take a mutant for the package of the same name.
+    /// A separate target directory, because cargo would confuse a mutated package with the original.
     pub target: PathBuf,
 }
 
@@ -82,15 +83,15 @@ impl Copy {
     }
 }
 
-/// What a build has made, in cargo's words.
+/// Cargo's JSON output for a build.
 #[derive(Debug)]
 pub struct Made(String);
 
 impl Made {
-    /// Where the program of this name is.
+    /// Returns the path of the named executable.
     ///
     /// # Errors
-    /// In words, when there is none.
+    /// When the build did not produce it.
     pub fn program(&self, name: &str) -> Result<PathBuf, String> {
         let target = format!("\"name\":\"{name}\"");
         let ours = self.0.lines().filter(|line| line.contains(&target));
@@ -105,7 +106,7 @@ fn tree() -> Result<&'static Path, String> {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().ok_or_else(|| "no workspace".to_owned())
 }
 
-/// What is said of a file with which something failed.
+/// Returns a formatter for I/O errors on `path`.
 fn failed(action: &str, path: &Path) -> impl Fn(std::io::Error) -> String {
     move |error| format!("cannot {action} {}: {error}", path.display())
 }

@@ -1,7 +1,7 @@
-//! What tests need of a machine beside Rust, and what is said where it is missing.
+//! Test prerequisites other than Rust, and skipping tests when one is missing.
 //!
-//! What always holds: whatever is left out is said in one line, with what mends it, and once; where
-//! nothing may be left out it fails its test.
+//! Invariant: each skip is reported once, on one line, with its fix. If skipping is forbidden, the test fails
+//! instead.
 
 use std::{
     collections::BTreeSet,
@@ -13,7 +13,7 @@ use std::{
 
 use crate::mark::must_run;
 
-/// What is missing, and what mends it.
+/// A missing prerequisite and its fix.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Missing {
     /// In words: `strace is missing`.
@@ -29,7 +29,7 @@ impl Missing {
         Self { why: format!("{name} is missing"), mend: format!("apt-get install -y {package}") }
     }
 
-    /// A right that root has.
+    /// A missing root privilege.
     #[must_use]
     pub fn right(why: &str) -> Self {
         let mend = "run the tests as root; in a container, as a privileged one".to_owned();
@@ -37,10 +37,10 @@ impl Missing {
     }
 }
 
-/// A program on the search path. Root's own folders are looked through too: `mkfs` is there.
+/// Finds a program on `PATH` or in the `sbin` directories, where `mkfs` is.
 ///
 /// # Errors
-/// When it is not there: with the package that brings it.
+/// When it is missing, with the package that provides it.
 pub fn program(name: &str, package: &str) -> Result<PathBuf, Missing> {
     let path = env::var_os("PATH").unwrap_or_default();
     let folders = env::split_paths(&path).chain(["/usr/sbin".into(), "/sbin".into()]);
@@ -48,23 +48,23 @@ pub fn program(name: &str, package: &str) -> Result<PathBuf, Missing> {
     places.find(|place| place.is_file()).ok_or_else(|| Missing::program(name, package))
 }
 
-/// Say that `what` is not tested here.
+/// Reports that `what` is skipped.
 ///
 /// # Panics
-/// When nothing may be left out on this machine.
+/// When skipping is forbidden on this machine.
 pub fn leave_out(what: &str, missing: &Missing) {
     static SAID: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let line = line(what, missing);
     assert!(!must_run(), "{line}");
     let mut said = SAID.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
     if said.insert(line.clone()) {
-        // Not by `eprintln!`: of a test that passes the harness shows nothing that is printed.
+        // Not `eprintln!`, whose output the test harness hides for passing tests.
         drop(writeln!(io::stderr(), "{line}"));
     }
 }
 
 fn line(what: &str, Missing { why, mend }: &Missing) -> String {
-    format!("LEFT OUT: {what}, since {why}. To have it tested: {mend}")
+    format!("SKIPPED: {what}, because {why}. To enable: {mend}")
 }
 
 #[cfg(test)]
@@ -72,13 +72,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_missing_is_named_with_what_brings_it() {
+    fn missing_program_is_reported_with_its_package() {
         program("sh", "dash").unwrap();
         let missing = program("holdfast-no-such-program", "no-such-package").unwrap_err();
         assert_eq!(
-            line("the page in a browser", &missing),
-            "LEFT OUT: the page in a browser, since holdfast-no-such-program is missing. \
-             To have it tested: apt-get install -y no-such-package"
+            line("browser tests", &missing),
+            "SKIPPED: browser tests, because holdfast-no-such-program is missing. To enable: apt-get install \
+             -y no-such-package"
         );
     }
 }

@@ -27,8 +27,8 @@ pub struct Nginx {
 }
 
 impl Nginx {
-    /// Starts nginx with the proxy settings of `docs/files.md`, these extra `directives`, and its defaults for
-    /// everything else. Returns `None`, and reports the test as left out, if nginx is not installed.
+    /// Starts nginx with the proxy settings of `docs/operations/tls.md`, these extra `directives`, and its defaults
+    /// for everything else. Returns `None`, and reports a skip, if nginx is not installed.
     ///
     /// # Panics
     /// When nginx does not start.

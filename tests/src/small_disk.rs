@@ -1,8 +1,7 @@
-//! A small disk that can be filled: an ext4 of its own, with a journal, in a file, mounted through a
-//! loop device.
+//! A small journaled ext4 file system on a loop device, for disk-full tests.
 //!
-//! What always holds: it is unmounted when it is dropped, also by a test that fails; whatever process
-//! still has it open keeps it alive unseen until it ends, and the loop device goes with it.
+//! Invariant: it is unmounted on drop, even if the test fails. A process that still has it open keeps it and the
+//! loop device alive until it exits.
 
 use std::{
     fs::{self, File},
@@ -23,14 +22,14 @@ pub struct SmallDisk {
 }
 
 impl SmallDisk {
-    /// One of this size. None where nothing may be mounted: then that is said.
+    /// Mounts a file system of this size. Returns `None`, and reports a skip, if mounting is not permitted.
     ///
     /// # Panics
-    /// When its file cannot be made, or nothing can be mounted and nothing may be left out.
+    /// When the image cannot be created, or mounting fails and skipping is forbidden.
     #[must_use]
     pub fn mount(bytes: u64) -> Option<Self> {
         let disk = Self::mounted(bytes);
-        disk.map_err(|missing| leave_out("small disks that fill up and rot", &missing)).ok()
+        disk.map_err(|missing| leave_out("disk-full and corruption tests", &missing)).ok()
     }
 
     fn mounted(bytes: u64) -> Result<Self, Missing> {
@@ -89,7 +88,7 @@ impl SmallDisk {
             } else if is_settled {
                 return;
             } else {
-                // What is not synced has no room yet, and more set aside than it will need.
+                // Unsynced data reserves more space than it will finally use.
                 unless_full(ballast.sync_all());
                 is_settled = true;
             }
@@ -119,7 +118,7 @@ impl Drop for SmallDisk {
     }
 }
 
-/// What came of a step that a full disk may refuse.
+/// Unwraps a result, treating `ENOSPC` as the default value.
 fn unless_full<T: Default>(result: io::Result<T>) -> T {
     match result {
         Err(error) if error.kind() == ErrorKind::StorageFull => T::default(),

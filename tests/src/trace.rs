@@ -1,5 +1,4 @@
-//! `strace` as a disk that fails: the Nth call of a kind in each thread answers with an error and is
-//! not made.
+//! Injects disk faults with `strace`: the Nth matching syscall in each thread fails without being executed.
 
 use std::{
     ffi::OsStr,
@@ -29,14 +28,14 @@ pub struct Strike {
     pub thread: String,
     /// The call.
     pub call: String,
-    /// What was done afterwards to a file, or said: by any thread but the one that makes spares.
+    /// Later file writes and output, from any thread except the background threads.
     pub after: Vec<String>,
 }
 
-/// May processes be traced here? If not, it is said.
+/// Whether processes can be traced here. Reports a skip otherwise.
 ///
 /// # Panics
-/// When they may not and nothing may be left out.
+/// When tracing is unavailable and skipping is forbidden.
 #[must_use]
 pub fn can_trace() -> bool {
     let can = program("strace", "strace").and_then(|strace| {
@@ -45,14 +44,14 @@ pub fn can_trace() -> bool {
         let can = strace.status().is_ok_and(|status| status.success());
         can.then_some(()).ok_or_else(|| Missing::right("strace may trace no process here"))
     });
-    can.map_err(|missing| leave_out("disks that fail a call", &missing)).is_ok()
+    can.map_err(|missing| leave_out("syscall fault injection", &missing)).is_ok()
 }
 
 impl Trace {
-    /// With this fault: `fdatasync:error=EIO:when=3`.
+    /// Creates a tracer with an injection such as `fdatasync:error=EIO:when=3`.
     ///
     /// # Panics
-    /// When there is no room for its output.
+    /// When its output directory cannot be created.
     #[must_use]
     pub fn new(fault: &str) -> Self {
         Self { fault: fault.to_owned(), dir: tempfile::tempdir().expect("a directory") }
@@ -119,13 +118,13 @@ impl Trace {
 }
 
 impl Strike {
-    /// Was it a read?
+    /// Whether the failed call was a read.
     #[must_use]
     pub fn is_read(&self) -> bool {
         self.call.contains("pread64")
     }
 
-    /// Did it strike a thread that nothing acknowledged rests on? The log goes on.
+    /// Whether it hit a background thread on which no acknowledgement depends, so the log continues.
     #[must_use]
     pub fn is_spare(&self) -> bool {
         BESIDE_THE_LOG.contains(&self.thread.as_str())
@@ -135,7 +134,7 @@ impl Strike {
 /// The threads that make spare segments, and that write down what other nodes' disks hold.
 const BESIDE_THE_LOG: [&str; 2] = ["wal-prepare", "seen"];
 
-/// What may be written after a failure: to standard error, and to wake a thread.
+/// Whether the call is allowed after a failure: anything but a file write or sync.
 fn is_complaint(call: &str) -> bool {
     !CALLS.split(',').any(|name| call.starts_with(&format!("{name}(")))
         || call.starts_with("write(2,")

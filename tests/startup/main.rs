@@ -1,6 +1,6 @@
-//! From a fresh directory to ready: how long a user waits for a single node.
+//! Measures the startup time of a fresh single node.
 //!
-//! A test binary of its own, so that nothing else runs beside the measurement.
+//! This is a separate test binary, so that nothing else runs during the measurement.
 
 use std::time::{Duration, Instant};
 

@@ -1,13 +1,12 @@
-//! One program for all fuzz targets: the environment says which, or what else is wanted.
+//! The libFuzzer binary for all fuzz targets. Environment variables select the action.
 //!
 //! ```text
-//! FUZZ_TARGET=NAME    fuzz this one
-//! FUZZ_LIST=          print the names of all
-//! FUZZ_SEEDS=FOLDER   write the seeds of all to FOLDER/NAME
+//! FUZZ_TARGET=NAME    fuzz this target
+//! FUZZ_LIST=          list the targets
+//! FUZZ_SEEDS=DIR      write each target's seeds to DIR/NAME
 //! ```
 //!
-//! What always holds: an input that makes a target allocate beyond its bound, in one piece, is an input
-//! that broke it.
+//! Invariant: a single allocation above the target's limit counts as a failure.
 
 #![no_main]
 
@@ -28,13 +27,13 @@ fn target() -> &'static Target {
         let name = std::env::var("FUZZ_TARGET").expect("FUZZ_TARGET names a target");
         let target = TARGETS.iter().find(|target| target.name == name);
         let target = target.unwrap_or_else(|| panic!("no target {name}"));
-        // What is made once is made now, and counts for no input.
+        // Run one-time initialization now, so that its allocations are not charged to an input.
         let _taken = (target.run)(&[]);
         target
     })
 }
 
-/// What is wanted instead of fuzzing.
+/// Handles `FUZZ_LIST` and `FUZZ_SEEDS`, which exit without fuzzing.
 fn other_wishes() {
     if std::env::var_os("FUZZ_LIST").is_some() {
         TARGETS.iter().for_each(|target| println!("{}", target.name));
@@ -48,9 +47,9 @@ fn other_wishes() {
 
 fn write_seeds(target: &Target, corpus: &Path) {
     let folder = corpus.join(target.name);
-    fs::create_dir_all(&folder).expect("the corpus is a folder");
+    fs::create_dir_all(&folder).expect("the corpus directory can be created");
     for (number, seed) in (target.seeds)().iter().enumerate() {
-        fs::write(folder.join(format!("seed-{number:03}")), seed).expect("it can be written to");
+        fs::write(folder.join(format!("seed-{number:03}")), seed).expect("the corpus directory is writable");
     }
 }
 

@@ -1,7 +1,7 @@
-//! Crash states: every way in which the power may go while a log works, and what the log makes of it.
+//! Crash-state exploration of the WAL: every disk state that a power failure can leave.
 //!
-//! A history is drawn from a seed. At each of its I/O calls the power goes, and every combination of
-//! what the disk may then hold is opened and held to the model. `cargo crash-states` runs millions.
+//! A seed generates a history of operations. Power is cut at each of its I/O calls, and every resulting disk state
+//! is opened and compared with the model. `cargo crash-states` checks millions of states.
 
 mod allocations;
 mod batch;

@@ -1,7 +1,7 @@
-//! The worlds in which the cores are judged, all deterministic: a cluster with its network, disks and clocks, every
-//! crash of a disk, and every state of a small model.
+//! Deterministic test environments: a cluster simulator with network, disks and clocks, a crash-state explorer, and
+//! a model checker.
 //!
-//! They compute much and wait for nothing, so tests build them optimized, unlike the kit around them.
+//! They are CPU-bound, so tests build this crate optimized, unlike the rest of the test harness.
 
 pub mod crash;
 pub mod model;

@@ -1,23 +1,29 @@
-//! Consensus in the small, searched exhaustively: a few nodes, terms and entries, and every order in which
-//! anything may happen.
+//! Explicit-state model checker for consensus: every interleaving for a few nodes, terms and entries.
 //!
-//! Modelled are durable terms and votes, logs, the vote rule, log matching, leaders that are long
-//! deposed and still heard, crashes (all that counts is on disk, so a crash is the end of a candidate
-//! and nothing more), messages lost, late and doubled (what was sent may arrive at any later step),
-//! changes of the configuration in force where it is appended and undone where it is cut, and
-//! entries that rot takes from a node that knows. The quorums and the steps from one configuration
-//! to the next are those of `election`, the code that ships. A commit counts at the first moment
-//! when a quorum of the configuration in force has acknowledged, whether anybody knows or not.
+//! The model covers:
+//! - durable terms and votes, logs, the vote rule and log matching;
+//! - messages from deposed leaders, and lost, late or duplicated messages (a sent message may arrive at any later
+//!   step);
+//! - crashes, which only end a candidacy because all other state is durable;
+//! - configurations, which take effect when appended and are undone when truncated;
+//! - detected corruption of entries.
 //!
-//! [`survival`] is a model of its own, for the way from many voters to one and back: fewer kinds of steps,
-//! more of them one after the other.
+//! Quorums and legal configuration changes come from the production `election` crate. An entry counts as committed
+//! as soon as a quorum of the active configuration has acknowledged it, even if no node knows yet.
 //!
-//! Not modelled: time and all that only spares elections (pre-votes, loyalty, the check of a
-//! quorum), reads, learners' promotion, repair without a leader, snapshots, and disks that lie.
+//! [`survival`] is a separate model of shrinking to a sole voter and growing back, with fewer kinds of steps but
+//! longer sequences.
 //!
-//! What must hold in every state: one leader in a term; every leader has what was committed before its
-//! term; nothing else is ever committed in its place; quorums of successive configurations meet. The
-//! same search without one of the rules ([`Naive`]) must find a violation: so it could find one.
+//! Not modeled: time and the mechanisms that only avoid elections (pre-vote, leader stickiness, check-quorum),
+//! reads, learner promotion, leaderless repair, snapshots, and undetected disk faults.
+//!
+//! Invariants:
+//! - a term has at most one leader;
+//! - every leader has all entries committed before its term;
+//! - no other entry is ever committed at the same index;
+//! - quorums of successive configurations intersect.
+//!
+//! Dropping any one rule ([`Naive`]) must produce a violation, which shows that the search can find one.
 
 mod explore;
 mod quorums;
@@ -33,17 +39,17 @@ pub use explore::{Report, Trace};
 pub use rules::{Bounds, Naive};
 use step::Model;
 
-/// What to search, in either model: within these bounds, without this rule.
+/// A model, its bounds, and optionally one rule to drop.
 #[derive(Clone, Copy, Debug)]
 pub enum Field {
-    /// Members change, and entries are lost.
+    /// Membership changes and lost entries.
     Members(Bounds, Option<Naive>),
     /// From many voters to one and back.
     Survival(survival::Bounds, Option<survival::Naive>),
 }
 
 impl Field {
-    /// Visit every state within the bounds, but no more than so many.
+    /// Visits every state within the bounds, up to `states_max` states.
     #[must_use]
     pub fn explore(self, states_max: usize) -> Report {
         match self {
@@ -54,7 +60,7 @@ impl Field {
         }
     }
 
-    /// Go so many steps at random, from the start again whenever there is nowhere to go.
+    /// Takes `steps` random steps, restarting at every dead end.
     #[must_use]
     pub fn walk(self, steps: usize) -> Report {
         match self {

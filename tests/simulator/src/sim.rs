@@ -1,8 +1,8 @@
-//! The simulator: real `Replica`, `wal` and `chat` on a virtual clock, network and disk.
+//! Deterministic simulation: the real `Replica`, `wal` and `chat` on a virtual clock, network and disk.
 //!
-//! It stands in for the driver, the transport, the clock and the disk, and for nothing else. One
-//! seed is one history: no thread, no real clock and no hash order is in it, and every draw comes
-//! from one generator. `cargo sim --seed N --trace` shows a seed event by event.
+//! Only the driver, transport, clock and disk are simulated. A seed fully determines a run: there are no threads,
+//! real clocks or hash-order dependencies, and all randomness comes from one generator.
+//! `cargo sim --seed N --trace` prints every event.
 
 pub mod disk;
 
@@ -49,18 +49,18 @@ pub use mix::Fault;
 pub use shrink::shrink;
 pub use survival::Survival;
 
-/// How seeds are run.
+/// Options for running seeds.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// That many nodes instead of what the seed draws.
+    /// Overrides the number of nodes.
     pub nodes: Option<u64>,
-    /// That many clients instead of what the seed draws.
+    /// Overrides the number of clients.
     pub clients: Option<u64>,
-    /// Whether the cluster shrinks, and by what proof, instead of what the seed draws.
+    /// Overrides whether the cluster shrinks, and with which fencing method.
     pub survival: Option<Survival>,
-    /// Faults that do not strike.
+    /// Faults to disable.
     pub without: BTreeSet<Fault>,
-    /// Heal after so many virtual milliseconds, and do not ask whether much has happened by then.
+    /// Stops injecting faults after this many virtual milliseconds, and skips the minimum-activity check.
     pub storm_ms: Option<u64>,
     /// Run only the fork scenario.
     pub only_forks: bool,
@@ -68,10 +68,10 @@ pub struct Options {
     pub prints: bool,
 }
 
-/// What came of a seed.
+/// The result of one seed.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// Which seed.
+    /// The seed.
     pub seed: u64,
     /// Nodes that it began with.
     pub nodes: u64,
@@ -83,9 +83,9 @@ pub struct Report {
     pub operations: u64,
     /// A hash over every event.
     pub hash: u64,
-    /// How often what should happen sometimes did.
+    /// Coverage counters.
     pub counters: BTreeMap<&'static str, u64>,
-    /// The broken law, if one was.
+    /// The invariant violation, if any.
     pub violation: Option<String>,
     /// The last events before it.
     pub tail: Vec<String>,
@@ -113,12 +113,12 @@ pub fn run_seed(seed: u64, options: &Options) -> Report {
 }
 
 impl fmt::Display for Report {
-    /// The broken law, what led to it, and how to see it again.
+    /// Formats the violation, the preceding events and the replay command.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(violation) = &self.violation else {
-            return write!(f, "seed {} kept every law", self.seed);
+            return write!(f, "seed {} passed", self.seed);
         };
-        writeln!(f, "seed {} broke a law: {violation}", self.seed)?;
+        writeln!(f, "seed {} violated an invariant: {violation}", self.seed)?;
         for line in &self.tail {
             writeln!(f, "  {line}")?;
         }

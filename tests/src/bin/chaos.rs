@@ -1,8 +1,7 @@
-//! `cargo chaos`: a cluster of real processes under every kind of fault, with clients that talk and read.
+//! `cargo chaos`: injects every kind of fault into a cluster of real processes while clients write and read.
 //!
-//! The last line is one JSON object with the verdict; the exit code is 0 when that is `ok`, 1 when it is
-//! not, and 2 for arguments that make no sense. `chaos init` and `chaos --config` are the nodes, and
-//! `chaos fence FOLDER N` is the power switch of their hosts.
+//! The last output line is a JSON object with the verdict. The exit code is 0 if it is `ok`, 1 otherwise, and 2 for
+//! invalid arguments. `chaos init` and `chaos --config` run a node; `chaos fence DIR N` is the fence command.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a program's output")]
 
@@ -81,7 +80,7 @@ fn fence(words: &[String]) -> ExitCode {
 
 fn run(asked: Asked) -> ExitCode {
     if let Err(missing) = chaos::enter() {
-        leave_out("hosts of their own for the nodes", &missing);
+        leave_out("a separate network namespace per node", &missing);
     }
     let Asked { minutes, nodes, seed } = asked;
     let again = format!("cargo chaos --minutes {minutes} --nodes {nodes} --seed {seed}");
@@ -94,13 +93,13 @@ fn run(asked: Asked) -> ExitCode {
     let local = LocalSet::new();
     let outcome = local.block_on(&runtime, async {
         let mut task = spawn_local(chaos::run(options));
-        let mut terminated = signal(SignalKind::terminate()).expect("signals can be heard");
+        let mut terminated = signal(SignalKind::terminate()).expect("a signal handler can be installed");
         let stopped = tokio::select! {
             ended = &mut task => return Some(ended),
             _ = tokio::signal::ctrl_c() => "Ctrl-C",
             _ = terminated.recv() => "SIGTERM",
         };
-        eprintln!("chaos: stopped by {stopped}; nothing is left of it");
+        eprintln!("chaos: stopped by {stopped}; all nodes and files are removed");
         // Nodes and files go with what the task holds.
         task.abort();
         drop(task.await);
@@ -109,7 +108,7 @@ fn run(asked: Asked) -> ExitCode {
     match outcome {
         Some(Ok(outcome)) => report(asked, &outcome, &again),
         Some(Err(error)) => {
-            let broken = vec![format!("the run ended in the middle: {error}")];
+            let broken = vec![format!("the run aborted: {error}")];
             report(asked, &Outcome { broken, ..Outcome::default() }, &again)
         }
         None => ExitCode::FAILURE,
@@ -121,7 +120,7 @@ fn report(asked: Asked, outcome: &Outcome, again: &str) -> ExitCode {
         println!("VIOLATION: {broken}");
     }
     for missing in &outcome.missing {
-        println!("never came: {missing}");
+        println!("never injected: {missing}");
     }
     let verdict = match (outcome.broken.is_empty(), outcome.missing.is_empty()) {
         (true, true) => "ok",
@@ -129,7 +128,7 @@ fn report(asked: Asked, outcome: &Outcome, again: &str) -> ExitCode {
         (false, _) => "violation",
     };
     if !outcome.broken.is_empty() {
-        println!("again: {again}");
+        println!("replay: {again}");
     }
     println!(
         "{}",

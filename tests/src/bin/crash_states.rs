@@ -1,8 +1,8 @@
-//! `cargo crash-states`: let the power go at every I/O call of many histories, open every disk that this
-//! may leave, and judge what the log makes of it.
+//! `cargo crash-states`: cuts the power at every I/O call of many histories, and checks the log's recovery from
+//! every possible disk state.
 //!
-//! The last line is `states: N, histories: H, repeated: R, violations: V`; the exit code is 1 when V is
-//! not zero, and 2 for arguments that make no sense.
+//! The last output line is `states: N, histories: H, repeated: R, violations: V`. The exit code is 1 if V is not
+//! zero, and 2 for invalid arguments.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a program's output")]
 
@@ -23,7 +23,6 @@ Open and judge every disk that a loss of power may leave, at every I/O call of m
 
 Example: cargo crash-states --states 10000000";
 
-/// What to do.
 enum Work {
     Help,
     Batch(Batch),

@@ -1,8 +1,10 @@
-//! `cargo fuzz-all`: build the fuzz targets with coverage and run each for a while.
+//! `cargo fuzz-all`: builds the fuzz targets with coverage instrumentation and runs each for a while.
 //!
-//! What always holds: it needs the stable compiler and a C++ compiler, nothing else; the committed corpus
-//! is only read; an input that breaks a target is kept and named, and ends the run; so does a target that
-//! was not really fuzzed, by libFuzzer's own account of its runs and of the code that they reached.
+//! Invariants:
+//! - it needs only stable Rust and a C++ compiler;
+//! - the committed corpus is never modified;
+//! - a crashing input is saved and reported, and ends the run;
+//! - the run also fails if libFuzzer's statistics show that a target was not really fuzzed.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a program's output")]
 
@@ -32,7 +34,7 @@ const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-leve
     -Cllvm-args=-sanitizer-coverage-trace-compares -Ccodegen-units=1";
 const INPUT_BYTES_MAX: usize = 4096;
 const MEMORY_MAX_MIB: usize = 1024;
-/// The smallest parser has more places to reach than this; what reaches no more does not see it.
+/// Even the smallest parser has more coverage points. Fewer means that instrumentation is missing.
 const PLACES_MIN: u64 = 50;
 
 #[derive(Default)]
@@ -46,20 +48,20 @@ struct Wanted {
     names: Vec<String>,
 }
 
-/// The program that holds all targets, and where it keeps what it finds.
+/// The fuzzer binary and its output directory.
 struct Fuzzer {
     program: PathBuf,
     folder: PathBuf,
 }
 
-/// What libFuzzer says that it did.
+/// Statistics reported by libFuzzer.
 #[derive(Debug, Default, Eq, PartialEq)]
 struct Account {
     /// Inputs of the corpus, run before any was changed.
     read: u64,
     /// All inputs run.
     runs: u64,
-    /// Places in the code that any of them reached.
+    /// Coverage points reached.
     places: u64,
 }
 
@@ -94,7 +96,7 @@ fn parse(mut words: impl Iterator<Item = String>) -> Result<Wanted, String> {
             }
             "--list" => wanted.list = true,
             "--seeds" => wanted.seeds = true,
-            option if option.starts_with('-') => return Err(format!("what is `{option}`?")),
+            option if option.starts_with('-') => return Err(format!("unknown option `{option}`")),
             _ => wanted.names.push(word),
         }
     }
@@ -113,14 +115,14 @@ fn run(wanted: &Wanted) -> Result<(), String> {
         return Ok(());
     }
     if let Some(unknown) = wanted.names.iter().find(|name| !known.contains(&name.as_str())) {
-        return Err(format!("there is no target `{unknown}`; --list says what there is"));
+        return Err(format!("unknown target `{unknown}`; use --list to list the targets"));
     }
     let chosen = |name: &&&str| wanted.names.is_empty() || wanted.names.iter().any(|n| n == *name);
     let chosen: Vec<&&str> = known.iter().filter(chosen).collect();
     if chosen.is_empty() {
         return Err("there is nothing to fuzz".to_owned());
     }
-    // Each takes one processor.
+    // Each target uses one CPU.
     let fuzzer = &fuzzer;
     let jobs = thread::available_parallelism().map_or(1, NonZero::get);
     chosen.chunks(jobs).try_for_each(|names| {
@@ -163,7 +165,7 @@ impl Fuzzer {
         Ok(Self { program: target_dir.join(&host).join("debug/fuzzer"), folder: target_dir })
     }
 
-    /// Something that it tells without fuzzing.
+    /// Runs the fuzzer in a non-fuzzing mode and returns its output.
     fn ask(&self, wish: &str, value: &Path) -> Result<String, String> {
         let output = Command::new(&self.program).env(wish, value).output();
         let output = output.map_err(|error| format!("cannot run the fuzzer: {error}"))?;
@@ -175,8 +177,8 @@ impl Fuzzer {
 
     fn fuzz(&self, name: &str, wanted: &Wanted) -> Result<(), String> {
         let seconds = wanted.seconds.unwrap_or(5);
-        // libFuzzer adds what it finds to the first folder. With a seed that is an empty one: what was found
-        // before would change what is tried now.
+        // libFuzzer adds new inputs to the first directory. With a fixed seed it must start empty, or earlier finds
+        // would change the run.
         let grown = self.folder.join(if wanted.seed == 0 { "corpus" } else { "fresh" }).join(name);
         if wanted.seed != 0 && grown.exists() {
             fs::remove_dir_all(&grown).map_err(|error| error.to_string())?;
@@ -205,16 +207,16 @@ impl Fuzzer {
             let tail: Vec<&str> = tail.into_iter().rev().collect();
             return Err(format!("{name}: broken\n{}", tail.join("\n")));
         }
-        let account = Account::of(&told).ok_or_else(|| format!("{name}: no account\n{told}"))?;
+        let account = Account::of(&told).ok_or_else(|| format!("{name}: no statistics in the output\n{told}"))?;
         account.check().map_err(|problem| format!("{name}: {problem}: {account:?}\n{told}"))?;
         let Account { runs, places, .. } = account;
-        println!("{name:<18} {runs:>9} inputs in {seconds} s, {places} places covered");
+        println!("{name:<18} {runs:>9} inputs in {seconds} s, {places} coverage points");
         Ok(())
     }
 }
 
 impl Account {
-    /// What stands in libFuzzer's output, if all of it does.
+    /// Parses libFuzzer's output.
     fn of(told: &str) -> Option<Self> {
         let (mut account, mut has_begun) = (Self::default(), false);
         for line in told.lines() {
@@ -238,13 +240,13 @@ impl Account {
         (has_begun && account.runs > 0).then_some(account)
     }
 
-    /// Was anything tried beside the corpus, and was it seen what that does?
+    /// Checks that inputs beyond the corpus were tried, and that coverage was recorded.
     fn check(&self) -> Result<(), &'static str> {
         if self.runs <= self.read {
             return Err("no input was tried but those of the corpus");
         }
         if self.places < PLACES_MIN {
-            return Err("what the inputs reach is not seen");
+            return Err("no coverage was recorded");
         }
         Ok(())
     }
@@ -274,14 +276,14 @@ stat::number_of_executed_units: 5120
 ";
 
     #[test]
-    fn what_libfuzzer_did_is_read() {
+    fn libfuzzer_statistics_are_parsed() {
         let account = Account::of(TOLD).unwrap();
         assert_eq!(account, Account { read: 32, runs: 5120, places: 361 });
         assert_eq!(account.check(), Ok(()));
     }
 
     #[test]
-    fn a_run_that_tried_nothing_or_saw_nothing_is_no_run() {
+    fn run_without_new_inputs_or_coverage_fails() {
         assert_eq!(Account::of("Done 5120 runs in 3 second(s)\n"), None);
         assert_eq!(Account::of(&TOLD.replace("5120", "0")), None);
         let idle = Account::of(&TOLD.replace("units: 5120", "units: 32")).unwrap();

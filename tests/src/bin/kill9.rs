@@ -1,7 +1,7 @@
-//! `cargo kill9`: kill processes that append to a log, with `kill -9`, and check what they leave.
+//! `cargo kill9`: sends `kill -9` to processes that append to a log, and checks the log afterwards.
 //!
-//! The last line is `rounds: N, acknowledged: A, violations: V`; the exit code is 1 when V is not zero,
-//! and 2 for arguments that make no sense. `kill9 append` is the process that is killed.
+//! The last output line is `rounds: N, acknowledged: A, violations: V`. The exit code is 1 if V is not zero, and 2
+//! for invalid arguments. `kill9 append` is the process that is killed.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a program's output")]
 

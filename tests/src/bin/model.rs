@@ -1,8 +1,7 @@
-//! `cargo model`: search the small models of consensus, with all their rules and without one of them at a
-//! time.
+//! `cargo model`: model-checks consensus with all rules, and with each rule dropped in turn.
 //!
-//! With all rules there must be no violation, without any one there must be one: a shortest trace of it is
-//! printed. The exit code is 1 when either is not so, and 2 for arguments that make no sense.
+//! There must be no violation with all rules, and one without any single rule; its shortest trace is printed. The
+//! exit code is 1 otherwise, and 2 for invalid arguments.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a program's output")]
 
@@ -62,7 +61,6 @@ const WALKS_SURVIVAL: [survival::Bounds; 4] = [
 const WALK_STEPS: usize = 10_000_000;
 const STATES_MAX: usize = 50_000_000;
 
-/// What to do.
 enum Work {
     Help,
     Default,
@@ -95,7 +93,7 @@ fn main() -> ExitCode {
     if holds { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Search with all rules. Says whether they suffice.
+/// Searches with all rules. Returns whether no violation was found.
 fn whole(field: Field, states_max: usize, steps: Option<usize>) -> bool {
     let start = Instant::now();
     let (report, what) = match steps {
@@ -115,7 +113,7 @@ fn whole(field: Field, states_max: usize, steps: Option<usize>) -> bool {
     violation.is_none()
 }
 
-/// Search without each of the rules. Says whether each is missed.
+/// Searches without each rule in turn. Returns whether every search found a violation.
 fn naive() -> bool {
     let members = Naive::ALL.map(|naive| Field::Members(naive.bounds(), Some(naive)));
     let survival = survival::Naive::ALL;

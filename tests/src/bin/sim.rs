@@ -1,8 +1,7 @@
-//! `cargo sim`: run seeds of the simulator and report.
+//! `cargo sim`: runs simulator seeds and prints a report.
 //!
-//! The last line is `seeds: N, virtual seconds: T, faults: F, violations: V`; the exit code is 1
-//! when V is not zero, and 2 for arguments that make no sense. What is printed depends on the seeds
-//! alone, however many run at once.
+//! The last output line is `seeds: N, virtual seconds: T, faults: F, violations: V`. The exit code is 1 if V is not
+//! zero, and 2 for invalid arguments. The output depends only on the seeds, not on the thread count.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a program's output")]
 
@@ -57,7 +56,7 @@ fn reduce(seed: u64, options: &Options) -> ExitCode {
             ExitCode::FAILURE
         }
         None => {
-            println!("seed {seed} keeps every law");
+            println!("seed {seed} passed");
             ExitCode::SUCCESS
         }
     }

@@ -10,7 +10,7 @@ use tests::{cluster::LEVEL, crash::Allocations, leash, line};
 static ALLOCATIONS: Allocations = Allocations;
 
 fn main() -> ExitCode {
-    // Under `node dev` it asks for something else later on, as the product does.
+    // Under `node dev`, the product later replaces this parent-death signal with its own.
     leash::end_with_parent();
     match env::var(LEVEL).ok().and_then(|level| level.parse().ok()) {
         Some(level) => node::main_at(level),

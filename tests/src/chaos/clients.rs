@@ -1,4 +1,4 @@
-//! Clients that talk and read without a pause to speak of, each through a node of its own.
+//! Clients that continuously write, read and subscribe, each through its own node.
 
 use std::{
     sync::{
@@ -16,12 +16,12 @@ use tokio::{
 
 use super::ledger::{Ledger, Name, text};
 
-/// Between two calls of a client: half an hour of them must be read again at the end.
+/// Pause between a client's calls. It limits the history, which is read back in full at the end.
 const PAUSE: Duration = Duration::from_millis(25);
-/// A call ends within the client's own patience, ten seconds; all of them in this.
+/// Time limit for all clients to stop. Each call times out after ten seconds.
 const ENDS_WITHIN: Duration = Duration::from_secs(30);
 
-/// Somebody who sends one message after the other.
+/// A client that sends messages sequentially.
 #[derive(Debug)]
 pub(super) struct Voice {
     client: Client,
@@ -62,7 +62,7 @@ impl Voice {
     }
 }
 
-/// All who talk and read until they are told to stop.
+/// All background clients.
 #[derive(Debug)]
 pub(super) struct Crowd {
     tasks: JoinSet<()>,
@@ -102,7 +102,7 @@ impl Crowd {
         });
     }
 
-    /// Hears every message, from the first one on.
+    /// Subscribes to every message from the start.
     pub(super) fn listens(&mut self, client: &Client, name: u64, ledger: Arc<Ledger>) {
         let mut follow = client.follow(Some(0));
         self.listeners.spawn(async move {
@@ -122,10 +122,10 @@ impl Crowd {
         });
     }
 
-    /// Have those end who talk and read; the others go on listening.
+    /// Stops the writers and readers; subscribers keep running.
     ///
     /// # Panics
-    /// When one of them does not end.
+    /// When a client does not stop.
     pub(super) async fn falls_silent(&mut self) {
         self.is_over.store(true, Ordering::Relaxed);
         let all = async {

@@ -1,4 +1,4 @@
-//! The power switch of the hosts: the command that nodes run as `[cluster] fence`.
+//! The fence command that nodes run as `[cluster] fence`. It kills the target's process.
 
 use std::{
     fs,
@@ -13,11 +13,11 @@ use crate::cluster::{Cluster, Programs};
 
 /// The nodes' `fence_timeout_ms`: killing a process takes far less.
 pub(super) const TIMEOUT_MS: u64 = 1_000;
-/// Looks at a process that was killed.
+/// Number of polls for a killed process to exit.
 const LOOKS_MAX: usize = 500;
 const LOOK: Duration = Duration::from_millis(10);
 
-/// Have the nodes of a cluster switch each other off by this program.
+/// Configures this program as the cluster's fence command.
 pub(super) fn install(cluster: &Cluster, programs: Programs) {
     let command = format!("{} fence {}", programs.node, cluster.dir().display());
     let section = format!("[cluster]\nfence = \"{command}\"\nfence_timeout_ms = {TIMEOUT_MS}\n");
@@ -30,7 +30,7 @@ pub(super) fn install(cluster: &Cluster, programs: Programs) {
     }
 }
 
-/// Kill the process of this node in this cluster's folder, if there is one. Is it off?
+/// Kills this node's process, if it is running. Returns whether the node is down.
 pub async fn switch_off(cluster: &Path, node: u64) -> bool {
     let config = cluster.join(format!("node-{node}")).join("node.toml");
     for _ in 0..LOOKS_MAX {
@@ -42,7 +42,7 @@ pub async fn switch_off(cluster: &Path, node: u64) -> bool {
     false
 }
 
-/// The process that was started with exactly this configuration. Of one that has ended nothing is told.
+/// Finds the live process that was started with exactly this configuration file.
 fn who_runs(config: &Path) -> Option<Pid> {
     let processes = fs::read_dir("/proc").ok()?.flatten();
     let mut running = processes.filter(|process| {

@@ -1,7 +1,7 @@
-//! What the clients of a run did and were told, and what came of it.
+//! Records the clients' calls and results, and checks them against the final history.
 //!
-//! Every message says in its text who sent it, and as which of his messages: `17 204`. Nobody sends the
-//! next one before the last was answered.
+//! Each message body holds its sender and a counter, such as `17 204`. A sender has one message in flight at a
+//! time.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,7 +13,7 @@ use chatctl::Message;
 
 use crate::sim::linear::{Linear, Seen};
 
-/// A sender, and which of his messages.
+/// A sender and its message counter.
 pub(super) type Name = (u64, u64);
 
 /// The one record of a run.
@@ -27,7 +27,7 @@ struct Record {
     calls: Linear<Name>,
     reads: u64,
     begun: BTreeSet<Name>,
-    /// Where each stands that was acknowledged: `seq` and `id`.
+    /// The `seq` and `id` of each acknowledged message.
     acknowledged: BTreeMap<Name, (u64, u64)>,
     last: Option<Instant>,
     longest_gap: Duration,
@@ -37,16 +37,16 @@ struct Record {
     strange: BTreeSet<String>,
 }
 
-/// How a history differs from what was promised.
+/// Counts of the differences between a history and the acknowledgements.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Wrong {
-    /// Acknowledged, and not where it was said to be.
+    /// Acknowledged, but missing from the reported position.
     pub lost: u64,
     /// There more than once.
     pub duplicated: u64,
     /// Out of order: of its sender, or by number, id or time.
     pub reordered: u64,
-    /// Said by nobody.
+    /// Never sent.
     pub invented: u64,
 }
 
@@ -75,13 +75,13 @@ impl Ledger {
         call
     }
 
-    /// A read was told which message is the last one, if there is any.
+    /// Records the last message that a read returned, if any.
     pub(super) fn read_returns(&self, call: u64, last: Option<&Message>) {
         let seen = Seen { count: last.map_or(0, |last| last.seq), last: last.and_then(name) };
         self.record().calls.read_returns(call, seen);
     }
 
-    /// A listener hears every message once, one after the other.
+    /// Checks that a subscriber receives each message once and in order.
     pub(super) fn hears(&self, listener: u64, message: &Message) {
         let mut record = self.record();
         let before = record.heard.insert(listener, message.seq).unwrap_or(0);
@@ -91,7 +91,7 @@ impl Ledger {
         }
     }
 
-    /// Have all listeners heard so many messages?
+    /// Whether every subscriber has received this many messages.
     pub(super) fn have_heard(&self, messages: u64) -> bool {
         self.record().heard.values().all(|heard| *heard >= messages)
     }
@@ -113,14 +113,14 @@ impl Ledger {
         self.record().longest_gap
     }
 
-    /// Does one order explain all answers, and were they such as a client may get?
+    /// Checks linearizability, and returns any violations and unexpected responses.
     pub(super) fn check(&self) -> Vec<String> {
         let record = self.record();
         let order = record.calls.check().err().map(|violation| violation.0);
         order.into_iter().chain(record.strange.iter().cloned()).collect()
     }
 
-    /// The whole conversation beside what was promised.
+    /// Compares the whole conversation with the acknowledgements.
     pub(super) fn compare(&self, history: &[Message]) -> Wrong {
         let record = self.record();
         let mut wrong = Wrong::default();
@@ -194,7 +194,7 @@ mod tests {
         serde_json::from_value(json).unwrap()
     }
 
-    /// One sender whose messages were acknowledged at these places.
+    /// Returns a ledger in which one sender's messages were acknowledged with these sequence numbers.
     fn told(places: &[u64]) -> Ledger {
         let ledger = Ledger::default();
         for (number, seq) in (0..).zip(places) {
@@ -205,14 +205,14 @@ mod tests {
     }
 
     #[test]
-    fn what_was_promised_is_found() {
+    fn matching_history_passes() {
         let history = [message(1, (1, 0)), message(2, (1, 1))];
         assert!(told(&[1, 2]).compare(&history).is_nothing());
         assert_eq!(told(&[1, 2]).check(), Vec::<String>::new());
     }
 
     #[test]
-    fn a_gap_or_a_repeat_is_heard() {
+    fn subscriber_gaps_and_repeats_are_detected() {
         let ledger = Ledger::default();
         ledger.hears(1, &message(1, (1, 0)));
         ledger.hears(1, &message(2, (1, 1)));

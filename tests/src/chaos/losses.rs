@@ -1,7 +1,6 @@
-//! Losses, and whether they are survived when status said so.
+//! Kills nodes, and checks that the cluster tolerates each failure that its status said it would.
 //!
-//! A loss is a dead process. What status says is believed from [`SETTLED`] after the last change on: before
-//! that nobody can know who is silent for good.
+//! The status is trusted only [`SETTLED`] after the last change, because failure detection takes time.
 
 use std::{
     collections::BTreeSet,
@@ -24,8 +23,7 @@ use super::{
     world::{Held, LOOK, World, picture},
 };
 
-/// A loss that status called survived is survived by then, for the clients of every node. The time in which
-/// the machine itself stands still does not count.
+/// Time limit for serving every node's clients after a tolerated failure. Stalls of the test machine are excluded.
 const SERVED_WITHIN: Duration = Duration::from_millis(1_500);
 /// A failover waits for this many fsyncs in a row on each member of the new quorum: the one in progress, the vote,
 /// the new leader's first entry, and the message. An injected fsync delay counts once for each of them.
@@ -36,18 +34,19 @@ const COMMAND_TAKES: Duration = Duration::from_millis(super::fence::TIMEOUT_MS +
 const READY_WITHIN: Duration = Duration::from_secs(3);
 /// What is not served by then is not waited for.
 const WAIT_MAX: Duration = Duration::from_secs(10);
-/// From then on status is the truth: a node is heard every 50 ms, and this machine may be busy.
+/// Time after which the status is accurate: nodes report every 50 ms, and this machine may be busy.
 pub(super) const SETTLED: Duration = Duration::from_millis(500);
-/// Servers are stopped one after the other, so far apart.
+/// Interval between graceful shutdowns.
 const APART: Duration = Duration::from_secs(1);
-/// The others are without the last one for so long.
+/// Time for which the other nodes run without the sole voter.
 const WITHOUT: Duration = Duration::from_secs(3);
-/// A cluster that can go on with fewer nodes says so by then.
+/// Time limit for the status to report that another failure is tolerated.
 const NEXT_WITHIN: Duration = Duration::from_secs(20);
 
 impl World {
-    /// `kill -9` of these in one instant, or only if status says that it is survived. Then the clients of all
-    /// nodes send, but for those that are `disturbed`. Was it done?
+    /// Kills `victims` simultaneously, then sends through every node that is not `disturbed`. With
+    /// `only_if_survived`, does nothing unless the status reports the failure as tolerated. Returns whether it
+    /// killed them.
     pub(super) async fn lose(
         &mut self,
         victims: &[u64],
@@ -63,12 +62,12 @@ impl World {
         let killed = Instant::now();
         self.tally.struck(Kind::Kill);
         let Some(promise) = promise else {
-            self.say(format_args!("  kill -9 of {victims:?}, which no status called survived"));
+            self.say(format_args!("  kill -9 of {victims:?}, which no status reported as tolerated"));
             return Ok(true);
         };
-        self.say(format_args!("  kill -9 of {victims:?}, survived as {promise}"));
+        self.say(format_args!("  kill -9 of {victims:?}, tolerated: {promise}"));
         if voices.is_empty() {
-            return Err(format!("nobody was served, and {promise}"));
+            return Err(format!("no client was served, although {promise}"));
         }
         let (node, wait) = slowest(voices, killed).await;
         self.tally.served(wait);
@@ -81,13 +80,12 @@ impl World {
             return Ok(true);
         }
         Err(format!(
-            "{promise} called the loss of {victims:?} survived, and a client of node {node} was not served \
-             for {}",
+            "{promise} tolerates the loss of {victims:?}, but a client of node {node} was not served for {}",
             waited(wait, stood)
         ))
     }
 
-    /// Have one node after the other go until one is left, or status names no further loss. All of them return.
+    /// Removes nodes one by one until one is left or no further failure is tolerated, then restarts them all.
     pub(super) async fn walk(&mut self, walk: Walk) -> Held {
         let all: BTreeSet<u64> = self.cluster.ids().into_iter().collect();
         let mut live = all.clone();
@@ -119,7 +117,7 @@ impl World {
         self.whole().await
     }
 
-    /// Kill the only one who has everything, and start the others: they may serve nobody.
+    /// Kills the sole voter and starts the other nodes, which must not acknowledge anything.
     async fn return_without(&mut self, all: &BTreeSet<u64>, last: &BTreeSet<u64>) -> Held {
         let victims: Vec<u64> = last.iter().copied().collect();
         self.cluster.kill_all(&victims);
@@ -135,7 +133,7 @@ impl World {
         self.say(format_args!("  {victims:?} killed as well; the others served {served}"));
         if served > 0 {
             return Err(format!(
-                "node {victims:?} alone had everything and was off, and {served} sends were acknowledged"
+                "sole voter {victims:?} was down, but {served} sends were acknowledged"
             ));
         }
         Ok(())
@@ -151,7 +149,7 @@ impl World {
         Ok(())
     }
 
-    /// Wait until status calls the loss of a live node survived, and kill it: the leader rather than others.
+    /// Waits until the status tolerates losing a live node, then kills it. Prefers the leader.
     async fn kill_next(&mut self, live: &BTreeSet<u64>) -> Held<Option<u64>> {
         let asked = Instant::now();
         sleep(SETTLED).await;
@@ -172,7 +170,7 @@ impl World {
         Ok(None)
     }
 
-    /// SIGTERM to who leads, and see the others serve.
+    /// Sends SIGTERM to the leader and checks that the others keep serving.
     async fn stop_leader(&mut self, live: &BTreeSet<u64>) -> Held<u64> {
         sleep(APART).await;
         let leader = self.cluster.leader(&self.owner).await;
@@ -203,7 +201,7 @@ impl World {
         Ok(leader)
     }
 
-    /// A new sender at every node but these, whose connection is up. None where nobody is served.
+    /// Returns a new connected sender for each node that is not `disturbed` and is serving.
     async fn voices(&mut self, disturbed: &[u64]) -> Vec<(u64, Voice)> {
         let mut sends = JoinSet::new();
         for node in self.cluster.ids() {
@@ -219,7 +217,7 @@ impl World {
         sends.join_all().await.into_iter().flatten().collect()
     }
 
-    /// What a node says that calls this loss survived.
+    /// Returns the status of a node that reports this failure as tolerated.
     async fn promise(&self, victims: &[u64], disturbed: &[u64]) -> Option<String> {
         for node in self.cluster.ids() {
             if disturbed.contains(&node) || !self.cluster.is_started(node) {
@@ -228,13 +226,13 @@ impl World {
             let endpoint = self.cluster.url(node).parse().expect("an endpoint");
             let status = self.owner.only(&endpoint).cluster().await.ok();
             if let Some(status) = status.filter(|status| survives(status, victims)) {
-                return Some(format!("node {node} said ({})", picture(&status)));
+                return Some(format!("node {node} reported ({})", picture(&status)));
             }
         }
         None
     }
 
-    /// Waits for it as long as for a further loss.
+    /// Waits for the cluster to reach `solo` mode.
     async fn is_solo(&self) -> bool {
         let asked = Instant::now();
         while asked.elapsed() < NEXT_WITHIN {
@@ -247,7 +245,7 @@ impl World {
     }
 }
 
-/// All send now. Who waits longest for his acknowledgement, counted from `since` on.
+/// Sends once from every sender. Returns the longest wait since `since`, with its node.
 async fn slowest(voices: Vec<(u64, Voice)>, since: Instant) -> (u64, Duration) {
     let mut sends = JoinSet::new();
     for (node, mut voice) in voices {
@@ -261,7 +259,7 @@ async fn slowest(voices: Vec<(u64, Voice)>, since: Instant) -> (u64, Duration) {
     waits.into_iter().max_by_key(|(_, wait)| *wait).unwrap_or_default()
 }
 
-/// All send until the node is off, and once more. Who waits longest for one acknowledgement.
+/// Sends until the node is down, and once more. Returns the longest single wait, with its node.
 async fn longest(voices: Vec<(u64, Voice)>, is_off: Arc<AtomicBool>) -> (u64, Duration) {
     let mut sends = JoinSet::new();
     for (node, mut voice) in voices {
@@ -282,13 +280,13 @@ async fn longest(voices: Vec<(u64, Voice)>, is_off: Arc<AtomicBool>) -> (u64, Du
     waits.into_iter().max_by_key(|(_, wait)| *wait).unwrap_or_default()
 }
 
-/// How long, and how much of it the machine itself stood still.
+/// Formats a wait, and the part of it in which the machine stalled.
 fn waited(wait: Duration, stood: Duration) -> String {
     let (wait, stood) = (wait.as_millis(), stood.as_millis());
     if stood == 0 {
         format!("{wait} ms")
     } else {
-        format!("{wait} ms ({stood} of them the machine stood)")
+        format!("{wait} ms ({stood} ms of it machine stalls)")
     }
 }
 

@@ -1,5 +1,4 @@
-//! How long the machine itself stood still: its disk for everybody, or its processors. Nobody is served
-//! meanwhile, and that is no fault of a node.
+//! Measures stalls of the test machine's own disk or CPUs, which must not be blamed on a node.
 
 use std::{
     fs::File,
@@ -13,22 +12,22 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// From one look to the next.
+/// Interval between probes.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-/// A slow disk takes less for a look. One that takes longer found the machine busy with others.
+/// A probe that takes longer than this counts as a stall; a merely slow disk is faster.
 const USUAL_MAX: Duration = Duration::from_millis(100);
 
-/// A small file that is synced again and again, beside those of the nodes.
+/// Detects stalls by repeatedly syncing a small file on the nodes' disk.
 #[derive(Debug)]
 pub(super) struct Machine {
-    /// When it stood, and for how long.
+    /// The start and duration of each stall.
     stood: Arc<Mutex<Vec<(Instant, Duration)>>>,
     /// Dropped, it ends the thread.
     _stop: SyncSender<()>,
 }
 
 impl Machine {
-    /// Watches the disk of this folder.
+    /// Starts watching the disk that holds this directory.
     pub(super) fn watch(folder: &Path) -> Self {
         let mut file = File::create(folder.join("pulse")).expect("a small file");
         let stood = Arc::new(Mutex::new(Vec::new()));
@@ -50,7 +49,7 @@ impl Machine {
         Self { stood, _stop: stop }
     }
 
-    /// For how long it stood since then.
+    /// Returns the total stall time since `since`.
     pub(super) fn stood_since(&self, since: Instant) -> Duration {
         let stood = self.stood.lock().unwrap_or_else(PoisonError::into_inner);
         let recent = stood.iter().rev().take_while(|(began, took)| *began + *took > since);
@@ -68,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_it_stood_since_then_counts() {
+    fn only_stalls_after_the_start_time_count() {
         let (stop, _) = sync_channel(1);
         let now = Instant::now();
         let at = |millis| now + Duration::from_millis(millis);

@@ -1,4 +1,4 @@
-//! Hosts of their own for the nodes, and what goes wrong between them.
+//! A network namespace per node, and partitions between them.
 //!
 //! ```text
 //!   the run and its clients        host-1      host-2      host-3
@@ -7,9 +7,10 @@
 //!          [                    bridge `hosts`                  ]
 //! ```
 //!
-//! What always holds: all of it is in namespaces that only this process and its children are in, so that
-//! the kernel takes it away with the last of them, however they end. What is dropped is dropped between
-//! nodes: clients reach all of them.
+//! Invariants:
+//! - everything lives in namespaces private to this process and its children, so the kernel cleans up however they
+//!   exit;
+//! - only traffic between nodes is dropped: clients reach every node.
 
 use std::{
     env, io,
@@ -22,7 +23,7 @@ use crate::{
     needs::{Missing, program},
 };
 
-/// Set for who is in namespaces of its own already.
+/// Environment variable that is set once the process runs in its own namespaces.
 const INSIDE: &str = "HOLDFAST_CHAOS_INSIDE";
 /// All addresses.
 const HOSTS: &str = "10.78.0.0/24";
@@ -35,23 +36,23 @@ pub(crate) struct Network {
     hosts: u64,
 }
 
-/// A way in which a host is cut off. The other way goes on.
+/// A network fault on one host.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Cut {
-    /// It hears no other node; they hear it.
+    /// Inbound traffic from other nodes is dropped.
     Deaf,
-    /// No other node hears it; it hears them.
+    /// Outbound traffic to other nodes is dropped.
     Mute,
-    /// It does not hear this one.
+    /// Inbound traffic from this node is dropped.
     DeafTo(u64),
-    /// So many of a hundred packets are lost, both ways.
+    /// This percentage of packets is lost in both directions.
     Lossy(u64),
 }
 
-/// Begin this program again in namespaces of its own. Returns if it is there, or if that is forbidden.
+/// Re-executes this program in private namespaces. Returns only if it is already there, or on failure.
 ///
 /// # Errors
-/// When there can be none: what is missing.
+/// The missing program or permission.
 pub fn enter() -> Result<(), Missing> {
     if env::var_os(INSIDE).is_some() {
         return Ok(());
@@ -81,7 +82,7 @@ fn unknown(error: &io::Error) -> Missing {
 }
 
 impl Network {
-    /// Can there be one?
+    /// Whether this process runs in its own namespaces.
     pub(crate) fn is_there() -> bool {
         env::var_os(INSIDE).is_some()
     }
@@ -114,10 +115,10 @@ impl Network {
         (1..=self.hosts).map(host).collect()
     }
 
-    /// Cut a host off, in this way alone.
+    /// Applies a network fault to a host, replacing any earlier one.
     ///
     /// # Panics
-    /// When no rule can be made.
+    /// When the firewall rule cannot be added.
     pub(crate) fn cut(&self, host: u64, cut: Cut) {
         self.mend(host);
         let nodes = format!("{HOSTS} ip saddr != {CLIENTS} ip daddr != {CLIENTS}");

@@ -1,4 +1,4 @@
-//! What a seed does to a cluster: first each kind of fault once, in a drawn order, then whatever it draws.
+//! The fault schedule of a seed: each kind once in random order, then random faults.
 
 use std::{collections::VecDeque, fmt, time::Duration};
 
@@ -31,14 +31,14 @@ pub enum Kind {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Fault {
     pub(super) kind: Kind,
-    /// 0 is who leads then, 1 the first of the others.
+    /// The target node: 0 is the current leader, 1 the first follower.
     pub(super) rank: u64,
     pub(super) lasts: Duration,
-    /// Which of its variants.
+    /// Selects a variant of the fault.
     pub(super) variant: u64,
 }
 
-/// What happens until the cluster is whole again.
+/// The faults injected between two full recoveries.
 #[derive(Clone, Debug)]
 pub(super) enum Round {
     /// These at once.
@@ -51,33 +51,33 @@ pub(super) enum Round {
 #[derive(Clone, Debug)]
 pub(super) struct Walk {
     pub(super) way: Way,
-    /// What happens before each loss, and to the last one; it is over by the next.
+    /// An optional transient fault before each node is removed, and on the last node.
     pub(super) between: Vec<Option<Fault>>,
     /// The last node is killed as well, and returns after the others.
     pub(super) is_last_lost: bool,
 }
 
-/// How nodes go, one after the other.
+/// The way in which nodes are removed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Way {
-    /// `kill -9` of one whose loss status calls survived.
+    /// `kill -9` of a node whose loss the status reports as tolerated.
     Killed,
-    /// SIGTERM to whoever leads, whatever status says.
+    /// SIGTERM to the leader, regardless of the status.
     Stopped,
 }
 
-/// How one of two knows that the other is off.
+/// The fencing method.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Proof {
     /// By its lock, as on one machine.
     Lock,
-    /// By a command that switches it off.
+    /// By a fence command.
     Command,
     /// It has none.
     Nothing,
 }
 
-/// How a cluster finds out who is off.
+/// The cluster's failure detection settings.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Manner {
     pub(super) proof: Proof,
@@ -216,10 +216,10 @@ impl fmt::Display for Manner {
         let proof = match self.proof {
             Proof::Lock => "by its lock",
             Proof::Command => "by a command",
-            Proof::Nothing => "by nothing",
+            Proof::Nothing => "disabled",
         };
         let after = self.dead_after_ms;
-        write!(f, "who is off is known {proof}, who is silent is left out after {after} ms")
+        write!(f, "fencing {proof}; unresponsive nodes are removed after {after} ms")
     }
 }
 

@@ -1,4 +1,4 @@
-//! What a run has seen so far, and the table at its end.
+//! Counters of a chaos run, and its summary table.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -12,7 +12,7 @@ pub(super) struct Tally {
     pub(super) doubles: u64,
     /// Walks that ended with one node, which served.
     pub(super) solo: u64,
-    /// How long clients waited after losses that status called survived.
+    /// Client waits after tolerated failures.
     waits: Vec<Duration>,
 }
 
@@ -29,7 +29,7 @@ impl Tally {
         self.waits.iter().max().copied().unwrap_or_default()
     }
 
-    /// What should have come and did not.
+    /// Returns the faults that were never injected.
     pub(super) fn missing(&self) -> Vec<&'static str> {
         let all = Kind::ALL.into_iter().map(|kind| (kind.name(), self.times(kind)));
         let more = [("two at once", self.doubles), ("one node alone", self.solo)];
@@ -45,7 +45,7 @@ impl Tally {
         for (name, times) in [
             ("two at once", self.doubles),
             ("one node alone", self.solo),
-            ("losses called survived", survived),
+            ("tolerated failures", survived),
         ] {
             lines.push(format!("{name:<28} {times:>6}"));
         }

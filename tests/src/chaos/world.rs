@@ -1,4 +1,4 @@
-//! The cluster of a run, and what strikes it.
+//! The cluster of a chaos run, and fault injection into it.
 
 use std::{
     collections::BTreeMap,
@@ -26,19 +26,19 @@ use crate::{
     trace::Trace,
 };
 
-/// Whatever was done to a cluster, it is whole again within this time after the last mend.
+/// Time limit for full recovery after the last fault is undone.
 pub(super) const WHOLE_WITHIN: Duration = Duration::from_secs(45);
-/// Between two looks at it.
+/// Polling interval.
 pub(super) const LOOK: Duration = Duration::from_millis(50);
 /// A node under load makes something durable within this time.
 const SYNCS_WITHIN: Duration = Duration::from_secs(5);
-/// How wrong a clock can be.
+/// Clock offsets to inject.
 const SKEWS: [&str; 6] = ["+20", "-20", "+1h", "-1h", "+2d", "-2d"];
 
-/// Broken promises and trouble are told in words.
+/// A result whose error describes a violated guarantee.
 pub(super) type Held<T = ()> = Result<T, String>;
 
-/// A cluster with everybody in it.
+/// A cluster and its clients.
 #[derive(Debug)]
 pub(super) struct World {
     pub(super) cluster: Cluster,
@@ -67,7 +67,7 @@ impl World {
             Some(network) => Cluster::on_hosts(programs, network.hosts()),
             None => Cluster::init(programs, count),
         };
-        // A process that begins without a led clock never has one.
+        // A process can have its clock faked only if it starts that way.
         cluster.set_clocks("+0");
         match manner.proof {
             Proof::Lock => cluster.share_a_machine(),
@@ -98,7 +98,7 @@ impl World {
         }
     }
 
-    /// Say what happens, with the time since the start.
+    /// Prints a progress line with the elapsed time.
     pub(super) fn say(&self, what: impl fmt::Display) {
         (self.tell)(&format!("{:7.1} s  {what}", self.began.elapsed().as_secs_f64()));
     }
@@ -111,14 +111,14 @@ impl World {
         self.cluster.client_with(&ids, self.owner.token())
     }
 
-    /// Somebody new who talks through this node.
+    /// Returns a new sender that prefers this node.
     pub(super) fn voice(&mut self, node: u64) -> Voice {
         self.senders += 1;
         let client = self.client_of(node);
         Voice::new(client, self.general.clone(), self.senders, Arc::clone(&self.ledger))
     }
 
-    /// One who talks, one who reads and one who listens at every node.
+    /// Starts a writer, a reader and a subscriber for every node.
     pub(super) fn crowd(&mut self) -> Crowd {
         let mut crowd = Crowd::new();
         for node in self.cluster.ids() {
@@ -135,7 +135,7 @@ impl World {
         others.map(|(_, (.., delay))| *delay).max().unwrap_or_default()
     }
 
-    /// All nodes by rank: who leads now, then the others.
+    /// Returns all nodes, the leader first.
     pub(super) async fn ranks(&self) -> Vec<u64> {
         let leader = self.cluster.leader(&self.owner).await;
         let mut ids = self.cluster.ids();
@@ -144,7 +144,7 @@ impl World {
         ids
     }
 
-    /// Do it.
+    /// Injects a fault.
     pub(super) async fn strike(&mut self, fault: Fault, node: u64) -> Held {
         let kind = fault.kind;
         self.say(format_args!("  {} at node {node}", kind.name()));
@@ -178,7 +178,7 @@ impl World {
         Ok(())
     }
 
-    /// Undo whatever was done to a node, as far as that is a matter of the machine's.
+    /// Undoes all faults on a node, and restarts it if necessary.
     pub(super) async fn mend(&mut self, node: u64) {
         if let Some(network) = &self.network {
             network.mend(node);
@@ -199,10 +199,10 @@ impl World {
         }
     }
 
-    /// Wait until every node votes again. Who lost his disk is replaced as soon as somebody can do that.
+    /// Waits until every node votes again, replacing wiped nodes as soon as possible.
     pub(super) async fn whole(&mut self) -> Held {
         let mended = Instant::now();
-        let mut last = "no node tells its status".to_owned();
+        let mut last = "no node reports its status".to_owned();
         while mended.elapsed() < WHOLE_WITHIN {
             self.all_live().await?;
             if let Some((node, disk)) = self.wiped.first_key_value() {
@@ -217,14 +217,14 @@ impl World {
                     for node in self.cluster.ids() {
                         self.cluster.ready(node).await;
                     }
-                    self.say(format_args!("  whole after {} ms", mended.elapsed().as_millis()));
+                    self.say(format_args!("  recovered after {} ms", mended.elapsed().as_millis()));
                     return Ok(());
                 }
                 last = picture(&status);
             }
             sleep(LOOK).await;
         }
-        Err(format!("not whole again within {WHOLE_WITHIN:?}: {last}"))
+        Err(format!("not recovered within {WHOLE_WITHIN:?}: {last}"))
     }
 
     /// Checks that no started node has ended by itself; one that another node switched off is started again.
@@ -239,7 +239,7 @@ impl World {
                 let last = said.lines().last().unwrap_or_default();
                 return Err(format!("node {node} ended by itself with {code}: {last}"));
             }
-            self.say(format_args!("  node {node} was switched off; it returns"));
+            self.say(format_args!("  node {node} was fenced; restarting it"));
             self.cluster.spawn(node);
         }
         Ok(())
@@ -272,7 +272,7 @@ impl World {
         network.cut(node, cut);
     }
 
-    /// Its process ends and says so.
+    /// Makes fsync fail, and checks that the node exits with an error.
     async fn fail_sync(&mut self, node: u64) -> Held {
         let trace = Trace::new("fdatasync:error=EIO");
         let mut strace = trace.attach(self.cluster.pid(node));
@@ -312,7 +312,7 @@ fn pick<'a>(choices: &[&'a str], variant: u64) -> &'a str {
     choices[place]
 }
 
-/// A status in a line.
+/// Formats a cluster status on one line.
 pub(super) fn picture(status: &ClusterStatus) -> String {
     let node = |node: &chatctl::NodeStatus| {
         let part = node.more.get("part").and_then(|part| part.as_str()).unwrap_or("-");

@@ -1,11 +1,11 @@
-//! Nodes whose wall clocks a test sets: `libfaketime` stands between them and the system.
+//! Fakes the wall clocks of nodes with `libfaketime`.
 
 use std::{fs, path::PathBuf};
 
 use super::Cluster;
 use crate::needs::{Missing, leave_out};
 
-/// How far a node's clock is from the machine's, in its folder.
+/// The file in a node's directory that holds its clock offset.
 const FILE: &str = "clock";
 /// Where Debian's package has the library.
 const LIBRARIES: [&str; 2] = [
@@ -14,12 +14,12 @@ const LIBRARIES: [&str; 2] = [
 ];
 
 impl Cluster {
-    /// Can the clocks of nodes be set here?
+    /// Whether node clocks can be faked here. Reports a skip otherwise.
     #[must_use]
     pub fn has_clocks() -> bool {
         let has_them = library().is_some();
         if !has_them {
-            leave_out("clocks that are wrong", &Missing::program("libfaketime", "libfaketime"));
+            leave_out("clock skew", &Missing::program("libfaketime", "libfaketime"));
         }
         has_them
     }
@@ -40,13 +40,13 @@ impl Cluster {
     /// # Panics
     /// When that cannot be written.
     pub fn set_clock(&self, id: u64, ahead: &str) {
-        // Moved into place: who reads it half written would have no time at all.
+        // Rename atomically, so that a reader never sees a partial file.
         let (new, file) = (self.node_dir(id).join("clock.new"), self.node_dir(id).join(FILE));
         fs::write(&new, ahead).expect("a clock can be set");
         fs::rename(new, file).expect("a clock can be set");
     }
 
-    /// What leads the wall clock of a node's process, once it was set.
+    /// Returns the environment that fakes a node's clock, if one was set.
     pub(super) fn clock(&self, id: u64) -> Vec<(&'static str, PathBuf)> {
         let file = self.node_dir(id).join(FILE);
         let Some(library) = library().filter(|_| file.exists()) else { return Vec::new() };

@@ -1,4 +1,4 @@
-//! Nodes on hosts of their own, and what is done to their processes.
+//! Nodes in separate network namespaces, and signals to their processes.
 
 use std::process::Command;
 
@@ -6,7 +6,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::{Cluster, NodeProcess, Programs, make_files, place};
 
-/// Where a node lives.
+/// A node's network namespace and address.
 #[derive(Clone, Debug)]
 pub struct Host {
     /// Its network namespace, by the name that `ip netns` knows.
@@ -54,16 +54,16 @@ impl Cluster {
         self.signal(id, Signal::CONT);
     }
 
-    /// Does its process live?
+    /// Whether the node's process is running.
     ///
     /// # Panics
-    /// When it cannot be asked for.
+    /// When its status cannot be queried.
     pub fn lives(&mut self, id: u64) -> bool {
         let child = self.process(id).child.as_mut();
         child.is_some_and(|child| child.try_wait().expect("a child can be asked for").is_none())
     }
 
-    /// Was it started, and not waited for since?
+    /// Whether the node was started and has not been reaped.
     #[must_use]
     pub fn is_started(&self, id: u64) -> bool {
         self.nodes[place(id)].child.is_some()

@@ -1,4 +1,4 @@
-//! Ports that nobody uses.
+//! Finds free ports.
 
 use std::{
     net::{TcpListener, UdpSocket},

@@ -1,8 +1,10 @@
-//! Opening an archive of any bytes. An input changes a real one here and there, with checksums put right where
-//! it says so, and the archive is opened, read, scrubbed and compacted.
+//! Fuzzes the archive. An input modifies a real archive, optionally fixing checksums; it is then opened, read,
+//! scrubbed and compacted.
 //!
-//! What always holds: opening gives an archive or an error that names a file; an entry that comes out has its
-//! index and its checksum; nothing is read into memory that the files do not have.
+//! Invariants:
+//! - opening returns an archive or an error that names a file;
+//! - every returned entry has the right index and checksum;
+//! - no more is read into memory than the files contain.
 
 use std::{
     io,
@@ -111,7 +113,7 @@ fn compact(archive: &Archive, log: &Log, upto: u64) -> Result<(), Error> {
     Ok(())
 }
 
-/// Put right every checksum of a history file, as far as `ARCHIVE` says where they are.
+/// Recomputes every checksum of a history file, at the offsets that `ARCHIVE` records.
 fn right(disk: &SimDisk, name: &str) -> io::Result<()> {
     let Some(number) = name.strip_prefix("history-").and_then(|name| name.strip_suffix(".wal"))
     else {
@@ -137,7 +139,7 @@ fn right(disk: &SimDisk, name: &str) -> io::Result<()> {
     file.sync_data()
 }
 
-/// Open it and use it. Says whether it went.
+/// Opens and uses the archive. Returns whether it opened.
 fn judge(disk: &SimDisk) -> bool {
     let archive = match Archive::open(disk.io(), IDENTITY, &options()) {
         Ok(archive) => archive,

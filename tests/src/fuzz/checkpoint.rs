@@ -1,4 +1,4 @@
-//! The chat's checkpoints. What is taken for a state must be one: it can be asked everything, and goes on.
+//! Fuzzes chat checkpoints. Any accepted state must support all queries and further commands.
 
 use std::convert::Infallible;
 
@@ -34,11 +34,11 @@ fn written(state: &State) -> Vec<u8> {
         bytes.extend_from_slice(piece);
         Ok::<_, Infallible>(())
     });
-    wrote.expect("there is room");
+    wrote.expect("writing to a vector cannot fail");
     bytes
 }
 
-/// Everybody reads what there is, writes to everybody, and goes for good.
+/// Makes every account read its history, message every account, and delete itself.
 fn go_on(mut state: State) {
     let people = state.accounts("*", None, 20).expect("a pattern").items;
     for person in &people {

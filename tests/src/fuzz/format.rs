@@ -1,20 +1,20 @@
-//! The checksums of a log's files, as `wal/FORMAT.md` describes them and not as the log's code does:
-//! so that changed bytes get past them, to what lies behind.
+//! Recomputes the checksums of log files, so that mutated bytes reach the code after the checksum checks. Written
+//! from `wal/FORMAT.md`, independently of the log's code.
 //!
-//! What always holds: nothing here trusts the bytes; what is no batch, slot or header stays as it is.
+//! Invariant: the bytes are untrusted; anything that is not a batch, slot or header is left unchanged.
 
 use std::ops::Range;
 
 use crc32fast::Hasher;
 use wal::Identity;
 
-/// What a disk writes whole.
+/// The unit of atomic disk writes.
 pub(super) const SECTOR: usize = 512;
 const BATCH_HEADER: usize = 80;
 const FRAME_HEADER: usize = 32;
 
-/// Put right every checksum in the part of a file that begins at `offset`, a multiple of a sector.
-/// `header` is the first 128 bytes of the segment, if it is one.
+/// Recomputes every checksum in the part of a file that begins at `offset`, a multiple of the sector size. For a
+/// segment, `header` is its first 128 bytes.
 pub fn put_right(name: &str, header: &[u8], offset: u64, bytes: &mut [u8]) {
     match name {
         "MANIFEST" | "ARCHIVE" => slot(bytes, offset / (64 * 1024)),

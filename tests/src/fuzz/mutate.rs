@@ -1,5 +1,4 @@
-//! Changes bytes here and there, for runs without a fuzzer: seeded, so that what is found is found
-//! again.
+//! A seeded, reproducible byte mutator for runs without libFuzzer.
 
 use election::Random;
 

@@ -1,4 +1,4 @@
-//! What bin/node reads: its configuration, the start of a cluster, and whatever clients send.
+//! Fuzz targets for bin/node: configuration, genesis, backups and client input.
 
 use std::path::Path;
 
@@ -15,14 +15,14 @@ use wal::{Entry, EntryKind};
 
 use super::Target;
 
-/// What an operator writes.
+/// The node configuration file.
 pub(super) const TOML: Target = Target {
     name: "node_toml",
     run: |bytes| {
         let Ok(text) = str::from_utf8(bytes) else { return false };
         let config = Config::parse(Path::new("node.toml"), text);
         if let Err(error) = &config {
-            assert!(!error.to_string().is_empty(), "whatever is wrong can be said");
+            assert!(!error.to_string().is_empty(), "every error has a message");
         }
         config.is_ok()
     },
@@ -31,7 +31,7 @@ pub(super) const TOML: Target = Target {
     rounds: 2_000,
 };
 
-/// What `node init` writes, and an operator may have touched.
+/// The genesis file that `node init` writes.
 pub(super) const GENESIS: Target = Target {
     name: "genesis",
     run: |bytes| {
@@ -39,7 +39,7 @@ pub(super) const GENESIS: Target = Target {
         let Some((head, payload)) = bytes.split_at_checked(48) else { return is_taken };
         let Ok(length) = u32::try_from(payload.len()) else { return is_taken };
         let digest: [u8; 32] = Sha256::digest(payload).into();
-        // With length and checksum put right.
+        // Again, with a valid length and checksum.
         judge_genesis(&[&head[..12], &length.to_le_bytes(), &digest, payload].concat()) || is_taken
     },
     seeds: || [1, 3].map(|voters| genesis(voters).encode()).to_vec(),
@@ -76,7 +76,7 @@ fn genesis(voters: u64) -> Genesis {
     }
 }
 
-/// What an owner keeps, and gives to `node restore`.
+/// The backup file that `node restore` reads.
 pub(super) const BACKUP: Target = Target {
     name: "backup",
     run: |bytes| {
@@ -191,7 +191,7 @@ fn json_seeds() -> Vec<Vec<u8>> {
     .to_vec()
 }
 
-/// Paths and queries: what pages a reader asks for, and from where on.
+/// URL paths and query strings.
 pub(super) const CLIENT_QUERIES: Target = Target {
     name: "client_queries",
     run: |bytes| client(&[Place::Path, Place::Query], bytes),
@@ -234,8 +234,8 @@ pub(super) const CLIENT_HEADERS: Target = Target {
     rounds: 20_000,
 };
 
-/// The bytes stand in these places. A refusal says why, in not many more words than were sent; what is
-/// taken into the log can be read there by every node.
+/// Parses the bytes as these parts of a request. An error must have a message not much longer than the input, and
+/// an accepted command must round-trip through the log encoding.
 fn client(places: &[Place], bytes: &[u8]) -> bool {
     let mut is_taken = false;
     for parser in PARSERS.iter().filter(|parser| places.contains(&parser.place)) {

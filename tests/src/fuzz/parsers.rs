@@ -11,7 +11,7 @@ use wal::{Entry, EntryKind};
 
 use super::Target;
 
-/// What peers send.
+/// Peer messages.
 pub(super) const WIRE: Target = Target {
     name: "replication_wire",
     run: wire,
@@ -23,7 +23,7 @@ pub(super) const WIRE: Target = Target {
 
 fn wire(bytes: &[u8]) -> bool {
     let (mut stream, mut is_taken) = (BytesMut::from(bytes), false);
-    // A frame that is not all there makes room for itself: that is the receiver's bound and not this one.
+    // An incomplete frame reserves its full length. The receiver limits that, so it is not checked here.
     while is_decided(&stream)
         && let Ok(Some(frame)) = codec::split(&mut stream)
     {
@@ -96,7 +96,7 @@ fn wire_seeds() -> Vec<Vec<u8>> {
     .collect()
 }
 
-/// What the log holds for the fold.
+/// Chat commands in the log.
 pub(super) const COMMAND: Target = Target {
     name: "chat_command",
     run: |bytes| {
@@ -138,7 +138,7 @@ fn command_seeds() -> Vec<Vec<u8>> {
     .collect()
 }
 
-/// What the log holds for membership.
+/// Cluster configurations in the log.
 pub(super) const CLUSTER_CONFIG: Target = Target {
     name: "cluster_config",
     run: |bytes| {
@@ -147,7 +147,7 @@ pub(super) const CLUSTER_CONFIG: Target = Target {
         true
     },
     seeds: config_seeds,
-    // Room is made for as many members as there are said to be, each of a byte at least.
+    // Capacity is reserved for the declared number of members, each of which takes at least one byte.
     allocation_max: |len| size_of::<Member>() * len + 4096,
     rounds: 20_000,
 };

@@ -1,8 +1,10 @@
-//! Opening a log of any bytes. An input changes one of a few real logs here and there, with checksums
-//! put right where it says so, and the log is opened, read, written to and opened again.
+//! Fuzzes log recovery. An input modifies one of several real logs, optionally fixing checksums; the log is then
+//! opened, read, appended to and reopened.
 //!
-//! What always holds: opening gives a log or an error that names a file; it reads no more at once than
-//! the file has; what it finds once it finds again, and what is then appended is there too.
+//! Invariants:
+//! - opening returns a log or an error that names a file;
+//! - no read is larger than its file;
+//! - a second open finds the same entries, plus those appended since.
 
 use std::{
     io,
@@ -37,7 +39,7 @@ pub(super) const TARGET: Target = Target {
 const CHANGES_MAX: usize = 16;
 /// Entries that are read of a log that says it has more.
 const READ_MAX: u64 = 400;
-/// The largest batch that checksums are put right in.
+/// The largest batch whose checksums are recomputed.
 const BATCH_BYTES_MAX: usize = 20 * SECTOR;
 
 fn options() -> Options {
@@ -111,7 +113,7 @@ fn written(disk: &SimDisk, entries: u64) -> Log {
     log
 }
 
-/// What is left of an input.
+/// The unread part of an input.
 pub(super) struct Input<'a>(pub(super) &'a [u8]);
 
 impl<'a> Input<'a> {
@@ -187,7 +189,7 @@ fn right(file: &dyn File, name: &str, offset: u64) -> io::Result<()> {
     file.write_at(&bytes, offset)
 }
 
-/// Open it; if that goes, use it and open it again. Says whether it went.
+/// Opens, uses and reopens the log. Returns whether it opened.
 fn judge(disk: &SimDisk) -> bool {
     let Some((log, found)) = open(disk) else { return false };
     let before = read(&log, &found);
@@ -214,7 +216,7 @@ fn judge(disk: &SimDisk) -> bool {
         {
             return true;
         }
-        Err(error) => panic!("what opened once opens no more: {error:?}\n{found:?}"),
+        Err(error) => panic!("the log opened once but fails to reopen: {error:?}\n{found:?}"),
     };
     if again.is_whole() {
         assert_eq!((again.hard_state, &again.bindings), (found.hard_state, &found.bindings));
@@ -223,7 +225,7 @@ fn judge(disk: &SimDisk) -> bool {
     let after = read(&log, &again);
     let is_missed = |index| again.faulty.iter().any(|r| (r.first..=r.last).contains(&index));
     for (index, before) in (1..).zip(&before) {
-        // What was read once is read again, or missed.
+        // An entry that was readable is read again or reported as faulty.
         match after.get(usize::try_from(index - 1).unwrap_or(usize::MAX)) {
             Some(after) => {
                 assert!(after.is_none() || before.is_none() || after == before, "{index}");
@@ -247,7 +249,7 @@ fn open(disk: &SimDisk) -> Option<(Log, Recovery)> {
     }
 }
 
-/// It says which file, and not that it is the log's own fault.
+/// Checks that an open error names a file and is not an internal error.
 fn refused<T>(error: &Error) -> Option<T> {
     let is_told = matches!(
         error,

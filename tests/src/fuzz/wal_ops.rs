@@ -1,7 +1,6 @@
-//! Any sequence of operations, crashes and failures, against the simplest model of a log.
+//! Fuzzes sequences of log operations, crashes and I/O failures against a reference model.
 //!
-//! What always holds: after every opening the log holds everything acknowledged, and after that a part
-//! of what was submitted, in order.
+//! Invariant: after every open, the log holds everything acknowledged, followed by a prefix of what was submitted.
 
 use wal::{Entry, EntryKind, HardState, Log, Op, Recovery, Vote};
 
@@ -140,7 +139,7 @@ impl Life {
         self.reopen();
     }
 
-    /// What opening told is of no account here.
+    /// Rebases the log. The stale recovery summary does not matter here.
     fn rebase(&mut self, more: u8) {
         self.attempt(Log::write);
         self.sync();

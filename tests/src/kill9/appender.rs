@@ -1,12 +1,12 @@
-//! The process that is killed: it opens a log through the writer thread, appends, closes, opens again,
-//! and says on its standard output what it does, one line each.
+//! The child process that is killed. It repeatedly opens a log, appends through the writer thread and closes it,
+//! printing one line per step:
 //!
 //! ```text
 //! opening | opened LAST_INDEX TERM TAIL | durable TICKET | closing | closed
 //! ```
 //!
-//! What always holds: a line is written before anything is done that rests on it, so that whoever reads
-//! the lines of a killed appender knows what it may have done; a line is one `write`.
+//! Invariant: each line is a single `write` and precedes any action that depends on it, so the output shows
+//! everything that a killed appender may have done.
 
 use std::{
     io::{Write, stdout},
@@ -23,14 +23,14 @@ use wal::{Busy, Entry, Error, Io, Log, NotAppended, Op, Reader, RealIo, Writer};
 use super::script::{IDENTITY, Plan, Session, Start};
 use crate::sim::rng::Rng;
 
-/// What to do.
+/// Parameters of the child process.
 #[derive(Clone, Debug)]
 pub struct Appender {
-    /// Where the log is, or is to be.
+    /// The log's directory.
     pub dir: PathBuf,
     /// The seed of all rounds.
     pub seed: u64,
-    /// Which round this is.
+    /// The round number.
     pub round: u64,
     /// That many sessions, instead of what the plan says.
     pub sessions: Option<u64>,
@@ -97,7 +97,7 @@ fn append(writer: &Writer, entries: &[Entry]) -> Result<(), Error> {
     let last = entries.last().expect("there are some");
     match writer.append(last.term, last.kind, &payloads) {
         Ok(index) => assert_eq!(index, last.index, "the log counts as we do"),
-        Err(NotAppended::Busy) => unreachable!("the window is smaller than the line"),
+        Err(NotAppended::Busy) => unreachable!("the window is smaller than the queue"),
         Err(NotAppended::Failed(error)) => return Err(error),
     }
     Ok(())

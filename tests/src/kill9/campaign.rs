@@ -1,4 +1,4 @@
-//! Many histories, several at once, and what they came to together.
+//! Runs many kill histories in parallel and aggregates the results.
 
 use std::{
     collections::BTreeMap,
@@ -13,12 +13,12 @@ use std::{
 
 use super::{End, History, Round};
 
-/// Which seeds, and how.
+/// Parameters of a run.
 #[derive(Clone, Debug)]
 pub struct Campaign {
     /// The child.
     pub program: PathBuf,
-    /// Where the directories are made; they go when nothing was wrong with them.
+    /// The parent of the histories' directories, which are removed on success.
     pub dir: PathBuf,
     /// One history each.
     pub seeds: Range<u64>,
@@ -30,14 +30,14 @@ pub struct Campaign {
     pub jobs: usize,
 }
 
-/// What the rounds came to.
+/// Aggregated results of all rounds.
 #[derive(Clone, Debug, Default)]
 pub struct Totals {
-    /// How many were run.
+    /// Number of rounds run.
     pub rounds: u64,
     /// Operations acknowledged.
     pub acknowledged: u64,
-    /// How often what should happen sometimes did.
+    /// Coverage counters.
     pub counters: BTreeMap<String, u64>,
     /// The broken promises.
     pub violations: Vec<String>,

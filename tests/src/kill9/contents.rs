@@ -1,5 +1,5 @@
-//! What a log holds, and whether it may hold it: everything acknowledged, and after that a part of
-//! what was submitted, in order, with nothing missing between.
+//! The logical contents of a log, which must be everything acknowledged followed by a gapless prefix of what was
+//! submitted.
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
@@ -7,7 +7,7 @@ use wal::{Entry, EntryKind, HardState, Io, Log, Op, Options, RealIo, Recovery};
 
 use super::script::Start;
 
-/// What a log holds.
+/// The logical contents of a log.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Contents {
     hard_state: HardState,
@@ -15,17 +15,17 @@ pub struct Contents {
     entries: Vec<Entry>,
 }
 
-/// What was found in a directory.
+/// The log recovered from a directory.
 #[derive(Debug)]
 pub struct Found {
-    /// What the log holds; nothing when there is none.
+    /// The log's contents; empty if there is no log.
     pub contents: Contents,
-    /// What recovery said of the end of the log.
+    /// Recovery's verdict on the log's tail.
     pub tail: String,
 }
 
 impl Contents {
-    /// What a session starts from.
+    /// Returns the starting point for a session.
     #[must_use]
     pub fn start(&self) -> Start {
         let last_index = self.entries.last().map_or(0, |last| last.index);
@@ -49,10 +49,11 @@ impl Contents {
         }
     }
 
-    /// Is `found` this, followed by some of `submitted`? How many records of it.
+    /// Checks that `found` is this followed by a prefix of `submitted`. Returns the number of records in that
+    /// prefix.
     ///
     /// # Errors
-    /// When it is not: what is wrong.
+    /// A description of the difference.
     pub fn followed_by(
         &self,
         submitted: impl Iterator<Item = Op>,

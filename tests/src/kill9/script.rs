@@ -1,5 +1,5 @@
-//! What an appender does, all drawn from its seed and from what it finds, so that whoever kills it
-//! knows every byte that it may have written.
+//! Generates an appender's operations from its seed and the log that it finds, so that the parent can reproduce
+//! every byte.
 
 use bytes::Bytes;
 use wal::{Entry, EntryKind, HardState, Identity, Op, Options, Vote};
@@ -14,10 +14,10 @@ const PAYLOAD_BYTES_MAX: usize = 8 << 10;
 /// Nodes that may be bound.
 const NODES: u64 = 9;
 
-/// How one appender works, for all of its sessions.
+/// The settings of one appender, for all its sessions.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// How the log is opened.
+    /// Options for opening the log.
     pub options: Options,
     /// Operations submitted and not yet acknowledged, at most.
     pub window: usize,
@@ -59,7 +59,7 @@ impl Plan {
     }
 }
 
-/// What a session starts from.
+/// The log's state at the start of a session.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Start {
     /// Index of the log's last entry.

@@ -1,4 +1,4 @@
-//! What a parent knows of its child: everything acknowledged, and what may have been submitted after.
+//! The parent's model of its child: everything acknowledged, and what may have been submitted since.
 
 use std::iter::Peekable;
 
@@ -9,7 +9,7 @@ use super::{
     script::{Plan, Session},
 };
 
-/// What the child said it does.
+/// The phase that the child last reported.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Phase {
     /// Nothing yet.
@@ -32,9 +32,9 @@ pub struct Watch {
     phase: Phase,
     /// With everything acknowledged done to it.
     acknowledged: Contents,
-    /// How many sessions were begun.
+    /// Number of sessions started.
     sessions: u64,
-    /// What the session has not had acknowledged yet.
+    /// The session's unacknowledged operations.
     rest: Option<Peekable<Session>>,
     /// The newest ticket of the session that is durable.
     durable: u64,
@@ -58,22 +58,22 @@ impl Watch {
         }
     }
 
-    /// What the child does.
+    /// Returns the child's current phase.
     #[must_use]
     pub const fn phase(&self) -> Phase {
         self.phase
     }
 
-    /// How many operations were acknowledged.
+    /// Returns the number of acknowledged operations.
     #[must_use]
     pub const fn acknowledged(&self) -> u64 {
         self.count
     }
 
-    /// The child said something.
+    /// Processes one line of the child's output.
     ///
     /// # Errors
-    /// When what it says breaks a promise.
+    /// When the line violates a guarantee.
     pub fn hear(&mut self, line: &str) -> Result<(), String> {
         let words: Vec<&str> = line.split(' ').collect();
         let number = |place: usize| words.get(place).and_then(|word| word.parse::<u64>().ok());
@@ -92,10 +92,10 @@ impl Watch {
         Ok(())
     }
 
-    /// What was found after the child's end: may it be? How many records beyond what was acknowledged.
+    /// Checks the log found after the child ended. Returns the number of records beyond those acknowledged.
     ///
     /// # Errors
-    /// When a promise is broken.
+    /// When a guarantee is violated.
     pub fn judge(self, found: &Found) -> Result<u64, String> {
         if self.phase == Phase::Closed && found.tail != "Stopped" {
             return Err(format!("it was closed in order, and {} was found", found.tail));

@@ -1,7 +1,8 @@
-//! Every mutant in one copy of the sources, each behind a switch, so that one build has them all.
+//! Injects all mutants into one copy of the sources, each guarded by a switch, so that one build suffices.
 //!
-//! What always holds: the switch is in the copy alone; it is an environment variable, read once.
-//! A text that is not found exactly once, or that overlaps with another, is an error.
+//! Invariants:
+//! - the switch, an environment variable read once, exists only in the copy;
+//! - a pattern that does not match exactly once, or overlaps another, is an error.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +11,10 @@ use super::{
     source::{Place, Sources},
 };
 
-/// What says which mutant is on.
+/// Environment variable that names the enabled mutant.
 pub const SWITCH: &str = "PLANTED";
 
-/// Added to each crate that has mutants. It is `no_std`, maybe: so is not the copy.
+/// Appended to each mutated crate. It imports `std` because the crate may be `no_std`.
 const SWITCHBOARD: &str = r#"
 /// Is this mutant on?
 pub fn planted(name: &str) -> bool {
@@ -29,12 +30,12 @@ pub fn planted(name: &str) -> bool {
 pub struct Change {
     /// The name of the mutant.
     pub mutant: &'static str,
-    /// The crate, by its folder.
+    /// The crate's directory.
     pub package: &'static str,
-    /// What is replaced: statements when it ends with a semicolon, else an expression. It is in the crate
-    /// exactly once; where it is not, more text is given, and what is replaced is between `«` and `»`.
+    /// The code to replace: statements if it ends with a semicolon, otherwise an expression. It must occur exactly
+    /// once in the crate. To disambiguate, add context and enclose the part to replace in `«` and `»`.
     pub old: &'static str,
-    /// By what.
+    /// The replacement.
     pub new: &'static str,
 }
 
@@ -84,7 +85,7 @@ pub fn plant(changes: impl IntoIterator<Item = Change>) -> Result<Changed, Strin
     Ok(changed)
 }
 
-/// What is new when its switch is on, else `old`.
+/// Returns code that runs a mutant's replacement if it is enabled, and otherwise `old`.
 fn guarded(old: &str, changes: &[Change]) -> String {
     let mut choice = String::new();
     for Change { mutant, new, .. } in changes {

@@ -1,7 +1,7 @@
-//! The sources of a crate, and where a piece of text is in them.
+//! Finds a code pattern in a crate's sources.
 //!
-//! What always holds: neither the file counts, nor white space, comments or the comma before a closing
-//! bracket, so that code can be moved and formatted. Tests are not looked at.
+//! Invariant: matching ignores the file, whitespace, comments and trailing commas, so code can be moved and
+//! reformatted. Tests are not searched.
 
 use std::{fs, ops::Range, path::Path};
 
@@ -9,7 +9,7 @@ use super::{failed, tree};
 
 /// Not part of what a crate does.
 const NOT_LOOKED_AT: [&str; 3] = ["bin", "tests", "tests.rs"];
-/// Around what is meant, where a text is found by what stands beside it.
+/// Delimit the part to replace within a pattern that has context.
 const MARKS: [char; 2] = ['«', '»'];
 
 /// One file.
@@ -21,11 +21,11 @@ struct Source {
     squeezed: Squeezed,
 }
 
-/// What counts of a text.
+/// Source text without whitespace and comments.
 #[derive(Debug, Default)]
 struct Squeezed {
     text: String,
-    /// Where each byte comes from.
+    /// The original offset of each byte.
     at: Vec<usize>,
 }
 
@@ -33,7 +33,7 @@ struct Squeezed {
 #[derive(Debug)]
 pub(super) struct Sources(Vec<Source>);
 
-/// Where a text is.
+/// The location of a match.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Place {
     pub(super) path: String,
@@ -66,7 +66,7 @@ impl Sources {
         self.0.iter().find(|source| source.path == path).map(|source| source.text.as_str())
     }
 
-    /// As compilers write it.
+    /// Formats a location as `path:line`.
     fn line(&self, place: &Place) -> String {
         let before = self.text(&place.path).and_then(|text| text.get(..place.start));
         format!("{}:{}", place.path, before.map_or(0, |text| text.matches('\n').count() + 1))
@@ -99,7 +99,7 @@ impl Source {
         whole.filter_map(|(start, _)| self.place(start, &wanted)).collect()
     }
 
-    /// Does no word go on beyond the ends?
+    /// Whether the match starts and ends at word boundaries.
     fn is_whole(&self, found: Range<usize>) -> bool {
         let at = |index: usize| self.squeezed.at.get(index).copied();
         let is_word = |char: char| char.is_alphanumeric() || char == '_';
@@ -120,14 +120,14 @@ impl Source {
     }
 }
 
-/// What is looked for.
+/// A parsed pattern.
 struct Wanted {
     squeezed: Squeezed,
-    /// Where in the text without marks.
+    /// The range to replace, in the pattern without its delimiters.
     meant: Range<usize>,
 }
 
-/// What is between the marks, counted without them; all when there are none.
+/// Returns the range between the delimiters, or the whole pattern if there are none.
 fn meant(wanted: &str) -> Range<usize> {
     let mut parts = wanted.split(MARKS).map(str::len);
     let parts = [parts.next(), parts.next()];
@@ -196,7 +196,7 @@ fn one() {
     }
 
     #[test]
-    fn what_stands_beside_it_tells_where() {
+    fn context_disambiguates_a_pattern() {
         assert_eq!(found("mend(); «store();»").unwrap(), "store();");
         assert_eq!(found("«lock()»; store").unwrap(), "lock()");
         assert_eq!(

@@ -1,7 +1,8 @@
-//! A counting allocator: what is the largest piece of memory that a piece of work asks for, and how many are there?
+//! A global allocator that counts allocations and tracks the largest one.
 //!
-//! A length read from a damaged file must not become an allocation, and a message is to cost few. A program that wants
-//! to know makes [`Allocations`] its global allocator; for the largest one each thread is watched on its own.
+//! A length read from a damaged file must not size an allocation, and a message should cost few allocations. To
+//! measure either, a binary makes [`Allocations`] its global allocator. The largest allocation is tracked per
+//! thread.
 
 use std::{
     alloc::{GlobalAlloc, Layout, System},
@@ -15,20 +16,20 @@ thread_local! {
     static LARGEST: Cell<usize> = const { Cell::new(0) };
 }
 
-/// The system's allocator, watched.
+/// The system allocator, with counters.
 #[derive(Clone, Copy, Debug)]
 pub struct Allocations;
 
 impl Allocations {
-    /// Run `work`; returns what it gives, and the size in bytes of its largest allocation on this thread:
-    /// 0 where this is not the allocator.
+    /// Runs `work` and returns its result and the size in bytes of its largest allocation on this thread. The size
+    /// is 0 unless this is the global allocator.
     pub fn largest<T>(work: impl FnOnce() -> T) -> (T, usize) {
         LARGEST.set(0);
         let result = work();
         (result, LARGEST.get())
     }
 
-    /// How many the program has asked for so far: 0 where this is not the allocator.
+    /// Returns the number of allocations so far, or 0 unless this is the global allocator.
     #[must_use]
     pub fn count() -> u64 {
         COUNT.load(Ordering::Relaxed)

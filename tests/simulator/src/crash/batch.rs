@@ -1,7 +1,7 @@
-//! Many histories on several threads, until so many states were judged.
+//! Explores histories on several threads until enough states have been checked.
 //!
-//! Each history is explored alone, so its violations depend on its seed and on nothing else; how many
-//! histories it takes is the only thing that the number of threads may change.
+//! Each history is explored independently, so its violations depend only on its seed. The thread count can change
+//! only the number of histories explored.
 
 use std::{
     collections::BTreeMap,
@@ -16,37 +16,37 @@ use super::{
     history::History,
 };
 
-/// After so many violations there is nothing more to learn.
+/// The run stops after this many violations.
 const VIOLATIONS_MAX: usize = 10;
 
-/// What to run.
+/// Parameters of a run.
 #[derive(Clone, Debug)]
 pub struct Batch {
     /// The first seed; the others follow.
     pub first_seed: u64,
-    /// Judge at least this many states.
+    /// Minimum number of states to check.
     pub states: u64,
     /// Threads.
     pub jobs: usize,
 }
 
-/// What came of it.
+/// Results of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Totals {
     /// Histories explored.
     pub histories: u64,
-    /// States judged, all different within their history.
+    /// States checked, distinct within each history.
     pub states: u64,
-    /// States that were met again.
+    /// Duplicate states that were skipped.
     pub repeated: u64,
-    /// How many were what.
+    /// Number of states per verdict.
     pub verdicts: BTreeMap<&'static str, u64>,
-    /// The broken laws.
+    /// Invariant violations.
     pub violations: Vec<Violation>,
 }
 
 impl Batch {
-    /// Run it; `progress` is told after each history.
+    /// Runs the batch, and calls `progress` after each history.
     pub fn run(&self, progress: &(dyn Fn(&Totals) + Sync)) -> Totals {
         let next = AtomicU64::new(self.first_seed);
         let totals = Mutex::new(Totals::default());

@@ -1,26 +1,26 @@
-//! What a log holds, and what may be left of it once its beginning is dropped.
+//! The logical contents of a log, and comparisons that allow for a purged prefix.
 
 use std::{collections::BTreeMap, fmt};
 
 use wal::{Entry, EntryKind, Error, HardState, Log, Op, Recovery};
 
-/// What a log holds.
+/// The logical contents of a log.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Contents {
     /// Index and term of the last entry that was dropped.
     pub base: (u64, u64),
-    /// Entries up to here may be dropped too, because that was begun.
+    /// Entries up to this index may also be gone, because a purge has started.
     pub purge_max: u64,
     /// From the base on.
     pub entries: Vec<Entry>,
     /// Term and vote.
     pub hard_state: HardState,
-    /// Which node is which disk.
+    /// The store id of each node.
     pub bindings: BTreeMap<u64, u128>,
 }
 
 impl Contents {
-    /// What it holds once this is done.
+    /// Applies an operation.
     pub fn apply(&mut self, op: &Op) {
         match op {
             Op::Append(entries) => self.entries.extend(entries.iter().cloned()),
@@ -29,7 +29,7 @@ impl Contents {
             Op::Bind { node, store } => {
                 self.bindings.entry(*node).or_insert(*store);
             }
-            // They give back what was there, or say that there may have been more.
+            // These restore existing entries or mark the tail as uncertain.
             Op::Repair(_) | Op::Doubt | Op::Settle => {}
         }
     }
@@ -45,7 +45,7 @@ impl Contents {
         self.entries.retain(|entry| entry.index > index);
     }
 
-    /// What is left when all entries go and the log begins after this one.
+    /// Returns the contents after all entries are dropped and the log restarts after `base`.
     #[must_use]
     pub fn rebased(&self, base: (u64, u64)) -> Self {
         let hard_state = match self.hard_state {
@@ -56,7 +56,8 @@ impl Contents {
         Self { base, purge_max: base.0, entries: Vec::new(), hard_state, bindings }
     }
 
-    /// What `other` holds, but with this term, this vote and these bindings, and it may begin here too.
+    /// Returns the entries of `other` with this term, vote and bindings. The result may also be purged up to this
+    /// base.
     #[must_use]
     pub fn with_entries_of(&self, other: &Self) -> Self {
         let (hard_state, bindings) = (self.hard_state, self.bindings.clone());
@@ -83,14 +84,14 @@ impl Contents {
         entry.or_else(|| (index == self.base.0).then_some(self.base.1))
     }
 
-    /// May a log that holds this begin after `base`?
+    /// Whether a log with these contents may be purged up to `base`.
     #[must_use]
     pub fn may_begin_after(&self, base: (u64, u64)) -> bool {
         let is_due = (self.base.0..=self.purge_max).contains(&base.0);
         is_due && self.term_of(base.0) == Some(base.1)
     }
 
-    /// Is this `whole`, or what is left of it?
+    /// Whether this equals `whole`, apart from a permitted purge.
     #[must_use]
     pub fn is_left_of(&self, whole: &Self) -> bool {
         whole.may_begin_after(self.base)
@@ -99,13 +100,13 @@ impl Contents {
             && (self.hard_state, &self.bindings) == (whole.hard_state, &whole.bindings)
     }
 
-    /// What an open log holds, every entry read and every summary checked against the entries.
+    /// Reads every entry of an open log and checks the recovery summaries against them.
     ///
     /// # Panics
     /// When the log contradicts itself.
     ///
     /// # Errors
-    /// When something cannot be read.
+    /// When a read fails.
     pub fn try_of(log: &Log, recovery: &Recovery) -> Result<Self, Error> {
         let Recovery { first_index, base, last, .. } = *recovery;
         let reader = log.reader();

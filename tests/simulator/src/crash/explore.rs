@@ -1,9 +1,12 @@
-//! Every crash state of a history, opened and judged.
+//! Opens and checks every crash state of a history.
 //!
-//! What is held: everything acknowledged is there, and after it a part of what was submitted, in order; term,
-//! vote and bindings never go back; a second opening finds the same; nothing panics; no allocation is
-//! larger than the largest file. Where sectors are old or new, nothing is ever called damaged. Where they
-//! may be garbage, or what was synced is damaged, the log may say so instead, and changes nothing then.
+//! Invariants:
+//! - everything acknowledged is present, followed by a prefix of what was submitted;
+//! - term, vote and bindings never regress;
+//! - a second open finds the same contents;
+//! - nothing panics, and no allocation is larger than the largest file;
+//! - if every sector is either old or new, the log never reports corruption. With garbage sectors or corrupted
+//!   synced data it may report corruption instead, and then modifies nothing.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -27,20 +30,20 @@ use crate::sim::{
     panics::caught,
 };
 
-/// Up to so many combinations all are tried: those of twelve sectors, each old or new.
+/// Limit for exhaustive enumeration: twelve sectors, each old or new.
 const COMBINATIONS_MAX: usize = 4096;
-/// Beyond, so many are drawn.
+/// Number of random samples above that limit.
 const DRAWN: usize = 512;
-/// The bounds on combinations, tried and drawn, for a crash during recovery.
+/// The same two limits for a crash during recovery.
 const RECOVERY_COMBINATIONS_MAX: usize = 64;
 const RECOVERY_DRAWN: usize = 16;
-/// In one of so many states, recovery itself is cut short at every call.
+/// In one of this many states, recovery itself is interrupted at every I/O call.
 const RECOVERY_SAMPLE: u64 = 200;
-/// So often in a row.
+/// Maximum number of consecutive interrupted recoveries.
 const RECOVERIES_MAX: usize = 2;
-/// What damages a disk is drawn so often for each of a few crash states of each call.
+/// Number of random corruptions for each sampled crash state.
 const FAULTS: u64 = 24;
-/// What opening may allocate beside the contents of a file.
+/// Bytes that opening may allocate in addition to a file's contents.
 const SLACK_BYTES: u64 = 64 * 1024;
 
 /// Explores one history.
@@ -53,46 +56,46 @@ pub struct Explorer<'a> {
     pub states: u64,
     /// States that were the same as one opened before.
     pub repeated: u64,
-    /// How many states were found to be what.
+    /// Number of states per verdict.
     pub verdicts: BTreeMap<&'static str, u64>,
 }
 
-/// A broken law.
+/// An invariant violation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Violation {
     /// The seed of the history.
     pub seed: u64,
-    /// How the disk came to be so.
+    /// The steps that produced the disk state.
     pub path: Path,
-    /// What is wrong.
+    /// Description of the violation.
     pub what: String,
 }
 
-/// What a log may hold.
+/// The contents that a log may have after a crash.
 struct Law<'a> {
     model: &'a Model,
     kind: Kind,
     candidates: Vec<Contents>,
-    /// What it may hold beside when the disk damages what was synced.
+    /// Additional contents that are allowed if synced data was corrupted.
     untold: Vec<Contents>,
-    /// Two places are damaged: of the entries all that is held is that none is made up. Term, vote and
-    /// bindings lie in more places than that.
+    /// Two sectors are corrupt, so entries are only checked for having really been written. Term, vote and bindings
+    /// have more than two copies.
     is_double: bool,
 }
 
-/// What opening came to.
+/// The result of opening a log.
 enum Found {
     Log {
         tail: TailVerdict,
         contents: Contents,
     },
-    /// A log that says what it has lost.
+    /// A log that reports lost entries.
     Faulty(TailVerdict, Remains),
     Refused(Error),
 }
 
 impl<'a> Explorer<'a> {
-    /// Of this history.
+    /// Creates an explorer for `history`.
     #[must_use]
     pub fn new(history: &'a History) -> Self {
         Self {
@@ -105,7 +108,7 @@ impl<'a> Explorer<'a> {
         }
     }
 
-    /// Let the power go at every call.
+    /// Cuts the power at every I/O call.
     ///
     /// # Errors
     /// The first violation.
@@ -145,7 +148,7 @@ impl<'a> Explorer<'a> {
         Ok(())
     }
 
-    /// Judge a disk as it is after a crash, unless that was done before.
+    /// Checks a crashed disk, unless the same state was checked before.
     fn state(&mut self, disk: &SimDisk, law: &Law<'_>, path: &Path) -> Result<(), Violation> {
         if !self.seen.insert((disk.image(), law.model.version())) {
             self.repeated += 1;
@@ -158,7 +161,7 @@ impl<'a> Explorer<'a> {
             *self.verdicts.entry("... without its beginning").or_insert(0) += 1;
         }
         if found.mend(self.history, disk, law, path)? {
-            *self.verdicts.entry("... and mended").or_insert(0) += 1;
+            *self.verdicts.entry("... and repaired").or_insert(0) += 1;
         }
         let Some(contents) = found.contents() else { return Ok(()) };
         if path.0.len() <= RECOVERIES_MAX
@@ -173,7 +176,7 @@ impl<'a> Explorer<'a> {
         Ok(())
     }
 
-    /// Let the power go during a call of the recovery. What it would have found is found the next time.
+    /// Cuts the power during a recovery call. The next recovery must find the same contents.
     fn crash_recovery(
         &mut self,
         disk: &SimDisk,
@@ -192,10 +195,10 @@ impl<'a> Explorer<'a> {
     }
 }
 
-/// Follow a path and judge where it leads; tells what is there.
+/// Replays a path, checks the resulting state and returns a description of it.
 ///
 /// # Errors
-/// The violation, if it is one.
+/// The violation, if there is one.
 ///
 /// # Panics
 /// When the path does not belong to the history.
@@ -243,7 +246,7 @@ pub fn replay(history: &History, path: &Path) -> Result<String, Violation> {
     let judged = judge(history, &disk, &law, path);
     let mended = judged.and_then(|(found, _)| {
         let mended = found.mend(history, &disk, &law, path)?;
-        Ok(if mended { format!("{found}\n... and mended") } else { found.to_string() })
+        Ok(if mended { format!("{found}\n... and repaired") } else { found.to_string() })
     });
     match mended {
         Ok(found) => story.push(found),
@@ -259,19 +262,19 @@ impl<'a> Law<'a> {
     fn of(model: &'a Model, history: &History, expected: Option<Contents>) -> Self {
         let candidates = expected.map_or_else(|| model.candidates(), |contents| vec![contents]);
         let kind = history.kind();
-        // Garbage where recovery was cutting off a torn end leaves less to tell by.
+        // Garbage written while recovery truncated a torn tail leaves less evidence.
         let untold = if kind == Kind::Garbage { model.candidates() } else { Vec::new() };
         Self { model, kind, candidates, untold, is_double: false }
     }
 
-    /// What was synced is damaged. What was acknowledged last may be lost without a trace then, unless no
-    /// segment is damaged.
+    /// Accounts for corruption of synced data. If a segment is affected, the last acknowledged batch may be lost
+    /// undetectably.
     fn damage(&mut self, struck: &Struck) {
         self.untold = if struck.places == 0 { Vec::new() } else { self.model.untold() };
         self.is_double = struck.places > 1;
     }
 
-    /// Why this may not be found, if so.
+    /// Returns the reason why `found` is not allowed, if any.
     fn breach(&self, found: &Found) -> Option<String> {
         let may_report = self.kind != Kind::Crash;
         let (is_right, what): (bool, &dyn fmt::Display) = match found {
@@ -302,7 +305,7 @@ impl<'a> Law<'a> {
         (!is_right).then(wrong)
     }
 
-    /// Was each of these written at its index? Enough when two places are damaged at once.
+    /// Whether each entry was written at its index. This suffices when two sectors are corrupt.
     fn is_real<'b>(&self, entries: impl IntoIterator<Item = &'b Entry>) -> bool {
         let written = |entry: &Entry| {
             let all = self.candidates.iter().chain(self.model.past());
@@ -312,8 +315,8 @@ impl<'a> Law<'a> {
         self.is_double && entries.into_iter().all(written)
     }
 
-    /// Where something may be damaged. Term, vote and bindings may be newer than the rest, as the vote file
-    /// has them, or older, when what was newer was told to nobody and is lost with its batch.
+    /// Whether `held` is allowed under corruption. Term, vote and bindings may be newer than the rest, because the
+    /// vote file has them, or older, if the newer values were never acknowledged and were lost with their batch.
     fn allows(&self, held: &Contents, is_it: impl Fn(&Contents) -> bool) -> bool {
         let all = || self.candidates.iter().chain(&self.untold);
         let is_known = all().any(|may| may.hard_state == held.hard_state)
@@ -334,7 +337,7 @@ impl<'a> Law<'a> {
     }
 }
 
-/// Open twice, and hold what comes to the law. Returns a disk on which it was opened once.
+/// Opens the log twice and checks both results. Also returns a disk on which it was opened once.
 fn judge(
     history: &History,
     disk: &SimDisk,
@@ -364,9 +367,9 @@ fn judge(
         (Found::Faulty(_, remains), Found::Faulty(_, second)) if remains == second => {}
         (Found::Refused(Error::Damaged { .. }), Found::Refused(_)) if image == disk.image() => {}
         (Found::Refused(Error::Io { .. }), Found::Refused(Error::Io { .. })) => {}
-        // After an orderly stop a footer stood for the last segment. To the scan of the next opening a batch
-        // is lost as a whole whose entries it found one by one, and what lies beyond the end is no more ruled
-        // out.
+        // After a clean shutdown, the first open trusts the last segment's footer. The second open scans instead:
+        // it loses a whole batch whose entries the first found individually, and can no longer rule out data beyond
+        // the end.
         (
             Found::Log { tail: TailVerdict::Stopped, .. } | Found::Faulty(TailVerdict::Stopped, _),
             second @ (Found::Refused(_) | Found::Faulty(..)),
@@ -381,7 +384,7 @@ fn judge(
 /// Open and read everything.
 fn find(history: &History, disk: &SimDisk) -> Found {
     let opened = open(disk, history.options()).and_then(|(log, recovery)| {
-        // Bodies that a footer spoke for are checked when they are read.
+        // Entry bodies covered by a footer are verified only when read.
         let is_crash = history.kind() == Kind::Crash;
         assert!(!is_crash || recovery.rebuilt.is_empty(), "lost by a crash: {recovery:?}");
         let remains = Remains::read(&log, &recovery)?;
@@ -416,7 +419,7 @@ fn recover_until(
     Ok(cut)
 }
 
-/// All combinations of what a crash may leave, or when they are too many, some.
+/// Returns all combinations of sector states that a crash can leave, or a sample if there are too many.
 #[must_use]
 pub fn choices(
     unsettled: &[Unsettled],
@@ -436,7 +439,7 @@ pub fn choices(
     let old = states().map(|_| 0).collect();
     let new = states().map(|states| states - 1).collect();
     let draws = (0..drawn).map(|_| {
-        // Most crashes are all or nothing somewhere; a fair coin for each sector never is.
+        // Real crashes often keep almost all or almost nothing, which a fair coin per sector would rarely produce.
         let keep_percent = [10, 50, 90][random.place(3)];
         let state = |states: usize| match random.below(100) < keep_percent {
             true => random.place(states),
@@ -453,7 +456,7 @@ fn violation(history: &History, path: &Path, what: String) -> Violation {
 }
 
 impl Found {
-    /// Put back what was lost, if that is known. False when there is nothing to put back.
+    /// Repairs the lost entries, if their true contents are known. Returns false if there is nothing to repair.
     fn mend(
         &self,
         history: &History,
@@ -462,7 +465,7 @@ impl Found {
         path: &Path,
     ) -> Result<bool, Violation> {
         let Self::Faulty(_, remains) = self else { return Ok(false) };
-        // Of two places damaged at once the truth may be gone.
+        // With two corrupt sectors, the true contents may be unrecoverable.
         if law.is_double {
             return Ok(false);
         }
@@ -471,7 +474,7 @@ impl Found {
         let all = law.candidates.iter().chain(&law.untold).chain(past);
         let mut all = all.map(|may| held.with_entries_of(may));
         let may = all.find(|may| remains.are_of(may));
-        let truth = may.expect("what was found was judged to be right");
+        let truth = may.expect("the recovered contents passed the check");
         let disk = disk.fork(history.seed());
         let mended = caught(|| mend(history, &disk, &truth)).and_then(|mended| mended);
         mended.map_err(|what| violation(history, path, format!("{remains}\n{what}")))?;
@@ -487,9 +490,9 @@ impl Found {
 
     fn verdict(&self) -> &'static str {
         match self {
-            Self::Log { tail: TailVerdict::Stopped, .. } => "stopped in order",
+            Self::Log { tail: TailVerdict::Stopped, .. } => "clean shutdown",
             Self::Log { tail: TailVerdict::CleanEnd, .. } => "clean end",
-            Self::Log { tail: TailVerdict::Torn { .. }, .. } => "torn, and cut",
+            Self::Log { tail: TailVerdict::Torn { .. }, .. } => "torn tail truncated",
             Self::Log { tail: TailVerdict::Unknown, .. } => "end unknown",
             Self::Faulty(_, remains) => remains.verdict(),
             Self::Refused(Error::Damaged { .. }) => "refused: damaged",

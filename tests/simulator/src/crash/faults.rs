@@ -1,20 +1,20 @@
-//! Damage to what was synced.
+//! Injects corruption into synced data.
 
 use super::model::Random;
 use crate::sim::disk::{SECTOR_BYTES, SimDisk};
 
-/// What was done.
+/// The corruption that was injected.
 #[derive(Debug)]
 pub(super) struct Struck {
     pub(super) what: String,
-    /// How many sectors that held something, and perhaps entries, are not what they were.
+    /// Number of corrupted sectors that held data, possibly entries.
     pub(super) places: usize,
 }
 
 /// The draws that lose `MANIFEST` and `VOTE`.
 pub(super) const LOSSES: [u64; 2] = [0, 1];
 
-/// Damage something, drawn from this number.
+/// Injects the corruption that `draw` selects.
 pub(super) fn strike(disk: &SimDisk, draw: u64) -> Struck {
     if LOSSES.contains(&draw) {
         let name = if draw == 0 { "MANIFEST" } else { "VOTE" };
@@ -54,10 +54,10 @@ pub(super) fn strike(disk: &SimDisk, draw: u64) -> Struck {
         5 => {
             let (other, near) = pick(&mut random);
             let to = (near + random.below(5)).saturating_sub(1);
-            // What it lands on may be zeros that count.
+            // The destination may hold zeros that are significant.
             places = 2;
             disk.misdirect_write((name, sector), (other, to));
-            format!("{place}: went to sector {to} of {other}, and its own place is as before")
+            format!("{place}: written to sector {to} of {other} instead")
         }
         6 => {
             let (other, near) = pick(&mut random);

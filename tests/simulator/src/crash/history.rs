@@ -1,4 +1,4 @@
-//! What a log lives through before the power goes: drawn from a seed, the same every time.
+//! Deterministic, seed-generated sequences of log operations that precede a power failure.
 
 use wal::{Entry, EntryKind, Log, Op, Options};
 
@@ -10,17 +10,17 @@ use crate::sim::disk::SimDisk;
 
 /// Payloads of most entries are below this, so that few sectors are unsynced at any time.
 const PAYLOAD_MAX: u64 = 1500;
-/// Entries of zeros bring the end of a segment near, and take hardly a sector.
+/// All-zero entries fill a segment quickly while changing hardly any sector.
 const ZEROS_BYTES: usize = 7 * 1024;
 
-/// What may happen to the disk beside a loss of power.
+/// Disk faults in addition to the power failure.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Kind {
     /// Nothing: a sector is old or new.
     Crash,
     /// A sector that was being written may hold anything.
     Garbage,
-    /// What was synced rots, lands elsewhere or was never written.
+    /// Synced data is corrupted, misdirected or never written.
     Fault,
 }
 
@@ -32,7 +32,7 @@ pub struct History {
     options: Options,
 }
 
-/// How far a history came.
+/// The disk and model at the point where a history stopped.
 #[derive(Debug)]
 pub(super) struct Scene {
     pub(super) disk: SimDisk,
@@ -63,7 +63,7 @@ impl History {
         self.seed
     }
 
-    /// What may happen in it.
+    /// The kind of faults in this history.
     #[must_use]
     pub const fn kind(&self) -> Kind {
         self.kind
@@ -73,16 +73,16 @@ impl History {
         &self.options
     }
 
-    /// How many I/O calls it makes.
+    /// Returns the number of I/O calls that the history makes.
     ///
     /// # Panics
-    /// When the log breaks a law without any crash.
+    /// When the log violates an invariant without any crash.
     #[must_use]
     pub fn calls(&self) -> u64 {
         self.live(None).disk.calls()
     }
 
-    /// Live through it, until the power goes during the call `cut`. What the disk keeps is not settled.
+    /// Runs the history until the power fails during call `cut`. Unsynced writes are left unresolved.
     pub(super) fn live(&self, cut: Option<u64>) -> Scene {
         let disk = SimDisk::new(self.seed);
         let mut random = Random(!self.seed);
@@ -95,7 +95,7 @@ impl History {
                 break;
             }
             match random.below(3) {
-                // A loss of power in between is drawn, and not enumerated.
+                // Intermediate power failures are sampled, not enumerated.
                 0 if life > 0 => disk.crash(),
                 _ => disk.kill(),
             }
@@ -104,7 +104,7 @@ impl History {
         Scene { disk, model }
     }
 
-    /// One process. None when the power went.
+    /// Runs one process lifetime. Returns `None` if the power failed.
     fn live_once(&self, disk: &SimDisk, model: &mut Model, random: &mut Random) -> Option<()> {
         let (mut log, mut recovery) = open(disk, &self.options).ok()?;
         model.recover(Contents::try_of(&log, &recovery).ok()?);
@@ -152,7 +152,7 @@ fn work(log: &mut Log, model: &mut Model, random: &mut Random) -> Option<()> {
     Some(())
 }
 
-/// Nothing is in line any more.
+/// Writes and syncs everything that is queued.
 fn settle(log: &mut Log, model: &mut Model) -> Option<()> {
     log.write().ok()?;
     model.acknowledge(log.sync().ok()?);

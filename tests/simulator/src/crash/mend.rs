@@ -1,15 +1,15 @@
-//! Putting back what a damaged log has lost, as a leader would.
+//! Repairs a damaged log the way a leader would.
 
 use wal::{Error, Log, Op, Recovery};
 
 use super::{contents::Contents, history::History, model::open, remains::Remains};
 use crate::sim::disk::SimDisk;
 
-/// An opening may find more than the one before, which believed a footer; not for ever.
+/// Each open may find more corruption than the previous one, which trusted a footer, but this must converge.
 const ROUNDS_MAX: usize = 4;
 
-/// Repair a log whose remains are those of `truth` and open it again until it is whole; says what is
-/// wrong, if anything is. It may be refused in the end: then that is said.
+/// Repairs a log from `truth` and reopens it until it is intact or refuses to open. Returns a description of any
+/// violation.
 pub(super) fn mend(history: &History, disk: &SimDisk, truth: &Contents) -> Result<(), String> {
     let mut expected = truth.clone();
     for _ in 0..ROUNDS_MAX {
@@ -17,27 +17,27 @@ pub(super) fn mend(history: &History, disk: &SimDisk, truth: &Contents) -> Resul
         let (mut log, recovery) = match opened {
             Ok(opened) => opened,
             Err(Error::Damaged { .. } | Error::Io { .. }) => return Ok(()),
-            Err(error) => return Err(format!("mending failed: {error}")),
+            Err(error) => return Err(format!("repair failed: {error}")),
         };
         let remains = match Remains::read(&log, &recovery) {
             Ok(remains) => remains,
             Err(Error::Io { .. }) => return Ok(()),
-            Err(error) => return Err(format!("mending failed: {error}")),
+            Err(error) => return Err(format!("repair failed: {error}")),
         };
         if remains.is_whole() {
             return expect_whole(&log, &recovery, &expected);
         }
         if !remains.are_of(&expected) {
-            return Err(format!("mending left {remains}\nof {expected}"));
+            return Err(format!("repair left {remains}\nof {expected}"));
         }
         // Where the end was in doubt, a leader goes on from what is there.
         expected.entries.retain(|entry| entry.index <= remains.last());
         put_back(&mut log, &remains, &expected)
-            .map_err(|error| format!("mending {remains} failed: {error}"))?;
+            .map_err(|error| format!("repairing {remains} failed: {error}"))?;
         drop((log, recovery));
         disk.crash();
     }
-    Err(format!("mended {ROUNDS_MAX} times, and still faulty; {expected}"))
+    Err(format!("still faulty after {ROUNDS_MAX} repairs; {expected}"))
 }
 
 fn put_back(log: &mut Log, remains: &Remains, truth: &Contents) -> Result<(), Error> {
@@ -52,10 +52,10 @@ fn put_back(log: &mut Log, remains: &Remains, truth: &Contents) -> Result<(), Er
 }
 
 fn expect_whole(log: &Log, recovery: &Recovery, expected: &Contents) -> Result<(), String> {
-    let found = Contents::try_of(log, recovery).map_err(|error| format!("mended: {error}"))?;
+    let found = Contents::try_of(log, recovery).map_err(|error| format!("after repair: {error}"))?;
     if found.is_left_of(expected) {
         Ok(())
     } else {
-        Err(format!("mended to {found}\nfrom {expected}"))
+        Err(format!("repaired to {found}\nfrom {expected}"))
     }
 }

@@ -1,5 +1,5 @@
-//! What a log must hold after any crash: everything acknowledged, and after that a part of what was
-//! submitted, in order, with nothing missing between.
+//! Reference model of the log. After any crash, the log holds everything acknowledged, followed by a gapless prefix
+//! of what was submitted.
 
 use std::sync::Arc;
 
@@ -53,13 +53,13 @@ impl Random {
     }
 }
 
-/// Draws operations, remembers them, and judges what comes back.
+/// Generates operations, records them, and checks the recovered contents.
 #[derive(Clone, Debug, Default)]
 pub struct Model {
     /// After everything acknowledged.
     acknowledged: Contents,
     acknowledged_ticket: u64,
-    /// After everything acknowledged before the newest acknowledgement, and what that was for.
+    /// The contents before the latest acknowledgement, and the operations that it covered.
     before: Contents,
     since: Vec<Op>,
     /// After every record that was ever acknowledged.
@@ -68,7 +68,7 @@ pub struct Model {
     submitted: Vec<(u64, Op)>,
     /// After everything submitted.
     newest: Contents,
-    /// Once the entries are let go, which was begun.
+    /// The contents once a started rebase completes.
     rebased: Option<Contents>,
     last_ticket: u64,
     /// Counts acknowledgements and recoveries.
@@ -76,7 +76,7 @@ pub struct Model {
 }
 
 impl Model {
-    /// Of a log that is yet to be made.
+    /// Creates the model of an empty log.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -184,11 +184,10 @@ impl Model {
         }
     }
 
-    /// Drop whole segments of a log that has nothing in line, up to an entry that is drawn. None when that
-    /// failed.
+    /// Purges whole segments up to a random entry. The log must have nothing queued. Returns `None` on failure.
     ///
     /// # Panics
-    /// When it drops anything else.
+    /// When the log drops anything else.
     pub fn purge(&mut self, log: &mut Log, random: &mut Random) -> Option<()> {
         let (base, last) = (self.newest.base.0, self.newest.last().0);
         let upto = base + random.below(last - base + 1);
@@ -206,10 +205,10 @@ impl Model {
         Some(())
     }
 
-    /// Let a log with nothing in line go on after an entry that is drawn. None when that failed.
+    /// Rebases the log after a random entry. The log must have nothing queued. Returns `None` on failure.
     ///
     /// # Panics
-    /// When it holds anything else then.
+    /// When the resulting contents are wrong.
     pub fn rebase(
         &mut self,
         log: Log,
@@ -228,7 +227,7 @@ impl Model {
         Some((log, recovery))
     }
 
-    /// The manifest says so, and nothing of what was before can come back.
+    /// Records contents that the manifest has made final: no earlier state can reappear.
     fn settle(&mut self, contents: Contents) {
         let past = std::mem::take(&mut self.past);
         let (version, last_ticket) = (self.version + 1, self.last_ticket);
@@ -244,18 +243,18 @@ impl Model {
         };
     }
 
-    /// The log was closed in order: everything is durable.
+    /// Acknowledges everything, as after a clean close.
     pub fn acknowledge_all(&mut self) {
         self.acknowledge(self.last_ticket);
     }
 
-    /// A disk that was right stays right as long as this does not change.
+    /// A disk state that passed the check stays valid while this value is unchanged.
     #[must_use]
     pub const fn version(&self) -> u64 {
         self.version
     }
 
-    /// Everything that the log may hold now: what was acknowledged, and after that a part of what was
+    /// Returns all contents that the log may have now: everything acknowledged, plus a prefix of what was
     /// submitted.
     #[must_use]
     pub fn candidates(&self) -> Vec<Contents> {
@@ -264,8 +263,8 @@ impl Model {
         all
     }
 
-    /// What it may hold beside when the disk loses what was acknowledged last and nothing else tells:
-    /// what was acknowledged before, and a part of that. Term and vote are told by the vote file.
+    /// Returns the additional contents allowed if the disk undetectably loses the last acknowledged batch: the
+    /// earlier state plus a prefix of that batch. The vote file still preserves term and vote.
     #[must_use]
     pub fn untold(&self) -> Vec<Contents> {
         let mut untold = after_each(&self.before, self.since.iter());
@@ -279,10 +278,10 @@ impl Model {
         &self.past
     }
 
-    /// The log was opened after a crash: is this something that it may hold? Go on from there.
+    /// Checks the contents recovered after a crash, and continues from them.
     ///
     /// # Panics
-    /// When it is not.
+    /// When the contents are not allowed.
     pub fn recover(&mut self, found: Contents) {
         let mut way = self.candidates();
         // The last one: what was truncated again on the way to it was in the log too.
@@ -337,10 +336,10 @@ fn draw_entry((index, term): (u64, u64), random: &mut Random, payload_max: u64) 
     Entry::new(index, term, kind, Bytes::from(payload))
 }
 
-/// Make the log, if need be, and open it.
+/// Opens the log, creating it if necessary.
 ///
 /// # Errors
-/// As the log says.
+/// Any error from the log.
 pub fn open(disk: &SimDisk, options: &Options) -> Result<(Log, Recovery), Error> {
     let io = disk.io();
     if !Log::exists(&io)? {

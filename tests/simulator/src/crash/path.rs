@@ -1,22 +1,22 @@
-//! How a crash state came about, in a form that can be typed in again.
+//! A replayable text form of the steps that lead to a crash state.
 //!
 //! ```text
-//! 41:0110/7:01~3      the power went in call 41 of the history, of four unsettled pieces the second
-//!                     and third were new; then in call 7 of the recovery; then fault 3 struck
+//! 41:0110/7:01~3      power failed in call 41 of the history, and the second and third of four unsynced
+//!                     writes survived; it failed again in call 7 of recovery; then fault 3 was injected
 //! ```
 
 use std::{fmt, str::FromStr};
 
-/// One thing after another that happened to the disk.
+/// The sequence of crashes and faults applied to a disk.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Path(pub Vec<Step>);
 
-/// One thing.
+/// One crash or fault.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Step {
     /// The power goes during a call of the history, or of the recovery from the step before.
     Crash {
-        /// Which call; the number of all when it goes after the last.
+        /// The index of the call, or the number of calls if the power fails after the last.
         call: u64,
         /// In which state each unsettled piece is found, at most 61 of them each.
         choices: Vec<usize>,
@@ -91,7 +91,7 @@ mod tests {
     use super::{Path, Step};
 
     #[test]
-    fn a_path_can_be_typed_in_again() {
+    fn path_round_trips_through_text() {
         let crash = |call, choices: &[usize]| Step::Crash { call, choices: choices.to_vec() };
         let path = Path(vec![crash(41, &[0, 1, 11, 61]), crash(7, &[]), Step::Fault(3)]);
         assert_eq!(path.to_string(), "41:01bZ/7:~3");

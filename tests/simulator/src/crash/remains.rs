@@ -1,4 +1,4 @@
-//! What a damaged log still gives: everything around what it has lost.
+//! The readable contents of a damaged log.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -6,7 +6,7 @@ use wal::{Entry, Error, FaultyKind, FaultyRange, HardState, Log, Recovery};
 
 use super::contents::Contents;
 
-/// What can be read of a log, and what it says it cannot.
+/// The readable entries of a log, and the ranges that it reports as faulty.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Remains {
     base: (u64, u64),
@@ -50,12 +50,12 @@ impl Remains {
         Ok(Self { base, entries, last, faulty, hard_state: recovery.hard_state, bindings })
     }
 
-    /// Is it unknown what was lost at the end?
+    /// Whether the log's tail is in doubt.
     pub(super) fn has_doubt(&self) -> bool {
         self.faulty.iter().any(|range| range.kind == FaultyKind::EndUnknown)
     }
 
-    /// What can be read.
+    /// Returns the readable contents.
     pub(super) fn as_contents(&self) -> Contents {
         let entries = self.entries.values().cloned().collect();
         let (hard_state, bindings) = (self.hard_state, self.bindings.clone());
@@ -66,7 +66,7 @@ impl Remains {
         self.last
     }
 
-    /// Is this index said to be faulty?
+    /// Whether this index is reported as faulty.
     pub(super) fn lost(&self, index: u64) -> bool {
         index <= self.last && self.faulty.iter().any(|range| covers(range, index))
     }
@@ -75,7 +75,7 @@ impl Remains {
         self.faulty.is_empty()
     }
 
-    /// Could this be what is left of `whole`? Term, vote and bindings are never lost.
+    /// Whether this could be a damaged copy of `whole`. Term, vote and bindings are never lost.
     pub(super) fn are_of(&self, whole: &Contents) -> bool {
         let at = |index: u64| whole.at(index);
         let (whole_last, _) = whole.last();

@@ -1,8 +1,7 @@
-//! The searches: every state within bounds, the nearest first, and walks at random beyond them.
+//! Breadth-first search within bounds, and random walks beyond them.
 //!
-//! What always holds: the trace of a violation is a shortest one.
-//! A state is known by 64 bits of hash: among ten million states the chance that two share them is below
-//! one in a hundred thousand, among a hundred million below one in a thousand.
+//! Invariant: the trace of a violation is a shortest one. States are identified by a 64-bit hash: the chance of a
+//! collision is below 1 in 100,000 for ten million states, and below 1 in 1,000 for a hundred million.
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -14,18 +13,18 @@ use std::{
 use super::state::Config;
 use crate::sim::rng::Rng;
 
-/// A walk that has not ended by then goes in circles.
+/// Maximum length of a walk; a longer one is assumed to loop.
 const WAY_MAX: usize = 300;
 
-/// States that wait in one piece of memory, which is free again as soon as they were looked at.
+/// States per frontier chunk. A chunk is freed as soon as it has been expanded.
 const CHUNK: usize = 1 << 16;
 
-/// So many steps in a thousand disrupt nothing, if there are such.
+/// Per-mille probability of choosing a non-disruptive step, if one exists.
 const CALM: u64 = 850;
 
-/// What can be searched: states, and the steps between them.
+/// A transition system: states, and the steps between them.
 pub(super) trait World {
-    /// Its default is where everything begins.
+    /// The default value is the initial state.
     type State: Copy + Default;
     type Step: Copy;
     type Violation: fmt::Display;
@@ -33,59 +32,59 @@ pub(super) trait World {
     /// Every step that changes something, always in the same order.
     fn steps(&self, state: &Self::State, steps: &mut Vec<Self::Step>);
 
-    /// The state after a step, and what is wrong with it.
+    /// Returns the state after a step, and its violation, if any.
     fn after(
         &self,
         state: &Self::State,
         step: Self::Step,
     ) -> (Self::State, Option<Self::Violation>);
 
-    /// What all states have in common that differ only in which node is which, as bytes.
+    /// Serializes the state in a canonical form that ignores node identities.
     fn write(&self, state: &Self::State, bytes: &mut Vec<u8>);
 
-    /// How many entries were ever committed.
+    /// Returns the number of entries ever committed.
     fn committed(state: &Self::State) -> u8;
 
-    /// And which configurations, in their order.
+    /// Returns the committed configurations, in order.
     fn configs(state: &Self::State) -> Vec<Config>;
 
-    /// Does it mostly undo what others did? Walks take few of these, to get anywhere.
+    /// Whether the step mostly undoes progress. Walks take few of these.
     fn is_disruptive(step: Self::Step) -> bool;
 
-    /// A step in words, and what it led to.
+    /// Describes a step and its effect.
     fn tell(step: Self::Step, before: &Self::State, after: &Self::State) -> String;
 }
 
-/// What a search found.
+/// The result of a search.
 #[derive(Debug)]
 pub struct Report {
     /// Different states, or steps of all walks.
     pub states: usize,
-    /// The longest of the shortest ways to a state.
+    /// The greatest distance from the initial state.
     pub depth: usize,
-    /// How the configurations that were committed followed each other, each way once.
+    /// Number of distinct sequences of committed configurations.
     pub histories: usize,
-    /// The most of them in one history.
+    /// Length of the longest such sequence.
     pub configs: usize,
-    /// Were there more states than asked for?
+    /// Whether the search stopped at the state limit.
     pub unfinished: bool,
-    /// A broken law, and the way there.
+    /// An invariant violation and the steps that lead to it.
     pub violation: Option<Trace>,
 }
 
-/// The way to a violation.
+/// A counterexample trace.
 #[derive(Debug)]
 pub struct Trace {
     steps: Vec<String>,
     violation: String,
 }
 
-/// Visit every state, but no more than so many.
+/// Visits every state, up to `states_max`.
 pub(super) fn explore<W: World>(world: W, states_max: usize) -> Report {
     Search::new(world).run(states_max)
 }
 
-/// Go so many steps at random, from the start again whenever there is nowhere to go.
+/// Takes `steps` random steps, restarting at every dead end.
 pub(super) fn walk<W: World>(world: &W, steps: usize) -> Report {
     let mut rng = Rng::new(0);
     let (mut state, mut way) = (W::State::default(), Vec::new());
@@ -130,14 +129,14 @@ fn drawn<W: World>(choices: &[W::Step], rng: &mut Rng) -> usize {
     *rng.pick(&all)
 }
 
-/// How one came to a state: by which one of the steps from which state before.
+/// A state's predecessor, and the index of the step taken from it.
 #[derive(Clone, Copy)]
 struct Origin {
     before: u32,
     nth: u16,
 }
 
-/// States with their places, the nearest first.
+/// The BFS frontier: states with their indexes.
 struct Edge<S>(Vec<Vec<(u32, S)>>);
 
 struct Search<W: World> {
@@ -145,7 +144,7 @@ struct Search<W: World> {
     seen: HashSet<u64, BuildHasherDefault<Known>>,
     origins: Vec<Origin>,
     histories: BTreeSet<Vec<Config>>,
-    /// Of the state that is looked at.
+    /// Scratch buffer for serializing a state.
     bytes: Vec<u8>,
 }
 
@@ -174,7 +173,7 @@ impl<W: World> Search<W> {
                     }
                     found.push((self.hash(&after), after, origin));
                 }
-                // The processor waits for memory at each of them, and so for many at once.
+                // Each lookup is a cache miss; batching lets the CPU overlap them.
                 for (hash, after, origin) in found.drain(..) {
                     let Some(place) = self.visit(hash, origin) else { continue };
                     next.push((place, after));
@@ -203,7 +202,7 @@ impl<W: World> Search<W> {
         hasher.finish()
     }
 
-    /// Gives the place of a state that is new.
+    /// Returns the state's index if it has not been visited.
     fn visit(&mut self, hash: u64, origin: Origin) -> Option<u32> {
         if !self.seen.insert(hash) {
             return None;
@@ -213,7 +212,7 @@ impl<W: World> Search<W> {
         Some(place)
     }
 
-    /// The whole way there, from the start.
+    /// Returns the path from the initial state.
     fn way(&self, last: Origin) -> Vec<usize> {
         let (mut way, mut origin) = (vec![usize::from(last.nth)], last);
         while origin.before > 0 {
@@ -238,7 +237,7 @@ impl<S> Edge<S> {
     }
 }
 
-/// Go a way that breaks a law once more, and tell it.
+/// Replays a path to a violation and describes each step.
 fn traced<W: World>(world: &W, way: &[usize]) -> Trace {
     let (mut state, mut choices) = (W::State::default(), Vec::new());
     let (mut steps, mut broken) = (Vec::new(), None);
@@ -248,7 +247,7 @@ fn traced<W: World>(world: &W, way: &[usize]) -> Trace {
         steps.push(W::tell(choices[*nth], &state, &after));
         (state, broken) = (after, violation);
     }
-    Trace { steps, violation: broken.expect("the last step breaks a law").to_string() }
+    Trace { steps, violation: broken.expect("the last step violates an invariant").to_string() }
 }
 
 impl Report {
@@ -263,13 +262,13 @@ impl Report {
 }
 
 impl Trace {
-    /// How many steps it takes.
+    /// Returns the number of steps.
     #[must_use]
     pub fn len(&self) -> usize {
         self.steps.len()
     }
 
-    /// Never: a violation takes steps.
+    /// Always false: a violation takes at least one step.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.steps.is_empty()
@@ -285,7 +284,7 @@ impl fmt::Display for Trace {
     }
 }
 
-/// What is a hash already is not hashed again.
+/// Identity hasher for keys that are already hashes.
 #[derive(Default)]
 struct Known(u64);
 

@@ -1,10 +1,10 @@
-//! The quorums and steps of `election`, the ones that ship, asked once for every set and kept in tables.
+//! Lookup tables of quorums and legal configuration changes, precomputed with the `election` crate.
 
 use election::{Electorate, Mode, NodeId};
 
 use super::state::{Config, Set, number};
 
-/// Which kinds of pairs there are: each kind comes with those before it.
+/// The pair modes to include. Each variant includes those before it.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) enum Pairs {
     Plain,
@@ -12,20 +12,20 @@ pub(super) enum Pairs {
     Fenced,
 }
 
-/// Of every configuration, by its number.
+/// Tables indexed by configuration.
 #[derive(Debug)]
 pub(super) struct Quorums {
     /// One bit for each set of nodes.
     elects: Vec<u32>,
     commits: Vec<u32>,
-    /// What may follow by the rule that ships.
+    /// Successors that the production rule allows.
     next: Vec<Vec<Config>>,
-    /// What differs by one voter at most.
+    /// Configurations that differ by at most one voter.
     near: Vec<Vec<Config>>,
 }
 
 impl Quorums {
-    /// Of all configurations of so many nodes.
+    /// Builds the tables for all configurations of `nodes` nodes.
     pub(super) fn of(nodes: usize, pairs: Pairs) -> Self {
         let all = configs(nodes, pairs);
         let mut quorums = Self {
@@ -61,13 +61,13 @@ impl Quorums {
         self.commits[usize::from(config.0)] >> holders.0 & 1 == 1
     }
 
-    /// What may follow `config`; checked as it ships, or not at all.
+    /// Returns the successors of `config`, restricted by the production rule if `checked`.
     pub(super) fn next(&self, config: Config, checked: bool) -> &[Config] {
         let next = if checked { &self.next } else { &self.near };
         &next[usize::from(config.0)]
     }
 
-    /// Are there two sets without a common node, of which one elects and the other elects or commits?
+    /// Whether there are two disjoint sets, of which one elects and the other elects or commits.
     pub(super) fn are_apart(&self, old: Config, new: Config, nodes: usize) -> bool {
         let all = (1_u8 << nodes) - 1;
         (0..=all).any(|set| {

@@ -1,4 +1,4 @@
-//! What can be taken away from the rules, and how far a search goes.
+//! The rules that can be dropped, and the search bounds.
 
 use std::fmt;
 
@@ -11,21 +11,21 @@ pub enum Naive {
     VoteForgotten,
     /// Trap 5: a crash takes an entry that was acknowledged.
     AcknowledgedEarly,
-    /// Trap 13: a vote for a log that ends before what rot took from the voter.
+    /// Trap 13: a vote for a log that ends before the voter's corrupted entries.
     VoteOverTheLost,
     /// Trap 13: a candidate that cannot read all of its log.
     StandsOverTheLost,
-    /// Trap 18: an empty disk under the number of a lost one.
+    /// Trap 18: an empty disk reuses the id of a lost one.
     SameNumber,
-    /// Trap 19: a candidate that goes by the members of the genesis.
+    /// Trap 19: a candidate uses the genesis membership.
     MembersOfTheGenesis,
     /// Trap 20: a change before the one before it is committed.
     TwoChanges,
     /// Trap 20: a change before an entry of the own term is committed (Ongaro, 2015).
     NoOwnEntry,
-    /// Trap 21: a change to quorums that do not meet the old ones.
+    /// Trap 21: a change to quorums that do not intersect the old ones.
     QuorumsApart,
-    /// Trap 22: a configuration that stays when its entry is cut.
+    /// Trap 22: a configuration stays active after its entry is truncated.
     ConfigStays,
     /// Trap 25: the copy of a learner counts.
     LearnerCounts,
@@ -33,7 +33,7 @@ pub enum Naive {
     OldAppend,
     /// Trap 33: entries of older terms commit by counting.
     CommitByCounting,
-    /// Trap 36: whatever follows what an append holds is cut.
+    /// Trap 36: every append truncates the entries after it.
     TruncatesAlways,
     /// Raft 5.4.1: a vote for any log.
     VoteForAnyLog,
@@ -82,12 +82,12 @@ impl Naive {
     }
 }
 
-/// How far a search goes.
+/// Search bounds.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
     /// Nodes, voters or not.
     pub nodes: usize,
-    /// The first so many of them vote at first.
+    /// Number of initial voters.
     pub voters: usize,
     /// Elections.
     pub terms: u8,
@@ -95,23 +95,23 @@ pub struct Bounds {
     pub entries: u8,
     /// Configurations in a log.
     pub changes: usize,
-    /// Entries lost to rot; crashes and wipes of a naive variant.
+    /// Corrupted entries, or crashes and wipes in a naive variant.
     pub faults: u8,
-    /// Also pairs of which one may go on alone.
+    /// Whether to include armed pairs, whose survivor may continue as sole voter.
     pub armed: bool,
 }
 
 impl Bounds {
-    /// So many voters, terms and entries; no change, and no fault.
+    /// Returns bounds without membership changes or faults.
     #[must_use]
     pub const fn of(nodes: usize, terms: u8, entries: u8) -> Self {
         Self { nodes, voters: nodes, terms, entries, changes: 0, faults: 0, armed: false }
     }
 
-    /// Is there room for these in the model?
+    /// Checks that the bounds fit the model's fixed-size state.
     ///
     /// # Errors
-    /// In words, when there is not.
+    /// A message that lists the limits.
     pub fn check(&self) -> Result<(), String> {
         let (terms, entries) = ((self.terms, TERMS_MAX), (self.entries, ENTRIES_MAX));
         check_room((self.nodes, self.voters), terms, entries)
@@ -123,7 +123,7 @@ impl Bounds {
     }
 }
 
-/// Is there room for these in a model? Terms and entries each come with the most that it takes.
+/// Checks that bounds fit a model. Terms and entries are each passed with their maximum.
 pub(super) fn check_room(
     (nodes, voters): (usize, usize),
     (terms, terms_max): (u8, usize),

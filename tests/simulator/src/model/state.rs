@@ -1,10 +1,10 @@
-//! What the model remembers, and no more: small, and copied often.
+//! The model's state, kept small because it is copied often.
 //!
-//! What always holds: unused room is zero.
+//! Invariant: unused slots are zero.
 
 use std::fmt;
 
-/// As many nodes, terms and entries fit; bounds stay at or below these.
+/// Capacity of the state; bounds must not exceed these.
 pub(super) const NODES_MAX: usize = 5;
 pub(super) const TERMS_MAX: usize = 6;
 pub(super) const ENTRIES_MAX: usize = 6;
@@ -13,12 +13,12 @@ pub(super) const ENTRIES_MAX: usize = 6;
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct Set(pub(super) u8);
 
-/// A configuration: its voters in the low five bits, above them which voter may go on alone, counted
-/// from 1, or that either may with proof. Zero is none.
+/// A configuration. The low five bits are the voters. The high bits hold the armed pair's survivor, counted from 1,
+/// or mark a fenced pair. Zero means no configuration.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct Config(pub(super) u8);
 
-/// An entry is known by its term and place. What else it holds matters only in a configuration.
+/// An entry, identified by term and index. Only a configuration has a payload.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct Entry {
     pub(super) term: u8,
@@ -32,34 +32,34 @@ pub(super) struct Log<const ROOM: usize = ENTRIES_MAX> {
     entries: [Entry; ROOM],
 }
 
-/// What one node has on its disk, and whose votes it holds while it stands.
+/// A node's durable state, and the votes it has collected as a candidate.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct Node {
     pub(super) term: u8,
     /// The node voted for in this term, counted from 1; 0 is nobody.
     pub(super) vote: u8,
-    /// Empty when it does not stand.
+    /// Empty unless the node is a candidate.
     pub(super) votes: Set,
     pub(super) log: Log,
-    /// The term and index of the newest entry that rot took from it; zero when nothing is missing.
+    /// Term and index of the newest corrupted entry; zero if none.
     pub(super) floor: (u8, u8),
     /// The last configuration taken in. Only a naive variant looks at it.
     pub(super) config: Config,
 }
 
-/// The leader of one term, apart from its node: what it said stays under way when it is long deposed.
+/// The leader of one term. It is separate from its node because its messages stay in flight after it is deposed.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct Leader {
-    /// Counted from 1; 0 is "no leader yet, or nobody listens to it any more".
+    /// Counted from 1; 0 if there is no leader yet, or all nodes have left its term.
     pub(super) node: u8,
     pub(super) log: Log,
-    /// What each node acknowledged in this term.
+    /// The index that each node acknowledged in this term.
     pub(super) matched: [u8; NODES_MAX],
-    /// What it committed itself.
+    /// The leader's commit index.
     pub(super) commit: u8,
 }
 
-/// All nodes, all that is under way, and what was ever committed.
+/// All nodes, all in-flight messages, and everything ever committed.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct State {
     pub(super) nodes: [Node; NODES_MAX],
@@ -93,7 +93,7 @@ impl Set {
         self.0.count_ones()
     }
 
-    /// Those of `nodes` that are such.
+    /// Returns the nodes below `nodes` that satisfy `is_in`.
     pub(super) fn filter(nodes: usize, is_in: impl Fn(usize) -> bool) -> Self {
         let mut set = Self::default();
         (0..nodes).filter(|node| is_in(*node)).for_each(|node| set.insert(node));
@@ -115,7 +115,7 @@ impl Config {
         Self::new(Set::filter(nodes, |node| node < voters), None)
     }
 
-    /// Two voters of which either may go on alone, with proof that the other one is off.
+    /// A fenced pair: either voter may continue alone with proof that the other is down.
     pub(super) fn fenced(voters: Set) -> Self {
         Self(voters.0 | Self::FENCED)
     }
@@ -184,7 +184,7 @@ impl<const ROOM: usize> Log<ROOM> {
         if self.len == 0 { (0, 0) } else { (self.at(self.len).term, self.len) }
     }
 
-    /// How many entries both begin with.
+    /// Returns the length of the common prefix.
     pub(super) fn common(&self, other: &Self) -> u8 {
         let most = self.len.min(other.len);
         (1..=most).find(|index| self.at(*index) != other.at(*index)).map_or(most, |index| index - 1)
@@ -220,7 +220,7 @@ impl State {
         &self.leaders[usize::from(term) - 1]
     }
 
-    /// All of it, as bytes; two states that differ differ in them.
+    /// Serializes the state injectively.
     pub(super) fn write(&self, nodes: usize, bytes: &mut Vec<u8>) {
         bytes.push(self.faults);
         for node in &self.nodes[..nodes] {

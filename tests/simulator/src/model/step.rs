@@ -1,7 +1,7 @@
-//! What may happen next, and what it does: Raft as `election` and `replication` have it, without clocks.
+//! The model's transitions: Raft as implemented by `election` and `replication`, without clocks.
 //!
-//! What always holds: a step is what one node does between two fsyncs. What a node sent may arrive at
-//! any later step, so a step never looks at whether its sender still lives.
+//! Invariant: a step is one node's work between two fsyncs. A message may arrive at any later step, so no step
+//! checks whether the sender is still alive.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ use super::{
 /// One step.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Step {
-    /// A node stands in its next term.
+    /// A node campaigns in its next term.
     Stand { node: usize },
     /// It grants its vote, durably.
     Vote { node: usize, candidate: usize },
@@ -26,15 +26,15 @@ pub(super) enum Step {
     Append { term: u8 },
     /// And a configuration.
     Change { term: u8, config: Config },
-    /// A node, the leader's own too, has the log of this leader on disk up to here, and says so.
+    /// A node, possibly the leader itself, persists this leader's log up to `end` and acknowledges it.
     Accept { node: usize, term: u8, end: u8 },
-    /// The last entry of a node cannot be read any more; it knows.
+    /// A node detects that its last entry is corrupt.
     Rot { node: usize },
     /// A naive node stops, and has forgotten something when it is back.
     Crash { node: usize },
 }
 
-/// What must never be.
+/// A violated safety property.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Violation {
     TwoLeaders { term: u8 },
@@ -69,7 +69,7 @@ impl World for Model {
         }
     }
 
-    /// Leaders that nobody hears any more are forgotten.
+    /// Also forgets leaders whose term all nodes have left.
     fn after(&self, state: &State, step: Step) -> (State, Option<Violation>) {
         let mut next = *state;
         let violation = match step {
@@ -145,7 +145,7 @@ impl Model {
     fn elections(&self, state: &State, node: usize, steps: &mut Vec<Step>) {
         let me = &state.nodes[node];
         let whole = me.floor <= me.log.last() || self.lacks(Naive::StandsOverTheLost);
-        // Also who has no vote: a learner may have the only log with which anybody is elected.
+        // Non-voters campaign too: a learner may have the only electable log.
         if me.term < self.bounds.terms && whole {
             steps.push(Step::Stand { node });
         }
@@ -335,7 +335,7 @@ impl Model {
         log.configs().next().unwrap_or_else(|| (0, self.bounds.genesis()))
     }
 
-    /// By which configuration does a node with this log stand?
+    /// Returns the configuration under which a node with this log campaigns.
     fn standing_under(&self, log: Log, kept: Config) -> Config {
         match self.naive {
             Some(Naive::MembersOfTheGenesis) => self.bounds.genesis(),
@@ -356,7 +356,7 @@ fn vote_early(state: &mut State, node: usize, candidate: usize) {
     (me.term, me.vote, me.votes) = (term, number(candidate) + 1, Set::default());
 }
 
-/// Its last entry is lost to a node; it stands no longer.
+/// Corrupts a node's last entry, which also ends its candidacy.
 fn rot(state: &mut State, node: usize) {
     state.faults += 1;
     let me = &mut state.nodes[node];
@@ -377,7 +377,7 @@ fn lost(state: &State, term: u8) -> Option<Violation> {
     Some(Violation::Lost { term, index })
 }
 
-/// A leader whose term everybody left says nothing that anybody takes in.
+/// Forgets leaders whose term all nodes have left, since their messages are ignored.
 fn forget_the_unheard(state: &mut State, nodes: usize) {
     let oldest = state.nodes[..nodes].iter().map(|node| node.term).min().unwrap_or(0);
     for leader in &mut state.leaders[..usize::from(oldest).saturating_sub(1)] {
@@ -388,7 +388,7 @@ fn forget_the_unheard(state: &mut State, nodes: usize) {
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Stand { node } => write!(f, "n{} stands in its next term", node + 1),
+            Self::Stand { node } => write!(f, "n{} campaigns in its next term", node + 1),
             Self::Vote { node, candidate } => {
                 write!(f, "n{} votes for n{}", node + 1, candidate + 1)
             }
@@ -416,7 +416,7 @@ impl fmt::Display for Violation {
                 write!(f, "the leader of term {term} lacks the committed entry {index}")
             }
             Self::Diverged { index } => write!(f, "two entries were committed at {index}"),
-            Self::QuorumsApart { old, new } => write!(f, "quorums of {old} and {new} do not meet"),
+            Self::QuorumsApart { old, new } => write!(f, "quorums of {old} and {new} do not intersect"),
         }
     }
 }

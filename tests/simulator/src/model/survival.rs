@@ -1,24 +1,24 @@
-//! From many voters to one and back: every mode of the quorums, with every step between them.
+//! Model of shrinking to a sole voter and growing back: every quorum mode and every transition.
 //!
-//! Modelled are the rules of `replication`'s `alone.rs`, `shrink.rs` and `learner.rs`, and the steps and
-//! quorums of `election`, asked as they ship:
-//! - a leader whose configuration and an entry of whose term are committed appends any next one that the
-//!   quorums allow, itself among its voters; but from a fenced pair to one voter only with proof;
-//! - the survivor of an armed pair goes on alone when it leads, whatever is committed;
-//! - of a fenced pair either goes on alone with right and proof, also when just elected by itself. The right
-//!   begins at a leader with the commit and at a follower when the leader has it and says so; a crash
+//! It covers the rules of `replication` for sole voters, shrinking and learners, and uses the production quorums
+//! and transitions of `election`:
+//! - a leader that has committed its configuration and an entry of its term may append any configuration that the
+//!   quorums allow and that includes itself. A fenced pair shrinks to one voter only with proof;
+//! - the survivor of an armed pair may become sole voter whenever it leads, regardless of what is committed;
+//! - either node of a fenced pair may become sole voter if it has the solo right and proof, even just after
+//!   electing itself. The leader gains the right on commit, the follower when the leader grants it, and a crash
 //!   ends it;
-//! - from the question until the step is durable nothing passes between both; a word makes the question void
-//!   before the step, and goes unheard after it.
+//! - from the fence request until the change is durable, the two exchange no messages. A message from the peer
+//!   cancels the request before the change, and is ignored after it.
 //!
-//! A proof is that of a command: the other one was off after the question and may be back at once. A lock
-//! proves the same and keeps it off for longer, so all that happens with a lock happens here too. Or it is the
-//! word of the other one that it makes nothing durable: it lives on and gives up its right under this very
-//! configuration, until it starts again. It may do so whenever it likes, and whether its disk works or not.
+//! Proof is modeled as a fence command: the peer was down after the request and may restart at once. A lock proves
+//! the same and keeps the peer down longer, so it is covered too. Alternatively the peer consents: it promises to
+//! make nothing durable, keeps running, and waives its right under this configuration until it restarts. It may do
+//! so at any time, whether or not its disk works.
 //!
-//! Nodes crash, start again with what was durable, and pause (a node that takes no step); a leader's disk
-//! lags behind what it sent, and appends arrive in parts. What is committed is known at once, and what a
-//! leader sends arrives while it leads: the other model has what comes late.
+//! Nodes crash, restart with their durable state, and pause (take no steps). A leader's disk lags what it has sent,
+//! and appends arrive in parts. Commits are known at once, and a leader's messages arrive only while it leads; the
+//! other model covers late messages.
 
 mod rules;
 mod state;

@@ -1,17 +1,16 @@
-//! Nodes are alike: of all states that differ only in which node is which, one stands for the rest.
+//! Symmetry reduction: one canonical state represents all states that differ only in node identities.
 //!
-//! What always holds: voters of the genesis stay such, so that what one state may do, the other may,
-//! with other numbers. Nodes that nothing tells apart here keep their order: some states are visited
-//! more than once, none is missed.
+//! Invariant: genesis voters map to genesis voters, so equivalent states have equivalent transitions.
+//! Indistinguishable nodes keep their order, so some states are visited more than once, but none is missed.
 
 use super::state::{Config, Entry, NODES_MAX, Set, State, number};
 
-/// Where each node goes.
+/// A permutation of the nodes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Naming([usize; NODES_MAX]);
 
 impl Naming {
-    /// Nobody moves.
+    /// The identity permutation.
     pub(super) const SAME: Self = {
         let (mut places, mut node) = ([0; NODES_MAX], 0);
         while node < NODES_MAX {
@@ -21,8 +20,7 @@ impl Naming {
         Self(places)
     };
 
-    /// The naming that brings a state into its one form: by what tells nodes apart without their
-    /// numbers.
+    /// Returns the permutation that makes a state canonical.
     pub(super) fn of(state: &State, nodes: usize, voters: usize) -> Self {
         Self::by(&std::array::from_fn(|node| key(state, node, nodes)), nodes, voters)
     }
@@ -94,8 +92,7 @@ impl Naming {
     }
 }
 
-/// What tells a node apart without any node's number. That two nodes have one key by chance costs a
-/// detour and no more.
+/// Returns an identity-independent key for a node. A collision only costs a redundant visit.
 fn key(state: &State, node: usize, nodes: usize) -> u64 {
     let me = &state.nodes[node];
     let counted = number(node) + 1;

@@ -1,6 +1,6 @@
-//! Many seeds at once, one thread each, and what they came to together.
+//! Runs many seeds in parallel and aggregates their reports.
 //!
-//! The result depends on the seeds alone: however many run at once, reports are taken in order.
+//! Reports are merged in seed order, so the result does not depend on the thread count.
 
 use std::{
     collections::BTreeMap,
@@ -13,23 +13,23 @@ use std::{
 
 use super::{Options, Report, run_seed};
 
-/// Which seeds, and how.
+/// The seeds to run, and their options.
 #[derive(Clone, Debug)]
 pub struct Batch {
     /// In this order.
     pub seeds: Vec<u64>,
-    /// That many at once.
+    /// Number of threads.
     pub jobs: usize,
-    /// Stop at the first that breaks a law.
+    /// Stop at the first violation.
     pub stops_early: bool,
-    /// How each is run.
+    /// Options for each seed.
     pub options: Options,
 }
 
-/// What the seeds of a batch came to.
+/// Aggregated results of a batch.
 #[derive(Clone, Debug, Default)]
 pub struct Totals {
-    /// How many were run.
+    /// Number of seeds run.
     pub seeds: u64,
     /// Virtual microseconds lived through.
     pub virtual_us: u64,
@@ -39,24 +39,24 @@ pub struct Totals {
     pub operations: u64,
     /// A hash over the traces of all.
     pub hash: u64,
-    /// How often what should happen sometimes did.
+    /// Coverage counters.
     pub counters: BTreeMap<&'static str, u64>,
-    /// The seeds that broke a law.
+    /// Reports of the failing seeds.
     pub violations: Vec<Report>,
 }
 
 impl Batch {
-    /// These seeds, as many at once as there are processors.
+    /// Creates a batch with one thread per CPU.
     #[must_use]
     pub fn new(seeds: impl IntoIterator<Item = u64>, options: Options) -> Self {
         let jobs = std::thread::available_parallelism().map_or(1, NonZero::get);
         Self { seeds: seeds.into_iter().collect(), jobs, stops_early: false, options }
     }
 
-    /// Run them.
+    /// Runs the seeds.
     ///
     /// # Panics
-    /// Never: a panic in a seed is a broken law, and is reported as one.
+    /// Never: a panic in a seed is reported as a violation.
     #[must_use]
     pub fn run(&self) -> Totals {
         let next = AtomicU64::new(0);

@@ -1,7 +1,6 @@
-//! What clients of a node ask for: proposals and reads into the replica, committed entries through
-//! the fold, and answers back.
+//! Client requests on a simulated node: proposals, reads, folding committed entries, and responses.
 //!
-//! A write is answered when its own entry is folded here, and by nothing else.
+//! A write is answered only when its own entry has been folded on this node.
 
 use chat::{Accepted, AccountId, Answer, Command, RequestId, Target, Window};
 use election::NodeId;
@@ -89,16 +88,17 @@ impl World {
                 self.count_committed(id, &call);
                 let folded = self.up(id).folded;
                 if index.0 <= folded {
-                    // The lanes share no order: the entry came before the word of its place.
+                    // Lanes are not ordered relative to each other: the entry arrived before its index was
+                    // reported.
                     self.trace.count("a write was folded before its place was known");
                     return self.answer_write(id, index.0, call);
                 }
                 self.up(id).calls.committed.entry(index.0).or_default().push(call);
             }
             Outcome::NotAccepted(refusal) => {
-                self.trace.count("a write was turned away");
+                self.trace.count("a write was rejected");
                 if refusal == Refusal::NoSpace {
-                    self.trace.count("a write was turned away for want of space");
+                    self.trace.count("a write was rejected for lack of space");
                 }
                 self.workload.ledger.turned_away(call.request)?;
                 self.answer(call.key, Reply::Again);
@@ -172,7 +172,7 @@ impl World {
                         self.trace.count(what);
                     }
                     if has_lost_files && of_file.is_none() {
-                        self.trace.count("a file went with its message");
+                        self.trace.count("an attachment was deleted with its message");
                     }
                 }
                 Did::Repeated => self.trace.count("a retry was answered by the first outcome"),
@@ -182,7 +182,7 @@ impl World {
         calls.into_iter().try_for_each(|call| self.answer_write(id, index, call))
     }
 
-    /// Answer a write that stands at a folded index.
+    /// Answers a write whose index has been folded.
     fn answer_write(&mut self, id: NodeId, index: u64, call: Proposal) -> Checked {
         let Proposal { key, body, .. } = call;
         match self.up(id).calls.outcomes.get(&index) {
@@ -191,7 +191,7 @@ impl World {
                 Ok(())
             }
             Some(_) | None => violated(format!(
-                "node {id} says that {key:?} stands at {index}, which is another's"
+                "node {id} reports {key:?} at {index}, which holds another command"
             )),
         }
     }
@@ -242,7 +242,7 @@ impl World {
         Ok(())
     }
 
-    /// What `reader` sees of the lobby on this node: read from its disk, as any text is.
+    /// Returns `reader`'s view of the lobby, with the message body read from this node's disk.
     fn lobby(&self, id: NodeId, reader: AccountId) -> Result<Option<Seen<RequestId>>, Failure> {
         let process = self.nodes[&id].process.as_ref().expect("only a running process is asked");
         let Ok(Some(talk)) = process.state.resolve(reader, &Target::channel(LOBBY)) else {
@@ -258,11 +258,11 @@ impl World {
         Ok(Some(Seen { count: last.seq, last: Some(request) }))
     }
 
-    /// An answer sets out for its client; it may be lost on the way.
+    /// Sends a response to a client. It may be lost.
     pub(super) fn answer(&mut self, key: Key, reply: Reply) {
         self.trace.detail(&reply);
         if !self.is_healed && self.rng.chance(30) {
-            self.trace.count("an answer was lost");
+            self.trace.count("a response was lost");
             return;
         }
         let travel_us = self.rng.within(50, 2_000);
@@ -270,7 +270,7 @@ impl World {
     }
 }
 
-/// What was changed of what there was, if anything.
+/// Returns the coverage counter for an edit or deletion.
 fn change(accepted: Accepted) -> Option<&'static str> {
     let answer = accepted.answer;
     if let Answer::Deleted { only_for_me, .. } = answer {

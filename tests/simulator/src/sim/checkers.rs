@@ -1,7 +1,6 @@
-//! The laws of consensus, checked at every event against one shared record.
+//! Consensus invariants, checked at every event against a global record of all nodes.
 //!
-//! The record is global: it sees every node at once, as no node can. Each law is checked where it
-//! could first be broken, so that the trace ends next to the cause.
+//! Each invariant is checked at the earliest point where it can fail, so the trace ends near the cause.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -11,11 +10,11 @@ use wal::CheckpointId;
 
 use super::shadow::{Image, Mark};
 
-/// A broken law, in words.
+/// Description of an invariant violation.
 #[derive(Clone, Debug)]
 pub struct Violation(pub String);
 
-/// A law holds, or is broken.
+/// The result of an invariant check.
 pub(crate) type Checked = Result<(), Violation>;
 
 /// A committed entry.
@@ -26,7 +25,7 @@ struct Golden {
     committed_in: u64,
 }
 
-/// What the whole cluster has done so far.
+/// The global record of the cluster's history.
 #[derive(Debug)]
 pub(crate) struct Checkers {
     /// Every configuration that anybody appended, by index and term; (0, 0) is the genesis.
@@ -45,7 +44,7 @@ pub(crate) struct Checkers {
     checkpoints: BTreeMap<u64, CheckpointId>,
 }
 
-/// Broken, for this reason.
+/// Returns a violation with this reason.
 pub(crate) fn violated<T>(reason: String) -> Result<T, Violation> {
     Err(Violation(reason))
 }
@@ -64,8 +63,8 @@ impl Checkers {
         }
     }
 
-    /// A node puts a configuration into its log. When it is new, its predecessor and an entry of its term are
-    /// committed, and their quorums meet: one change at a time. But whoever goes on alone waits for neither.
+    /// Checks an appended configuration: one change at a time. Its predecessor and an entry of its term must be
+    /// committed, and the quorums must intersect. A node that becomes sole voter waits for neither commit.
     pub(crate) fn configured(
         &mut self,
         node: NodeId,
@@ -97,8 +96,7 @@ impl Checkers {
         Ok(())
     }
 
-    /// The quorums that are in force for whoever has this log: those of its last configuration,
-    /// committed or not.
+    /// Returns the quorums of the log's last configuration, committed or not.
     pub(crate) fn in_force(&self, log: &Image) -> &Electorate {
         &self.last_config(|index| log.at(index)).1
     }
@@ -108,12 +106,12 @@ impl Checkers {
         &self.last_config(|index| self.golden(index).map(|golden| golden.mark)).0
     }
 
-    /// The configuration that is in force for whoever has this log.
+    /// Returns the log's active configuration.
     pub(crate) fn config_in_force(&self, log: &Image) -> &ClusterConfig {
         &self.last_config(|index| log.at(index)).0
     }
 
-    /// Does a configuration stand in this log above `last`?
+    /// Whether the log has a configuration after `last`.
     pub(crate) fn is_configured_after(&self, last: u64, log: &Image) -> bool {
         let above = self.configs.range((last + 1, 0)..);
         above
@@ -129,7 +127,7 @@ impl Checkers {
         found.map(|(_, config)| config).expect("the genesis stands in every log")
     }
 
-    /// Terms in which several stood and nobody won.
+    /// Counts the terms with several candidates and no winner.
     pub(crate) fn split_votes(&self) -> u64 {
         let mut candidates: BTreeMap<u64, u64> = BTreeMap::new();
         for ((voter, term), candidate) in &self.votes {
@@ -141,8 +139,8 @@ impl Checkers {
         u64::try_from(split.count()).expect("a count fits 64 bits")
     }
 
-    /// A node says that it leads `term`: nobody else does, and it has every entry that a leader of
-    /// an earlier term has committed (election safety, leader completeness). True when it is news.
+    /// Checks election safety and leader completeness when a node claims to lead `term`. Returns true the first
+    /// time.
     pub(crate) fn leads(
         &mut self,
         node: NodeId,
@@ -193,7 +191,7 @@ impl Checkers {
         previous: Option<u64>,
     ) -> Checked {
         let at = (index, mark.term);
-        // What stands before it may be unreadable here; somebody else has said it then.
+        // The previous entry may be unreadable on this node; another node has then reported it.
         let previous = previous.or_else(|| Some(self.entries.get(&at)?.1)).unwrap_or(0);
         let here = (mark.checksum, previous);
         let first = *self.entries.entry(at).or_insert(here);
@@ -206,21 +204,20 @@ impl Checkers {
         Ok(())
     }
 
-    /// A node puts `mark` back at `index`, where it could not read what it had: the entry that there is
-    /// in that term. It need not be the committed one: what is not may have been lost, too.
+    /// Checks that a repaired entry matches the one known at that index and term. It need not be committed:
+    /// uncommitted entries can be corrupted too.
     pub(crate) fn repaired(&self, node: NodeId, index: u64, mark: Mark) -> Checked {
         let known = self.entries.get(&(index, mark.term)).map(|(checksum, _)| *checksum);
         if known != Some(mark.checksum) {
             return violated(format!(
-                "repair: node {node} puts {mark:?} back at {index}, not {known:?}"
+                "repair: node {node} restores {mark:?} at {index}, not {known:?}"
             ));
         }
         Ok(())
     }
 
-    /// A node of `term` regards everything up to `to` as committed, having `log`. What is new must be
-    /// `durable` on a commit quorum of the configuration in force there; what is known must be the
-    /// same. Returns how many entries are new.
+    /// Checks a commit index advance. New entries must be `durable` on a commit quorum of the active configuration,
+    /// and known entries must be unchanged. Returns the number of new entries.
     pub(crate) fn committed(
         &mut self,
         (node, term): (NodeId, u64),
@@ -285,7 +282,7 @@ impl Checkers {
         }
     }
 
-    /// A node starts its fold behind the entry at `index`, with this hash.
+    /// Checks the state hash of a node that resumes its fold after `index`.
     pub(crate) fn starts(&self, node: NodeId, index: u64, hash: u64) -> Checked {
         let slot = index.checked_sub(1).map(|slot| usize::try_from(slot).expect("it fits memory"));
         let folded = slot.map(|slot| self.folded.get(slot).copied());
@@ -312,7 +309,7 @@ impl Checkers {
     pub(crate) fn marks(&self, upto: u64) -> Result<Vec<Mark>, Violation> {
         let upto = usize::try_from(upto).expect("an index fits memory");
         let golden = self.golden.get(..upto).ok_or_else(|| {
-            Violation(format!("a log begins behind {upto}, committed are {}", self.newest()))
+            Violation(format!("a log begins after {upto}, but only {} entries are committed", self.newest()))
         })?;
         Ok(golden.iter().map(|golden| golden.mark).collect())
     }
@@ -327,7 +324,7 @@ impl Checkers {
     }
 }
 
-/// Does this node go on without the other one of a pair that is made for that?
+/// Whether this node becomes sole voter of an armed or fenced pair.
 fn goes_alone(node: NodeId, old: &Electorate, new: &Electorate) -> bool {
     let may = match old.mode() {
         Mode::Armed { survivor } => survivor == node,

@@ -1,7 +1,6 @@
-//! Virtual time: the queue of what happens next, and what each node's clocks show.
+//! Virtual time: the event queue and each node's clocks.
 //!
-//! Events leave in the order of (time, number of arrival), so equal times have one order. Time
-//! moves only by taking an event out.
+//! Events are ordered by time, then by insertion. Time advances only when an event is popped.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +12,7 @@ use super::rng::Rng;
 /// 2026-01-01T00:00:00Z in microseconds: where wall clocks start.
 pub(crate) const WALL_EPOCH_US: u64 = 1_767_225_600_000_000;
 
-/// What happens next.
+/// The event queue.
 #[derive(Debug)]
 pub(crate) struct Queue<E> {
     now: Micros,
@@ -53,14 +52,14 @@ impl<E> Queue<E> {
     }
 }
 
-/// A right wall clock is set to at most this much too late a time, ...
+/// Maximum initial offset of a correct wall clock.
 const WALL_SET_US_MAX: u64 = 4_000_000;
-/// ... and what its rate adds in a seed keeps it below this.
+/// Maximum lead of a correct wall clock, including drift.
 const WALL_AHEAD_US_MAX: u64 = 6_000_000;
 
-/// Every so often all wall clocks are days ahead for some seconds, all of them at once, ...
+/// Interval at which all wall clocks briefly jump days ahead.
 const LEAP_EVERY_US: u64 = 12_000_000;
-/// ... and nobody may notice that was up before.
+/// Duration of that jump, which must not affect a node that was already running.
 const LEAP_LASTS_US: u64 = 3_000_000;
 const LEAP_US: u64 = 172_800_000_000;
 
@@ -80,15 +79,15 @@ pub(crate) struct Clocks {
     wall_start_us: u64,
     /// The wall clock is quite wrong.
     is_wrong: bool,
-    /// What the process makes of the wall clock.
+    /// The process's filtered view of the wall clock.
     steady: SteadyClock,
-    /// How far the median of the cluster's clocks was ahead of this one, when a leader said it last.
+    /// Lead of the cluster's median clock over this one, as last reported by a leader.
     median_ahead_us: Option<i64>,
-    /// Too few voters are left for a median: that one counts on.
+    /// Too few voters remain for a median, so the last one is extrapolated.
     is_shrunk: bool,
 }
 
-/// Of so many clocks one that is wrong can be told from the others.
+/// Minimum number of clocks needed to identify a wrong one.
 const CLOCKS_MIN: usize = 3;
 
 impl Clocks {
@@ -105,19 +104,19 @@ impl Clocks {
         }
     }
 
-    /// So many voters there are, and so many are wanted.
+    /// Records the current and target number of voters.
     pub(crate) const fn vote(&mut self, voters: usize, wanted: usize) {
         self.is_shrunk = voters < CLOCKS_MIN && wanted >= CLOCKS_MIN;
     }
 
-    /// A leader says what the median of the clocks is.
+    /// Records the median clock reported by a leader.
     pub(crate) fn hear_median(&mut self, at: Micros, median_us: u64) {
         if !self.is_shrunk || self.median_ahead_us.is_none() {
             self.median_ahead_us = Some(median_us.cast_signed() - self.wall_us(at).cast_signed());
         }
     }
 
-    /// Is the wall clock quite wrong?
+    /// Whether the wall clock is far off.
     pub(crate) const fn is_wrong(&self) -> bool {
         self.is_wrong
     }
@@ -146,14 +145,14 @@ impl Clocks {
         }
     }
 
-    /// The node boots: its monotonic clock starts anew.
+    /// Resets the monotonic clock at boot.
     pub(crate) fn boot(&mut self, at: Micros, rng: &mut Rng) {
         self.booted_at = at;
         self.monotonic_at_boot = Micros(rng.below(1_000_000_000));
         self.steady = SteadyClock::default();
     }
 
-    /// What a process makes of what the clocks show.
+    /// Returns the time as the process sees it.
     pub(crate) fn now(&mut self, at: Micros) -> Now {
         let elapsed = at.since(self.booted_at).0 * self.rate / 1_000_000;
         let monotonic = self.monotonic_at_boot.plus(Micros(elapsed));
@@ -165,12 +164,12 @@ impl Clocks {
         Now { monotonic, wall: median.unwrap_or(wall) }
     }
 
-    /// The rates differ less than those of the others, for log time is held against it.
+    /// Wall clocks drift less than monotonic ones, because log time is checked against them.
     const fn wall_us(&self, at: Micros) -> u64 {
         self.wall_start_us + at.0 + at.0 * (self.rate / 100_000) / 1_000
     }
 
-    /// Has the wall clock leapt since the node booted, and not back?
+    /// Whether a jump that began after boot is in progress.
     const fn leaps(&self, at: Micros) -> bool {
         let since_us = at.0 % LEAP_EVERY_US;
         at.0 > LEAP_EVERY_US && since_us < LEAP_LASTS_US && self.booted_at.0 < at.0 - since_us

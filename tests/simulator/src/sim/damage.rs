@@ -1,10 +1,10 @@
-//! Disks that rot: damaged sectors of the log, never on more voters than the cluster can lose.
+//! Injects disk corruption, never on more voters than the cluster tolerates.
 //!
-//! The atlas counts whole nodes: from the strike until the node says that nothing is faulty any more, and
-//! all can be read from its disk, it and those whose disks are lost are at most a minority of the newest committed configuration. So every
-//! entry keeps a commit quorum of copies, and all damage must be repaired.
+//! A node counts as damaged from the injection until it reports no faulty entries and its disk is fully readable.
+//! Damaged nodes and lost disks together are at most a minority of the newest committed configuration. Every entry
+//! therefore keeps a commit quorum of copies, and all corruption must be repaired.
 //!
-//! A lone voter has no other quorum: it loses only what another node has, learning or left out.
+//! A sole voter loses only entries that a learner or removed voter still has.
 
 use election::NodeId;
 use wal::FaultyRange;
@@ -20,19 +20,19 @@ use super::{
 
 /// Sectors that one strike damages.
 const HITS_MAX: u64 = 3;
-/// At the end of a log nothing tells a write that was lost after its sync from one that never was, and
-/// no number of honest disks helps: only what is followed by so many sectors is taken away.
+/// Near the end of a log, a write lost after its sync is indistinguishable from one that never happened, and
+/// replicas cannot help. Writes are lost only if this many sectors follow them.
 const TAIL_SECTORS: usize = 128;
-/// So many crashes of a thousand leave the last survivor with a damaged log, where others can mend it.
+/// Per-mille probability that a crash corrupts the sole voter's log, if others can repair it.
 const SURVIVOR_PER_MILLE: u64 = 500;
-/// So many places are looked at for one that others hold, none of them in the last sectors.
+/// Number of attempts to find a sector whose entries other nodes hold, outside the last sectors.
 const PLACES: usize = 12;
 const LAST_SECTORS: usize = 16;
-/// So many sectors of a thousand are of checkpoints and history.
+/// Per-mille probability of corrupting a checkpoint or history file.
 const ARCHIVE_PER_MILLE: u64 = 300;
 
 impl World {
-    /// What a disk held is not all there any more: under a running node, or one that crashes.
+    /// Corrupts the disk of a running or crashing node.
     pub(super) fn rot(&mut self) -> bool {
         self.note_whole();
         let node = self.draw_node();
@@ -40,13 +40,13 @@ impl World {
             return true;
         }
         if self.may_rot_in_a_pair(node) {
-            self.trace.count("one of a pair rotted");
+            self.trace.count("one of a pair was corrupted");
         } else if !self.may_be_damaged(node) {
             return false;
         }
         if self.nodes[&node].is_up() {
             if self.rng.chance(500) {
-                self.trace.count("a disk rotted under a running node");
+                self.trace.count("a disk was corrupted under a running node");
             } else {
                 self.crash(node);
             }
@@ -60,7 +60,7 @@ impl World {
         was_hit
     }
 
-    /// The last of a cluster that shrank has crashed, and finds a part of its log damaged when it starts.
+    /// May corrupt the log of a sole voter that has just crashed.
     pub(super) fn rot_crashed(&mut self, node: NodeId) {
         let may_rot = !self.is_healed && !self.without.contains(&Fault::Rot) && self.is_last(node);
         if may_rot && self.rng.chance(SURVIVOR_PER_MILLE) && self.rot_survivor(node) {
@@ -68,7 +68,7 @@ impl World {
         }
     }
 
-    /// A bit of its log flips, where one of those who learn or were left out holds what that costs.
+    /// Flips a bit in the sole voter's log, in entries that a learner or removed voter holds.
     fn rot_survivor(&mut self, id: NodeId) -> bool {
         let config = self.checkers.newest_config();
         let is_alone = config.voters.iter().map(|member| member.node).eq([id]);
@@ -98,7 +98,7 @@ impl World {
         false
     }
 
-    /// Does `other` hold what `node` would lose, and the next entry whose term is known to it?
+    /// Whether `other` holds the entries that `node` would lose, and the next one whose term `node` knows.
     fn can_mend(&self, other: NodeId, node: NodeId, lost: &[FaultyRange]) -> bool {
         let [other, node] = [other, node].map(|id| &self.nodes[&id]);
         let Some(first) = other.first_readable() else { return false };
@@ -113,7 +113,7 @@ impl World {
         })
     }
 
-    /// Its log cannot be opened for what was done to its disk: the node has lost it.
+    /// Treats a log that corruption has made unopenable as a lost disk.
     pub(super) fn unusable(&mut self, id: NodeId, error: &wal::Error) -> Checked {
         if self.nodes[&id].damaged_at.is_none() {
             return violated(format!("node {id} and its disk: {error:?}"));
@@ -123,22 +123,22 @@ impl World {
         Ok(())
     }
 
-    /// Those who say that they are whole again may be damaged again.
+    /// Clears the damaged flag of fully repaired nodes, so they can be corrupted again.
     pub(super) fn note_whole(&mut self) {
         for node in self.nodes.values_mut() {
             if (node.damaged_at.is_some() || node.is_garbled) && is_whole(node) {
                 let was_damaged = node.damaged_at.take().is_some();
                 self.trace.count(match (was_damaged, gave_up(node)) {
-                    (true, _) => "a damaged node became whole",
-                    (false, false) => "a garbled node became whole",
-                    (false, true) => "an end that no voter could read was given up",
+                    (true, _) => "a damaged node was fully repaired",
+                    (false, false) => "a garbled node was fully repaired",
+                    (false, true) => "a tail that no voter could read was discarded",
                 });
                 node.is_garbled = false;
             }
         }
     }
 
-    /// Can the cluster do without this voter, too?
+    /// Whether the cluster tolerates corruption on this voter as well.
     pub(super) fn may_be_damaged(&self, node: NodeId) -> bool {
         let config = self.checkers.newest_config();
         let lost = self.lost_voters(config);
@@ -152,8 +152,8 @@ impl World {
         config.voters.len() >= 3 && bad <= (config.voters.len() - 1) / 2 && self.may_lose(node)
     }
 
-    /// Does this crash leave garbage in the sectors that were being written? Such an end can be in doubt,
-    /// on every node at once after a loss of power.
+    /// Decides whether this crash leaves garbage in unsynced sectors. After a power failure, that can put every
+    /// node's log tail in doubt at once.
     pub(super) fn garbles(&mut self) -> bool {
         let garbles = self.rng.chance(self.mix.garbage_per_mille);
         if garbles {
@@ -163,7 +163,7 @@ impl World {
         garbles
     }
 
-    /// One sector of the log or of what is kept beside it, if there is one.
+    /// Corrupts one sector of the log or archive, if there is one.
     fn damage_sector(&mut self, node: NodeId) -> bool {
         let disk = self.nodes[&node].disk.clone();
         let is_log = |name: &str| name.starts_with("seg-");
@@ -207,14 +207,14 @@ fn used_sectors(disk: &SimDisk, is_wanted: impl Fn(&str) -> bool) -> Vec<(String
     used.collect()
 }
 
-/// Does the node say so, and is it so on its disk?
+/// Whether the node reports no faulty entries and its disk confirms that.
 fn is_whole(node: &Node) -> bool {
     let process = node.process.as_ref();
     let says_so = process.is_some_and(|process| process.replica.status().faulty.is_empty());
     says_so && node.shadow.durable.is_whole() && node.is_readable()
 }
 
-/// Has it given up, in this life, what no voter could read?
+/// Whether this process has discarded a tail that no voter could read.
 fn gave_up(node: &Node) -> bool {
     let process = node.process.as_ref();
     process.is_some_and(|process| process.replica.status().given_up.is_some())

@@ -1,9 +1,11 @@
-//! A disk in memory that loses at a crash what was not synced, and fails, rots and lies when told to.
+//! An in-memory disk that loses unsynced data on a crash and supports fault injection.
 //!
-//! What always holds: a synced sector survives; of an unsynced one a crash keeps any version since the
-//! last sync; a created or removed name survives only after the directory was synced, whatever was
-//! synced of the file; lengths behave like sectors; the same seed and the same calls give the same
-//! disk. A handle of a dead process can do nothing any more.
+//! Invariants:
+//! - a synced sector survives; of an unsynced sector, a crash keeps any version since the last sync;
+//! - creating or removing a name is durable only after a directory sync, whatever was synced of the file;
+//! - file lengths behave like sectors;
+//! - the same seed and calls produce the same disk;
+//! - the handles of a dead process fail.
 //!
 //! ```text
 //! write_at -> unsynced versions per sector --sync--> durable sectors
@@ -27,7 +29,7 @@ use wal::Io;
 
 use self::{inode::Inode, io::SimIo, random::Random, volume::Volume};
 
-/// What a disk writes whole or not at all.
+/// The unit of atomic writes.
 pub const SECTOR_BYTES: usize = 512;
 
 /// The disk; clones share it.
@@ -61,19 +63,19 @@ impl Call {
         [Self::Read, Self::Write, Self::Sync, Self::Create, Self::Open, Self::Remove, Self::List];
 }
 
-/// What happens to a call. One that makes no sense for its kind is an [`Fault::Eio`].
+/// A fault injected into a call. One that does not apply to the call acts as [`Fault::Eio`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Fault {
     /// It fails. A part of a write may get through. As on Linux, pages whose sync failed count as clean:
     /// reads show them, later syncs succeed, and they are never written.
     Eio,
-    /// There is no room: `ENOSPC`, and nothing happens.
+    /// `ENOSPC`; the call has no effect.
     Full,
-    /// A write that the disk says it did, and did not.
+    /// A write that is acknowledged but never reaches the disk.
     Lost,
-    /// A write that lands so many sectors further on; its own place keeps what it held.
+    /// A write that lands at a later sector; the intended sector is unchanged.
     Misdirected {
-        /// How far.
+        /// The displacement.
         sectors: u64,
     },
     /// A read that shows what was there before the newest sync.
@@ -83,27 +85,27 @@ pub enum Fault {
 /// Something that a crash may leave in one of several states.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Unsettled {
-    /// What it is.
+    /// The affected name, sector or length.
     pub what: Piece,
-    /// How many states: that of the last sync, each since, and garbage where that may be.
+    /// Number of possible states: the synced one, each later version, and garbage if enabled.
     pub states: usize,
 }
 
-/// What a crash settles. Files are numbered in the order of their making.
+/// A unit that a crash resolves independently. Files are numbered in creation order.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Piece {
     /// Whether this name is there, and which file it names.
     Name(String),
-    /// What is in a sector.
+    /// The contents of a sector.
     Sector {
-        /// Of which file.
+        /// The file number.
         file: u64,
-        /// Which of its sectors.
+        /// The sector number.
         number: u64,
     },
-    /// How long a file is.
+    /// The length of a file.
     Length {
-        /// Which.
+        /// The file number.
         file: u64,
     },
 }
@@ -129,7 +131,7 @@ impl SimDisk {
         self.lock().crash();
     }
 
-    /// What a crash would leave open, in the order that [`SimDisk::crash_with`] expects.
+    /// Returns everything unsynced, in the order that [`SimDisk::crash_with`] expects.
     #[must_use]
     pub fn unsettled(&self) -> Vec<Unsettled> {
         self.lock().unsettled()
@@ -144,7 +146,7 @@ impl SimDisk {
         self.lock().crash_with(choices);
     }
 
-    /// A value that differs where the disk differs, right after a crash.
+    /// Returns a hash of the disk's contents, valid right after a crash.
     #[must_use]
     pub fn image(&self) -> u64 {
         self.lock().image()
@@ -156,24 +158,24 @@ impl SimDisk {
         self.lock().end_process();
     }
 
-    /// May a crash leave garbage in an unsynced sector? Off at first.
+    /// Sets whether a crash may leave garbage in unsynced sectors. Off by default.
     pub fn set_garbage(&self, garbage: bool) {
         self.lock().garbage = garbage;
     }
 
-    /// How many bytes the files may take together; no bound at first. Writes beyond fail with `ENOSPC`.
+    /// Sets the total capacity, unlimited by default. Writes beyond it fail with `ENOSPC`.
     pub fn set_room(&self, bytes: Option<u64>) {
         self.lock().room = bytes;
     }
 
-    /// How many bytes there are left, if there is a bound.
+    /// Returns the free space, if the capacity is limited.
     #[must_use]
     pub fn free_bytes(&self) -> Option<u64> {
         let disk = self.lock();
         disk.room.map(|room| room.saturating_sub(disk.taken_bytes(None)))
     }
 
-    /// Others fill the disk: so many bytes are left.
+    /// Shrinks the capacity so that `bytes` remain free.
     pub fn leave_room(&self, bytes: u64) {
         let mut disk = self.lock();
         disk.room = Some(disk.taken_bytes(None) + bytes);
@@ -207,20 +209,19 @@ impl SimDisk {
         self.lock().clear_faults();
     }
 
-    /// Is a planned fault still to come?
+    /// Whether an injected fault is still pending.
     #[must_use]
     pub fn has_planned(&self) -> bool {
         !self.lock().planned.is_empty()
     }
 
-    /// How many calls there have been.
+    /// Returns the number of calls so far.
     #[must_use]
     pub fn calls(&self) -> u64 {
         self.lock().calls
     }
 
-    /// A disk of its own with the same contents, seeded anew, with nothing planned to fail: to look at
-    /// several futures. What is not written to is shared, so this costs little.
+    /// Returns an independent, reseeded copy without pending faults. It is copy-on-write, and so cheap.
     #[must_use]
     pub fn fork(&self, seed: u64) -> Self {
         let mut disk = self.lock().clone();
@@ -242,7 +243,7 @@ impl SimDisk {
         self.lock().files.values().map(|file| file.len()).max().unwrap_or(0)
     }
 
-    /// What is in a file, as reads would see it if none failed.
+    /// Returns a file's contents, ignoring read faults.
     #[must_use]
     pub fn bytes(&self, name: &str) -> Vec<u8> {
         self.lock().named(name).map_or_else(Vec::new, Inode::bytes)
@@ -312,7 +313,7 @@ impl fmt::Debug for SimDisk {
     }
 }
 
-/// What a failing disk says.
+/// The `EIO` error.
 fn eio() -> std::io::Error {
     std::io::Error::from_raw_os_error(5)
 }

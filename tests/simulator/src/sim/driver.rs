@@ -41,14 +41,14 @@ impl World {
         self.note("start", id, self.nodes[&id].life, u64::from(lost > 0));
         self.trace.detail(&self.nodes[&id].process.as_ref().map(|process| &process.known));
         if lost > 0 {
-            self.trace.count("a crash took unsynced writes");
+            self.trace.count("a crash lost unsynced writes");
         }
         if at > 0 {
             self.trace.count("a node started from a checkpoint");
         }
         match tail {
-            TailVerdict::Torn { cut_bytes: 1.. } => self.trace.count("a torn tail was cut"),
-            TailVerdict::Unknown => self.trace.count("an end was in doubt"),
+            TailVerdict::Torn { cut_bytes: 1.. } => self.trace.count("a torn tail was truncated"),
+            TailVerdict::Unknown => self.trace.count("a log tail was in doubt"),
             TailVerdict::Torn { .. } | TailVerdict::CleanEnd | TailVerdict::Stopped => {}
         }
         self.begin_ticks(id);
@@ -84,7 +84,7 @@ impl World {
     pub(super) fn disk_failed(&mut self, id: NodeId, error: &wal::Error) -> Checked {
         let node = &self.nodes[&id];
         let Node { disk_fault, damaged_at, disk, .. } = node;
-        // A checkpoint may have rotted long ago, and be read only now that the log is whole again.
+        // A checkpoint may have been corrupted long ago and only be read now, after the log was repaired.
         let had_rotted = matches!(error, wal::Error::Rotten { .. }) && node.may_lack(false);
         let says_full = matches!(error, wal::Error::Io { source, .. }
             if source.kind() == ErrorKind::StorageFull);
@@ -126,13 +126,13 @@ impl World {
         self.input(id, Input::Link { peer, event })
     }
 
-    /// A node is asked to stop.
+    /// Starts a node's graceful shutdown.
     pub(super) fn drain(&mut self, id: NodeId) -> Checked {
         self.note("leave", id, 0, 0);
         self.input(id, Input::Leave)
     }
 
-    /// A node stops in good order: its log is closed, and its peers are told.
+    /// Shuts a node down cleanly: closes its log and notifies its peers.
     pub(super) fn close(&mut self, id: NodeId) -> Checked {
         self.note("close", id, 0, 0);
         let node = self.node_mut(id);
@@ -180,7 +180,7 @@ impl World {
         self.input(id, Input::Durable(ticket))
     }
 
-    /// Give a replica an input, and do what it wants done.
+    /// Passes an input to a replica and executes the effects.
     pub(super) fn input(&mut self, id: NodeId, input: Input) -> Checked {
         let at = self.queue.now();
         let mut inputs = VecDeque::from([input]);
@@ -205,7 +205,7 @@ impl World {
         self.begin_write(id)
     }
 
-    /// Do what a replica wants done. A fetch is answered by the input returned.
+    /// Executes one effect. For a fetch, returns the input that answers it.
     fn carry_out(&mut self, id: NodeId, effect: Effect) -> Result<Option<Input>, Violation> {
         match effect {
             Effect::Persist { ticket, op } => self.persist(id, ticket, op)?,
@@ -270,7 +270,7 @@ impl World {
         Ok(None)
     }
 
-    /// Put an operation in line for the log.
+    /// Queues an operation for the log.
     fn persist(&mut self, id: NodeId, ticket: Ticket, op: Op) -> Checked {
         let node = self.nodes.get_mut(&id).expect("the nodes of a seed are fixed");
         let commit = node.process.as_ref().map_or(0, |process| process.commit);
@@ -291,10 +291,10 @@ impl World {
             Op::Repair(entry) => {
                 let mark = Mark { term: entry.term, checksum: entry.checksum };
                 self.checkers.repaired(id, entry.index, mark)?;
-                self.trace.count("a lost entry was put back");
+                self.trace.count("a lost entry was repaired");
             }
             Op::Doubt => self.trace.count("a node came to doubt its end"),
-            Op::Settle => self.trace.count("an end in doubt was settled"),
+            Op::Settle => self.trace.count("a log tail in doubt was resolved"),
             Op::HardState(_) | Op::Bind { .. } => {}
         }
         self.trace.detail(&op);
@@ -305,7 +305,7 @@ impl World {
         Ok(())
     }
 
-    /// Entries are put in line after the one at `before`.
+    /// Checks entries that are appended after index `before`.
     fn check_appended(&mut self, id: NodeId, before: u64, entries: &[Entry]) -> Checked {
         let mut previous = self.nodes[&id].shadow.asked.at(before).map(|mark| mark.term);
         if before == 0 {
@@ -352,7 +352,7 @@ impl World {
         Ok(())
     }
 
-    /// Let everything leave whose ticket is durable.
+    /// Sends the held messages whose ticket is durable.
     fn release(&mut self, id: NodeId) -> Checked {
         let process = self.up(id);
         let durable = process.durable;
@@ -366,7 +366,7 @@ impl World {
         Ok(())
     }
 
-    /// A vote that is durable is the only one of its term, whoever has heard of it.
+    /// Checks that a durable vote is the only one in its term, even if it was never sent.
     fn check_vote(&mut self, id: NodeId) -> Checked {
         let node = &self.nodes[&id];
         let wal::HardState { term, voted_for } = node.shadow.durable.hard_state;
@@ -408,7 +408,7 @@ impl World {
             _ => {}
         }
         let bytes: Bytes = codec::encode(&codec::Packet::Core(message))
-            .map_err(|error| Violation(format!("node {id} sends what has no bytes: {error}")))?;
+            .map_err(|error| Violation(format!("node {id} sends a message that cannot be encoded: {error}")))?;
         self.note("send", id, to.node.0, hash_bytes(&bytes));
         self.network.send((from, to), lane, bytes, &mut self.queue);
         Ok(())
@@ -483,8 +483,8 @@ fn promised_term(message: &Message) -> Option<u64> {
         | Message::Recall { term, .. }
         | Message::Recalled { term, .. }
         | Message::Mended { term, .. } => Some(term.0),
-        // A pre-vote is of a term that nobody has yet, and who asks for votes is still writing its own
-        // (`check_own_vote`); the others rest on no term of the sender.
+        // A pre-vote names a term that no node has yet, and a candidate is still persisting its own vote
+        // (`check_own_vote`). The other messages do not depend on the sender's term.
         Message::Election(election::Message::PreVote { .. })
         | Message::Election(election::Message::Vote { .. })
         | Message::Election(election::Message::PreVoteAnswer { .. })

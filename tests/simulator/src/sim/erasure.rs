@@ -1,4 +1,4 @@
-//! Nothing is left of what nobody can read: the files of every disk are searched for it, byte by byte.
+//! Checks that deleted data is physically erased, by searching every file of every disk for it.
 
 use std::collections::BTreeSet;
 
@@ -11,26 +11,26 @@ use super::{
     world::{Event, World},
 };
 
-/// Begins the name of each text, which stands in it.
+/// Prefix of the unique tag in each message body.
 const NAME: &[u8] = b"<text ";
 const DIGITS: usize = 8;
-/// From one look at the nodes to the next.
+/// Polling interval.
 const WATCH_US: u64 = 50_000;
 
-/// A text that can be found wherever it lies.
+/// Returns a message body with a unique, searchable tag.
 pub(super) fn named(number: u64, text: &str) -> String {
     format!("<text {number:08x}> {text}")
 }
 
-/// The names of all texts in these bytes.
+/// Returns all tags found in `bytes`.
 fn names(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     let starts = bytes.windows(NAME.len()).enumerate().filter(|(_, window)| *window == NAME);
     starts.filter_map(|(start, _)| bytes.get(start + NAME.len()..start + NAME.len() + DIGITS))
 }
 
 impl World {
-    /// After the last word of the clients there are two checkpoints more; then no disk of a member may hold
-    /// what is dead. False while they are under way.
+    /// Checks that no member's disk holds deleted data two checkpoints after the last client request. Returns false
+    /// while those checkpoints are pending.
     pub(super) fn is_erased(&mut self) -> Result<bool, Violation> {
         let newest = self.checkers.newest();
         let since = *self.quiet_since.get_or_insert(newest);
@@ -39,7 +39,7 @@ impl World {
         if members.iter().all(|node| node.has_sifted_since(since)) {
             let members: Vec<NodeId> = members.iter().map(|node| node.id).collect();
             members.into_iter().try_for_each(|id| self.check_erased(id))?;
-            self.trace.count("disks were searched for what is dead");
+            self.trace.count("disks were searched for deleted data");
             return Ok(true);
         }
         let is_idle = members.iter().all(|node| node.is_idle());
@@ -55,7 +55,7 @@ impl World {
         let alive = match node.texts() {
             Ok(alive) => alive,
             Err(Failure::Law(violation)) => return Err(violation),
-            // What nobody has read since it rotted.
+            // Corruption that no read has detected yet.
             Err(Failure::Disk(_)) if node.may_lack(true) => return Ok(()),
             Err(Failure::Disk(error)) => return violated(format!("node {id}: {error:?}")),
         };
@@ -63,7 +63,7 @@ impl World {
             let bytes = node.disk.bytes(&file);
             if let Some(dead) = names(&bytes).find(|name| !alive.contains(*name)) {
                 let dead = String::from_utf8_lossy(dead);
-                return violated(format!("erasure: node {id} has the dead text {dead} in {file}"));
+                return violated(format!("erasure: node {id} still has the deleted message {dead} in {file}"));
             }
         }
         Ok(())
@@ -75,7 +75,7 @@ impl Node {
         self.process.as_ref().is_some_and(|process| process.keeper.is_idle())
     }
 
-    /// Has it two checkpoints after this entry, and done all that follows from them?
+    /// Whether the node has written and compacted two checkpoints after `since`.
     fn has_sifted_since(&self, since: u64) -> bool {
         let archive = self.process.as_ref().map(|process| &process.keeper.store.archive);
         self.is_idle()
@@ -85,7 +85,7 @@ impl Node {
             })
     }
 
-    /// The names of the texts that somebody can read, and of those after the older checkpoint.
+    /// Returns the tags of live messages and of entries after the older checkpoint.
     fn texts(&self) -> Result<BTreeSet<Vec<u8>>, Failure> {
         let process = self.process.as_ref().expect("it is a member, and up");
         let (store, mut alive) = (&process.keeper.store, BTreeSet::new());

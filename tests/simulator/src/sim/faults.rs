@@ -1,5 +1,4 @@
-//! What goes wrong, done to the world: crashes, partitions, pauses, resets, slow disks, and the
-//! healing of all of them.
+//! Fault injection and healing: crashes, partitions, pauses, resets and slow disks.
 
 use election::{Micros, NodeId};
 use replication::Lane;
@@ -17,7 +16,7 @@ use super::{
 const PARTITIONS_MAX: usize = 4;
 
 impl World {
-    /// A fault strikes, and the next one is set.
+    /// Injects a fault and schedules the next one.
     pub(super) fn strike(&mut self) -> Checked {
         if self.is_healed {
             return Ok(());
@@ -77,7 +76,7 @@ impl World {
         }
     }
 
-    /// A new leader may not lead for long: what it appended and did not commit is left to the next.
+    /// Schedules an early crash of a new leader, which leaves uncommitted entries to its successor.
     pub(super) fn limit_reign(&mut self, node: NodeId) {
         if self.mix.reign_us > 0 {
             let reign_us = self.rng.below(self.mix.reign_us);
@@ -95,7 +94,7 @@ impl World {
         }
     }
 
-    /// The next stretch of time with a mix of its own; one in four is calm.
+    /// Starts the next phase with a new fault mix. One phase in four is calm.
     pub(super) fn next_act(&mut self) {
         if self.is_healed {
             return;
@@ -116,7 +115,7 @@ impl World {
         self.next_fault();
     }
 
-    /// Everything ends that goes wrong, and nothing new begins.
+    /// Ends all faults and injects no new ones.
     pub(super) fn heal(&mut self) {
         self.is_healed = true;
         self.act += 1;
@@ -176,7 +175,7 @@ impl World {
         self.partition(vec![direction])
     }
 
-    /// Cut `size` nodes off from the others, in both directions or, sometimes, in one.
+    /// Partitions `size` nodes from the others, usually in both directions.
     fn partition_groups(&mut self, size: usize) -> bool {
         let (group, others) = self.draw_group(size);
         let (inward, outward) =
@@ -195,7 +194,7 @@ impl World {
         self.partition(directions)
     }
 
-    /// A leader may be alone with what it has just begun: a term, or a change of the configuration.
+    /// May isolate a leader just after it begins a term or a configuration change.
     pub(super) fn cut_off_by_chance(&mut self, leader: NodeId, per_mille: u64) {
         let may_be = !self.is_healed && !self.without.contains(&Fault::PartitionNode);
         if !may_be || !self.rng.chance(per_mille) {
@@ -208,7 +207,7 @@ impl World {
         }
     }
 
-    /// Two groups that do not hear each other, and a node that hears both.
+    /// Partitions two groups from each other, leaving one node connected to both.
     fn partition_bridge(&mut self) -> bool {
         let (group, mut others) = self.draw_group((self.nodes.len() - 1) / 2);
         others.pop();
@@ -297,7 +296,7 @@ impl World {
 }
 
 impl World {
-    /// A node is asked to stop. It hands over what it leads, stops, and is started again.
+    /// Shuts a node down gracefully, with leadership transfer, and restarts it later.
     fn leave(&mut self) -> Result<bool, Violation> {
         let Some(node) = self.draw_up() else {
             return Ok(false);
@@ -310,7 +309,7 @@ impl World {
         Ok(true)
     }
 
-    /// A node that was asked to stop is gone now, in good order.
+    /// Completes a graceful shutdown.
     pub(super) fn left(&mut self, node: NodeId, life: u64) -> Checked {
         if self.nodes[&node].life != life || !self.nodes[&node].is_up() {
             return Ok(());
@@ -321,7 +320,7 @@ impl World {
         Ok(())
     }
 
-    /// So many nodes, and the others.
+    /// Returns `size` random nodes, and the others.
     fn draw_group(&mut self, size: usize) -> (Vec<NodeId>, Vec<NodeId>) {
         let mut others: Vec<NodeId> = self.nodes.keys().copied().collect();
         let group = (0..size).map(|_| others.swap_remove(self.rng.slot(others.len()))).collect();

@@ -316,7 +316,7 @@ impl ForkWorld {
             if !one.replica.forks().iter().any(|(peer, _)| *peer == other.me) {
                 unnoticed.push([(one.me.node, life), (other.me.node, other_life)]);
             } else if one.replica.status().leader.is_some() {
-                self.trace.count("a node went on serving beside a fork");
+                self.trace.count("a node kept serving despite a fork");
             }
         }
         unnoticed

@@ -1,4 +1,4 @@
-//! The last look: what every account can read at the end, on every node, is what the ledger says.
+//! Final check: every account reads on every node exactly what the ledger records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use super::{
     world::World,
 };
 
-/// As many messages as one question may bring.
+/// Page size of a history query.
 const PAGE: usize = 200;
 
 impl World {
@@ -60,8 +60,8 @@ impl World {
         Ok(())
     }
 
-    /// The request that sent the message at `index`: what the node has, or what is known of one whose first text
-    /// is erased.
+    /// Returns the request that sent the message at `index`, from the node or, if its original body is erased, from
+    /// the ledger.
     pub(super) fn request_at(&self, process: &Process, index: u64) -> Result<RequestId, Failure> {
         if let Some(command) = command_at(process, index)? {
             return Ok(command.request());
@@ -70,7 +70,7 @@ impl World {
         Ok(sent.ok_or_else(|| Violation(format!("the entry {index} is gone")))?)
     }
 
-    /// What is live can be read, and is what it ever was.
+    /// Checks that every live entry is readable and unchanged.
     pub(super) fn check_live(&mut self, id: NodeId) -> Checked {
         let node = &self.nodes[&id];
         let Some(process) = &node.process else { return Ok(()) };
@@ -100,7 +100,7 @@ impl World {
         Ok(())
     }
 
-    /// A message has a text, unless it is deleted; for all that were deleted it has none.
+    /// Checks that a message has a body unless it is deleted, and that no deleted message has one.
     fn check_text(&self, process: &Process, reader: AccountId, at: &Posted) -> Result<(), Failure> {
         let Some(index) = at.body else { return Ok(()) };
         if self.workload.ledger.is_gone(at.id) {

@@ -1,5 +1,5 @@
-//! The history of a simulated node, kept as the node keeps it, one step at a time: checkpoints, what is live
-//! from the log, the purge of the log behind it, and checkpoints from others.
+//! The checkpoint worker of a simulated node, run one step at a time: checkpoints, compaction of live entries, log
+//! purging and state transfer.
 
 use std::collections::VecDeque;
 
@@ -16,35 +16,35 @@ use super::{
 
 /// So much is read and written in one step of a compaction, at most.
 const STEP_BYTES: u64 = 256 * 1024;
-/// Then a newer checkpoint is taken, by which less is live.
+/// After this many failures, the node fetches a newer checkpoint, in which fewer entries are live.
 const FAILURES_MAX: u32 = 3;
 
-/// What keeps the history of one process.
+/// The checkpoint worker of one process.
 #[derive(Debug)]
 pub(crate) struct Keeper {
     pub(super) store: Store,
     /// All configurations up to the last folded entry.
     head: CheckpointHead,
-    /// States behind checkpoint entries, to be written.
+    /// States at checkpoint entries, waiting to be written.
     taken: VecDeque<Taken>,
     sifting: Option<Sifting>,
-    /// What history became last.
+    /// The filter of the last compaction.
     sieve: Option<Sieve>,
     pub(super) scrub: ArchiveScrub,
-    /// What is damaged, and to be had from others.
+    /// Corrupt parts to fetch from peers.
     pub(super) rotten: Vec<RottenPart>,
     pub(super) transfer: Option<Transfer>,
     /// The node that offered the checkpoint of the transfer.
     pub(super) source: Option<NodeId>,
-    /// Its next step is set.
+    /// Whether the next step is scheduled.
     is_busy: bool,
-    /// It has a newer checkpoint from others: the process is to end.
+    /// A state transfer has completed, so the process must restart.
     pub(super) is_over: bool,
-    /// The first entry that the log can hold, as the core was told.
+    /// The first log index, as last reported to the core.
     first: u64,
-    /// So often what is lost of the log could not be had from the others.
+    /// Failed attempts to fetch lost log entries from peers.
     failures: u32,
-    /// Answers in a row that brought the transfer nothing.
+    /// Consecutive responses that did not advance the transfer.
     pub(super) refusals: u32,
 }
 
@@ -55,7 +55,7 @@ struct Taken {
     head: CheckpointHead,
 }
 
-/// History on its way to what it should be.
+/// A compaction in progress.
 #[derive(Debug)]
 struct Sifting {
     sieve: Sieve,
@@ -63,7 +63,7 @@ struct Sifting {
 }
 
 impl Keeper {
-    /// It goes on where a former life ended; `state` is that of the checkpoint.
+    /// Resumes after a restart. `state` is the checkpoint's state.
     pub(super) fn new(store: Store, head: CheckpointHead, state: &State) -> Self {
         let first = store.reader.bounds().0;
         let mut keeper = Self {
@@ -97,8 +97,8 @@ impl Keeper {
         self.taken.push_back(Taken { at, state: state.clone(), head: self.head.clone() });
     }
 
-    /// The log no longer brings this node on, or cannot be mended: when the newest checkpoint is behind what is
-    /// lost of it, it is purged up to there, unless that did not help.
+    /// Handles a log that cannot catch up or be repaired. If the newest checkpoint covers the lost entries, purges
+    /// up to it, unless that has already failed. Otherwise starts a state transfer.
     pub(super) fn begin_transfer(&mut self, committed: impl FnOnce() -> Committed) {
         let lost = self.store.reader.faulty();
         let is_behind =
@@ -120,7 +120,7 @@ impl Keeper {
         }
     }
 
-    /// Has it done all that there is to do?
+    /// Whether no work is pending.
     pub(super) fn is_idle(&self) -> bool {
         self.taken.is_empty()
             && self.sifting.is_none()
@@ -136,7 +136,7 @@ impl Keeper {
         self.failures = 0;
     }
 
-    /// Once more, with what was put back.
+    /// Restarts the last compaction after a repair.
     pub(super) fn sift_again(&mut self) {
         self.sifting = self.sieve.take().map(|sieve| self.sift(sieve));
     }
@@ -148,7 +148,7 @@ impl Keeper {
 }
 
 impl World {
-    /// A leader asks for a checkpoint now and then; the core hears where the log begins.
+    /// Occasionally requests a checkpoint on a leader, and reports purges to the core.
     pub(super) fn look_at_history(&mut self, id: NodeId) -> Checked {
         let Some(process) = self.nodes[&id].process.as_ref() else { return Ok(()) };
         if process.role == Role::Leader && self.rng.below(self.mix.checkpoint_us) < self.mix.tick_us
@@ -167,7 +167,7 @@ impl World {
         self.input(id, Input::Purged { base })
     }
 
-    /// Set the next step of a keeper that has something to do.
+    /// Schedules the worker's next step if it has work.
     pub(super) fn urge_keeper(&mut self, id: NodeId) {
         let wait_us = self.rng.within(self.mix.keep_us / 4, self.mix.keep_us);
         let node = self.node_mut(id);
@@ -188,7 +188,7 @@ impl World {
             self.sift(id, sifting)?;
         } else if let Some(taken) = keeper.taken.pop_front() {
             if self.nodes[&id].shadow.durable.last() < taken.at.index.0 {
-                // A log that ended before the checkpoint would be given up for it.
+                // A log that ends before the checkpoint would be discarded at the next start.
                 self.trace.count("a checkpoint waited for the log");
                 self.up(id).keeper.taken.push_front(taken);
             } else {
@@ -259,7 +259,7 @@ impl World {
         self.check_live(id)
     }
 
-    /// The log drops what is history (trap 39: never what two durable checkpoints do not cover).
+    /// Purges archived entries (trap 39: only those that two durable checkpoints cover).
     fn purge(&mut self, id: NodeId) -> Checked {
         let process = self.up(id);
         let (archive, before) = (&process.keeper.store.archive, process.reader.bounds().0);
@@ -274,7 +274,7 @@ impl World {
             let committed = self.checkers.marks(first - 1)?;
             self.node_mut(id).shadow.purged(&committed);
         }
-        // A log that could not be mended is purged up to the newest.
+        // A log that could not be repaired is purged up to the newest checkpoint.
         let needed = if self.nodes[&id].may_lack(true) { 1 } else { 2 };
         let checkpoints = self.up(id).keeper.store.archive.checkpoints();
         if checkpoints.iter().take(needed).any(|kept| kept.index + 1 < first) {

@@ -1,5 +1,5 @@
-//! What each request came to, by the one committed log: the promises of exactly once, sender order
-//! and gapless `seq`, as a client sees them.
+//! Records each request's outcome in the committed log, and checks the client guarantees: exactly once, sender
+//! order and gapless `seq`.
 
 use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
@@ -10,14 +10,14 @@ use chat::{
 
 use super::checkers::{Checked, Violation, violated};
 
-/// What all requests came to.
+/// The outcomes of all requests.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     /// The first accepted entry of each request, and its answer.
     effects: BTreeMap<RequestId, (u64, Answer)>,
-    /// Requests whose refusal is their outcome for good.
+    /// Requests that were permanently rejected.
     refused: BTreeMap<RequestId, Rejection>,
-    /// What clients were told.
+    /// The outcomes reported to clients.
     acknowledged: BTreeMap<RequestId, Result<Answer, Rejection>>,
     /// Per request: entries that its proposals may have made by now, and entries that there are.
     entries: BTreeMap<RequestId, (u64, u64)>,
@@ -29,13 +29,13 @@ pub(crate) struct Ledger {
     authors: BTreeMap<MessageId, AccountId>,
     /// The request that sent each message.
     sends: BTreeMap<MessageId, RequestId>,
-    /// What nobody reads any more.
+    /// Messages deleted for everyone.
     gone: BTreeSet<MessageId>,
     /// The last `seq` and time of each conversation.
     conversations: BTreeMap<ConversationId, (u64, u64)>,
 }
 
-/// What an entry did.
+/// The effect of an entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Did {
     /// It took effect.
@@ -52,7 +52,7 @@ impl Ledger {
         self.chains.insert(request, (client, number));
     }
 
-    /// A client has given a send up: its place among the others is no longer promised.
+    /// Records an abandoned send, whose order is no longer guaranteed.
     pub(crate) fn given_up(&mut self, request: RequestId) {
         self.chains.remove(&request);
     }
@@ -116,18 +116,18 @@ impl Ledger {
         Ok(Did::Effect)
     }
 
-    /// Is a message deleted for everyone?
+    /// Whether a message is deleted for everyone.
     pub(crate) fn is_gone(&self, message: MessageId) -> bool {
         self.gone.contains(&message)
     }
 
-    /// Which request sent a message.
+    /// Returns the request that sent a message.
     pub(crate) fn sender(&self, message: MessageId) -> Option<RequestId> {
         self.sends.get(&message).copied()
     }
 
-    /// A client is told what `request` came to, by the entry at `index`. Returns the index of the entry
-    /// that did it, which a repeated one follows.
+    /// Checks the outcome that a client receives for the entry at `index`. Returns the index of the entry that took
+    /// effect, which is earlier for a retry.
     pub(crate) fn acknowledged(
         &mut self,
         request: RequestId,
@@ -198,7 +198,7 @@ impl Ledger {
         }
     }
 
-    /// A refusal is an outcome as good as any other, if it is one that is remembered.
+    /// Checks a rejection. One that is remembered is as final as any other outcome.
     fn refused(
         &mut self,
         index: u64,
@@ -255,8 +255,7 @@ fn is_same_outcome(one: Result<Answer, Rejection>, other: Result<Answer, Rejecti
     }
 }
 
-/// Are two answers equal? A repeated log-in opens the same session, equal in everything. Of a file more may
-/// have come since.
+/// Whether two results are equal. A retried login returns the same session; an upload may have advanced since.
 fn is_same(one: Answer, other: Answer) -> bool {
     match (one, other) {
         (Answer::PieceAdded { file: one, .. }, Answer::PieceAdded { file: other, .. }) => {

@@ -1,7 +1,9 @@
-//! Builds of several ages: machines start again with a newer build, some with an older one.
+//! Mixed-version clusters: nodes restart with a newer or older build.
 //!
-//! What always holds: the level of the cluster is raised only when every other member has said in the
-//! leader's term that its build understands the new one, and no build takes a level beyond it.
+//! Invariants:
+//! - the feature level is raised only after every other member has reported, in the leader's term, that it supports
+//!   the new level;
+//! - no build accepts a level above its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +28,7 @@ pub(super) const fn oldest_build(seed: u64) -> u16 {
     }
 }
 
-/// What was said of levels, and which configurations were judged.
+/// The levels that nodes reported, and the configurations already checked.
 #[derive(Debug, Default)]
 pub(crate) struct Levels {
     said: BTreeMap<(VoterId, u64), u16>,
@@ -34,7 +36,7 @@ pub(crate) struct Levels {
 }
 
 impl Levels {
-    /// A node tells the leader of a term what its build understands.
+    /// Records the level that a node reports to the leader of `term`.
     pub(crate) fn says(&mut self, by: VoterId, term: u64, level: u16) {
         let said = self.said.entry((by, term)).or_default();
         *said = level.max(*said);
@@ -56,7 +58,7 @@ impl Levels {
         match silent {
             Some(member) => violated(format!(
                 "levels: {leader} raises {before} to {} at {index} of term {term}, and node {} has not \
-                 said that it understands that",
+ reported support for it",
                 config.level, member.node
             )),
             None => Ok(()),

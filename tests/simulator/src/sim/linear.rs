@@ -1,24 +1,25 @@
-//! One conversation as its clients saw it: is there one order that explains every answer?
+//! Linearizability checker for one conversation, as its clients observed it.
 //!
-//! It knows nothing of logs, indexes or nodes: only what each call asked, when it began and returned,
-//! and what it was told. A send is told its place; a read, how many messages there are and which is
-//! the last. Places give the order, so that one pass over the history decides (a send of place `n`
-//! stands between reads of `n - 1` and of `n`):
+//! It sees no logs, indexes or nodes: only each call's arguments, start, end and result. A send returns its
+//! sequence number; a read returns the message count and the last message. Sequence numbers fix the order, so a
+//! single pass suffices (send `n` lies between the reads of `n - 1` and of `n`):
 //!
 //! ```text
 //!   point   0     1      2      3      4
 //!          ... send 1, read 1, send 2, read 2 ...
 //! ```
 //!
-//! What is checked: a message has one place and a place one message; a call that begins after another
-//! one returned has a later point (two reads may share one). What never returned counts only when a
-//! read shows it.
+//! Invariants:
+//! - messages and sequence numbers correspond one to one;
+//! - a call that begins after another has returned has a later point (two reads may share one).
+//!
+//! A send that never returned counts only if a read observes it.
 
 use std::{collections::BTreeMap, fmt::Debug};
 
 use super::checkers::{Checked, violated};
 
-/// What clients did with one conversation, as it happened. `K` names a message.
+/// The client-observed history of one conversation. `K` identifies a message.
 #[derive(Debug)]
 pub struct Linear<K> {
     events: Vec<Event<K>>,
@@ -32,10 +33,10 @@ enum Event<K> {
     ReadReturns(u64, Seen<K>),
 }
 
-/// What a read was told.
+/// The result of a read.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Seen<K> {
-    /// How many messages there are.
+    /// The number of messages.
     pub count: u64,
     /// The last one.
     pub last: Option<K>,
@@ -53,25 +54,25 @@ impl<K: Copy + Debug + Ord> Linear<K> {
         self.events.push(Event::SendBegins(message));
     }
 
-    /// The client is told the message's place.
+    /// Records that a send returned this sequence number.
     pub fn send_returns(&mut self, message: K, place: u64) {
         self.events.push(Event::SendReturns(message, place));
     }
 
-    /// A client asks for the end of the conversation, under a number of its own.
+    /// Records the start of a read with a unique call id.
     pub fn read_begins(&mut self, call: u64) {
         self.events.push(Event::ReadBegins(call));
     }
 
-    /// It is told that.
+    /// Records the result of a read.
     pub fn read_returns(&mut self, call: u64, seen: Seen<K>) {
         self.events.push(Event::ReadReturns(call, seen));
     }
 
-    /// Is it linearizable?
+    /// Checks that the history is linearizable.
     ///
     /// # Errors
-    /// No, and what no order explains.
+    /// A description of the conflict.
     pub fn check(&self) -> Checked {
         let places = self.places()?;
         // The highest point of what has returned, and what it was when each read began.
@@ -82,8 +83,8 @@ impl<K: Copy + Debug + Ord> Linear<K> {
                 Event::SendBegins(message) => {
                     if let Some(place) = places.get(&message).filter(|place| **place * 2 < floor) {
                         return violated(format!(
-                            "linearizable history: {message:?} stands at {place}, before what was \
-                             known when it was sent: point {floor}"
+                            "linearizable history: {message:?} has seq {place}, before what was known when \
+                             it was sent: point {floor}"
                         ));
                     }
                 }
@@ -96,8 +97,8 @@ impl<K: Copy + Debug + Ord> Linear<K> {
                     let point = seen.count * 2 + 1;
                     if point < known {
                         return violated(format!(
-                            "linearizable history: a read sees {seen:?}, behind what was known when \
-                             it began: point {known}"
+                            "linearizable history: a read sees {seen:?}, older than what was known when it \
+                             began: point {known}"
                         ));
                     }
                     floor = floor.max(point);
@@ -107,7 +108,7 @@ impl<K: Copy + Debug + Ord> Linear<K> {
         Ok(())
     }
 
-    /// The one place of each message that has one.
+    /// Returns the unique sequence number of each message that has one.
     fn places(&self) -> Result<BTreeMap<K, u64>, super::checkers::Violation> {
         let mut places = BTreeMap::new();
         let mut messages = BTreeMap::new();
@@ -127,8 +128,8 @@ impl<K: Copy + Debug + Ord> Linear<K> {
             let other = *messages.entry(place).or_insert(message);
             if first != place || other != message {
                 return violated(format!(
-                    "linearizable history: {message:?} stands at {place}; it stood at {first}, and \
-                     there stood {other:?}"
+                    "linearizable history: {message:?} has seq {place}; earlier it had {first}, and \
+                     {other:?} had that seq"
                 ));
             }
         }

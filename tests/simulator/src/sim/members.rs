@@ -1,8 +1,9 @@
-//! Operators: who joins, leaves, loses its disk and leads, while all else goes on.
+//! Simulated operator actions: membership changes, disk replacement, draining and leadership transfer.
 //!
-//! What always holds: a disk is wiped only while a commit quorum of the newest committed configuration
-//! keeps its own, and only one that this configuration names; whoever is struck out comes back, if at
-//! all, with an empty disk and so as another identity.
+//! Invariants:
+//! - only a disk that the newest committed configuration names is wiped, and only while a commit quorum keeps its
+//!   disks;
+//! - a removed node returns, if at all, with an empty disk and thus a new identity.
 
 use election::{NodeId, VoterId};
 use replication::{Change, ClusterConfig, Halt, Input, Mode, Outcome, ProposalId, Refusal};
@@ -17,7 +18,7 @@ use super::{
 const NODES_MAX: u64 = 7;
 /// Voters at most.
 const VOTERS_MAX: usize = 5;
-/// A node that stopped for good comes back with an empty disk within this time.
+/// A permanently stopped node returns with an empty disk within this time.
 const RETURN_US: (u64, u64) = (100_000, 1_000_000);
 
 impl World {
@@ -41,13 +42,13 @@ impl World {
         let change = self.draw_setting().unwrap_or(change);
         let is_smaller = matches!(change, Change::Remove(_));
         if is_smaller && voters.iter().any(|voter| self.nodes[voter].may_be_in_need()) {
-            // Of fewer voters fewer may be damaged.
+            // A smaller cluster tolerates fewer damaged voters.
             return Ok(false);
         }
         if self.clocks_allow(&config, &change) { self.ask_for(change) } else { Ok(false) }
     }
 
-    /// Is the median of the clocks right after this change, whoever of the others is away for good?
+    /// Whether the median clock stays correct after this change, even if any other node is lost.
     fn clocks_allow(&self, config: &ClusterConfig, change: &Change) -> bool {
         let goes = match change {
             Change::Remove(node) | Change::Replace(node, _) => *node,
@@ -60,13 +61,13 @@ impl World {
         wrong.is_empty() || wrong.len() + 1 < right.len()
     }
 
-    /// An operator asks for another leader.
+    /// Requests a leadership transfer.
     pub(super) fn transfer(&mut self) -> Result<bool, Violation> {
         let to = if self.rng.chance(500) { Some(self.draw_node()) } else { None };
         self.ask_for(Change::Transfer(to))
     }
 
-    /// An operator asks some node that one shall lead no more.
+    /// Drains a random node.
     pub(super) fn drain_one(&mut self) -> Result<bool, Violation> {
         let (Some(at), node) = (self.draw_up(), self.draw_node()) else {
             return Ok(false);
@@ -89,7 +90,7 @@ impl World {
         true
     }
 
-    /// While the cluster heals: asks to replace a lost member, or else to put back a lost setting.
+    /// During healing, replaces a lost member or else restores a changed setting.
     pub(super) fn replace_lost(&mut self) -> Checked {
         let config = self.checkers.newest_config();
         let lost = self.lost_voters(config).into_iter().chain(self.lost_others(config)).next();
@@ -119,7 +120,7 @@ impl World {
         Ok(())
     }
 
-    /// What came of a change; true when it was one.
+    /// Counts the outcome of a configuration change. Returns false if the proposal was not one.
     pub(super) fn changed(&mut self, id: NodeId, asked: ProposalId, outcome: Outcome) -> bool {
         if !self.up(id).calls.changes.remove(&asked) {
             return false;
@@ -130,13 +131,13 @@ impl World {
             Outcome::NotAccepted(Refusal::WouldSplit) => "a change would split",
             Outcome::NotAccepted(Refusal::NoQuorum) => "a change would leave no quorum",
             Outcome::NotAccepted(Refusal::LastVoter) => "the last voter stayed",
-            Outcome::NotAccepted(_) => "a change was turned away",
+            Outcome::NotAccepted(_) => "a change was rejected",
             Outcome::Unknown => "a change had an unknown outcome",
         });
         true
     }
 
-    /// A replica stops for good: only for a reason, and never one that the cluster counts on.
+    /// Checks that a replica halts only for a valid reason, and never while the cluster depends on it.
     pub(super) fn halted(&mut self, id: NodeId, why: Halt) -> Checked {
         let config = self.checkers.newest_config();
         let node = &self.nodes[&id];
@@ -182,7 +183,7 @@ impl World {
         self.calm_since = self.queue.now();
     }
 
-    /// A number that no member has: of one that left with its disk, or a new one.
+    /// Returns an unused node id: that of a removed, wiped node, or a new one.
     fn draw_newcomer(&mut self, config: &ClusterConfig) -> Option<NodeId> {
         let is_out = |node: &&Node| config.member(node.id).is_none() && node.was_wiped();
         let out: Vec<NodeId> = self.nodes.values().filter(is_out).map(|node| node.id).collect();
@@ -226,14 +227,14 @@ impl World {
         self.input(at, Input::Reconfigure { id, change })
     }
 
-    /// Is this node a member that must have everything at the end?
+    /// Whether this node is a member, and so must converge at the end.
     pub(super) fn must_agree(&self, node: &Node) -> bool {
         let config = self.checkers.newest_config();
         node.identity().is_some_and(|id| names(config, id))
     }
 
-    /// Can every configuration that is in force somewhere, committed or not, go on with the nodes that
-    /// run and have their disks?
+    /// Whether every configuration that is active on some node, committed or not, has a quorum of running nodes
+    /// with their disks.
     pub(super) fn has_quorum(&self) -> bool {
         let logs = self.nodes.values().filter(|node| node.is_up()).map(|node| &node.shadow.asked);
         logs.map(|log| self.checkers.config_in_force(log)).all(|config| {
@@ -241,7 +242,7 @@ impl World {
                 let identity = self.nodes[&node].identity().filter(|_| self.nodes[&node].is_up());
                 identity.is_some_and(|id| names(config, id)) && !self.is_lost(config, node)
             };
-            // A node that doubts its end goes on when every other voter has said how far it can read.
+            // A node whose log tail is in doubt continues once every other voter has reported how far it can read.
             let voters = &config.voters;
             let all_answer = voters.len() > 1 && voters.iter().all(|voter| answers(voter.node));
             let stands = |node: NodeId| {
@@ -259,7 +260,7 @@ const fn is_armed(config: &ClusterConfig) -> bool {
     matches!(config.mode, Mode::Armed { .. })
 }
 
-/// Is this identity a member?
+/// Whether this identity is a member.
 fn names(config: &ClusterConfig, id: VoterId) -> bool {
     // In the genesis no disk is named yet.
     config.member(id.node).is_some_and(|member| member.store.is_none_or(|store| store == id.store))

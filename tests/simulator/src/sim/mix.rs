@@ -1,9 +1,7 @@
-//! What goes wrong in a seed: the mix of faults is itself drawn.
+//! The randomized fault mix (swarm testing; Groce et al., ISSTA 2012).
 //!
-//! A fixed rate of every fault finds next to nothing: the rare histories need fast restarts under
-//! one seed, long partitions under another, and a quiet network under a third
-//! (swarm testing; Groce et al., ISSTA 2012). A seed draws its timing once and a new mix every few
-//! virtual seconds.
+//! Fixed fault rates find almost nothing: rare histories need fast restarts in one seed, long partitions in another
+//! and a quiet network in a third. A seed draws its timing once, and a new mix every few virtual seconds.
 
 use std::collections::BTreeSet;
 
@@ -14,13 +12,13 @@ use super::rng::Rng;
 pub(crate) struct Weather {
     /// A message takes half of this to all of it, on each lane: control, log, bulk.
     pub(crate) latency_us: [u64; 3],
-    /// How many in a thousand take ten times as long.
+    /// Per-mille probability of a tenfold latency spike.
     pub(crate) spike_per_mille: u64,
     pub(crate) drop_per_mille: u64,
     /// On the log lane alone: elections go on, and what they should replicate gets through rarely.
     pub(crate) log_drop_per_mille: u64,
     pub(crate) duplicate_per_mille: u64,
-    /// How many in a thousand may overtake on their lane.
+    /// Per-mille probability of reordering within a lane.
     pub(crate) reorder_per_mille: u64,
     /// A partitioned connection breaks after this time, and each side notices a break within it.
     pub(crate) idle_us: u64,
@@ -28,7 +26,7 @@ pub(crate) struct Weather {
     pub(crate) redial_us: u64,
 }
 
-/// How often each kind of fault comes, as weights, and how long each lasts.
+/// The relative frequency and duration of each kind of fault.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Mix {
     pub(crate) weather: Weather,
@@ -37,12 +35,11 @@ pub(crate) struct Mix {
     pub(crate) weights: Weights,
     /// Every new leader crashes within this time; 0 lets it be.
     pub(crate) reign_us: u64,
-    /// How many crashes in a thousand leave garbage where a write was under way.
+    /// Per-mille probability that a crash leaves garbage in unsynced sectors.
     pub(crate) garbage_per_mille: u64,
     /// The longest time for which a crashed node stays down.
     pub(crate) restart_us: u64,
-    /// So many of a thousand leaders are cut off with the first entry of their term, and so many with a
-    /// configuration that they have just appended.
+    /// Per-mille probabilities of isolating a leader after its first entry, and after it appends a configuration.
     pub(crate) alone_per_mille: [u64; 2],
     /// The longest time for which a partition lasts.
     pub(crate) partition_us: u64,
@@ -54,13 +51,13 @@ pub(crate) struct Mix {
     pub(crate) slow_sync_us: u64,
     /// A committed entry waits up to this before it is folded.
     pub(crate) apply_us: u64,
-    /// From one look of a node's driver around to the next.
+    /// The interval between driver ticks.
     pub(crate) tick_us: u64,
     /// From one checkpoint to the next, about.
     pub(crate) checkpoint_us: u64,
-    /// From one step of what keeps a node's history to the next.
+    /// The interval between steps of the checkpoint worker.
     pub(crate) keep_us: u64,
-    /// What nodes measure of the network and their disks, in percent of what is so.
+    /// Measured RTT and fsync latency, in percent of the true values.
     pub(crate) pace_percent: u64,
     /// So many starts of a thousand are with a newer build, ...
     pub(crate) upgrade_per_mille: u64,
@@ -87,7 +84,7 @@ impl Weather {
 
     fn draw(rng: &mut Rng) -> Self {
         let latency_us = *rng.pick(&[200, 1_000, 1_000, 5_000, 20_000, 100_000]);
-        // Lanes share no order: sometimes one is far behind another.
+        // Lanes are independent: one sometimes lags far behind another.
         let lag = |rng: &mut Rng| latency_us * *rng.pick(&[1, 1, 1, 10]);
         Self {
             latency_us: [lag(rng), lag(rng), lag(rng)],
@@ -207,7 +204,7 @@ pub enum Fault {
     PartitionNode,
     /// A half is cut off, in both directions or in one.
     PartitionHalves,
-    /// Two groups that do not hear each other, and one node that hears both.
+    /// Two groups are partitioned from each other, and one node reaches both.
     PartitionBridge,
     /// A connection breaks.
     BreakConnection,
@@ -219,29 +216,27 @@ pub enum Fault {
     SlowDisk,
     /// A call to a disk fails, or all from there on.
     FailDisk,
-    /// A disk has little room, or none.
+    /// A disk is nearly or completely full.
     FullDisk,
     /// A wall clock is set.
     JumpClock,
-    /// A node is asked to stop.
+    /// A node shuts down gracefully.
     Leave,
-    /// An operator asks for another leader.
+    /// An operator requests a leadership transfer.
     Transfer,
-    /// An operator asks that a node leads no more.
+    /// An operator drains a node.
     Drain,
     /// An operator adds, removes or replaces a member.
     Members,
     /// A disk is lost, and its node comes back with an empty one.
     Wipe,
-    /// Sectors of a log are rotten, lost, stale or somewhere else: under a running node, or one that
-    /// crashes.
+    /// Log sectors are corrupted, lost, stale or misdirected, on a running or crashing node.
     Rot,
-    /// What a crash leaves of the sectors that were being written is garbage. Comes with a mix, not as a
-    /// strike.
+    /// Crashes leave garbage in unsynced sectors. A property of the mix, not a single event.
     Garbage,
-    /// Every new leader dies soon. Comes with a mix, not as a strike.
+    /// Every new leader crashes soon. A property of the mix, not a single event.
     ShortReign,
-    /// A bad network: loss, doubling, overtaking, delay. Comes with a mix, not as a strike.
+    /// Message loss, duplication, reordering and delay. A property of the mix, not a single event.
     Weather,
 }
 
@@ -262,7 +257,7 @@ impl Weights {
         }))
     }
 
-    /// Draw a fault; none when all are left out.
+    /// Draws a fault, or `None` if all are disabled.
     pub(crate) fn pick(&self, rng: &mut Rng) -> Option<Fault> {
         let all: u64 = self.0.iter().sum();
         let mut left = if all > 0 { rng.below(all) } else { return None };
@@ -306,12 +301,12 @@ impl Fault {
         Self::Weather,
     ];
 
-    /// Is it a matter of the mix, and no strike?
+    /// Whether this is a property of the mix rather than a single event.
     const fn comes_with_a_mix(self) -> bool {
         matches!(self, Self::Garbage | Self::ShortReign | Self::Weather)
     }
 
-    /// What it is called in reports and on the command line.
+    /// Returns the name used in reports and on the command line.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -343,7 +338,7 @@ impl Fault {
         }
     }
 
-    /// The one of this name.
+    /// Parses a fault name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|fault| fault.name() == name)

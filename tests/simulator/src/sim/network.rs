@@ -1,9 +1,7 @@
-//! The virtual network: connections with epochs, lanes that share no order, and what goes wrong
-//! with them.
+//! The virtual network: connections, independent lanes, and their faults.
 //!
-//! A connection joins two nodes and has an epoch, higher than that of every earlier one between
-//! them. Each side learns of it, and of its loss, at a time of its own. A message belongs to the
-//! epoch under which it was sent and arrives under no other.
+//! Each connection between two nodes has a higher epoch than all earlier ones. The two sides learn of it, and of
+//! its loss, at different times. A message is delivered only in the epoch in which it was sent.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +14,7 @@ use super::{clock::Queue, mix::Weather, rng::Rng};
 /// Messages that one direction of a partitioned link keeps for the time after; more are lost.
 const HELD_MESSAGES_MAX: usize = 256;
 
-/// What the network does by itself.
+/// An internal network event.
 #[derive(Clone, Debug)]
 pub(crate) enum NetEvent {
     /// Try to connect a pair.
@@ -50,7 +48,7 @@ pub(crate) struct Pair {
     high: NodeId,
 }
 
-/// What to do with an arriving packet.
+/// The decision about an arriving packet.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Admission {
     /// Its connection is the receiver's.
@@ -72,7 +70,7 @@ struct Connection {
 
 #[derive(Debug, Default)]
 struct Direction {
-    /// How many partitions are in the way.
+    /// Number of partitions that block this direction.
     blocked: u32,
     held: Vec<Packet>,
     /// The epoch that the sender knows of.
@@ -223,7 +221,7 @@ impl Network {
         self.carry(packet, queue);
     }
 
-    /// What to do with a packet that arrives.
+    /// Decides whether an arriving packet is delivered.
     pub(crate) fn admit(&mut self, packet: &Packet) -> Admission {
         let connection = self.connection(Pair::new(packet.from.node, packet.to.node));
         if !connection.up || connection.epoch != packet.epoch {
@@ -297,14 +295,14 @@ impl Network {
         self.dial_later(pair, queue);
     }
 
-    /// Has everything arrived that a worse weather has delayed?
+    /// Whether all messages delayed by earlier network faults have arrived.
     pub(crate) fn is_calm(&self, now: Micros) -> bool {
         let soon = now.plus(Micros(self.weather.latency_us.iter().max().copied().unwrap_or(0) * 2));
         let mut lanes = self.directions.values().flat_map(|direction| direction.lanes.values());
         lanes.all(|(newest, _)| *newest <= soon)
     }
 
-    /// Is each of these connected with each other one?
+    /// Whether these nodes are fully connected.
     pub(crate) fn joins(&self, nodes: &[NodeId]) -> bool {
         let among = |pair: &Pair| pair.nodes().iter().all(|node| nodes.contains(node));
         self.connections.iter().filter(|(pair, _)| among(pair)).all(|(_, connection)| connection.up)
@@ -322,7 +320,7 @@ impl Network {
         }
     }
 
-    /// A process closes all its connections and says that it stops, to those who can hear it.
+    /// Closes a process's connections gracefully, notifying the peers that it can reach.
     pub(crate) fn node_closes<E: From<NetEvent>>(&mut self, node: NodeId, queue: &mut Queue<E>) {
         let peers: Vec<NodeId> =
             self.directions.keys().filter(|&&(from, _)| from == node).map(|&(_, to)| to).collect();
@@ -338,7 +336,7 @@ impl Network {
         self.node_down(node, queue);
     }
 
-    /// A lane is reset: what is in flight on it is lost, and nobody is told.
+    /// Resets a lane, silently dropping its in-flight messages.
     pub(crate) fn reset_lane(&mut self, from: NodeId, to: NodeId, lane: Lane) {
         let (arrival, resets) = self.direction(from, to).lanes.entry(lane).or_default();
         *arrival = Micros(0);

@@ -29,7 +29,7 @@ use super::{
 pub(super) const CLUSTER: u128 = 0x0051_b01d_fa57;
 /// Small, so that segments turn over.
 const SEGMENT_BYTES: u64 = 128 * 1024;
-/// Room for an entry of 22 KiB.
+/// Large enough for an entry of 22 KiB.
 const SMALL_SEGMENT_BYTES: u64 = 72 * 1024;
 
 /// One node.
@@ -43,23 +43,23 @@ pub(crate) struct Node {
     pub(super) disk: SimDisk,
     pub(super) clocks: Clocks,
     pub(super) shadow: Shadow,
-    /// What its disks held before they were lost or damaged: copies that counted when they were.
+    /// Earlier contents of lost or damaged disks, which counted towards commits at the time.
     ghosts: Vec<Image>,
-    /// Its log is being given up for a checkpoint: what it will be then.
+    /// The log's contents once a pending rebase to a checkpoint completes.
     rebased: Option<Image>,
     /// Its disk is another one than that with which the cluster began.
     was_wiped: bool,
-    /// How often it was started.
+    /// Number of starts.
     pub(super) life: u64,
     pub(super) process: Option<Process>,
     /// It gets no inputs before this.
     pub(super) paused_until: Micros,
     /// A call to its disk was made to fail: an error is no surprise, and ends the process.
     pub(super) disk_fault: Option<DiskFault>,
-    /// Its disk was damaged, and it has not said since that it is whole.
+    /// Set from a corruption until the node reports that it is repaired.
     pub(super) damaged_at: Option<Micros>,
     was_damaged: bool,
-    /// A crash left garbage where a write was under way, and it has not said since that it is whole.
+    /// Set from a crash that left garbage until the node reports that it is repaired.
     pub(super) is_garbled: bool,
     was_garbled: bool,
     /// Its syncs take longer before this.
@@ -69,7 +69,7 @@ pub(crate) struct Node {
     setup: Setup,
 }
 
-/// What a node is started with.
+/// The startup configuration of a node.
 #[derive(Clone, Debug)]
 pub(super) struct Setup {
     /// That of a new machine.
@@ -88,25 +88,25 @@ impl Setup {
     }
 }
 
-/// What lives from a start to a crash.
+/// The volatile state of a running node.
 #[derive(Debug)]
 pub(crate) struct Process {
     pub(super) replica: Replica,
     pub(super) log: Log,
     pub(super) reader: Reader,
     pub(super) scrub: Scrub,
-    /// What its core was told that the log cannot read.
+    /// The faulty ranges last reported to the core.
     pub(super) known: Vec<FaultyRange>,
-    /// What its core was told of the room on its disk.
+    /// The disk space last reported to the core.
     pub(super) room: Room,
-    /// Its history.
+    /// The checkpoint worker.
     pub(super) keeper: Keeper,
     pub(super) state: State,
     pub(super) commit: u64,
     pub(super) folded: u64,
     pub(super) is_folding: bool,
     pub(super) role: Role,
-    /// As of its last word about its role.
+    /// The term of the last role change.
     pub(super) term: u64,
     pub(super) durable: Ticket,
     /// Operations staged since the last write.
@@ -122,7 +122,7 @@ pub(crate) struct Process {
     pub(super) proving: Proving,
 }
 
-/// How a disk was made to fail.
+/// An injected disk failure.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum DiskFault {
     /// One call fails.
@@ -131,23 +131,23 @@ pub(crate) enum DiskFault {
     PowerCut,
 }
 
-/// What a start found.
+/// A summary of recovery.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Found {
-    /// Operations that the crash before it took.
+    /// Number of operations lost in the preceding crash.
     pub(super) lost: usize,
-    /// How the log ended.
+    /// The state of the log's tail.
     pub(super) tail: TailVerdict,
     /// The checkpoint from which the fold goes on; 0 for none.
     pub(super) at: u64,
 }
 
-/// Why a node does not start.
+/// The reason why a node fails to start.
 #[derive(Debug)]
 pub(crate) enum Failure {
     /// Its log cannot be opened.
     Disk(wal::Error),
-    /// What it found breaks a law.
+    /// The recovered state violates an invariant.
     Law(Violation),
 }
 
@@ -160,7 +160,7 @@ pub(crate) struct HeldSend {
     pub(super) after: Ticket,
 }
 
-/// What clients of this node wait for.
+/// Pending client requests.
 #[derive(Debug, Default)]
 pub(crate) struct Calls {
     next: u64,
@@ -172,7 +172,7 @@ pub(crate) struct Calls {
     pub(super) committed: BTreeMap<u64, Vec<Proposal>>,
     /// To be answered once this index is folded.
     pub(super) confirmed: BTreeMap<u64, Vec<Question>>,
-    /// What each folded command was and came to: a forwarded write may be told its place late.
+    /// Each folded command and its outcome, because a forwarded write may learn its index late.
     pub(super) outcomes: BTreeMap<u64, (bytes::Bytes, chat::Outcome)>,
 }
 
@@ -246,7 +246,7 @@ impl Node {
 
     /// Another machine for the cluster that this one is of.
     pub(super) fn newcomer(&self, id: NodeId, rng: &mut Rng) -> Self {
-        // It has lost nothing, but like one that has, it is nobody yet.
+        // Like a wiped node, it has no identity in the cluster yet.
         Self { was_wiped: true, ..Self::new(id, self.setup.clone(), rng) }
     }
 
@@ -263,12 +263,12 @@ impl Node {
         (self.is_garbled, self.was_garbled) = (false, false);
     }
 
-    /// Is its disk another one than that with which the cluster began?
+    /// Whether the node's original disk has been replaced.
     pub(super) const fn was_wiped(&self) -> bool {
         self.was_wiped
     }
 
-    /// Can all of its log be read from its disk? A copy of it is opened, and the node knows nothing of that.
+    /// Whether the whole log is readable. Opens a copy of the disk, so the node is unaffected.
     pub(super) fn is_readable(&self) -> bool {
         let copy = self.disk.fork(0);
         let opened = Log::open(copy.io(), self.setup.options.clone());
@@ -281,7 +281,7 @@ impl Node {
         })
     }
 
-    /// What of its log could not be read any more if the lowest bit at this place flipped.
+    /// Returns the entries that would become unreadable if the lowest bit at this offset flipped.
     pub(super) fn would_lose(&self, name: &str, at: u64) -> Vec<FaultyRange> {
         let copy = self.disk.fork(0);
         copy.corrupt(name, at, 1);
@@ -296,12 +296,12 @@ impl Node {
         recovery.is_whole().then_some(recovery.first_index)
     }
 
-    /// May a place of its log fail its checksum, which costs no entry or does?
+    /// Whether a checksum failure is expected here. `nothing` means that the failure loses no entry.
     pub(super) const fn may_lack(&self, nothing: bool) -> bool {
         self.was_damaged || self.was_garbled && nothing
     }
 
-    /// May it lack what it has to be given before it votes?
+    /// Whether the node may need repair before it can vote.
     pub(super) const fn may_be_in_need(&self) -> bool {
         self.damaged_at.is_some() || self.is_garbled
     }
@@ -317,12 +317,12 @@ impl Node {
         (self.damaged_at, self.was_damaged) = (Some(at), true);
     }
 
-    /// Does its disk do what is asked of it, whatever it holds?
+    /// Whether the disk's calls succeed, regardless of its contents.
     pub(super) fn disk_is_well(&self) -> bool {
         self.disk_fault.is_none() && self.disk.free_bytes().is_none()
     }
 
-    /// Is this entry durable here, or was it before the disk was lost or damaged?
+    /// Whether this entry is durable here, or was before the disk was lost or damaged.
     pub(super) fn held(&self, index: u64, mark: Mark) -> bool {
         let ghosts = self.ghosts.iter();
         ghosts.chain([&self.shadow.durable]).any(|image| image.at(index) == Some(mark))
@@ -348,12 +348,12 @@ impl Node {
         self.process.as_ref().map(|process| process.replica.status().term)
     }
 
-    /// The spans that it runs on.
+    /// Returns the node's timeouts.
     pub(super) const fn timing(&self) -> Timing {
         self.setup.timing
     }
 
-    /// How far it has folded, if it is up.
+    /// Returns the last folded index, if the node is up.
     pub(super) fn folded(&self) -> Option<u64> {
         self.process.as_ref().map(|process| process.folded)
     }
@@ -380,7 +380,7 @@ impl Node {
     }
 }
 
-/// Can all of it be read?
+/// Whether the whole archive is readable.
 fn is_whole(archive: &Archive) -> bool {
     let (mut scrub, mut found) = (archive.scrub(), Vec::new());
     loop {

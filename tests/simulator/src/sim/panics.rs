@@ -1,4 +1,4 @@
-//! A panic inside a seed is a broken law: its words and place are kept, and nothing is printed.
+//! Captures a panic inside a seed as a violation, with its message and location, without printing it.
 
 use std::{
     cell::{Cell, RefCell},
@@ -13,7 +13,7 @@ thread_local! {
 
 static HOOK: Once = Once::new();
 
-/// Run `work`; when it panics, give the place and the words.
+/// Runs `work`, and returns the location and message if it panics.
 pub(crate) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     HOOK.call_once(install);
     IS_CATCHING.set(true);
@@ -39,7 +39,7 @@ mod tests {
     use super::caught;
 
     #[test]
-    fn a_panic_is_kept_with_its_place() {
+    fn panic_is_captured_with_its_location() {
         let words = caught(|| panic!("the sky fell on {}", 7)).unwrap_err();
         assert!(words.contains("panics.rs") && words.contains("the sky fell on 7"), "{words}");
         assert_eq!(caught(|| 5), Ok(5));

@@ -1,5 +1,4 @@
-//! A simulated node takes a checkpoint from the others, or what has rotted of its own: questions and answers
-//! as bytes, some of them lost.
+//! State transfer and archive repair on a simulated node. Requests and responses are encoded, and some are lost.
 
 use chat::State;
 use election::NodeId;
@@ -17,7 +16,7 @@ const LOST_PER_MILLE: u64 = 50;
 const REFUSALS_MAX: u32 = 20;
 
 impl World {
-    /// One question, or what else is next.
+    /// Performs one step of a state transfer.
     pub(super) fn pull(&mut self, id: NodeId) -> Checked {
         let transfer = self.up(id).keeper.transfer.as_mut().expect("it is under way");
         let next = match transfer.go_on() {
@@ -53,7 +52,7 @@ impl World {
         }
     }
 
-    /// What has rotted is put back, if the one who is asked has it; else the scrub finds it again.
+    /// Repairs a corrupt part from a peer. If that fails, the scrub finds it again.
     pub(super) fn mend_part(&mut self, id: NodeId, part: RottenPart) -> Checked {
         let archive = self.up(id).keeper.store.archive.clone();
         let mut broken = Ok(());
@@ -67,7 +66,7 @@ impl World {
         broken?;
         match mended {
             Ok(0) => {}
-            Ok(_) => self.trace.count("a rotten part of an archive was put back"),
+            Ok(_) => self.trace.count("a corrupt part of an archive was repaired"),
             Err(error) => return self.disk_failed(id, &error),
         }
         if matches!(part, RottenPart::Entries { .. }) {
@@ -94,12 +93,12 @@ impl World {
         Ok(())
     }
 
-    /// What has come counts: the process ends in good order soon, and the next one starts from it.
+    /// Completes a state transfer. The process soon restarts cleanly from the new checkpoint.
     fn renewed(&mut self, id: NodeId) -> Checked {
         let keeper = &mut self.up(id).keeper;
         (keeper.transfer, keeper.is_over) = (None, true);
         let adopted = keeper.store.archive.checkpoints();
-        self.trace.count("a checkpoint was taken from others");
+        self.trace.count("a checkpoint was fetched from peers");
         for kept in adopted {
             self.note("adopted", id, kept.index, u64::from(kept.checksum));
             self.checkers.checkpoint(id, kept)?;
@@ -134,7 +133,7 @@ impl World {
         let peer = *self.rng.pick(&others);
         self.note("want", id, peer.0, 0);
         let codec::Packet::Want(want) = carried(codec::Packet::Want(want))? else {
-            return violated("a question has become something else".to_owned());
+            return violated("a request changed in encoding".to_owned());
         };
         self.trace.detail(&want);
         let keeper = &self.up(peer).keeper;
@@ -143,7 +142,7 @@ impl World {
             Err(error) => return self.disk_failed(peer, &error).map(|()| None),
         };
         let codec::Packet::Given(given) = carried(codec::Packet::Given(given))? else {
-            return violated("an answer has become something else".to_owned());
+            return violated("a response changed in encoding".to_owned());
         };
         Ok(Some((peer, given)))
     }
@@ -152,6 +151,6 @@ impl World {
 /// As it comes out of the network.
 fn carried(packet: codec::Packet) -> Result<codec::Packet, Violation> {
     let bytes = codec::encode(&packet)
-        .map_err(|error| Violation(format!("a question has no bytes: {error}")))?;
-    codec::decode(bytes).map_err(|error| Violation(format!("an answer cannot be read: {error}")))
+        .map_err(|error| Violation(format!("a packet cannot be encoded: {error}")))?;
+    codec::decode(bytes).map_err(|error| Violation(format!("a packet cannot be decoded: {error}")))
 }

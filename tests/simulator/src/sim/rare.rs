@@ -1,14 +1,14 @@
-//! Rare events, counted where they happen: what no seed has lived through, no seed has tried.
+//! Coverage counters for rare events.
 //!
-//! The counters see all nodes at once, as no node can. What they see changes nothing, but for a leader
-//! that may be cut off when it takes little more for the rarest of all.
+//! The counters see all nodes at once. They do not affect the run, except that a leader may be isolated when that
+//! is likely to cause Raft's figure 8 scenario.
 
 use election::{NodeId, Term, VoterId};
 use replication::{ClusterConfig, Message, Role, Survival};
 
 use super::{node::Proposal, survival::step, world::World};
 
-/// So many leaders of a thousand are cut off where that may lead to it.
+/// Per-mille probability of isolating a leader when that may cause figure 8.
 const FIGURE_8_PER_MILLE: u64 = 700;
 
 impl World {
@@ -20,15 +20,15 @@ impl World {
         }
         let (is_same_term, has_reads) = (process.term == term.0, !process.calls.reads.is_empty());
         if is_same_term {
-            self.trace.count("a leader that heard too few stepped down");
+            self.trace.count("a leader without a quorum stepped down");
         }
         if has_reads {
             self.trace.count("a leader was deposed while reads waited for it");
         }
     }
 
-    /// A node leads a new term: what stands right above the newest commit, of an older term and on a
-    /// commit quorum? It must not be committed by counting its copies (Raft, figure 8; trap 4).
+    /// Counts, for a new leader, an uncommitted entry of an older term that a commit quorum holds. It must not be
+    /// committed by counting replicas (Raft, figure 8; trap 4).
     pub(super) fn count_old_majorities(&mut self, leader: NodeId) {
         let next = self.checkers.newest() + 1;
         let log = &self.nodes[&leader].shadow.asked;
@@ -53,7 +53,7 @@ impl World {
         }
     }
 
-    /// A node leads a new term: does the configuration in force there give it a vote?
+    /// Counts a new leader that is not a voter in its own configuration.
     pub(super) fn count_voteless(&mut self, leader: NodeId) {
         let log = &self.nodes[&leader].shadow.asked;
         if !self.checkers.in_force(log).contains(leader) {
@@ -61,7 +61,7 @@ impl World {
         }
     }
 
-    /// A node cuts its log after this entry.
+    /// Counts a truncation that undoes a configuration.
     pub(super) fn count_cut(&mut self, id: NodeId, last: u64) {
         let log = &self.nodes[&id].shadow.asked;
         if self.checkers.is_configured_after(last, log) {
@@ -84,31 +84,31 @@ impl World {
         }
     }
 
-    /// Did a lone voter give another one a vote because it was told to stop?
+    /// Counts a stopping sole voter that promotes a successor.
     pub(super) fn count_heir(&mut self, id: NodeId, before: &ClusterConfig, after: &ClusterConfig) {
         let process = self.nodes[&id].process.as_ref();
         let is_to_stop = process.is_some_and(|process| process.replica.status().draining);
         if is_to_stop && (before.voters.len(), after.voters.len()) == (1, 2) {
-            self.trace.count("a lone voter that was to stop took an heir in");
+            self.trace.count("a stopping sole voter added a successor");
         }
     }
 
     /// A message leaves a node.
     pub(super) fn count_message(&mut self, from: NodeId, to: VoterId, message: &Message) {
         if let Message::Election(election::Message::Vote { transfer: true, .. }) = message {
-            self.trace.count("a hand-over was taken up");
+            self.trace.count("a leadership transfer was accepted");
         }
         if let Message::Survival(Survival::GaveUp { .. }) = message {
-            self.trace.count("one that made nothing durable gave up its right");
+            self.trace.count("a node with a stalled disk waived its solo right");
         }
         if let Message::Election(election::Message::PreVoteAnswer { granted: false, .. }) = message
             && self.refuses_for_loss(from, to)
         {
-            self.trace.count("a vote was refused for what may be lost");
+            self.trace.count("a vote was refused because of possibly lost entries");
         }
     }
 
-    /// Would this node, which follows nobody, vote for that one if its own log were whole?
+    /// Whether this leaderless node would vote for the candidate if its own log were intact.
     fn refuses_for_loss(&self, voter: NodeId, candidate: VoterId) -> bool {
         let (voter, candidate) = (&self.nodes[&voter], &self.nodes[&candidate.node]);
         let both = voter.process.as_ref().zip(candidate.process.as_ref());
@@ -119,7 +119,7 @@ impl World {
             })
     }
 
-    /// A client of a node hears that its write is committed.
+    /// Counts a forwarded write that commits under a later leader.
     pub(super) fn count_committed(&mut self, id: NodeId, call: &Proposal) {
         let process = self.up(id);
         if process.term > call.term && process.role != Role::Leader {

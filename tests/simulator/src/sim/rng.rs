@@ -1,8 +1,7 @@
-//! The one source of chance in a simulation: xoshiro256++, seeded through `SplitMix64`.
+//! The simulation's only source of randomness: xoshiro256++, seeded with `SplitMix64`.
 //!
-//! Everything that a seed decides is drawn from here, in the order of events, so that a seed is a
-//! whole history. It is written out rather than taken from a crate: a new version of a crate must
-//! never change what a kept seed means.
+//! Every decision is drawn from it in event order, so a seed determines the whole run. It is implemented here so
+//! that no dependency update can change the meaning of a regression seed.
 
 /// A seeded generator.
 #[derive(Clone, Debug)]
@@ -17,8 +16,7 @@ impl Rng {
         Self { state: std::array::from_fn(|_| split_mix(&mut mixer)) }
     }
 
-    /// A generator of its own for a part of the world, so that one part's draws do not shift
-    /// another's.
+    /// Derives an independent generator, so that one component's draws do not shift another's.
     pub fn fork(&mut self) -> Self {
         Self::new(self.next_u64())
     }

@@ -1,7 +1,7 @@
-//! What a node's log must be, worked out from the operations that its replica asked for.
+//! Shadow model of a node's log, computed from the operations that its replica requested.
 //!
-//! The shadow never reads the disk. It knows what was asked for, what was reported durable, and so
-//! what a restart may find: everything durable, then any prefix of the rest, and nothing else.
+//! It never reads the disk. From what was requested and what was reported durable, it derives what a restart may
+//! find: everything durable, followed by any prefix of the rest.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -20,7 +20,7 @@ pub(crate) struct Mark {
 /// An entry that the log knows it cannot read.
 pub(crate) const HOLE: Mark = Mark { term: 0, checksum: 0 };
 
-/// What a disk may have done to a log, beside losing what was not synced.
+/// Disk faults in addition to losing unsynced data.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Harm {
     None,
@@ -33,12 +33,12 @@ pub(crate) enum Harm {
 /// A log and its hard state.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Image {
-    /// Entry `i` stands at `i - 1`.
+    /// Entry `i` is at position `i - 1`.
     pub(crate) entries: Vec<Mark>,
     pub(crate) hard_state: HardState,
-    /// There may have been more: the log says that it does not know.
+    /// The log reports that its tail may be incomplete.
     pub(crate) is_end_unknown: bool,
-    /// Which node is which disk; the first word counts.
+    /// The store id of each node; the first binding wins.
     pub(crate) bindings: BTreeMap<u64, u128>,
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct Shadow {
     pub(crate) durable: Image,
     /// Asked for and not reported durable.
     pending: VecDeque<(Ticket, Change)>,
-    /// Entries that were cut: where damage took the cut with it, they are there again.
+    /// Truncated entries. They reappear if corruption destroys the truncation record.
     cut: BTreeMap<u64, Vec<Mark>>,
     newest: Ticket,
 }
@@ -82,13 +82,13 @@ impl Image {
         self.entries.get(slot).copied()
     }
 
-    /// Can everything be read?
+    /// Whether every entry is readable.
     pub(crate) fn is_whole(&self) -> bool {
         !self.is_end_unknown && !self.entries.contains(&HOLE)
     }
 
-    /// Is it this log, but for what it knows to be lost? Where that may be the end, what was cut may have
-    /// come back.
+    /// Whether this equals `whole` except for reported losses. If the tail is in doubt, truncated entries may have
+    /// reappeared.
     fn is_remains_of(&self, whole: &Self, cut: &BTreeMap<u64, Vec<Mark>>) -> bool {
         let same = |(mark, index): (&Mark, u64)| {
             let was_cut = || cut.get(&index).is_some_and(|marks| marks.contains(mark));
@@ -98,7 +98,7 @@ impl Image {
             && (self.last() == whole.last() || self.is_end_unknown)
     }
 
-    /// Is it this log, but for what it cannot read beyond `durable`, and for a doubt about the end?
+    /// Whether this equals `whole` except for unreadable entries after `durable` and a tail in doubt.
     fn is_garbled_of(&self, whole: &Self, durable: u64) -> bool {
         let same = |((&mark, &was), index): ((&Mark, &Mark), u64)| {
             mark == was || mark == HOLE && index > durable
@@ -198,16 +198,16 @@ impl Shadow {
         }
     }
 
-    /// The log let its entries go, for a checkpoint from others.
+    /// Resets the shadow after the log was rebased to a transferred checkpoint.
     pub(crate) fn begin_anew(&mut self, image: Image) {
         (self.asked, self.durable) = (image.clone(), image);
         self.pending.clear();
         self.cut.clear();
     }
 
-    /// A restart found `recovered`: everything durable and a prefix of the rest, to the entry, for
-    /// the log may divide an operation. Term and vote may be further on than the entries, for they
-    /// have a file of their own. Returns how many changes are lost. Tickets begin anew.
+    /// Checks a recovered log: everything durable plus a prefix of the rest, at entry granularity because the log
+    /// may split an operation. Term and vote have their own file and may be ahead of the entries. Returns the
+    /// number of lost changes, and resets the tickets.
     pub(crate) fn restart(&mut self, recovered: Image, harm: Harm) -> Result<usize, Violation> {
         let mut image = self.durable.clone();
         let mut kept = 0;
@@ -226,7 +226,7 @@ impl Shadow {
         Ok(lost)
     }
 
-    /// Is `found` what `image` says, but for a hard state that was asked for after it?
+    /// Whether `found` matches `image`, allowing for a hard state requested later.
     fn may_find(&self, (image, kept): (&Image, usize), found: &Image, harm: Harm) -> bool {
         let is_found = |change: &Change| matches!(change, Change::HardState(state) if *state == found.hard_state);
         let is_same = image.entries == found.entries

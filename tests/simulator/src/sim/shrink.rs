@@ -1,19 +1,20 @@
-//! A seed that breaks a law, made smaller: fewer faults, nodes and clients, a shorter storm.
+//! Test-case minimization: reduces the faults, nodes, clients and duration of a failing seed.
 //!
-//! What is left out changes what happens after it, so a reduced seed is another history. Each
-//! reduction is therefore tried on a few seeds from the first one on, and kept with the first that
-//! breaks the same law. What always holds: the result breaks the law that the seed broke.
+//! Removing anything changes the rest of the run, so each reduction is tried on several consecutive seeds and kept
+//! with the first that fails in the same way.
+//!
+//! Invariant: the result violates the same invariant as the original seed.
 
 use super::{Batch, Fault, Options, Report, run_seed};
 
 /// Seeds on which a reduction is tried.
 const SEEDS: u64 = 40;
-/// So many words at the beginning of a report name the law.
+/// Number of leading words of a report that identify the invariant.
 const LAW_WORDS: usize = 4;
-/// Nothing shorter tells more.
+/// A shorter run is no easier to debug.
 const STORM_MS_MIN: u64 = 1_000;
 
-/// The smallest that was found; none when the seed keeps every law. `says` is told of each step.
+/// Returns the smallest failing run found, or `None` if the seed passes. Calls `says` after each reduction.
 #[must_use]
 pub fn shrink(seed: u64, options: &Options, mut says: impl FnMut(&Report)) -> Option<Report> {
     let mut options = options.clone();
@@ -34,7 +35,7 @@ pub fn shrink(seed: u64, options: &Options, mut says: impl FnMut(&Report)) -> Op
     Some(best)
 }
 
-/// Which law: the words that the report begins with, but for their numbers.
+/// Identifies the violated invariant by the report's leading words, ignoring numbers.
 fn law(report: &Report) -> Option<String> {
     let words = report.violation.as_deref()?.split(' ');
     let words = words.filter(|word| !word.contains(|c: char| c.is_ascii_digit()));

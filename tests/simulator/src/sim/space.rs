@@ -1,7 +1,7 @@
-//! Disks that others fill: little room or none, and room again after a while.
+//! Simulates other programs filling a disk for a while.
 //!
-//! The core is told at the ticks, as the node tells it; what the log needs meanwhile it may not get,
-//! and then its process ends.
+//! As on a real node, the core learns the free space at each tick. A write may fail with `ENOSPC` before then,
+//! which ends the process.
 
 use election::NodeId;
 use replication::{Input, Room};
@@ -11,8 +11,8 @@ use super::{
     world::{Event, World},
 };
 
-/// Less than this is little room, and less than half of it is none. It holds several segments, as that
-/// of a node does.
+/// Free space below this is low, and below half of it counts as none. Like the real reserve, it holds several
+/// segments.
 const RESERVE_BYTES: u64 = 1024 * 1024;
 
 impl World {
@@ -34,13 +34,13 @@ impl World {
         true
     }
 
-    /// There is room again.
+    /// Frees the disk space again.
     pub(super) fn make_room(&mut self, id: NodeId) {
         self.node_mut(id).disk.set_room(None);
         self.note("emptied", id, 0, 0);
     }
 
-    /// Tell the core how much room there is, when that has changed.
+    /// Reports a change in free space to the core.
     pub(super) fn look_for_room(&mut self, id: NodeId) -> Checked {
         let room = match self.nodes[&id].disk.free_bytes() {
             Some(free) if free < RESERVE_BYTES / 2 => Room::None,
@@ -52,9 +52,9 @@ impl World {
             return Ok(());
         }
         self.trace.count(match room {
-            Room::None => "a disk had no room",
-            Room::Low => "a disk had little room",
-            Room::Enough => "a disk had room again",
+            Room::None => "a disk was full",
+            Room::Low => "a disk was low on space",
+            Room::Enough => "a disk had free space again",
         });
         self.note("space", id, u64::from(room == Room::Enough), u64::from(room == Room::None));
         self.input(id, Input::Space(room))

@@ -1,8 +1,8 @@
-//! Clusters that shrink to who is there: which seeds have one, how its nodes prove that another one is off,
-//! and what becomes of it when everything is well again.
+//! Automatic shrinking in the simulator: which seeds enable it, how nodes fence each other, and regrowth after
+//! healing.
 //!
-//! What always holds: a node is told that another one is off only when it is. By a lock, the other one is kept
-//! off until that is let go; what a command found was so at some moment after the question, and no more.
+//! Invariant: a node is told that a peer is down only if it was. A lock keeps the peer down until it is released; a
+//! fence command proves only that it was down at some moment after the request.
 
 use std::collections::BTreeMap;
 
@@ -16,24 +16,24 @@ use super::{
     world::{Event, World},
 };
 
-/// What is drawn of survival is drawn apart, so that all other seeds are what they were.
+/// Seed offset for a separate generator, so that these draws do not change other seeds.
 const DRAWS: u64 = 0x5eed_0f50_10b1;
-/// A lock is tried, by who wants it and by who starts.
+/// Retry interval for the liveness lock, both when fencing and when starting.
 const TRY_EVERY_US: u64 = 20_000;
-/// A command takes up to this until it acts, and its word as long to arrive.
+/// Maximum time for a fence command to act, and again for its result to arrive.
 const COMMAND_US_MAX: u64 = 400_000;
-/// So many commands of a thousand cannot tell, and so many only look.
+/// Per-mille probabilities that a fence command is inconclusive, and that it only checks.
 const CANNOT_TELL_PER_MILLE: u64 = 200;
 const ONLY_LOOKS_PER_MILLE: u64 = 300;
 /// So many changes of a thousand are of settings.
 const SETTING_PER_MILLE: u64 = 150;
 
-/// Whether the cluster of a seed goes on with fewer voters, and how its nodes prove that another one is off.
+/// Whether a seed's cluster shrinks automatically, and its fencing method.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Survival {
     /// It stays as large as its operators make it.
     Never,
-    /// Nobody can prove anything.
+    /// No fencing.
     Bare,
     /// All nodes are on one machine.
     Locks,
@@ -41,19 +41,19 @@ pub enum Survival {
     Commands,
 }
 
-/// What a process knows of the others' being off.
+/// The fencing state of a process.
 #[derive(Debug, Default)]
 pub(crate) struct Proving {
     /// The nodes that it has met, each with its disk.
     met: BTreeMap<NodeId, StoreId>,
-    /// Which question of this process it is.
+    /// The sequence number of the current fence request.
     number: u64,
     asked: Option<NodeId>,
     /// The voter whose lock it has taken.
     holds: Option<VoterId>,
 }
 
-/// A question of a process, which may be long over.
+/// A fence request, possibly outdated.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Question {
     by: NodeId,
@@ -62,7 +62,7 @@ pub(crate) struct Question {
     about: NodeId,
 }
 
-/// What happens about a question.
+/// A step of a fence request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ProofEvent {
     /// The lock is tried.
@@ -77,7 +77,7 @@ impl Survival {
     /// All of them.
     pub const ALL: [Self; 4] = [Self::Never, Self::Bare, Self::Locks, Self::Commands];
 
-    /// The word for it on the command line.
+    /// Returns the name used on the command line.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -88,7 +88,7 @@ impl Survival {
         }
     }
 
-    /// The one of this name.
+    /// Parses a name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|survival| survival.name() == name)
@@ -157,7 +157,7 @@ impl World {
         Ok(())
     }
 
-    /// A node wants to know whether that one is off, or no longer wants to.
+    /// Starts or cancels a fence request.
     pub(super) fn prove(&mut self, id: NodeId, about: Option<NodeId>) {
         self.note("prove", id, about.map_or(0, |node| node.0), 0);
         let life = self.nodes[&id].life;
@@ -185,7 +185,7 @@ impl World {
             }
             ProofEvent::Say(question, is_off) => {
                 if is_off && self.proving(question).is_some() {
-                    self.trace.count("a command proved that a node is off");
+                    self.trace.count("a fence command proved that a node is down");
                 }
                 let input = if is_off { Input::Off } else { Input::Unproven };
                 self.answer_proof(question, input(question.about))
@@ -201,7 +201,7 @@ impl World {
 
     fn answer_proof(&mut self, question: Question, input: Input) -> Checked {
         if self.proving(question).is_none() {
-            self.trace.count("a proof came when nobody wanted it any more");
+            self.trace.count("a fence result arrived too late");
             return Ok(());
         }
         self.note("proof", question.by, question.about.0, question.number);
@@ -220,17 +220,17 @@ impl World {
         if let Some(proving) = self.proving(question) {
             proving.holds = Some(other);
         }
-        self.trace.count("a lock proved that a node is off");
+        self.trace.count("a lock proved that a node is down");
         self.answer_proof(question, Input::Off(about))
     }
 
-    /// Does a process run on that disk, whatever it does?
+    /// Whether a process is running on that disk, even a paused one.
     fn runs(&self, id: VoterId) -> bool {
         let node = &self.nodes[&id.node];
         node.is_up() && node.identity() == Some(id)
     }
 
-    /// Does another process hold its lock?
+    /// Whether another process holds this node's liveness lock.
     fn is_kept_off(&self, id: VoterId) -> bool {
         let mut processes = self.nodes.values().filter_map(|node| node.process.as_ref());
         processes.any(|process| process.proving.holds == Some(id))
@@ -246,14 +246,14 @@ impl World {
         !is_kept_off
     }
 
-    /// It switches the other one off, or only looks; and it may fail. The other one may start again before the
-    /// word of it arrives.
+    /// Runs a fence command, which powers the peer off, only checks it, or fails. The peer may restart before the
+    /// result arrives.
     fn run_command(&mut self, question: Question) {
         let Question { about, .. } = question;
         let is_sure = self.is_healed || !self.rng.chance(CANNOT_TELL_PER_MILLE);
         let only_looks = self.rng.chance(ONLY_LOOKS_PER_MILLE);
         if self.nodes[&about].is_up() && is_sure && !only_looks {
-            self.trace.count("a command switched a node off");
+            self.trace.count("a fence command powered a node off");
             self.crash(about);
         }
         let is_off = is_sure && !self.nodes[&about].is_up();
@@ -261,7 +261,7 @@ impl World {
         self.queue.after(takes_us, Event::Proof(ProofEvent::Say(question, is_off)));
     }
 
-    /// A leader says what the median of the clocks is, to itself and to all who follow it.
+    /// Distributes the leader's median clock to itself and its followers.
     pub(super) fn tell_median(&mut self, id: NodeId) {
         if self.survival == Survival::Never {
             return;
@@ -287,12 +287,12 @@ impl World {
     /// A node that is to stop is no longer needed.
     pub(super) fn spared(&mut self, id: NodeId) {
         self.note("spared", id, 0, 0);
-        self.trace.count("a node that was to stop was spared");
+        self.trace.count("a stopping node was removed from the voters");
         let life = self.nodes[&id].life;
         self.queue.after(0, Event::Left { node: id, life });
     }
 
-    /// Is the cluster as large again as its operators want it, if it is one that sees to that?
+    /// Whether an auto-shrinking cluster has regrown to its target size.
     pub(super) fn is_grown(&self) -> bool {
         let config = self.checkers.newest_config();
         let is_full = config.voters.len() == usize::from(config.target_size);
@@ -300,8 +300,8 @@ impl World {
         self.survival == Survival::Never || is_whole && config.settings.auto_shrink
     }
 
-    /// May this disk be lost? Not where a pair counts on it, or one voter: be it in the log of one node alone.
-    /// And not while somebody else is away, or the cluster might shrink towards it at this moment.
+    /// Whether this disk may be lost. It may not if any node's configuration has it in a pair or as sole voter, nor
+    /// while another node is unreachable, because the cluster might be shrinking onto it.
     pub(super) fn may_lose(&self, id: NodeId) -> bool {
         if self.survival == Survival::Never {
             return true;
@@ -318,7 +318,7 @@ impl World {
             && configs.all(|config| config.voters.len() >= 3 || !counts(config))
     }
 
-    /// May the disk of one of two voters rot? The other one must have all that is on it, and have lost nothing.
+    /// Whether this member of a pair may be corrupted. Its peer must be intact and hold all its entries.
     pub(super) fn may_rot_in_a_pair(&self, id: NodeId) -> bool {
         let config = self.checkers.newest_config();
         let [one, two] = &config.voters[..] else { return false };
@@ -333,7 +333,7 @@ impl World {
             && others.shadow.durable.entries.starts_with(all)
     }
 
-    /// Is it the last of a cluster that shrank? What a crash leaves at the end of its log nobody else can judge.
+    /// Whether this node is the sole voter of a shrunk cluster. No peer could then resolve a garbled log tail.
     pub(super) fn is_last(&self, id: NodeId) -> bool {
         let logs = self.nodes.values().flat_map(|node| [&node.shadow.asked, &node.shadow.durable]);
         let mut configs = logs.map(|log| self.checkers.config_in_force(log));
@@ -364,7 +364,7 @@ impl World {
         Some(Change::Set(*self.rng.pick(&settings)))
     }
 
-    /// What an operator has to set for the cluster to grow back.
+    /// Returns the setting needed for the cluster to grow back.
     pub(super) fn setting_lost(&self) -> Option<Change> {
         let settings = self.checkers.newest_config().settings;
         let is_off = self.survival != Survival::Never && !settings.auto_shrink;
@@ -372,28 +372,28 @@ impl World {
     }
 }
 
-/// What a change of the configuration is in the life of a cluster that shrinks.
+/// Returns the coverage counter for a configuration change in an auto-shrinking cluster.
 pub(super) fn step(before: &ClusterConfig, after: &ClusterConfig) -> Option<&'static str> {
     if !after.settings.auto_shrink {
         return None;
     }
     match (before.mode, after.mode) {
         (Mode::Majority, Mode::Majority) if after.known.len() > before.known.len() => {
-            Some("a majority left a silent voter out")
+            Some("a majority removed an unresponsive voter")
         }
         (Mode::Majority, Mode::Pair) => Some("a majority became a pair"),
         (Mode::Pair, Mode::Armed { .. }) => Some("a pair was armed"),
         (Mode::Pair, Mode::Fenced) => Some("a pair was fenced"),
-        (Mode::Pair, Mode::Solo) => Some("the leader of a pair went on alone"),
-        (Mode::Armed { .. }, Mode::Solo) => Some("the survivor of an armed pair went on alone"),
-        (Mode::Fenced, Mode::Solo) => Some("one of a fenced pair went on alone"),
-        (Mode::Solo, Mode::Armed { .. }) => Some("a lone voter took another one in, armed"),
-        (Mode::Solo, Mode::Fenced) => Some("a lone voter took another one in, fenced"),
+        (Mode::Pair, Mode::Solo) => Some("the leader of a pair became sole voter"),
+        (Mode::Armed { .. }, Mode::Solo) => Some("the survivor of an armed pair became sole voter"),
+        (Mode::Fenced, Mode::Solo) => Some("one of a fenced pair became sole voter"),
+        (Mode::Solo, Mode::Armed { .. }) => Some("a sole voter added a peer, armed"),
+        (Mode::Solo, Mode::Fenced) => Some("a sole voter added a peer, fenced"),
         (Mode::Armed { .. }, Mode::Pair) => Some("an armed pair was disarmed"),
         (Mode::Fenced, Mode::Pair) => Some("a fenced pair became a plain one"),
         (Mode::Pair, Mode::Majority) => Some("a pair became a majority"),
         _ if after.known.len() < before.known.len() => {
-            Some("a node that was left out learns again")
+            Some("a removed voter rejoined as a learner")
         }
         _ => None,
     }

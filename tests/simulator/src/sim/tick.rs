@@ -1,8 +1,7 @@
-//! What the driver of a node looks at now and then: the room on its disk, a part of its full segments,
-//! and what the log found it cannot read.
+//! The periodic work of a simulated driver: checking free space, scrubbing and reporting corruption.
 //!
-//! What always holds: the core hears of damage that a read or the scrub met at the next tick at the
-//! latest, and only between its inputs: what it has decided, the log has seen by then.
+//! Invariant: the core learns of detected corruption by the next tick, and only between inputs, so the log has
+//! received all its earlier operations.
 
 use election::{Micros, NodeId};
 use replication::Input;
@@ -29,7 +28,7 @@ impl World {
         self.queue.after(first_us, Event::Tick { node: id, life });
     }
 
-    /// A node looks around.
+    /// Runs a node's periodic work.
     pub(super) fn tick(&mut self, id: NodeId, life: u64) -> Checked {
         if self.process(id, life).is_none() {
             return Ok(());
@@ -43,7 +42,7 @@ impl World {
         self.look_for_damage(id)
     }
 
-    /// How quick the world is, as a driver measures it: about right, far too slow, or not at all.
+    /// Reports RTT and fsync latency to the core: roughly right, far too high, or zero.
     fn measure(&mut self, id: NodeId) -> Checked {
         if !self.nodes[&id].is_up() {
             return Ok(());
@@ -58,7 +57,7 @@ impl World {
         let after = self.nodes[&id].process.as_ref();
         let after = after.map_or(before, |process| process.replica.status().election_timeout);
         if after != before {
-            self.trace.count("the pace changed");
+            self.trace.count("the timing changed");
         }
         Ok(())
     }
@@ -76,8 +75,7 @@ impl World {
         }
         let found = self.up(id).scrub.step(1).findings;
         if let Some(first) = found.first() {
-            // What is repaired stays where it rotted or was garbled; a footer may be torn until it is
-            // written again.
+            // Repaired entries leave the corrupt sector in place, and a footer may stay torn until it is rewritten.
             let costs_nothing = first.entries.is_none();
             if first.damage != Damage::Footer && !self.nodes[&id].may_lack(costs_nothing) {
                 return violated(format!("node {id}: the scrub finds {first}"));
@@ -102,13 +100,13 @@ impl World {
             if !self.nodes[&id].may_lack(false) {
                 return violated(format!("node {id}: the scrub finds {:?}", rot.error));
             }
-            self.trace.count("an archive had rotted");
+            self.trace.count("an archive was corrupted");
             self.urge_keeper(id);
         }
         Ok(())
     }
 
-    /// Tell the core what the log cannot read, when that has changed.
+    /// Reports a change in the log's faulty ranges to the core.
     fn look_for_damage(&mut self, id: NodeId) -> Checked {
         let Some(process) = self.node_mut(id).process.as_mut() else { return Ok(()) };
         let ranges = process.reader.faulty();
@@ -124,12 +122,12 @@ impl World {
         self.input(id, Input::Damaged { ranges })
     }
 
-    /// Something read was damaged. That is no surprise where a disk was damaged, and else a broken law.
+    /// Handles corruption found by a read. It is a violation unless corruption was injected.
     pub(super) fn met_damage(&mut self, id: NodeId, error: &Error) -> Checked {
         if self.nodes[&id].damaged_at.is_none() {
             return violated(format!("node {id} and its disk: {error:?}"));
         }
-        self.trace.count("a running node met damage");
+        self.trace.count("a running node detected corruption");
         Ok(())
     }
 

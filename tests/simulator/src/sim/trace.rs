@@ -1,7 +1,6 @@
-//! What happened: a hash over every event, the last of them for a report, and the counters that
-//! prove that the interesting things did happen.
+//! The event trace: a hash of all events, the last events for reports, and coverage counters.
 //!
-//! The hash takes in numbers only, so that it is the same with and without text output.
+//! The hash does not depend on whether events are printed.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -71,12 +70,12 @@ impl Trace {
         }
     }
 
-    /// Something that should happen sometimes has happened.
+    /// Increments a coverage counter.
     pub(crate) fn count(&mut self, what: &'static str) {
         self.add(what, 1);
     }
 
-    /// Something that should happen sometimes has happened so many times.
+    /// Adds to a coverage counter.
     pub(crate) fn add(&mut self, what: &'static str, times: u64) {
         *self.counters.entry(what).or_insert(0) += times;
     }

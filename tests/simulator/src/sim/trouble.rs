@@ -1,8 +1,7 @@
-//! The last trial of a seed: one trouble that stays, in a world where nothing else goes wrong.
+//! Liveness check at the end of a seed: one persistent fault in an otherwise healthy cluster.
 //!
-//! The faults of the storm come and go, and what they delay comes later. What only a fault that
-//! *stays* can show is tried here: that a leader who cannot lead gives way, and that one who can is
-//! left in peace.
+//! The earlier faults are transient and only delay progress. A persistent fault shows whether a leader that cannot
+//! make progress is replaced, and whether one that can is left alone.
 
 use election::{Micros, NodeId, Term};
 use replication::{Change, Room};
@@ -18,30 +17,30 @@ use super::{
 const TIMEOUTS: u64 = 20;
 /// Operations that clients begin meanwhile, where it takes any.
 const OPERATIONS: u64 = 30;
-/// From one look at a hand-over to the next: less than what a vote takes.
+/// Polling interval during a leadership transfer; shorter than a vote takes.
 const WATCH_US: u64 = 100;
 
-/// What goes wrong.
+/// The persistent fault.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Trouble {
-    /// The leader and one follower do not hear each other; all others hear both (trap 27).
+    /// The leader and one follower are partitioned from each other only (trap 27).
     Apart(NodeId),
-    /// The leader is heard by all and hears nobody (trap 28).
+    /// The leader can send but receives nothing (trap 28).
     Deaf,
-    /// The leader hears nobody and is heard by nobody but its clients (trap 40).
+    /// The leader is isolated from its peers but reachable by clients (trap 40).
     Alone,
     /// The disk of this one makes nothing durable: of the leader (trap 32), or of either of a fenced pair.
     Stalled(NodeId),
-    /// A follower was told to take over, and nobody hears it any more (trap 29).
+    /// The target of a leadership transfer can no longer send (trap 29).
     Unheard(NodeId),
 }
 
-/// How far the trial is.
+/// The progress of the liveness check.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Trial {
     #[default]
     Ahead,
-    /// The leader hands over; the trouble begins when the successor stands.
+    /// A leadership transfer is in progress; the fault starts when the target campaigns.
     HandsOver {
         to: NodeId,
         leader: NodeId,
@@ -55,7 +54,7 @@ pub(crate) enum Trial {
         term: Term,
         /// The newest commit at its beginning.
         newest: u64,
-        /// The leader found damage in its log meanwhile: it is to hand over.
+        /// The leader found corruption in its log meanwhile, so it may step down.
         is_excused: bool,
     },
     Over,
@@ -73,7 +72,7 @@ impl World {
         }
         self.note_whole();
         let leader = self.calm_leader();
-        // A leader that finds its log damaged hands over.
+        // A leader that finds corruption in its log transfers leadership.
         let leader = leader.filter(|(_, leader)| !self.nodes[leader].may_be_in_need());
         let Some((term, leader)) = leader else { return Ok(false) };
         let others: Vec<NodeId> = self.other_voters(leader);
@@ -121,7 +120,7 @@ impl World {
         true
     }
 
-    /// Does the successor stand yet? Then nobody hears it from now on.
+    /// Blocks the transfer target's messages as soon as it campaigns.
     pub(super) fn watch_hand_over(&mut self) {
         let Trial::HandsOver { to, leader, term, until } = self.trial else { return };
         if self.nodes[&to].term() > Some(term) && self.leader() == Some(leader) {
@@ -173,7 +172,7 @@ impl World {
         self.queue.after(lasts_us, Event::Review);
     }
 
-    /// The trouble has lasted long enough: what came of it?
+    /// Checks the outcome of the persistent fault.
     pub(super) fn end_trial(&mut self) -> Checked {
         let Trial::UnderWay { trouble, leader, term, newest, is_excused } = self.trial else {
             return Ok(());
@@ -191,16 +190,16 @@ impl World {
                         self.standing()
                     ));
                 }
-                self.trace.count("a leader apart from a follower went on");
+                self.trace.count("a leader partitioned from a follower continued");
             }
             Trouble::Unheard(node) => {
-                // What it said is lost. Who leads must hear of the newer term all the same.
+                // Its messages are lost, but the leader must still learn of the newer term.
                 let others = self.nodes.keys().copied().filter(|&other| other != node);
                 let links: Vec<Pair> = others.map(|other| Pair::new(node, other)).collect();
                 for link in links {
                     self.network.break_connection(link, &mut self.queue);
                 }
-                self.trace.count("a node that stood unheard came back");
+                self.trace.count("an isolated candidate reconnected");
             }
             Trouble::Deaf | Trouble::Alone | Trouble::Stalled(_) => {
                 let ill = if let Trouble::Stalled(stalled) = trouble { stalled } else { leader };
@@ -214,12 +213,12 @@ impl World {
                 }
                 self.trace.count(match trouble {
                     Trouble::Stalled(_) if self.checkers.newest_config().voters.len() == 1 => {
-                        "one of two went on without the one whose disk was stalled"
+                        "one of a pair removed a peer with a stalled disk"
                     }
-                    Trouble::Stalled(_) => "a leader with a stalled disk gave way",
-                    Trouble::Alone => "a lone leader gave way",
+                    Trouble::Stalled(_) => "a leader with a stalled disk was replaced",
+                    Trouble::Alone => "an isolated leader was replaced",
                     Trouble::Apart(_) | Trouble::Deaf | Trouble::Unheard(_) => {
-                        "a deaf leader gave way"
+                        "a leader that received nothing was replaced"
                     }
                 });
             }

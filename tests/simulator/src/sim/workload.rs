@@ -1,9 +1,8 @@
-//! The clients: accounts that register, join, send texts and files, edit, delete, mark, read and leave for good,
-//! and ask again under the same request id, at another node, until they have an answer.
+//! Simulated clients. They register, join, send messages and files, edit, delete, mark, read and delete their
+//! accounts. A request is retried with the same id on another node until it gets a response.
 //!
-//! A client keeps a few operations under way at once. Its sends are chained by `after_request`, so
-//! their order must survive every retry. Each answer is checked against the ledger, which holds the
-//! one effect that each request had when it was first folded.
+//! A client has several operations in flight. Its sends are chained by `after_request`, so their order must survive
+//! every retry. Each response is checked against the ledger, which records each request's one effect.
 
 mod channels;
 pub(super) mod uploads;
@@ -37,7 +36,7 @@ pub(super) const LOBBY: &str = "lobby";
 /// The token with which the first client registers as the owner.
 pub(super) const OWNER_TOKEN: [u8; 32] = [0xaa; 32];
 
-/// What a client does, or what happens to it.
+/// A client event.
 #[derive(Clone, Debug)]
 pub(crate) enum ClientEvent {
     /// It may begin something new.
@@ -58,10 +57,10 @@ pub(crate) struct Key {
     pub(crate) attempt: u32,
 }
 
-/// What a node says to an attempt.
+/// A node's response to an attempt.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Reply {
-    /// It stands in the log at this index, and came to this.
+    /// The write was committed at this index, with this outcome.
     Outcome { index: u64, outcome: Outcome },
     /// The state as of this index, and the lobby in it, for those who may see it.
     Read { folded: u64, lobby: Option<Seen<RequestId>> },
@@ -69,14 +68,14 @@ pub(crate) enum Reply {
     Again,
 }
 
-/// What is asked of a node.
+/// A request to a node.
 #[derive(Clone, Debug)]
 pub(crate) enum Demand {
     Write { request: RequestId, body: Bytes },
     Read { reader: Option<AccountId> },
 }
 
-/// All clients, and what they were told.
+/// All clients, and the responses that they received.
 #[derive(Debug)]
 pub(crate) struct Workload {
     rng: Rng,
@@ -89,7 +88,7 @@ pub(crate) struct Workload {
     known: u64,
     begun: u64,
     acknowledged: u64,
-    /// How many texts were written.
+    /// Number of message bodies generated.
     texts: u64,
     /// Messages that any client knows of.
     messages: Vec<MessageId>,
@@ -129,7 +128,7 @@ struct Operation {
     attempt: u32,
     begun_at: Micros,
     kind: Kind,
-    /// What every client together knew when this began: a read may not fall behind it.
+    /// The newest index known to any client at the start. A read must not return older state.
     known_at_begin: u64,
 }
 
@@ -139,7 +138,7 @@ enum Kind {
     Read { reader: Option<AccountId> },
 }
 
-/// What giving a write up would mean.
+/// The consequence of abandoning a write.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Rank {
     /// The client can do nothing without it.
@@ -241,7 +240,7 @@ impl Workload {
         self.acknowledged
     }
 
-    /// What an attempt asks for; none when the client no longer waits for it.
+    /// Returns an attempt's request, or `None` if the client no longer waits for it.
     pub(crate) fn demand(&self, key: Key) -> Option<Demand> {
         let operation = self.clients[key.client].under_way.get(&key.operation)?;
         if operation.attempt != key.attempt {
@@ -266,7 +265,7 @@ impl Workload {
         if actor.under_way.len() >= UNDER_WAY_MAX {
             return;
         }
-        // Registering and joining come first, one at a time. Who may not write, reads.
+        // Registering and joining come first, one at a time. A client whose write window is full reads instead.
         let window = if actor.is_in_lobby { self.window } else { 1 };
         let kind = if actor.writes() < window {
             self.draw(client, queue.now())
@@ -338,7 +337,7 @@ impl Workload {
                 self.try_again(key, queue);
                 Ok(())
             }
-            // Log time may lag behind while a wrong clock is among the few that are heard.
+            // Log time may lag while a wrong clock is among the few that respond.
             (
                 Reply::Outcome {
                     outcome: Err(Rejection::OutOfOrder | Rejection::RequestIdAhead),
@@ -398,14 +397,14 @@ impl Workload {
         let pause_us = u64::from(key.attempt.min(10)) * self.rng.below(10_000);
         let travel_us = pause_us + self.rng.within(50, 2_000);
         queue.after(travel_us, Event::Client(ClientEvent::Ask { key, node }));
-        // The last attempt ends with the operation: who waits longer has no room for the next ones.
+        // The last attempt times out with the operation; waiting longer would block later operations.
         let waited_us = self.clients[key.client].waited_us(key.operation, queue.now());
         let left_us = self.give_up_us.checked_sub(waited_us).filter(|_| self.quota.is_none());
         let patience_us = left_us.map_or(self.patience_us, |left| left.min(self.patience_us));
         queue.after(travel_us + patience_us, Event::Client(ClientEvent::Timeout { key }));
     }
 
-    /// What the client does next.
+    /// Draws the client's next operation.
     fn draw(&mut self, client: usize, now: Micros) -> Kind {
         let request = request_id(now, &mut self.rng);
         let Some((account, session)) = self.clients[client].session else {
@@ -443,7 +442,7 @@ impl Workload {
                 }
             },
             18 | 19 if !self.messages.is_empty() => self.change(),
-            // The first client stays, so that somebody can read what was said.
+            // The first client is never deleted, so that one account can read the history.
             20 if client > 0 && self.rng.chance(250) => {
                 // Nothing new until it is done.
                 rank = Rank::Needed;
@@ -459,7 +458,7 @@ impl Workload {
         write(request, Body::Act { account, session, action }, rank)
     }
 
-    /// Another text or none, for a message of anyone.
+    /// Edits or deletes a random message.
     fn change(&mut self) -> Action {
         let message = *self.rng.pick(&self.messages);
         if self.rng.chance(500) {
@@ -519,7 +518,7 @@ impl Client {
         self.session.map(|(account, _)| account)
     }
 
-    /// What an outcome means for what comes next.
+    /// Updates the client's state from an outcome.
     fn learn(&mut self, outcome: Outcome) {
         let Ok(Accepted { answer, .. }) = outcome else {
             return;

@@ -1,8 +1,8 @@
-//! One seed: a cluster, its clients, its faults, and the loop that moves virtual time.
+//! The main event loop of one seed: a cluster, its clients and its faults.
 //!
-//! A seed has two parts. In the storm faults strike by a mix that changes every few seconds, and
-//! only the laws are checked. Then everything heals, and within a bounded time the cluster must
-//! elect, finish every client's work and agree: every node folded to the same index and hash.
+//! A seed has two phases. During the "storm", faults are injected from a mix that changes every few seconds, and
+//! only safety invariants are checked. Then all faults heal, and within a time limit the cluster must elect a
+//! leader, finish all client work and converge to the same index and hash.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,16 +34,16 @@ const OPERATIONS_MIN: u64 = 100;
 const STORM_US_MAX: u64 = 120_000_000;
 /// Operations begun in each second of the storm, on average, at least.
 const OPERATIONS_PER_S: u64 = 20;
-/// What the cluster has to elect a leader, finish all work and agree, once healed.
+/// Time limit for a healed cluster to elect a leader, finish all work and converge.
 const RECOVERY_US_MAX: u64 = 10_000_000;
-/// And so much more, where whoever comes and goes is taken back later each time.
+/// Extra time for auto-shrinking clusters, which re-add a flapping node with increasing delay.
 const GROWTH_US_MAX: u64 = 20_000_000;
 /// Operations that are begun after the healing, at least.
 const RECOVERY_OPERATIONS: u64 = 20;
 /// More events than this in one seed are a loop that makes no progress.
 const EVENTS_MAX: u64 = 20_000_000;
 
-/// Something that happens at a time.
+/// A scheduled event.
 #[derive(Debug)]
 pub(crate) enum Event {
     Net(NetEvent),
@@ -63,12 +63,12 @@ pub(crate) enum Event {
         node: NodeId,
         life: u64,
     },
-    /// What keeps a node's history goes on.
+    /// The next step of a node's checkpoint worker.
     Keep {
         node: NodeId,
         life: u64,
     },
-    /// A node looks around.
+    /// A node's periodic work.
     Tick {
         node: NodeId,
         life: u64,
@@ -76,12 +76,12 @@ pub(crate) enum Event {
     Restart {
         node: NodeId,
     },
-    /// A node that was asked to stop has had its time.
+    /// The end of a node's graceful shutdown.
     Left {
         node: NodeId,
         life: u64,
     },
-    /// A full disk has room again.
+    /// A full disk has free space again.
     Room {
         node: NodeId,
     },
@@ -104,7 +104,7 @@ pub(crate) enum Event {
     Review,
 }
 
-/// Everything there is.
+/// The whole simulation state.
 #[derive(Debug)]
 pub(crate) struct World {
     pub(super) queue: Queue<Event>,
@@ -115,14 +115,14 @@ pub(crate) struct World {
     pub(super) checkers: Checkers,
     pub(super) levels: Levels,
     pub(super) survival: Survival,
-    /// Until then a command may switch a node off that somebody asked about.
+    /// Until this time, a pending fence command may power a node off.
     pub(super) commands_until: Micros,
     pub(super) trace: Trace,
     pub(super) mix: Mix,
     /// The number of the present mix.
     pub(super) act: u64,
     pub(super) faults: u64,
-    /// Those in force: which directions each blocks.
+    /// Active partitions, with the directions that each blocks.
     pub(super) partitions: BTreeMap<u64, Vec<(NodeId, NodeId)>>,
     pub(super) is_healed: bool,
     pub(super) trial: Trial,
@@ -130,14 +130,14 @@ pub(crate) struct World {
     /// Since then everything is well.
     pub(super) calm_since: Micros,
     begun_in_storm: u64,
-    /// The newest commit when the clients had no more to say.
+    /// The newest commit when the clients finished.
     pub(super) quiet_since: Option<u64>,
     is_over: bool,
-    /// Faults that are left out.
+    /// Disabled faults.
     pub(super) without: BTreeSet<Fault>,
     /// The storm ends at the latest then.
     storm_us: Option<u64>,
-    /// Less was asked for: little may happen.
+    /// Options restrict this seed, so the minimum-activity check is skipped.
     is_reduced: bool,
 }
 
@@ -186,7 +186,7 @@ impl World {
         }
     }
 
-    /// Live through the seed.
+    /// Runs the seed.
     pub(crate) fn run(&mut self) -> Checked {
         for node in self.nodes.keys().copied().collect::<Vec<_>>() {
             let first_start_us = self.rng.below(100_000);
@@ -208,10 +208,10 @@ impl World {
         self.last_checks()
     }
 
-    /// What came of it.
+    /// Builds the seed's report.
     pub(crate) fn report(&mut self, seed: u64, flags: String, violation: Option<String>) -> Report {
-        self.trace.add("messages lost, doubled or overtaken", self.network.mishaps);
-        self.trace.add("an operation was given up", self.workload.given_up());
+        self.trace.add("messages lost, duplicated or reordered", self.network.mishaps);
+        self.trace.add("an operation was abandoned", self.workload.given_up());
         self.trace.add("a split vote", self.checkers.split_votes());
         self.trace.add("operations acknowledged", self.workload.acknowledged());
         Report {
@@ -292,7 +292,7 @@ impl World {
         }
     }
 
-    /// When the node concerned goes on, if it is paused.
+    /// Returns when the event's node resumes, if it is paused.
     fn paused(&self, event: &Event) -> Option<Micros> {
         let node = match event {
             Event::Wake { node, .. }
@@ -387,7 +387,7 @@ impl World {
         }
     }
 
-    /// Is the storm over? Then heal. Is the recovery over? Then stop.
+    /// Heals all faults when the storm is over, and stops when recovery is complete.
     fn review(&mut self) -> Checked {
         let now = self.queue.now();
         if !self.is_healed {
@@ -418,7 +418,7 @@ impl World {
             return Ok(());
         }
         if !self.network.is_calm(now) {
-            // What the storm has delayed is still to come, and stands in the way of all behind it.
+            // Messages delayed by the storm are still in flight and block later ones.
             self.calm_since = now;
         }
         let growth_us = if self.survival == Survival::Never { 0 } else { GROWTH_US_MAX };
@@ -437,7 +437,7 @@ impl World {
         Ok(())
     }
 
-    /// Has every node folded everything that is committed? (Equal hashes are checked at the fold.)
+    /// Whether every member has folded all committed entries. Hashes are compared during the fold.
     fn agree(&self) -> bool {
         let newest = self.checkers.newest();
         let mut members = self.nodes.values().filter(|node| self.must_agree(node));
@@ -472,7 +472,7 @@ impl World {
         let newest = self.checkers.newest();
         for node in self.nodes.values().filter(|node| node.folded() == Some(newest)) {
             match self.check_history(node.id) {
-                // What nobody has read since it rotted.
+                // Corruption that no read has detected yet.
                 Err(Failure::Disk(wal::Error::Faulty { .. } | wal::Error::Rotten { .. }))
                     if node.damaged_at.is_some() => {}
                 Ok(()) => {}
@@ -486,7 +486,7 @@ impl World {
     }
 }
 
-/// Live through one seed and say what came of it. A panic counts as a broken law.
+/// Runs one seed and returns its report. A panic counts as a violation.
 pub(crate) fn live(seed: u64, options: &Options) -> Report {
     let mut world = World::new(seed, options);
     let violation = match panics::caught(|| world.run()) {

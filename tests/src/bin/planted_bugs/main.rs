@@ -1,10 +1,12 @@
-//! `cargo planted-bugs`: take the rules of consensus and the safeguards of the log away, one at a time,
-//! and see that a seed of the simulator breaks a law, or that a test fails.
+//! `cargo planted-bugs`: mutation tests. Removes one consensus rule or log safeguard at a time, and checks that a
+//! simulator seed or a test fails.
 //!
-//! What always holds: the working tree is only read. The chosen mutants are in one copy of it below the
-//! target directory, each behind a switch, and one is on at a time. A text that is not found exactly
-//! once, a copy that does not build, and what never ends are errors and never count as caught. With no
-//! mutant on, the first seeds must keep every law, and each test must pass.
+//! Invariants:
+//! - the working tree is never modified. All selected mutants are compiled into one copy under the target
+//!   directory, and a switch enables one at a time;
+//! - a pattern that does not match exactly once, a build failure and a timeout are errors, and never count as
+//!   caught;
+//! - with no mutant enabled, the first seeds and all tests must pass.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a program's output")]
 
@@ -28,7 +30,7 @@ use self::{
     seeds::Simulator,
 };
 
-/// As much of what a mutant breaks is printed.
+/// Maximum printed length of a violation.
 const LAW_CHARS: usize = 100;
 
 const USAGE: &str = "\
@@ -42,12 +44,12 @@ simulator must break a law, or a test fail.
   cargo planted-bugs --check    only whether the text that each one changes is still found: takes seconds,
                                 for whoever changes the cores or the log";
 
-/// How it went.
+/// The result of running one mutant.
 enum Verdict {
-    /// By what: a law, or a test.
+    /// The violation or test that caught it.
     Caught(String),
     Survived,
-    /// It was ended.
+    /// It timed out.
     Endless,
 }
 
@@ -74,7 +76,7 @@ fn main() -> ExitCode {
     match run(&chosen) {
         Ok(0) => ExitCode::SUCCESS,
         Ok(survivors) => {
-            eprintln!("{survivors} of {} survived: nothing sees them", chosen.len());
+            eprintln!("{survivors} of {} mutants survived", chosen.len());
             ExitCode::FAILURE
         }
         Err(problem) => {
@@ -89,17 +91,17 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
     consensus::MUTANTS.iter().chain(survival::MUTANTS).chain(forks::MUTANTS).chain(log::MUTANTS)
 }
 
-/// Those that stand for all others.
+/// Returns the representative subset that CI runs.
 fn gate() -> Vec<&'static Mutant> {
     all().filter(|mutant| GATE.contains(&mutant.name)).collect()
 }
 
-/// Does every one find its place?
+/// Checks that every mutant's pattern matches the source.
 fn check() -> ExitCode {
     let all: Vec<&Mutant> = all().collect();
     match planted(&all) {
         Ok(_) => {
-            println!("{} planted bugs find their place", all.len());
+            println!("all {} mutants match the source", all.len());
             ExitCode::SUCCESS
         }
         Err(problems) => {
@@ -117,8 +119,7 @@ fn planted(mutants: &[&Mutant]) -> Result<Changed, String> {
 /// Returns how many survived.
 fn run(chosen: &[&Mutant]) -> Result<usize, String> {
     let copy = Copy::of_the_tree("planted-bugs", &planted(chosen)?)?;
-    // Few seeds do not earn back that the simulator is built to be fast. Linked as a whole it would be a
-    // tenth faster, which no list earns back.
+    // The optimized build pays off only for many seeds. LTO would make it 10% faster, which never pays off.
     let fast = ["--profile", "sim", "--config", "profile.sim.lto=false"];
     let fast = [&fast[..], &["--config", "profile.sim.codegen-units=16"]].concat();
     let profile = if chosen.len() <= GATE.len() { &[] } else { &fast[..] };
@@ -132,9 +133,9 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
     let scenarios = has_scenarios.then(|| Scenarios::build(&copy, profile)).transpose()?;
     simulator.check()?;
     crashes.check(chosen.iter().filter_map(|mutant| mutant.crashes()))?;
-    println!("Without a mutant all is well; to see one that a seed catches:");
+    println!("All checks pass without mutants. To replay a mutant that a seed catches:");
     println!("  {}=MUTANT {} --seed N --trace\n", SWITCH, simulator.program.display());
-    println!("{:>4}  {:<28} {:<76} {:>4}  caught by", "trap", "mutant", "what was taken away", "s");
+    println!("{:>4}  {:<28} {:<76} {:>4}  caught by", "trap", "mutant", "removed rule", "s");
     let mut survivors = 0;
     for mutant in chosen {
         let start = Instant::now();
@@ -148,7 +149,7 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
         let by: String = match verdict {
             Verdict::Caught(by) => by.chars().take(LAW_CHARS).collect(),
             Verdict::Survived => "SURVIVED".to_owned(),
-            Verdict::Endless => "NEVER ENDS".to_owned(),
+            Verdict::Endless => "TIMED OUT".to_owned(),
         };
         let (trap, seconds) = (mutant.trap(), start.elapsed().as_secs());
         println!("{trap:>4}  {:<28} {:<76} {seconds:>4}  {by}", mutant.name, mutant.removed);
@@ -162,20 +163,19 @@ mod checks {
 
     use super::{all, gate, mutant::GATE, planted};
 
-    /// Of the 48 traps, so many are put back.
+    /// Minimum number of the 48 traps that have a mutant.
     const TRAPS_MIN: usize = 25;
 
-    /// A change of the code that a bug of the gate quotes fails here; of the others `cargo planted-bugs --check`
-    /// tells.
+    /// Fails when code that a CI mutant quotes has changed. `cargo planted-bugs --check` covers the other mutants.
     #[test]
-    fn every_bug_of_the_gate_finds_its_place() {
+    fn every_ci_mutant_matches_the_source() {
         let gate = gate();
         assert_eq!(gate.len(), GATE.len(), "each is in a list");
         assert!(!planted(&gate).unwrap().is_empty());
     }
 
     #[test]
-    fn the_names_differ_and_the_traps_are_many() {
+    fn mutant_names_are_unique_and_cover_enough_traps() {
         let names: BTreeSet<&str> = all().map(|mutant| mutant.name).collect();
         assert_eq!(names.len(), all().count());
         let traps: BTreeSet<u8> = all().filter_map(|mutant| mutant.trap).collect();

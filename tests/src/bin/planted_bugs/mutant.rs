@@ -1,16 +1,16 @@
-//! What a planted bug is, and what has to see it.
+//! The definition of a mutant and of the check that must catch it.
 
 use tests::mutation::Change;
 
-/// One rule or safeguard, taken away.
+/// The removal of one rule or safeguard.
 pub(super) struct Mutant {
-    /// Which of the 48 traps of consensus, for one of them.
+    /// The number of the trap that it reintroduces, if any.
     pub(super) trap: Option<u8>,
     pub(super) name: &'static str,
-    /// In words.
+    /// Description of the removed rule.
     pub(super) removed: &'static str,
     pub(super) caught: By,
-    /// In which crate, what is replaced, and by what: see `Change`.
+    /// The crate, the pattern and its replacement: see `Change`.
     pub(super) changes: &'static [(&'static str, &'static str, &'static str)],
 }
 
@@ -34,9 +34,9 @@ impl Mutant {
     }
 }
 
-/// One of each kind, for the gate: their texts alone have to be found there, and each is caught soon.
+/// The mutants that CI runs: one of each kind, each caught quickly. Only their patterns must match in CI.
 pub(super) const GATE: [&str; 15] = [
-    // Votes, what is durable, the log, members, damage.
+    // Votes, durability, the log, membership and corruption.
     "vote-before-fsync",
     "acknowledge-before-fsync",
     "truncate-always",
@@ -47,24 +47,24 @@ pub(super) const GATE: [&str; 15] = [
     "retry-applied-again",
     "time-of-the-node",
     "level-for-itself",
-    // The last survivor.
+    // The sole voter.
     "paused-is-off",
     // Forks.
     "fork-undetected",
-    // On the disk: checksums, order, damage, what lies behind the log.
+    // Storage: checksums, write order, corruption and the archive.
     "crc-seed",
     "directory-fsync",
     "header-crc",
     "archive-order",
 ];
 
-/// What has to catch it.
+/// The check that must catch a mutant.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum By {
-    /// One of the first so many seeds breaks a law.
+    /// One of this many first seeds violates an invariant.
     Seeds(u64),
-    /// This test of `replication` fails: what takes more to come together than so many seeds bring.
+    /// This `replication` test fails. Used for conditions too rare for the seeds to reach.
     Scenario(&'static str),
-    /// One of the crash tests fails whose names have this in them.
+    /// A crash test whose name contains this string fails.
     Crashes(&'static str),
 }

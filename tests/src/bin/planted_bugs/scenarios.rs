@@ -1,6 +1,6 @@
-//! Build the tests of `replication` in the copy, and run one of them.
+//! Builds the `replication` tests in the mutated copy and runs one of them.
 //!
-//! What always holds: without a mutant it has passed, so that only the mutant can be what fails it.
+//! Invariant: the test first passes without a mutant, so only the mutant can make it fail.
 
 use std::{path::PathBuf, process::Command, time::Duration};
 
@@ -34,7 +34,7 @@ impl Scenarios {
         })
     }
 
-    /// Does it? None: it never ends.
+    /// Whether the test passes; `None` on timeout.
     fn passes(&self, mutant: &str, scenario: &str) -> Result<Option<bool>, String> {
         let mut command = Command::new(&self.program);
         let ended = finish(command.arg(scenario).env(SWITCH, mutant), RUN_MAX)?;

@@ -1,4 +1,4 @@
-//! Run seeds of the copy's simulator until one breaks a law.
+//! Runs seeds of the mutated simulator until one violates an invariant.
 
 use std::{
     io::Read,
@@ -17,7 +17,7 @@ use super::Verdict;
 /// Seeds that have not come to an end by then never will: a thousand take five minutes.
 const RUN_MAX: Duration = Duration::from_secs(1_200);
 
-/// Seeds that must keep every law while no mutant is on.
+/// Number of seeds that must pass with no mutant enabled.
 const CLEAN_SEEDS: u64 = 20;
 
 /// The simulator with all mutants, none of them on.
@@ -25,32 +25,31 @@ pub(super) struct Simulator {
     pub(super) program: PathBuf,
 }
 
-/// How some seeds went.
+/// The result of running a range of seeds.
 enum Ran {
-    /// The first seed that broke a law, and which.
+    /// The first failing seed and its violation.
     Broke {
         seed: u64,
         law: String,
     },
     Kept,
-    /// They were ended.
+    /// The run timed out.
     Endless,
 }
 
 impl Simulator {
-    /// Without a mutant every law is kept.
+    /// Checks that the seeds pass without a mutant.
     pub(super) fn check(&self) -> Result<(), String> {
         match self.run(None, 0..CLEAN_SEEDS)? {
             Ran::Kept => Ok(()),
             Ran::Broke { seed, law } => {
-                Err(format!("seed {seed} breaks a law without any mutant: {law}"))
+                Err(format!("seed {seed} fails without any mutant: {law}"))
             }
             Ran::Endless => Err("without any mutant the seeds never end".to_owned()),
         }
     }
 
-    /// Run seeds from 0 on, with a mutant, until one breaks a law. One that does so without the mutant as
-    /// well proves nothing about it.
+    /// Runs seeds from 0 with a mutant until one fails. A seed that also fails without the mutant is skipped.
     pub(super) fn judge(&self, mutant: &str, seeds: u64) -> Result<Verdict, String> {
         let mut first = 0;
         loop {
@@ -84,7 +83,7 @@ impl Simulator {
     }
 }
 
-/// What a program says, and how it ends; none when it has to be ended.
+/// Returns a program's output and exit status, or `None` if it times out and is killed.
 pub(super) fn finish(
     command: &mut Command,
     within: Duration,
@@ -109,14 +108,14 @@ pub(super) fn finish(
         drop(child.wait());
         return Ok(None);
     };
-    let said = said.map_err(|error| format!("what {program} says: {error}"))?;
-    let status = child.wait().map_err(|error| format!("the end of {program}: {error}"))?;
+    let said = said.map_err(|error| format!("cannot read the output of {program}: {error}"))?;
+    let status = child.wait().map_err(|error| format!("cannot wait for {program}: {error}"))?;
     Ok(Some((said, status)))
 }
 
 fn first_violation(report: &str) -> Option<(u64, String)> {
     let mut broken = report.lines().filter_map(|line| {
-        let (seed, law) = line.strip_prefix("seed ")?.split_once(" broke a law: ")?;
+        let (seed, law) = line.strip_prefix("seed ")?.split_once(" violated an invariant: ")?;
         Some((seed.parse().ok()?, law.to_owned()))
     });
     broken.next()

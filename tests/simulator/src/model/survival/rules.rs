@@ -1,4 +1,4 @@
-//! What can be taken away from the rules, and how far a search goes.
+//! The rules that can be dropped, and the search bounds.
 
 use std::fmt;
 
@@ -10,29 +10,29 @@ use super::{
 /// One rule less, or one step more. Each must lead to a violation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Naive {
-    /// A leader that hears nobody goes on alone, whatever the mode.
+    /// A leader that receives no messages becomes sole voter, in any mode.
     TrustsItsEars,
-    /// Either of a pair goes on alone, without proof.
+    /// Either node of a pair becomes sole voter without proof.
     EitherOfAPair,
-    /// The leader of a pair goes on alone before the pair is committed.
+    /// The leader of a pair becomes sole voter before the pair is committed.
     PairNotCommitted,
-    /// Of a fenced pair the leader leaves the other one out without proof: an operator wants it.
+    /// The leader of a fenced pair removes its peer without proof, at an operator's request.
     FencedWithoutProof,
-    /// The right comes with the entry: whoever holds the fenced pair has it.
+    /// Any node whose log contains the fenced configuration has the solo right.
     RightByHolding,
-    /// The right outlives a start.
+    /// The solo right survives a restart.
     RightOutlivesAStart,
-    /// Words and votes pass between both from the question to the step.
+    /// Messages and votes are still exchanged between the fence request and the change.
     WordMeanwhile,
     /// A node that only pauses is taken for dead.
     PausedForDead,
-    /// A node that gave its word that it makes nothing durable keeps its right all the same.
+    /// A node keeps its solo right after giving consent.
     KeepsRightAfterWord,
-    /// It gives it up, and gets it back from a commit or a leader under the same configuration.
+    /// A node waives its right, but regains it under the same configuration.
     RegainsRightAfterWord,
-    /// The word outlives a start of who gave it.
+    /// Consent survives a restart of the node that gave it.
     WordOutlivesAStart,
-    /// The word outlives the configuration that it was given in.
+    /// Consent outlives the configuration in which it was given.
     WordOutlivesItsPair,
     /// From a majority straight to an armed pair.
     ArmsAMajority,
@@ -74,7 +74,7 @@ impl Naive {
         Self::ArmsTheNewcomer,
     ];
 
-    /// Does it take this step, which the quorums forbid?
+    /// Whether this variant makes a transition that the quorums forbid.
     pub(super) fn takes(self, old: Config, new: Config) -> bool {
         let [before, after] = [old, new].map(|config| config.voters().len());
         let [was_armed, is_armed] = [old, new].map(|config| config.survivor().is_some());
@@ -128,12 +128,12 @@ impl Naive {
     }
 }
 
-/// How far a search goes.
+/// Search bounds.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
     /// Nodes, voters or not.
     pub nodes: usize,
-    /// The first so many of them vote at first.
+    /// Number of initial voters.
     pub voters: usize,
     /// Elections.
     pub terms: u8,
@@ -152,10 +152,10 @@ impl Bounds {
         Self { nodes, voters: nodes, terms, entries, at_once: false, more: false }
     }
 
-    /// Is there room for these in the model?
+    /// Checks that the bounds fit the model's fixed-size state.
     ///
     /// # Errors
-    /// In words, when there is not.
+    /// A message that lists the limits.
     pub fn check(&self) -> Result<(), String> {
         let (terms, entries) = ((self.terms, TERMS_MAX), (self.entries, ENTRIES_MAX));
         check_room((self.nodes, self.voters), terms, entries)

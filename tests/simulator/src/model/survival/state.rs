@@ -1,16 +1,16 @@
-//! What is remembered of each node: its disk, and what ends with its process.
+//! Per-node state, durable and volatile.
 //!
-//! What always holds: unused room is zero, and so is what a leader knows at whoever does not lead.
+//! Invariant: unused slots are zero, as are the leader-only fields of a non-leader.
 
 use super::super::{
     state::{Config, Log as LogOf, NODES_MAX, Set, number},
     symmetry::{Naming, mixed},
 };
 
-/// Marks a word that was given before the last start: only who takes that for a word counts it.
+/// Marks consent given before the last restart. Only a naive variant accepts it.
 const OLD: u8 = 1 << 7;
 
-/// As many entries and terms fit.
+/// Capacity of the state.
 pub(super) const ENTRIES_MAX: usize = 12;
 pub(super) const TERMS_MAX: usize = 15;
 
@@ -21,21 +21,21 @@ pub(super) struct Node {
     pub(super) term: u8,
     /// Its vote in this term is given.
     pub(super) voted: bool,
-    /// Empty when it does not stand.
+    /// Empty unless the node is a candidate.
     pub(super) votes: Set,
     pub(super) log: Log,
-    /// How many of its last entries a leader has sent and does not have on its disk yet.
+    /// Number of trailing entries that the leader has sent but not yet synced.
     pub(super) behind: u8,
     pub(super) leads: bool,
-    /// What each node acknowledged to this leader.
+    /// The index that each node acknowledged to this leader.
     pub(super) matched: [u8; NODES_MAX],
-    /// What it committed as the leader of this term.
+    /// The commit index as leader of this term.
     pub(super) commit: u8,
-    /// The index of the fenced configuration under which this process may go on alone; 0 is none.
+    /// Index of the fenced configuration under which this process has the solo right; 0 if none.
     pub(super) right: u8,
-    /// The one under which it gave that up for good, with a word to the other one; 0 is none.
+    /// Index of the configuration under which it permanently waived that right by giving consent; 0 if none.
     pub(super) gave: u8,
-    /// The node that it knows to have been off since it asked, counted from 1; 0 is nobody.
+    /// The node proven down since the fence request, counted from 1; 0 if none.
     pub(super) proof: u8,
 }
 
@@ -48,7 +48,7 @@ pub(super) struct State {
 }
 
 impl Node {
-    /// It follows from now on: all that it has is on its disk before it says anything.
+    /// Becomes a follower, which syncs its whole log before responding.
     pub(super) fn follow(&mut self) {
         (self.leads, self.votes, self.behind, self.commit) = (false, Set::default(), 0, 0);
         self.matched = [0; NODES_MAX];
@@ -65,12 +65,12 @@ impl Node {
         }
     }
 
-    /// Under which configuration did this process give up its right?
+    /// Returns the configuration under which this process waived its right.
     pub(super) const fn gave(&self) -> u8 {
         if self.gave & OLD == 0 { self.gave } else { 0 }
     }
 
-    /// And one before it?
+    /// The same for an earlier process of this node.
     pub(super) const fn gave_once(&self) -> u8 {
         if self.gave & OLD == 0 { 0 } else { self.gave ^ OLD }
     }
@@ -109,12 +109,11 @@ impl State {
         entries(&state.committed, 1, bytes);
     }
 
-    /// What two states may differ in and yet have the same future:
-    /// - the terms of entries that are committed and that no log contradicts, but for the last one: the order
-    ///   of the vote rule is that of their places. A leader that has yet to commit its own knows them by it;
-    /// - configurations before the newest one that every node has for good;
-    /// - how far a leader committed, once it is known whether that is an entry of its own, and the
-    ///   configuration in force.
+    /// Erases differences that cannot affect future behavior:
+    /// - the terms of committed entries that no log contradicts, except the last, since the vote rule orders them
+    ///   by index. A leader that has not committed an entry of its own still needs the term to recognize one;
+    /// - configurations older than the newest one that every node has permanently;
+    /// - a leader's exact commit index, beyond whether it covers an entry of its term and the active configuration.
     fn without_the_past(&self, nodes: usize) -> Self {
         let mut state = *self;
         let (mut settled, mut held) = (self.committed.len().saturating_sub(1), u8::MAX);
@@ -153,8 +152,8 @@ impl State {
         state
     }
 
-    /// What tells nodes apart without their numbers: what each is itself, and what the others have to do
-    /// with it. That two have one key by chance costs a detour and no more.
+    /// Returns an identity-independent key per node, from its own state and its relations to the others. A
+    /// collision only costs a redundant visit.
     fn keys(&self, nodes: usize) -> [u64; NODES_MAX] {
         let mut keys = [0; NODES_MAX];
         let own: [u64; NODES_MAX] =

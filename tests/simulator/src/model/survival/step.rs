@@ -1,4 +1,4 @@
-//! What may happen next, and what it does.
+//! The transitions of the sole-voter model.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ use super::{
 /// One step.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Step {
-    /// A node stands in its next term, and leads it if nobody else is needed.
+    /// A node campaigns in its next term, and wins if it needs no other vote.
     Stand {
         node: usize,
     },
@@ -25,7 +25,7 @@ pub(super) enum Step {
         node: usize,
         candidate: usize,
     },
-    /// A whole election: just those vote who are needed.
+    /// A whole election, with a minimal set of voters.
     Elect {
         node: usize,
         term: u8,
@@ -35,7 +35,7 @@ pub(super) enum Step {
     Sync {
         node: usize,
     },
-    /// A node has the log of this leader on disk up to here, and says so.
+    /// A node persists this leader's log up to `end` and acknowledges it.
     Accept {
         node: usize,
         leader: usize,
@@ -46,21 +46,20 @@ pub(super) enum Step {
         node: usize,
         config: Config,
     },
-    /// It appends the step to one voter, itself, under the rules for that.
+    /// The leader appends a configuration with itself as sole voter.
     GoAlone {
         node: usize,
     },
-    /// A node asks about the other one, and that is off: the answer is there. It may start again.
+    /// A node fences its peer successfully. The peer may restart afterwards.
     Prove {
         node: usize,
     },
-    /// The other one gives its word that it makes nothing durable, and its right up with it. Or this node
-    /// takes an old word for one: only naive ones do.
+    /// The peer consents and waives its solo right. With `is_old`, a naive node accepts stale consent.
     Word {
         node: usize,
         is_old: bool,
     },
-    /// The other one is heard: the question is void, or no longer matters.
+    /// A message from the peer arrives, which cancels the fence request or makes it irrelevant.
     Hear {
         node: usize,
     },
@@ -216,14 +215,14 @@ impl Model {
         self.in_force(state, node).1.other(node)
     }
 
-    /// May this process go on alone once it has proof?
+    /// Whether this process may become sole voter once it has proof.
     fn has_right(&self, state: &State, node: usize) -> bool {
         let (at, config) = self.in_force(state, node);
         let right = state.nodes[node].right == at || self.lacks(Naive::RightByHolding);
         config.is_fenced() && right && config.voters().contains(node)
     }
 
-    /// By whose quorums is a node elected now? By its own alone, with right and proof.
+    /// Returns the configuration that elects this node: only itself, if it has the right and proof.
     fn electing(&self, state: &State, node: usize) -> Config {
         let config = self.in_force(state, node).1;
         let either = self.lacks(Naive::EitherOfAPair) && config.other(node).is_some();
@@ -233,7 +232,7 @@ impl Model {
         config
     }
 
-    /// Does nothing pass between these two, because one has asked about the other?
+    /// Whether a fence request blocks messages between these two nodes.
     fn is_silent(&self, state: &State, one: usize, two: usize) -> bool {
         let asked = |node: usize, other: usize| state.nodes[node].has_proof_of(other);
         !self.lacks(Naive::WordMeanwhile) && (asked(one, two) || asked(two, one))
@@ -300,8 +299,8 @@ impl Model {
         }
     }
 
-    /// A node that gives its word has this very configuration in force, and never takes the word back: so it may
-    /// come late and more than once. But nothing comes from a process whose successor this node has heard of.
+    /// A consenting node has the same active configuration and never retracts, so consent may arrive late or twice.
+    /// It never arrives from a process whose successor this node has already seen.
     fn words(&self, state: &State, node: usize, steps: &mut Vec<Step>) {
         let (at, config) = self.in_force(state, node);
         let Some(other) = config.other(node) else { return };
@@ -326,7 +325,7 @@ impl Model {
         }
     }
 
-    /// May it get the right under this configuration, or did it give that up?
+    /// Whether the node can still gain the right under this configuration.
     fn may_regain(&self, node: &Node, at: u8) -> bool {
         node.gave() != at || self.lacks(Naive::RegainsRightAfterWord)
     }
@@ -381,7 +380,7 @@ impl Model {
         steps.extend(next.map(|next| Step::Append { node, config: *next }));
     }
 
-    /// Is a candidate elected by now? It begins with an entry of its own.
+    /// Makes the candidate leader if it has a quorum, and appends its first entry.
     fn count(&self, state: &mut State, node: usize) -> Option<Violation> {
         if !self.quorums.elects(self.electing(state, node), state.nodes[node].votes) {
             return None;
@@ -403,7 +402,7 @@ impl Model {
         self.commit(state, node)
     }
 
-    /// Does this leader give the other one a right that it does not have, once both are the same up to `end`?
+    /// Whether this leader grants `node` the solo right once their logs match up to `end`.
     fn tells_right(&self, state: &State, leader: usize, node: usize, end: u8) -> bool {
         let (at, config) = self.in_force(state, leader);
         let follower = &state.nodes[node];
@@ -488,17 +487,17 @@ fn lacks_committed(state: &State, leader: usize) -> Option<Violation> {
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Stand { node } => write!(f, "n{} stands in its next term", node + 1),
+            Self::Stand { node } => write!(f, "n{} campaigns in its next term", node + 1),
             Self::Vote { node, candidate } => {
                 write!(f, "n{} votes for n{}", node + 1, candidate + 1)
             }
             Self::Elect { node, term, votes } => {
                 let votes = Config::new(*votes, None);
-                write!(f, "n{} stands in term {term} with the votes of {votes}", node + 1)
+                write!(f, "n{} campaigns in term {term} with the votes of {votes}", node + 1)
             }
             Self::Sync { node } => write!(f, "the log of n{} is durable", node + 1),
             Self::Accept { node, leader, end } => {
-                write!(f, "n{} has the log of n{} up to {end}, and says so", node + 1, leader + 1)
+                write!(f, "n{} acknowledges the log of n{} up to {end}", node + 1, leader + 1)
             }
             Self::Append { node, config } if config.is_none() => {
                 write!(f, "n{} appends an entry", node + 1)
@@ -506,21 +505,21 @@ impl fmt::Display for Step {
             Self::Append { node, config } => {
                 write!(f, "n{} appends the configuration {config}", node + 1)
             }
-            Self::GoAlone { node } => write!(f, "n{} appends that it goes on alone", node + 1),
+            Self::GoAlone { node } => write!(f, "n{} appends a configuration with itself as sole voter", node + 1),
             Self::Prove { node } => {
-                write!(f, "n{} asks about the other one, which was off just then", node + 1)
+                write!(f, "n{} fences its peer", node + 1)
             }
             Self::Word { node, is_old: false } => {
                 write!(
                     f,
-                    "n{} has the word of the other one that it makes nothing durable",
+                    "n{} receives its peer's consent",
                     node + 1
                 )
             }
             Self::Word { node, is_old: true } => {
-                write!(f, "n{} takes an old word of the other one for a new one", node + 1)
+                write!(f, "n{} accepts stale consent from its peer", node + 1)
             }
-            Self::Hear { node } => write!(f, "n{} hears the other one", node + 1),
+            Self::Hear { node } => write!(f, "n{} receives a message from its peer", node + 1),
             Self::Crash { node } => write!(f, "n{} crashes and comes back", node + 1),
         }
     }

@@ -1,4 +1,4 @@
-//! Each law can be broken, and keeping it is no violation.
+//! Each checker detects its violation and accepts valid behavior.
 
 use election::{Index, NodeId, StoreId, VoterId};
 use replication::{ClusterConfig, Mode, Settings};
@@ -17,13 +17,13 @@ fn log(terms: &[u64]) -> Image {
     Image { entries, ..Image::default() }
 }
 
-/// The laws of a cluster of so many.
+/// Returns the checkers for a cluster of `size` nodes.
 fn cluster(size: u64) -> Checkers {
     let ids: Vec<NodeId> = (1..=size).map(NodeId).collect();
     Checkers::new(&genesis(&ids, Settings::default()))
 }
 
-/// What is durable on nodes 1, 2, 3 ...
+/// Returns a durability predicate for the logs of nodes 1, 2, 3 ...
 fn on(logs: &[&Image]) -> impl Fn(NodeId, u64, Mark) -> bool {
     move |node, index, mark| {
         let log = logs.get(usize::try_from(node.0 - 1).unwrap());
@@ -109,7 +109,7 @@ fn members_change_one_at_a_time() {
 }
 
 #[test]
-fn who_goes_on_alone_waits_for_no_commit() {
+fn becoming_sole_voter_waits_for_no_commit() {
     let alone = |node: NodeId| {
         let solo = genesis(&[node], Settings::default());
         ClusterConfig { predecessor: Index(3), ..solo }

@@ -17,7 +17,7 @@ pub(super) const SECTOR: u64 = SECTOR_BYTES as u64;
 
 const ZEROS: [u8; SECTOR_BYTES] = [0; SECTOR_BYTES];
 
-/// What a sector holds, shared by everything that holds it. Zeros are `None` everywhere.
+/// A sector's contents, shared between copies. All-zero sectors are represented as `None`.
 pub(super) type Sector = Arc<Block>;
 
 #[derive(Debug)]
@@ -26,14 +26,14 @@ pub(super) struct Block {
     hash: u64,
 }
 
-/// What a crash keeps of something that was not synced.
+/// The version of unsynced data that survives a crash.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Kept {
-    /// What the last sync left.
+    /// The last synced version.
     Old,
     /// This one of the versions since.
     Version(usize),
-    /// Anything: what this seed gives.
+    /// Garbage generated from this seed.
     Garbage(u64),
 }
 
@@ -41,17 +41,17 @@ pub(super) enum Kept {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inode {
     durable: BTreeMap<u64, Sector>,
-    /// What a durable sector held before it was last synced with something else, if not zeros.
+    /// Each durable sector's previous contents, unless they were zeros.
     previous: BTreeMap<u64, Sector>,
     /// Each version of a sector since the last sync; the last is the one that reads see.
     unsynced: BTreeMap<u64, Vec<Option<Sector>>>,
-    /// What reads see and no sync will write.
+    /// Cached data that reads see but no sync will write.
     unwritable: BTreeMap<u64, Option<Sector>>,
     /// Sectors that cannot be read until they are written.
     unreadable: BTreeSet<u64>,
     durable_len: u64,
     unsynced_lens: Vec<u64>,
-    /// How far it was ever written: what it takes of the disk's room.
+    /// The highest offset ever written, which counts against the disk's capacity.
     pub(super) allocated: u64,
     /// Over all durable sectors.
     hash: u64,
@@ -131,7 +131,7 @@ impl Inode {
         }
     }
 
-    /// The disk says it has written this, and has not: the cache alone shows it.
+    /// Simulates a lost write: only the cache has the data.
     pub(super) fn lose(&mut self, bytes: &[u8], offset: u64) {
         self.grow(offset + bytes.len() as u64);
         for (sector, new) in self.overlaid(bytes, offset) {
@@ -178,7 +178,7 @@ impl Inode {
         self.allocated = self.allocated.min(len);
     }
 
-    /// Has a sync anything to do?
+    /// Whether nothing is unsynced.
     pub(super) fn is_synced(&self) -> bool {
         self.unsynced.is_empty() && self.unsynced_lens.is_empty()
     }
@@ -203,15 +203,14 @@ impl Inode {
         }
     }
 
-    /// What a crash may leave in more than one way: the sectors, each with its versions since the last
-    /// sync, and the lengths.
+    /// Returns the unsynced sectors with their version counts, and the number of unsynced lengths.
     pub(super) fn unsettled(&self) -> (impl Iterator<Item = (u64, usize)>, usize) {
         let sectors = self.unsynced.iter().map(|(&sector, versions)| (sector, versions.len()));
         (sectors, self.unsynced_lens.len())
     }
 
-    /// Power fails: `keep` is asked for each unsynced sector in order and then, when it is not settled,
-    /// for the length; it is told how many versions there are.
+    /// Simulates a power failure. Calls `keep` with the version count of each unsynced sector in order, and then of
+    /// the length if it is unsynced.
     pub(super) fn crash(&mut self, keep: &mut impl FnMut(Unsynced, usize) -> Kept) {
         self.unwritable.clear();
         for (sector, versions) in std::mem::take(&mut self.unsynced) {
@@ -234,7 +233,7 @@ impl Inode {
         self.allocated = self.allocated.min(self.durable_len);
     }
 
-    /// A value that differs where what is durable differs.
+    /// Returns a hash of the durable contents.
     pub(super) fn image(&self) -> u64 {
         let spoiled = self.unreadable.iter().map(|&sector| mix(!sector));
         spoiled.fold(self.hash ^ mix(self.durable_len), |image, sector| image ^ sector)
@@ -273,7 +272,7 @@ impl Inode {
         self.unwritable.retain(|sector, _| !sectors.contains(sector));
     }
 
-    /// Does the cache show something that is not on the disk?
+    /// Whether the cache holds no lost writes.
     pub(super) fn is_honest(&self) -> bool {
         self.unwritable.is_empty()
     }
@@ -285,7 +284,7 @@ impl Inode {
     }
 }
 
-/// What a crash decides about.
+/// The kind of unsynced data.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Unsynced {
     Sector,

@@ -1,4 +1,4 @@
-//! The disk keeps what it promised, and everything that can go wrong with it does.
+//! Tests of the simulated disk's guarantees and of each fault.
 
 use std::collections::BTreeSet;
 
@@ -140,7 +140,7 @@ fn a_name_and_a_length_are_lost_or_kept_each_on_its_own() {
 }
 
 #[test]
-fn a_file_cut_short_reads_as_zeros_beyond() {
+fn truncated_range_reads_as_zeros() {
     let disk = with_file();
     let file = disk.io().open("f").unwrap();
     file.set_len(SECTOR).unwrap();
@@ -203,7 +203,7 @@ fn after_a_failed_sync_the_cache_shows_what_is_not_on_the_disk() {
 }
 
 #[test]
-fn a_full_disk_refuses_what_needs_room_and_nothing_else() {
+fn full_disk_rejects_only_writes_that_allocate() {
     let disk = with_file();
     disk.set_room(Some(5 * SECTOR));
     let io = disk.io();
@@ -224,7 +224,7 @@ fn a_full_disk_refuses_what_needs_room_and_nothing_else() {
 }
 
 #[test]
-fn a_rotten_sector_differs_in_one_bit_or_is_zero() {
+fn corruption_flips_a_bit_or_zeroes_a_sector() {
     let disk = with_file();
     disk.corrupt("f", SECTOR, 0x80);
     disk.zero_sector("f", 2);
@@ -248,7 +248,7 @@ fn a_spoiled_sector_cannot_be_read_until_it_is_written() {
     assert_eq!(firsts(&disk), [1, 0, 1, 1]);
 }
 
-/// Told after the fact, and while it happens.
+/// Injected both afterwards and during the write.
 #[test]
 fn a_lost_write_leaves_what_was_there() {
     let disk = with_file();
@@ -266,7 +266,7 @@ fn a_lost_write_leaves_what_was_there() {
 }
 
 #[test]
-fn a_misdirected_write_lands_elsewhere_and_its_own_place_keeps_what_it_held() {
+fn misdirected_write_leaves_its_target_unchanged() {
     let disk = with_file();
     write(&disk, 2, 0, 1);
     sync(&disk);
@@ -293,7 +293,7 @@ fn a_stale_read_shows_what_was_there_before_the_newest_sync() {
 }
 
 #[test]
-fn a_fork_goes_its_own_way() {
+fn forked_disk_is_independent() {
     let disk = with_file();
     let fork = disk.fork(1);
     write(&fork, 2, 0, 4);
@@ -305,7 +305,7 @@ fn a_fork_goes_its_own_way() {
 }
 
 #[test]
-fn the_power_is_off_after_the_call_that_it_went_in() {
+fn all_calls_fail_after_a_power_cut() {
     let disk = with_file();
     disk.cut_power_after(1);
     let io = disk.io();

@@ -1,4 +1,4 @@
-//! The state of the simulated disk: names, files, and what is planned to go wrong.
+//! The state of the simulated disk: names, files and pending faults.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,7 +15,7 @@ use super::{
 #[derive(Clone, Debug)]
 pub(super) struct Volume {
     pub(super) random: Random,
-    /// Which process may use it; counts ends.
+    /// The generation of the process that may use the disk.
     pub(super) process: u64,
     /// By number. Forks share a file until one of them writes to it.
     pub(super) files: BTreeMap<u64, Arc<Inode>>,
@@ -30,15 +30,15 @@ pub(super) struct Volume {
     pub(super) garbage: bool,
     pub(super) room: Option<u64>,
     pub(super) power_cut: Option<u64>,
-    /// How many calls of a kind go well before one does not.
+    /// Per kind of call: how many succeed before the fault is injected.
     pub(super) planned: BTreeMap<Call, (u64, Fault)>,
 }
 
-/// How a call goes.
+/// The outcome of a call.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Fate {
     Succeeds,
-    /// The power goes: it fails, and what it did is for the crash to decide.
+    /// The power fails during the call. The crash decides which of its effects survive.
     Cut,
     Strikes(Fault),
 }
@@ -76,7 +76,7 @@ impl Volume {
     /// Power fails; what is kept is drawn.
     pub(super) fn crash(&mut self) {
         let mut random = self.random;
-        // Most crashes are all or nothing somewhere; a fair coin for each sector never is.
+        // Real crashes often keep almost all or almost nothing, which a fair coin per sector would rarely produce.
         let keep_percent = [0, 10, 50, 90, 100][random.below(5)];
         let garbage = self.garbage;
         let mut draw = |what, versions| {
@@ -157,7 +157,7 @@ impl Volume {
         self.files.retain(|inode, _| reachable.contains(inode));
     }
 
-    /// A value that differs where what is durable differs. Means something only while all is synced.
+    /// Returns a hash of the durable contents. Valid only while everything is synced.
     pub(super) fn image(&self) -> u64 {
         let files =
             self.names.iter().filter_map(|(name, inode)| Some((name, self.files.get(inode)?)));
@@ -220,12 +220,12 @@ impl Volume {
         self.unsynced_names.remove(name);
     }
 
-    /// Would a file, this or a new one, with this many bytes fit?
+    /// Whether this file, or a new one, fits with `allocated` bytes.
     pub(super) fn has_room(&self, inode: Option<u64>, allocated: u64) -> bool {
         self.room.is_none_or(|room| self.taken_bytes(inode) + allocated <= room)
     }
 
-    /// What all files take, or all others.
+    /// Returns the bytes allocated by all files except `without`.
     pub(super) fn taken_bytes(&self, without: Option<u64>) -> u64 {
         let others = self.names.values().filter(|&&other| Some(other) != without);
         others.filter_map(|other| self.files.get(other)).map(|file| file.allocated).sum()

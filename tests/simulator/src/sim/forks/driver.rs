@@ -34,7 +34,7 @@ pub(super) enum ProcessEvent {
     FenceReports(NodeId),
 }
 
-/// What lives from a start to a stop.
+/// The volatile state of a running node.
 #[derive(Debug)]
 pub(super) struct Process {
     pub(super) me: VoterId,

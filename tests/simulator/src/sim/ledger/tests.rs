@@ -1,4 +1,4 @@
-//! Each promise to a client can be broken, and keeping it is no violation.
+//! Each client guarantee detects its violation and accepts valid behavior.
 
 use chat::{
     Accepted, AccountId, Action, Answer, Body, Command, ConversationId, MessageId, Outcome,
@@ -44,7 +44,7 @@ fn a_second_effect_is_a_violation() {
 }
 
 #[test]
-fn a_refusal_is_for_good_unless_it_was_out_of_order() {
+fn rejection_is_final_unless_out_of_order() {
     let mut ledger = Ledger::default();
     ledger.folded(4, &send(1), Err(Rejection::OutOfOrder)).unwrap();
     ledger.folded(5, &send(1), sent(5, 1, false)).unwrap();
@@ -83,7 +83,7 @@ fn a_message_before_its_predecessor_is_a_violation() {
 }
 
 #[test]
-fn an_acknowledgement_tells_what_happened() {
+fn acknowledgement_must_match_the_effect() {
     let mut ledger = Ledger::default();
     ledger.acknowledged(request(1), 5, sent(5, 1, false)).unwrap_err();
     ledger.folded(5, &send(1), sent(5, 1, false)).unwrap();

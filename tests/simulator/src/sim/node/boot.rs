@@ -1,5 +1,5 @@
-//! How a simulated node starts: as a real one does, from what its disk holds, which is compared with what
-//! it may hold.
+//! Startup of a simulated node: recovers from its disk like a real node, and checks the result against the shadow
+//! log.
 
 use std::collections::VecDeque;
 
@@ -18,7 +18,7 @@ use crate::sim::{
     survival::Proving,
 };
 
-/// Where the fold begins.
+/// The starting point of the fold.
 #[derive(Debug)]
 struct Start {
     at: EntryId,
@@ -148,7 +148,7 @@ impl Node {
             .or_else(|Violation(reason)| law(format!("node {node}: {reason}")))
     }
 
-    /// The log goes on behind the checkpoint `at`, and so does its shadow.
+    /// Continues the log and its shadow after the checkpoint `at`.
     fn follow(
         &mut self,
         log: Log,

@@ -1,4 +1,4 @@
-//! What a replica may ask for, and what a crash may leave.
+//! Tests of the operations that the shadow accepts, and of the crash results that it allows.
 
 use bytes::Bytes;
 use election::Ticket;
@@ -74,7 +74,7 @@ fn a_restart_counts_what_was_lost() {
 }
 
 #[test]
-fn what_was_cut_comes_back_only_where_damage_took_the_cut() {
+fn truncated_entries_reappear_only_after_corruption() {
     let ops = [append(1, 1), append(2, 1), Op::TruncateAfter(1), append(2, 2), append(3, 2)];
     let mut found = asked(&ops[..2]).asked;
     found.is_end_unknown = true;

@@ -1,5 +1,5 @@
-//! The files of the clients: begun, brought in two pieces, of which the second takes the place of the first, and then
-//! sent or given up.
+//! Simulated uploads: started, sent in two chunks of which the second overwrites the first, then attached or
+//! abandoned.
 
 use chat::{
     Action, Body, Bytes, FileAct, FileId, NewFile, Piece, Place, Posting, RequestId, Target,
@@ -9,7 +9,7 @@ use super::{Kind, LOBBY, Rank, Workload, write};
 use crate::sim::erasure::named;
 
 const FILE_BYTES: usize = 90;
-/// What the first piece has.
+/// Size of the first chunk.
 const SHORT_BYTES: usize = 40;
 
 /// A file, and how much of it has come.
@@ -18,7 +18,7 @@ pub(super) type Upload = (FileId, u64);
 impl Workload {
     /// The next step of a client's file. Until it is answered the client knows of none.
     pub(super) fn draw_file(&mut self, client: usize, request: RequestId) -> Kind {
-        let (account, session) = self.clients[client].session.expect("who has none registers");
+        let (account, session) = self.clients[client].session.expect("a client without a session registers first");
         let act = |act| Body::Act { account, session, action: Action::File(act) };
         let (body, rank) = match self.clients[client].upload.take() {
             None => {
@@ -50,15 +50,15 @@ impl Workload {
     }
 }
 
-/// What was done with a file, if this is about one.
+/// Returns the coverage counter for a file command.
 pub(in crate::sim) const fn done(body: &Body) -> Option<&'static str> {
     match body {
-        Body::Piece(_) => Some("a piece of a file came"),
+        Body::Piece(_) => Some("an upload chunk arrived"),
         Body::Act { action: Action::File(act), .. } => Some(match act {
-            FileAct::Begin(_) => "a file was begun",
-            FileAct::Drop { .. } => "a file was given up",
-            FileAct::Post { .. } => "a message brought a file",
-            FileAct::SetLimits(_) => "files have other bounds",
+            FileAct::Begin(_) => "an upload was started",
+            FileAct::Drop { .. } => "an upload was abandoned",
+            FileAct::Post { .. } => "a message had an attachment",
+            FileAct::SetLimits(_) => "the file limits changed",
             FileAct::SetMetadata { .. } => "an upload got metadata",
         }),
         Body::Act { .. }
