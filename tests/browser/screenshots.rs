@@ -7,10 +7,10 @@ use tests::{
 };
 
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_victim") };
-const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/browser/screenshots");
+const DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/browser/screenshots");
 
 #[tokio::main]
 async fn main() {
     let mut cluster = Cluster::start(PROGRAMS, 3).await;
-    play(&mut cluster, "screenshots", json!({"folder": FOLDER})).await;
+    play(&mut cluster, "screenshots", json!({"folder": DIR})).await;
 }

@@ -25,9 +25,9 @@ static ALLOCATOR: Allocations = Allocations;
 
 /// Returns the committed corpus: seeds, and inputs that once found a bug.
 fn corpus(target: &Target) -> Vec<(String, Vec<u8>)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/corpus").join(target.name);
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/corpus").join(target.name);
     let mut inputs = Vec::new();
-    for entry in fs::read_dir(&folder).into_iter().flatten() {
+    for entry in fs::read_dir(&dir).into_iter().flatten() {
         let path = entry.unwrap().path();
         inputs.push((path.display().to_string(), fs::read(&path).unwrap()));
     }
@@ -70,7 +70,7 @@ fn try_all(target: &Target) -> usize {
 
 /// Runs one input, and prints it if the target panics.
 fn try_one(target: &Target, name: &str, input: &[u8]) -> bool {
-    std::panic::catch_unwind(|| target.judge(input)).unwrap_or_else(|_| {
+    std::panic::catch_unwind(|| target.check(input)).unwrap_or_else(|_| {
         let hex: String = input.iter().map(|byte| format!("{byte:02x}")).collect();
         panic!("{}, {name}: {hex}", target.name);
     })
@@ -79,8 +79,8 @@ fn try_one(target: &Target, name: &str, input: &[u8]) -> bool {
 #[test]
 fn corpus_is_small_and_each_directory_has_a_target() {
     let mut bytes = 0;
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/corpus");
-    for entry in fs::read_dir(folder).unwrap() {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/corpus");
+    for entry in fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_str().unwrap().to_owned();
         let is_known = TARGETS.iter().any(|target| target.name == name)

@@ -2,7 +2,7 @@
 //!
 //! `cargo model` searches further.
 
-use tests::model::{Bounds, Field, Naive, Report, survival};
+use tests::model::{Bounds, ModelSpec, Naive, Report, survival};
 
 /// More states than any search here has.
 const STATES_MAX: usize = 3_000_000;
@@ -17,7 +17,7 @@ fn holds(bounds: impl std::fmt::Display, report: &Report, states_min: usize, his
 }
 
 fn all_hold(bounds: Bounds, states_min: usize, histories_min: usize) {
-    holds(bounds, &Field::Members(bounds, None).explore(STATES_MAX), states_min, histories_min);
+    holds(bounds, &ModelSpec::Members(bounds, None).explore(STATES_MAX), states_min, histories_min);
 }
 
 #[test]
@@ -49,14 +49,14 @@ fn five_nodes() {
 #[test]
 fn random_walks_of_five_nodes_with_membership_changes() {
     let bounds = Bounds { voters: 4, changes: 4, faults: 2, ..Bounds::of(5, 6, 6) };
-    holds(bounds, &Field::Members(bounds, None).walk(200_000), 200_000, 20);
+    holds(bounds, &ModelSpec::Members(bounds, None).walk(200_000), 200_000, 20);
 }
 
 /// Traps 1, 5, 13, 18, 19, 20, 21, 22, 25, 31, 33 and 36: each of these rules is needed.
 #[test]
 fn every_naive_variant_is_refuted() {
     for naive in Naive::ALL {
-        let report = Field::Members(naive.bounds(), Some(naive)).explore(STATES_MAX);
+        let report = ModelSpec::Members(naive.bounds(), Some(naive)).explore(STATES_MAX);
         let trace = report.violation.unwrap_or_else(|| panic!("{naive:?} violates no invariant"));
         assert!(trace.len() > 2, "{naive:?}:\n{trace}");
     }
@@ -74,7 +74,7 @@ fn three_voters_down_to_one_and_back() {
             50,
         ),
     ] {
-        let report = Field::Survival(bounds, None).explore(STATES_MAX);
+        let report = ModelSpec::Survival(bounds, None).explore(STATES_MAX);
         holds(bounds, &report, states_min, histories_min);
     }
 }
@@ -82,7 +82,7 @@ fn three_voters_down_to_one_and_back() {
 #[test]
 fn walks_of_five_voters_down_to_one_and_back() {
     let bounds = survival::Bounds { more: true, ..survival::Bounds::of(5, 12, 12) };
-    let report = Field::Survival(bounds, None).walk(200_000);
+    let report = ModelSpec::Survival(bounds, None).walk(200_000);
     holds(bounds, &report, 200_000, 500);
     assert!(report.configs >= 8, "{bounds}: at most {} configurations", report.configs);
 }
@@ -91,7 +91,7 @@ fn walks_of_five_voters_down_to_one_and_back() {
 #[test]
 fn every_naive_degraded_mode_variant_is_refuted() {
     for naive in survival::Naive::ALL {
-        let report = Field::Survival(naive.bounds(), Some(naive)).explore(STATES_MAX);
+        let report = ModelSpec::Survival(naive.bounds(), Some(naive)).explore(STATES_MAX);
         let trace = report.violation.unwrap_or_else(|| panic!("{naive:?} violates no invariant"));
         assert!(trace.len() > 2, "{naive:?}:\n{trace}");
     }

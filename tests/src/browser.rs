@@ -38,12 +38,12 @@ const SCRIPT_TIME_MAX: Duration = Duration::from_secs(150);
 /// Timeout for `npm ci`, after which the registry is considered unreachable.
 const PACKAGES_TIME_MAX: Duration = Duration::from_secs(300);
 /// The scripts, and the modules they need.
-const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/browser");
+const DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/browser");
 
 /// A request from the script.
 #[derive(Deserialize)]
 #[serde(tag = "do", rename_all = "snake_case", deny_unknown_fields)]
-enum Ask {
+enum ScriptRequest {
     /// kill -9.
     Kill { node: u64 },
     /// Start a killed node again.
@@ -68,10 +68,12 @@ pub async fn can_play() -> bool {
 /// # Panics
 /// When the script fails, or [`can_play`] would be false.
 pub async fn play(cluster: &mut Cluster, scenario: &str, settings: Value) -> Value {
-    let tools = tools().await.unwrap_or_else(|Missing { why, mend }| panic!("{why}: {mend}"));
+    let tools = tools().await.unwrap_or_else(|Missing { why, fix }| panic!("{why}: {fix}"));
     let log = cluster.dir().join(format!("{scenario}.log"));
     let tools = match cluster.public() {
-        Some(_) => Tools { chromium: knowing_the_team(&tools.chromium, &cluster.dir()), ..tools },
+        Some(_) => {
+            Tools { chromium: chromium_with_hosts_file(&tools.chromium, &cluster.dir()), ..tools }
+        }
         None => tools,
     };
     let mut script = Script::start(&tools, cluster, scenario, &log);
@@ -95,7 +97,7 @@ pub async fn unit_tests() {
         Ok(node) => node,
         Err(missing) => return leave_out("web client unit tests", &missing),
     };
-    let mut tests: Vec<PathBuf> = fs::read_dir(Path::new(FOLDER).join("unit"))
+    let mut tests: Vec<PathBuf> = fs::read_dir(Path::new(DIR).join("unit"))
         .expect("the unit tests can be listed")
         .map(|entry| entry.expect("a readable directory").path())
         .filter(|path| path.to_string_lossy().ends_with(".test.mjs"))
@@ -119,7 +121,7 @@ pub async fn can_name() -> bool {
 }
 
 /// Returns a Chromium wrapper whose `/etc/hosts` resolves the team's host name to three addresses.
-fn knowing_the_team(chromium: &Path, dir: &Path) -> PathBuf {
+fn chromium_with_hosts_file(chromium: &Path, dir: &Path) -> PathBuf {
     let (hosts, program) = (dir.join("hosts"), dir.join("chromium"));
     let lines = [1, 2, 3].map(|host| format!("127.0.0.{host} {TEAM}\n")).concat();
     fs::write(&hosts, format!("127.0.0.1 localhost\n{lines}")).expect("a file of hosts");
@@ -163,8 +165,8 @@ pub async fn node_script(path: &str) -> Result<Command, Missing> {
 
 /// Installs exactly the packages in the lock file.
 async fn packages() -> Result<(), Missing> {
-    let wanted = Path::new(FOLDER).join("package-lock.json");
-    let there = Path::new(FOLDER).join("node_modules/.locked");
+    let wanted = Path::new(DIR).join("package-lock.json");
+    let there = Path::new(DIR).join("node_modules/.locked");
     // Serializes installs across test binaries. The lock is released when the file is closed.
     let lock = File::open(&wanted).expect("the lock file is part of the sources");
     let lock = spawn_blocking(move || lock.lock().map(|()| lock)).await.expect("no panic");
@@ -175,8 +177,7 @@ async fn packages() -> Result<(), Missing> {
     }
     let npm = program("npm", "npm")?;
     let command = "npm ci --prefix tests/browser";
-    let failed =
-        |why: &str| Missing { why: format!("`{command}` {why}"), mend: command.to_owned() };
+    let failed = |why: &str| Missing { why: format!("`{command}` {why}"), fix: command.to_owned() };
     let mut install = script(&npm);
     let install = install.args(["ci", "--no-audit", "--no-fund", "--silent"]).output();
     let output = timeout(PACKAGES_TIME_MAX, install).await;
@@ -191,7 +192,7 @@ async fn packages() -> Result<(), Missing> {
 
 fn script(program: &Path) -> Command {
     let mut command = Command::new(program);
-    command.current_dir(FOLDER).stdin(Stdio::null()).kill_on_drop(true);
+    command.current_dir(DIR).stdin(Stdio::null()).kill_on_drop(true);
     command
 }
 
@@ -224,13 +225,13 @@ impl Script {
         while let Some(line) = self.stdout.next_line().await.map_err(|error| error.to_string())? {
             let ask = serde_json::from_str(&line).map_err(|error| format!("{error}: {line}"))?;
             match ask {
-                Ask::Kill { node } => cluster.kill(node),
-                Ask::Spawn { node } => cluster.spawn(node),
-                Ask::Start { node } => {
+                ScriptRequest::Kill { node } => cluster.kill(node),
+                ScriptRequest::Spawn { node } => cluster.spawn(node),
+                ScriptRequest::Start { node } => {
                     cluster.spawn(node);
                     cluster.ready(node).await;
                 }
-                Ask::Done { value } => found = Some(value),
+                ScriptRequest::Done { value } => found = Some(value),
             }
             self.tell(&json!({"ok": true})).await?;
         }

@@ -5,24 +5,24 @@
 //! results are compared with every node's history.
 
 mod clients;
+mod counters;
 mod fence;
 mod ledger;
-mod losses;
-mod machine;
 mod network;
+mod node_failures;
 mod plan;
-mod tally;
+mod stalls;
 mod world;
 
 use std::time::{Duration, Instant};
 
 use tokio::time::{sleep, timeout};
 
-pub use self::{fence::switch_off, ledger::Wrong, network::enter, plan::Kind};
+pub use self::{fence::switch_off, ledger::Anomalies, network::enter, plan::Kind};
 use self::{
     network::Network,
     plan::{Fault, Plan, Round},
-    world::{Held, World},
+    world::{CheckResult, World},
 };
 use crate::{
     cluster::{Cluster, Programs, eventually},
@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// A callback that receives progress lines.
-pub type Tell = fn(&str);
+pub type ProgressFn = fn(&str);
 
 /// A round that takes longer hangs.
 const ROUND_MAX: Duration = Duration::from_secs(180);
@@ -52,7 +52,7 @@ pub struct Options {
     /// The seed of the plan.
     pub seed: u64,
     /// The function that gets the lines of progress.
-    pub tell: Tell,
+    pub tell: ProgressFn,
 }
 
 /// Results of a chaos run.
@@ -61,7 +61,7 @@ pub struct Outcome {
     /// Messages acknowledged.
     pub acknowledged: u64,
     /// Differences between the history and the acknowledgements.
-    pub wrong: Wrong,
+    pub wrong: Anomalies,
     /// The longest wait for an acknowledgement after a failure that the cluster status reported as tolerated.
     pub longest_wait: Duration,
     /// Descriptions of violated guarantees.
@@ -97,8 +97,8 @@ pub async fn run(options: Options) -> Outcome {
             }
         }
     }
-    crowd.falls_silent().await;
-    judge(world, broken).await
+    crowd.stop_sending().await;
+    verify(world, broken).await
 }
 
 /// Returns the kinds of fault that this machine can inject, and reports the others as skipped.
@@ -122,14 +122,14 @@ fn possible() -> Vec<Kind> {
 }
 
 /// Undoes all faults after an aborted round.
-async fn heal(world: &mut World) -> Held {
+async fn heal(world: &mut World) -> CheckResult {
     for node in world.cluster.ids() {
-        world.mend(node).await;
+        world.restore(node).await;
     }
     world.whole().await
 }
 
-async fn live(world: &mut World, round: Round) -> Held {
+async fn live(world: &mut World, round: Round) -> CheckResult {
     let faults = match round {
         Round::Walk(walk) => return world.walk(walk).await,
         Round::Faults(faults) => faults,
@@ -146,21 +146,21 @@ async fn live(world: &mut World, round: Round) -> Held {
     }
     if !victims.is_empty() {
         if !disturbed.is_empty() {
-            sleep(losses::SETTLED).await;
+            sleep(node_failures::SETTLED).await;
         }
         world.lose(&victims, &disturbed, false).await?;
     }
     world.tally.doubles += u64::from(faults.len() > 1);
     sleep(faults.iter().map(|fault| fault.lasts).max().unwrap_or_default()).await;
     for (_, node) in targets {
-        world.mend(node).await;
+        world.restore(node).await;
     }
     world.whole().await
 }
 
 /// Compares the clients' results with every node's history.
-async fn judge(mut world: World, mut broken: Vec<String>) -> Outcome {
-    let mut wrong = Wrong::default();
+async fn verify(mut world: World, mut broken: Vec<String>) -> Outcome {
+    let mut wrong = Anomalies::default();
     if heal(&mut world).await.is_ok() {
         world.cluster.converged(&world.owner).await;
         world.say("all nodes hold the same state");
@@ -169,7 +169,10 @@ async fn judge(mut world: World, mut broken: Vec<String>) -> Outcome {
             let history = whole_history(&reader, &world.general).await;
             wrong = wrong.and(world.ledger.compare(&history));
             let count = history.len() as u64;
-            eventually("subscribers receive every message", async || world.ledger.have_heard(count)).await;
+            eventually("subscribers receive every message", async || {
+                world.ledger.have_heard(count)
+            })
+            .await;
         }
     }
     broken.extend(world.ledger.check());

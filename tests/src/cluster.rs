@@ -22,7 +22,7 @@ use tempfile::TempDir;
 use tokio::time::{Instant, interval};
 
 pub use self::{hosts::Host, ports::free_ports};
-use crate::leash;
+use crate::kill_on_exit;
 
 /// A condition that is not met within this time fails the test.
 pub const PATIENCE: Duration = Duration::from_secs(30);
@@ -321,7 +321,7 @@ impl Cluster {
             .stdout(Stdio::null())
             .stderr(log);
         // Tests of one process may share a cluster.
-        let child = leash::start(command).expect("the node's process starts");
+        let child = kill_on_exit::start(command).expect("the node's process starts");
         self.process(id).child = Some(child);
     }
 

@@ -7,7 +7,7 @@
 
 mod archive_files;
 mod checkpoint;
-mod format;
+mod checksums;
 mod mutate;
 #[cfg(feature = "node-parsers")]
 mod node;
@@ -15,7 +15,7 @@ mod parsers;
 mod wal_files;
 mod wal_ops;
 
-pub use self::{format::put_right, mutate::mutate};
+pub use self::{checksums::put_right, mutate::mutate};
 use crate::crash::Allocations;
 
 /// One target.
@@ -40,7 +40,7 @@ impl Target {
     /// # Panics
     /// When the input triggers a bug.
     #[must_use]
-    pub fn judge(&self, input: &[u8]) -> bool {
+    pub fn check(&self, input: &[u8]) -> bool {
         let (is_taken, largest) = Allocations::largest(|| (self.run)(input));
         let bound = (self.allocation_max)(input.len());
         let len = input.len();

@@ -30,7 +30,7 @@ use rustix::process::{Pid, Signal, kill_process};
 pub use self::{
     appender::Appender,
     campaign::{Campaign, Totals},
-    contents::{Contents, Found, chain, find},
+    contents::{Contents, RecoveredLog, chain, find},
     script::{IDENTITY, Plan, Session, Start},
     watch::{Phase, Watch},
 };

@@ -14,9 +14,9 @@ pub mod courier;
 pub mod failover;
 pub mod fuzz;
 pub mod kill9;
-pub mod leash;
+pub mod kill_on_exit;
 #[cfg(feature = "processes")]
-pub mod line;
+pub mod line_gateway;
 pub mod mark;
 pub mod mutation;
 pub mod needs;

@@ -11,10 +11,10 @@ use std::{
     process::Command,
 };
 
-mod plant;
+mod inject;
 mod source;
 
-pub use plant::{Change, SWITCH, plant};
+pub use inject::{Change, SWITCH, plant};
 
 /// The paths to copy: every package in the lock file, and the workspace settings.
 const TREE: [&str; 11] = [
@@ -31,7 +31,7 @@ const TREE: [&str; 11] = [
     "README.md",
 ];
 /// Not needed to build a test, and large.
-const LEFT_OUT: [&str; 3] = ["node_modules", "target", "screenshots"];
+const EXCLUDED: [&str; 3] = ["node_modules", "target", "screenshots"];
 
 /// The files of a copy that differ from those of the tree, by their path from its root.
 pub type Changed = BTreeMap<String, String>;
@@ -67,7 +67,7 @@ impl Copy {
     ///
     /// # Errors
     /// In words, when it does not build.
-    pub fn build(&self, words: &[&str]) -> Result<Made, String> {
+    pub fn build(&self, words: &[&str]) -> Result<BuildOutput, String> {
         let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
         let output = Command::new(cargo)
             .args(words)
@@ -79,15 +79,15 @@ impl Copy {
         if !output.status.success() {
             return Err(format!("does not build:\n{}", String::from_utf8_lossy(&output.stderr)));
         }
-        Ok(Made(String::from_utf8_lossy(&output.stdout).into_owned()))
+        Ok(BuildOutput(String::from_utf8_lossy(&output.stdout).into_owned()))
     }
 }
 
 /// Cargo's JSON output for a build.
 #[derive(Debug)]
-pub struct Made(String);
+pub struct BuildOutput(String);
 
-impl Made {
+impl BuildOutput {
     /// Returns the path of the named executable.
     ///
     /// # Errors
@@ -139,11 +139,11 @@ fn write(path: &Path, text: &[u8]) -> Result<(), String> {
     fs::write(path, text).map_err(failed("write", path))
 }
 
-fn names(folder: &Path) -> Result<Vec<String>, String> {
+fn names(dir: &Path) -> Result<Vec<String>, String> {
     let mut names = Vec::new();
-    for entry in fs::read_dir(folder).map_err(failed("list", folder))? {
-        let name = entry.map_err(failed("list", folder))?.file_name();
-        names.extend(name.into_string().ok().filter(|name| !LEFT_OUT.contains(&name.as_str())));
+    for entry in fs::read_dir(dir).map_err(failed("list", dir))? {
+        let name = entry.map_err(failed("list", dir))?.file_name();
+        names.extend(name.into_string().ok().filter(|name| !EXCLUDED.contains(&name.as_str())));
     }
     Ok(names)
 }

@@ -19,21 +19,21 @@ pub struct Missing {
     /// In words: `strace is missing`.
     pub why: String,
     /// A command, or what to do.
-    pub mend: String,
+    pub fix: String,
 }
 
 impl Missing {
     /// A program that comes with a package of Debian's.
     #[must_use]
     pub fn program(name: &str, package: &str) -> Self {
-        Self { why: format!("{name} is missing"), mend: format!("apt-get install -y {package}") }
+        Self { why: format!("{name} is missing"), fix: format!("apt-get install -y {package}") }
     }
 
     /// A missing root privilege.
     #[must_use]
     pub fn right(why: &str) -> Self {
-        let mend = "run the tests as root; in a container, as a privileged one".to_owned();
-        Self { why: why.to_owned(), mend }
+        let fix = "run the tests as root; in a container, as a privileged one".to_owned();
+        Self { why: why.to_owned(), fix }
     }
 }
 
@@ -43,8 +43,8 @@ impl Missing {
 /// When it is missing, with the package that provides it.
 pub fn program(name: &str, package: &str) -> Result<PathBuf, Missing> {
     let path = env::var_os("PATH").unwrap_or_default();
-    let folders = env::split_paths(&path).chain(["/usr/sbin".into(), "/sbin".into()]);
-    let mut places = folders.map(|folder| folder.join(name));
+    let dirs = env::split_paths(&path).chain(["/usr/sbin".into(), "/sbin".into()]);
+    let mut places = dirs.map(|dir| dir.join(name));
     places.find(|place| place.is_file()).ok_or_else(|| Missing::program(name, package))
 }
 
@@ -63,8 +63,8 @@ pub fn leave_out(what: &str, missing: &Missing) {
     }
 }
 
-fn line(what: &str, Missing { why, mend }: &Missing) -> String {
-    format!("SKIPPED: {what}, because {why}. To enable: {mend}")
+fn line(what: &str, Missing { why, fix }: &Missing) -> String {
+    format!("SKIPPED: {what}, because {why}. To enable: {fix}")
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use crate::{
     cluster::{Cluster, free_ports},
-    leash,
+    kill_on_exit,
     needs::{leave_out, program},
 };
 
@@ -69,7 +69,7 @@ impl Nginx {
         command.args(["--pdeathsig", "KILL"]).arg(nginx);
         command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(directory.path());
         command.stderr(File::create(path("stderr")).expect("a log file"));
-        let mut child = leash::start(command).expect("nginx can be started");
+        let mut child = kill_on_exit::start(command).expect("nginx can be started");
         let deadline = Instant::now() + START_TIME_MAX;
         // nginx writes its pid file after it has bound its port.
         while !path("nginx.pid").exists() {

@@ -93,7 +93,7 @@ impl Trace {
                 strikes.push((thread, strike));
             } else if !is_complaint(call) {
                 let name = thread.split(['<', '>']).nth(1).unwrap_or_default();
-                let not_after = |of: &str| BESIDE_THE_LOG.contains(&name) && of != thread;
+                let not_after = |of: &str| BACKGROUND_THREADS.contains(&name) && of != thread;
                 for (_, strike) in strikes.iter_mut().filter(|(of, _)| !not_after(of)) {
                     strike.after.push(format!("{thread} {call}"));
                 }
@@ -127,12 +127,12 @@ impl Strike {
     /// Whether it hit a background thread on which no acknowledgement depends, so the log continues.
     #[must_use]
     pub fn is_spare(&self) -> bool {
-        BESIDE_THE_LOG.contains(&self.thread.as_str())
+        BACKGROUND_THREADS.contains(&self.thread.as_str())
     }
 }
 
 /// The threads that make spare segments, and that write down what other nodes' disks hold.
-const BESIDE_THE_LOG: [&str; 2] = ["wal-prepare", "seen"];
+const BACKGROUND_THREADS: [&str; 2] = ["wal-prepare", "seen"];
 
 /// Whether the call is allowed after a failure: anything but a file write or sync.
 fn is_complaint(call: &str) -> bool {

@@ -34,25 +34,25 @@ fn target() -> &'static Target {
 }
 
 /// Handles `FUZZ_LIST` and `FUZZ_SEEDS`, which exit without fuzzing.
-fn other_wishes() {
+fn run_other_modes() {
     if std::env::var_os("FUZZ_LIST").is_some() {
         TARGETS.iter().for_each(|target| println!("{}", target.name));
         process::exit(0);
     }
-    if let Some(folder) = std::env::var_os("FUZZ_SEEDS") {
-        TARGETS.iter().for_each(|target| write_seeds(target, Path::new(&folder)));
+    if let Some(dir) = std::env::var_os("FUZZ_SEEDS") {
+        TARGETS.iter().for_each(|target| write_seeds(target, Path::new(&dir)));
         process::exit(0);
     }
 }
 
 fn write_seeds(target: &Target, corpus: &Path) {
-    let folder = corpus.join(target.name);
-    fs::create_dir_all(&folder).expect("the corpus directory can be created");
+    let dir = corpus.join(target.name);
+    fs::create_dir_all(&dir).expect("the corpus directory can be created");
     for (number, seed) in (target.seeds)().iter().enumerate() {
-        fs::write(folder.join(format!("seed-{number:03}")), seed).expect("the corpus directory is writable");
+        fs::write(dir.join(format!("seed-{number:03}")), seed).expect("the corpus directory is writable");
     }
 }
 
-fuzz_target!(init: other_wishes(), |input: &[u8]| {
-    let _taken = target().judge(input);
+fuzz_target!(init: run_other_modes(), |input: &[u8]| {
+    let _taken = target().check(input);
 });

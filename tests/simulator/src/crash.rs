@@ -6,13 +6,13 @@
 mod allocations;
 mod batch;
 mod contents;
+mod damaged_log;
 mod explore;
 mod faults;
 mod history;
-mod mend;
 mod model;
 mod path;
-mod remains;
+mod repair;
 
 pub use allocations::Allocations;
 pub use batch::{Batch, Totals};

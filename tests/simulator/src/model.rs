@@ -41,14 +41,14 @@ use step::Model;
 
 /// A model, its bounds, and optionally one rule to drop.
 #[derive(Clone, Copy, Debug)]
-pub enum Field {
+pub enum ModelSpec {
     /// Membership changes and lost entries.
     Members(Bounds, Option<Naive>),
     /// From many voters to one and back.
     Survival(survival::Bounds, Option<survival::Naive>),
 }
 
-impl Field {
+impl ModelSpec {
     /// Visits every state within the bounds, up to `states_max` states.
     #[must_use]
     pub fn explore(self, states_max: usize) -> Report {
@@ -70,7 +70,7 @@ impl Field {
     }
 }
 
-impl fmt::Display for Field {
+impl fmt::Display for ModelSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Members(bounds, Some(naive)) => write!(f, "{naive:?}: {bounds}"),

@@ -7,34 +7,34 @@
 pub mod disk;
 
 mod batch;
-mod calls;
-mod checkers;
+mod checkpoint_worker;
 mod clock;
-mod damage;
+mod corruption;
+mod coverage;
+mod disk_space;
 mod driver;
 mod erasure;
+mod fault_mix;
 mod faults;
+mod feature_levels;
+mod fencing;
 mod forks;
-mod history;
-mod keeper;
+mod history_check;
+mod invariants;
 mod ledger;
-mod levels;
-pub mod linear;
-mod members;
-mod mix;
+pub mod linearizability;
+mod liveness;
+mod membership;
+mod minimize;
 mod network;
 mod node;
 pub(crate) mod panics;
-mod pull;
-mod rare;
+mod requests;
 pub mod rng;
 mod shadow;
-mod shrink;
-mod space;
-mod survival;
+mod state_transfer;
 mod tick;
 mod trace;
-mod trouble;
 mod workload;
 mod world;
 
@@ -44,10 +44,10 @@ use std::{
 };
 
 pub use batch::{Batch, Totals};
-pub use checkers::Violation;
-pub use mix::Fault;
-pub use shrink::shrink;
-pub use survival::Survival;
+pub use fault_mix::Fault;
+pub use fencing::Survival;
+pub use invariants::Violation;
+pub use minimize::shrink;
 
 /// Options for running seeds.
 #[derive(Clone, Debug, Default)]

@@ -15,7 +15,7 @@ use serde_json::json;
 use tests::{
     chaos::{self, Options, Outcome},
     cluster::Programs,
-    leash,
+    kill_on_exit,
     needs::leave_out,
 };
 use tokio::{
@@ -24,24 +24,25 @@ use tokio::{
 };
 
 const USAGE: &str = "\
-Run a cluster of real processes under every kind of fault, and check what its clients were promised.
+Inject every kind of fault into a cluster of real processes, and check the guarantees to its clients.
 
   cargo chaos --minutes M --nodes N [--seed S]
 
-  --minutes M   how long faults come, 1 to 1440; each kind comes once in any case
-  --nodes N     3 to 7 nodes, each on a host of its own (a network namespace) where that is allowed
-  --seed S      the plan of an earlier run; the moments differ a little
+  --minutes M   duration of fault injection, 1 to 1440; each kind is injected at least once
+  --nodes N     3 to 7 nodes, each in its own network namespace if permitted
+  --seed S      repeat the plan of an earlier run; the timing varies slightly
 
-The last line is one JSON object. Its verdict is \"ok\" when no promise was broken, each kind of fault came,
-one node alone served, and every loss that status called survived was served within 1.5 s (4.5 s where one
-of two nodes has the other switched off by a command), beside the time in which the machine itself stood
-still. It is \"incomplete\" when nothing was broken and
-something did not come, and \"violation\" otherwise: then the folder with all data and logs is kept, and named.
+The last line is a JSON object with one of these verdicts:
+  ok           No guarantee was violated, every kind of fault was injected, and a sole voter served.
+               After each failure that the status reported as tolerated, clients were served within
+               1.5 s (4.5 s with a fence command), not counting stalls of this machine.
+  incomplete   No guarantee was violated, but some fault was never injected.
+  violation    A guarantee was violated. All data and logs are kept, and their directory is printed.
 
 Example: cargo chaos --minutes 30 --nodes 5";
 
 #[derive(Clone, Copy, Debug)]
-struct Asked {
+struct Args {
     minutes: u64,
     nodes: u64,
     seed: u64,
@@ -55,7 +56,7 @@ fn main() -> ExitCode {
             return ExitCode::SUCCESS;
         }
         Some("init" | "--config") => {
-            leash::end_with_parent();
+            kill_on_exit::end_with_parent();
             return node::main();
         }
         Some("fence") => return fence(&words),
@@ -71,18 +72,18 @@ fn main() -> ExitCode {
 }
 
 fn fence(words: &[String]) -> ExitCode {
-    let [_, folder, node] = words else { return ExitCode::from(2) };
+    let [_, dir, node] = words else { return ExitCode::from(2) };
     let Ok(node) = node.parse() else { return ExitCode::from(2) };
     let runtime = tokio::runtime::Runtime::new().expect("threads can be started");
-    let is_off = runtime.block_on(chaos::switch_off(folder.as_ref(), node));
+    let is_off = runtime.block_on(chaos::switch_off(dir.as_ref(), node));
     if is_off { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn run(asked: Asked) -> ExitCode {
+fn run(asked: Args) -> ExitCode {
     if let Err(missing) = chaos::enter() {
         leave_out("a separate network namespace per node", &missing);
     }
-    let Asked { minutes, nodes, seed } = asked;
+    let Args { minutes, nodes, seed } = asked;
     let again = format!("cargo chaos --minutes {minutes} --nodes {nodes} --seed {seed}");
     println!("{again}");
     let me = env::current_exe().expect("this program has a path");
@@ -93,7 +94,8 @@ fn run(asked: Asked) -> ExitCode {
     let local = LocalSet::new();
     let outcome = local.block_on(&runtime, async {
         let mut task = spawn_local(chaos::run(options));
-        let mut terminated = signal(SignalKind::terminate()).expect("a signal handler can be installed");
+        let mut terminated =
+            signal(SignalKind::terminate()).expect("a signal handler can be installed");
         let stopped = tokio::select! {
             ended = &mut task => return Some(ended),
             _ = tokio::signal::ctrl_c() => "Ctrl-C",
@@ -115,7 +117,7 @@ fn run(asked: Asked) -> ExitCode {
     }
 }
 
-fn report(asked: Asked, outcome: &Outcome, again: &str) -> ExitCode {
+fn report(asked: Args, outcome: &Outcome, again: &str) -> ExitCode {
     for broken in &outcome.broken {
         println!("VIOLATION: {broken}");
     }
@@ -145,7 +147,7 @@ fn report(asked: Asked, outcome: &Outcome, again: &str) -> ExitCode {
     if verdict == "ok" { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn asked(words: &[String]) -> Result<Asked, String> {
+fn asked(words: &[String]) -> Result<Args, String> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs());
     let (mut minutes, mut nodes, mut seed) = (None, None, now);
     for pair in words.chunks(2) {
@@ -160,7 +162,7 @@ fn asked(words: &[String]) -> Result<Asked, String> {
     }
     let minutes = minutes.ok_or("--minutes is missing")?;
     let nodes = nodes.ok_or("--nodes is missing")?;
-    Ok(Asked { minutes, nodes, seed })
+    Ok(Args { minutes, nodes, seed })
 }
 
 fn within(flag: &str, number: u64, (low, high): (u64, u64)) -> Result<u64, String> {

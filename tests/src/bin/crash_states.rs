@@ -14,12 +14,12 @@ use tests::crash::{Allocations, Batch, History, Path, Totals, replay};
 static ALLOCATOR: Allocations = Allocations;
 
 const USAGE: &str = "\
-Open and judge every disk that a loss of power may leave, at every I/O call of many histories.
+Cut the power at every I/O call of many histories, and check recovery from every possible disk state.
 
-  cargo crash-states --states N [--from SEED]   at least N different states, from SEED on (default 0)
-  cargo crash-states --seed N [--state STATE]   one history, or one state of it, told piece by piece
+  cargo crash-states --states N [--from SEED]   check at least N distinct states, starting at SEED (default 0)
+  cargo crash-states --seed N [--state STATE]   check one history, or replay one of its states in detail
 
-  --jobs N     that many histories at once (default: one per processor)
+  --jobs N     number of threads (default: one per CPU)
 
 Example: cargo crash-states --states 10000000";
 

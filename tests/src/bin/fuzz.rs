@@ -17,16 +17,16 @@ use std::{
 };
 
 const USAGE: &str = "\
-Fuzz every parser, with coverage.
+Run coverage-guided fuzzing on every parser.
 
-  cargo fuzz-all                    every target, 5 seconds each
-  cargo fuzz-all --seconds 600      longer
-  cargo fuzz-all --seed 1           from the committed corpus alone, the same inputs each time
-  cargo fuzz-all NAME...            these
-  cargo fuzz-all --list             what there is
-  cargo fuzz-all --seeds            write the seeds to the corpus again
+  cargo fuzz-all                    fuzz every target for 5 seconds
+  cargo fuzz-all --seconds 600      fuzz every target for 600 seconds
+  cargo fuzz-all --seed 1           run reproducibly, from the committed corpus only
+  cargo fuzz-all NAME...            fuzz the named targets
+  cargo fuzz-all --list             list the targets
+  cargo fuzz-all --seeds            regenerate the seeds in the corpus
 
-Keep an input that broke a target: copy it to tests/fuzz/corpus/NAME, where `cargo test` tries it.";
+To keep a failing input as a regression test, copy it to tests/fuzz/corpus/NAME; `cargo test` runs it.";
 
 /// Coverage as libFuzzer wants it, from flags that the stable compiler passes on.
 const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 \
@@ -35,10 +35,10 @@ const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-leve
 const INPUT_BYTES_MAX: usize = 4096;
 const MEMORY_MAX_MIB: usize = 1024;
 /// Even the smallest parser has more coverage points. Fewer means that instrumentation is missing.
-const PLACES_MIN: u64 = 50;
+const COVERAGE_MIN: u64 = 50;
 
 #[derive(Default)]
-struct Wanted {
+struct Args {
     seconds: Option<u64>,
     /// One seed always tries the same inputs in the same order; 0 is another seed each time.
     seed: u32,
@@ -51,12 +51,12 @@ struct Wanted {
 /// The fuzzer binary and its output directory.
 struct Fuzzer {
     program: PathBuf,
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
 /// Statistics reported by libFuzzer.
 #[derive(Debug, Default, Eq, PartialEq)]
-struct Account {
+struct FuzzStats {
     /// Inputs of the corpus, run before any was changed.
     read: u64,
     /// All inputs run.
@@ -82,8 +82,8 @@ fn main() -> ExitCode {
     }
 }
 
-fn parse(mut words: impl Iterator<Item = String>) -> Result<Wanted, String> {
-    let mut wanted = Wanted::default();
+fn parse(mut words: impl Iterator<Item = String>) -> Result<Args, String> {
+    let mut wanted = Args::default();
     while let Some(word) = words.next() {
         match word.as_str() {
             "--seconds" => {
@@ -103,7 +103,7 @@ fn parse(mut words: impl Iterator<Item = String>) -> Result<Wanted, String> {
     Ok(wanted)
 }
 
-fn run(wanted: &Wanted) -> Result<(), String> {
+fn run(wanted: &Args) -> Result<(), String> {
     let fuzzer = Fuzzer::build()?;
     if wanted.seeds {
         return fuzzer.ask("FUZZ_SEEDS", &corpus()).map(drop);
@@ -134,35 +134,35 @@ fn run(wanted: &Wanted) -> Result<(), String> {
     })
 }
 
-fn folder() -> PathBuf {
+fn dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz")
 }
 
 fn corpus() -> PathBuf {
-    folder().join("corpus")
+    dir().join("corpus")
 }
 
 impl Fuzzer {
     fn build() -> Result<Self, String> {
         let host = host()?;
         let target_dir = std::env::var_os("CARGO_TARGET_DIR")
-            .map_or_else(|| folder().join("../../target"), PathBuf::from)
+            .map_or_else(|| dir().join("../../target"), PathBuf::from)
             .join("fuzz");
         // The versions that everything else is built with; cargo adds what the fuzzer alone needs.
-        fs::copy(folder().join("../../Cargo.lock"), folder().join("Cargo.lock"))
+        fs::copy(dir().join("../../Cargo.lock"), dir().join("Cargo.lock"))
             .map_err(|error| format!("cannot copy Cargo.lock: {error}"))?;
         // With a target named, the flags are for it alone and not for build scripts.
         let built = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
             .args(["build", "--quiet", "--target", &host, "--target-dir"])
             .arg(&target_dir)
-            .current_dir(folder())
+            .current_dir(dir())
             .env("RUSTFLAGS", FLAGS)
             .status()
             .map_err(|error| format!("cannot run cargo: {error}"))?;
         if !built.success() {
             return Err("the fuzzer does not build".to_owned());
         }
-        Ok(Self { program: target_dir.join(&host).join("debug/fuzzer"), folder: target_dir })
+        Ok(Self { program: target_dir.join(&host).join("debug/fuzzer"), dir: target_dir })
     }
 
     /// Runs the fuzzer in a non-fuzzing mode and returns its output.
@@ -175,19 +175,19 @@ impl Fuzzer {
         Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
     }
 
-    fn fuzz(&self, name: &str, wanted: &Wanted) -> Result<(), String> {
+    fn fuzz(&self, name: &str, wanted: &Args) -> Result<(), String> {
         let seconds = wanted.seconds.unwrap_or(5);
         // libFuzzer adds new inputs to the first directory. With a fixed seed it must start empty, or earlier finds
         // would change the run.
-        let grown = self.folder.join(if wanted.seed == 0 { "corpus" } else { "fresh" }).join(name);
+        let grown = self.dir.join(if wanted.seed == 0 { "corpus" } else { "fresh" }).join(name);
         if wanted.seed != 0 && grown.exists() {
             fs::remove_dir_all(&grown).map_err(|error| error.to_string())?;
         }
-        let broken = self.folder.join("broken").join(name);
-        for folder in [&grown, &broken] {
-            fs::create_dir_all(folder).map_err(|error| error.to_string())?;
+        let broken = self.dir.join("broken").join(name);
+        for dir in [&grown, &broken] {
+            fs::create_dir_all(dir).map_err(|error| error.to_string())?;
         }
-        let committed = Some(corpus().join(name)).filter(|folder| folder.exists());
+        let committed = Some(corpus().join(name)).filter(|dir| dir.exists());
         let output = Command::new(&self.program)
             .env("FUZZ_TARGET", name)
             .arg(format!("-max_total_time={seconds}"))
@@ -207,15 +207,16 @@ impl Fuzzer {
             let tail: Vec<&str> = tail.into_iter().rev().collect();
             return Err(format!("{name}: broken\n{}", tail.join("\n")));
         }
-        let account = Account::of(&told).ok_or_else(|| format!("{name}: no statistics in the output\n{told}"))?;
+        let account = FuzzStats::of(&told)
+            .ok_or_else(|| format!("{name}: no statistics in the output\n{told}"))?;
         account.check().map_err(|problem| format!("{name}: {problem}: {account:?}\n{told}"))?;
-        let Account { runs, places, .. } = account;
+        let FuzzStats { runs, places, .. } = account;
         println!("{name:<18} {runs:>9} inputs in {seconds} s, {places} coverage points");
         Ok(())
     }
 }
 
-impl Account {
+impl FuzzStats {
     /// Parses libFuzzer's output.
     fn of(told: &str) -> Option<Self> {
         let (mut account, mut has_begun) = (Self::default(), false);
@@ -245,7 +246,7 @@ impl Account {
         if self.runs <= self.read {
             return Err("no input was tried but those of the corpus");
         }
-        if self.places < PLACES_MIN {
+        if self.places < COVERAGE_MIN {
             return Err("no coverage was recorded");
         }
         Ok(())
@@ -263,7 +264,7 @@ fn host() -> Result<String, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::Account;
+    use super::FuzzStats;
 
     const TOLD: &str = "\
 INFO: Running with entropic power schedule (0xFF, 100).
@@ -277,18 +278,18 @@ stat::number_of_executed_units: 5120
 
     #[test]
     fn libfuzzer_statistics_are_parsed() {
-        let account = Account::of(TOLD).unwrap();
-        assert_eq!(account, Account { read: 32, runs: 5120, places: 361 });
+        let account = FuzzStats::of(TOLD).unwrap();
+        assert_eq!(account, FuzzStats { read: 32, runs: 5120, places: 361 });
         assert_eq!(account.check(), Ok(()));
     }
 
     #[test]
     fn run_without_new_inputs_or_coverage_fails() {
-        assert_eq!(Account::of("Done 5120 runs in 3 second(s)\n"), None);
-        assert_eq!(Account::of(&TOLD.replace("5120", "0")), None);
-        let idle = Account::of(&TOLD.replace("units: 5120", "units: 32")).unwrap();
+        assert_eq!(FuzzStats::of("Done 5120 runs in 3 second(s)\n"), None);
+        assert_eq!(FuzzStats::of(&TOLD.replace("5120", "0")), None);
+        let idle = FuzzStats::of(&TOLD.replace("units: 5120", "units: 32")).unwrap();
         idle.check().unwrap_err();
-        let blind = Account::of(&TOLD.replace("cov: 36", "cov: ")).unwrap();
+        let blind = FuzzStats::of(&TOLD.replace("cov: 36", "cov: ")).unwrap();
         blind.check().unwrap_err();
     }
 }

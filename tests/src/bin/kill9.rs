@@ -8,20 +8,20 @@
 use std::{env, fs, num::NonZero, path::PathBuf, process::ExitCode, thread};
 
 use tests::{
+    kill_on_exit,
     kill9::{Appender, Campaign, Totals, chain},
-    leash,
 };
 
 const USAGE: &str = "\
-Kill processes that append to a log, at random moments, and check what they leave.
+Kill processes that append to a log at random moments, and check the log afterwards.
 
-  cargo kill9 --rounds N [--from S]    N kills, 25 in each directory, seeds from S on (default 0)
-  cargo kill9 --seed S                 the 25 rounds of one seed; the moments differ a little
+  cargo kill9 --rounds N [--from S]    run N kills, 25 per directory, starting at seed S (default 0)
+  cargo kill9 --seed S                 run the 25 rounds of one seed; the timing varies slightly
 
-  --jobs N   that many directories at once (default: two per processor)
-  --dir D    where they are made (default: the system's directory for temporary files)
+  --jobs N   number of directories tested in parallel (default: two per CPU)
+  --dir D    parent of the test directories (default: the system's temporary directory)
 
-A directory in which a promise was broken is kept, and named.
+A directory with a violation is kept, and its path is printed.
 
   kill9 append DIR --seed S --round R [--sessions N]    the process that is killed
 
@@ -47,7 +47,7 @@ fn main() -> ExitCode {
 }
 
 fn append(words: &[String]) -> Result<ExitCode, String> {
-    leash::end_with_parent();
+    kill_on_exit::end_with_parent();
     let dir = words.get(1).ok_or("append needs a directory")?.into();
     let mut appender = Appender { dir, seed: 0, round: 0, sessions: None };
     for (flag, value) in flags(words.get(2..).unwrap_or_default())? {

@@ -7,26 +7,28 @@
 
 use std::{process::ExitCode, time::Instant};
 
-use tests::model::{Bounds, Field, Naive, Report, survival};
+use tests::model::{Bounds, ModelSpec, Naive, Report, survival};
 
 const USAGE: &str = "\
-Search the small models of consensus: every state within bounds, and walks at random beyond them.
+Model-check consensus: exhaustively within bounds, and with random walks beyond them.
 
-  cargo model                                what is searched by default: minutes
-  cargo model --naive                        only without one of the rules, each in turn: seconds
-  cargo model --nodes N --terms N ...        only these bounds, with all rules
-  cargo model --survival --nodes N ...       the same for the way down to one voter and back
+  cargo model                                run the default searches (takes minutes)
+  cargo model --naive                        only drop each rule in turn (takes seconds)
+  cargo model --nodes N --terms N ...        search these bounds with all rules
+  cargo model --survival --nodes N ...       the same for shrinking to a sole voter and back
 
-  --voters N    of the nodes (default: all)      --entries N   in a log (default 2)
-  --states N    no more than so many (default 50000000)
-  --walks N     so many steps at random within these bounds instead
+  --voters N    initial voters (default: all nodes)
+  --entries N   entries per log (default 2)
+  --states N    maximum number of states (default 50000000)
+  --walks N     take N random steps instead of searching exhaustively
 
 Without --survival:
-  --changes N   of the configuration (default 0) --faults N    entries lost to rot (default 0)
-  --armed       with pairs of which one may go on alone
-With it:
-  --at-once     an election is one step, not one for each vote
-  --more        also clients' entries, leaders without a vote, and new settings
+  --changes N   configuration changes (default 0)
+  --faults N    corrupted entries (default 0)
+  --armed       include armed pairs, whose survivor may become sole voter
+With --survival:
+  --at-once     model an election as one step instead of one per vote
+  --more        include client entries, non-voting leaders and settings changes
 
 Example: cargo model --nodes 4 --voters 3 --terms 3 --entries 3 --changes 2";
 
@@ -65,7 +67,7 @@ enum Work {
     Help,
     Default,
     Naive,
-    One { field: Field, states: usize, walk: Option<usize> },
+    One { field: ModelSpec, states: usize, walk: Option<usize> },
 }
 
 fn main() -> ExitCode {
@@ -75,8 +77,8 @@ fn main() -> ExitCode {
             true
         }
         Ok(Work::Default) => {
-            let members = |bounds: &Bounds| Field::Members(*bounds, None);
-            let survival = |bounds: &survival::Bounds| Field::Survival(*bounds, None);
+            let members = |bounds: &Bounds| ModelSpec::Members(*bounds, None);
+            let survival = |bounds: &survival::Bounds| ModelSpec::Survival(*bounds, None);
             let all = DEFAULT.iter().map(members).chain(DEFAULT_SURVIVAL.iter().map(survival));
             let searched: Vec<bool> = all.map(|field| whole(field, STATES_MAX, None)).collect();
             let all = WALKS.iter().map(members).chain(WALKS_SURVIVAL.iter().map(survival));
@@ -94,7 +96,7 @@ fn main() -> ExitCode {
 }
 
 /// Searches with all rules. Returns whether no violation was found.
-fn whole(field: Field, states_max: usize, steps: Option<usize>) -> bool {
+fn whole(field: ModelSpec, states_max: usize, steps: Option<usize>) -> bool {
     let start = Instant::now();
     let (report, what) = match steps {
         Some(steps) => (field.walk(steps), "steps"),
@@ -115,9 +117,9 @@ fn whole(field: Field, states_max: usize, steps: Option<usize>) -> bool {
 
 /// Searches without each rule in turn. Returns whether every search found a violation.
 fn naive() -> bool {
-    let members = Naive::ALL.map(|naive| Field::Members(naive.bounds(), Some(naive)));
+    let members = Naive::ALL.map(|naive| ModelSpec::Members(naive.bounds(), Some(naive)));
     let survival = survival::Naive::ALL;
-    let survival = survival.map(|naive| Field::Survival(naive.bounds(), Some(naive)));
+    let survival = survival.map(|naive| ModelSpec::Survival(naive.bounds(), Some(naive)));
     let mut all = true;
     for field in members.into_iter().chain(survival) {
         let start = Instant::now();
@@ -174,12 +176,12 @@ fn parse(mut words: impl Iterator<Item = String>) -> Result<Work, String> {
     members.voters = voters.unwrap_or(members.nodes);
     if !is_survival {
         members.check()?;
-        return Ok(Work::One { field: Field::Members(members, None), states, walk });
+        return Ok(Work::One { field: ModelSpec::Members(members, None), states, walk });
     }
     let Bounds { nodes, voters, terms, entries, .. } = members;
     survival = survival::Bounds { nodes, voters, terms, entries, ..survival };
     survival.check()?;
-    Ok(Work::One { field: Field::Survival(survival, None), states, walk })
+    Ok(Work::One { field: ModelSpec::Survival(survival, None), states, walk })
 }
 
 fn number<N>(flag: &str, word: Option<String>) -> Result<N, String>

@@ -10,21 +10,20 @@ use std::{collections::BTreeSet, process::ExitCode};
 use tests::sim::{Batch, Fault, Options, Report, Survival, Totals, shrink};
 
 const USAGE: &str = "\
-Run seeds of the simulator: 1 to 5 real nodes on virtual time, network and disk.
+Run the deterministic simulator: 1 to 5 real nodes on a virtual clock, network and disk.
 
-  cargo sim --seed N [--trace]         one seed, every event with --trace
-  cargo sim --seeds N [--from S]       N seeds, from S on (default 0)
-  cargo sim --shrink N                 find less that breaks the law that seed N breaks
+  cargo sim --seed N [--trace]         run one seed; --trace prints every event
+  cargo sim --seeds N [--from S]       run N seeds, starting at S (default 0)
+  cargo sim --shrink N                 minimize the failure of seed N
 
-  --nodes N          that many nodes instead of what the seed draws (1 to 5)
-  --clients N        that many clients instead of what the seed draws (1 to 16)
-  --survival HOW     shrink to who is there, instead of what the seed draws: never, bare,
-                     locks, commands
-  --without A,B      leave these faults out; --without help names them
-  --storm-ms N       heal after so many virtual milliseconds
-  --forks            only the second scenario of each seed: restored disks and lying fences
-  --jobs N           that many seeds at once (default: one per processor)
-  --until-violation  stop at the first seed that breaks a law
+  --nodes N          override the number of nodes (1 to 5)
+  --clients N        override the number of clients (1 to 16)
+  --survival HOW     override auto-shrinking and its fencing method: never, bare, locks, commands
+  --without A,B      disable these faults; --without help lists them
+  --storm-ms N       stop injecting faults after N virtual milliseconds
+  --forks            run only the fork scenario: restored disks and false fence results
+  --jobs N           number of threads (default: one per CPU)
+  --until-violation  stop at the first failing seed
 
 Example: cargo sim --seeds 200 --from 1000";
 

@@ -3,6 +3,6 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    tests::leash::end_with_parent();
+    tests::kill_on_exit::end_with_parent();
     chatctl::main()
 }

@@ -4,16 +4,16 @@
 
 use std::{env, process::ExitCode};
 
-use tests::{cluster::LEVEL, crash::Allocations, leash, line};
+use tests::{cluster::LEVEL, crash::Allocations, kill_on_exit, line};
 
 #[global_allocator]
 static ALLOCATIONS: Allocations = Allocations;
 
 fn main() -> ExitCode {
     // Under `node dev`, the product later replaces this parent-death signal with its own.
-    leash::end_with_parent();
+    kill_on_exit::end_with_parent();
     match env::var(LEVEL).ok().and_then(|level| level.parse().ok()) {
         Some(level) => node::main_at(level),
-        None => node::main_with(&line::gateways),
+        None => node::main_with(&line_gateway::gateways),
     }
 }

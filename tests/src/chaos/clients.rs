@@ -23,14 +23,14 @@ const ENDS_WITHIN: Duration = Duration::from_secs(30);
 
 /// A client that sends messages sequentially.
 #[derive(Debug)]
-pub(super) struct Voice {
+pub(super) struct Sender {
     client: Client,
     to: Target,
     next: Name,
     ledger: Arc<Ledger>,
 }
 
-impl Voice {
+impl Sender {
     pub(super) fn new(client: Client, to: Target, sender: u64, ledger: Arc<Ledger>) -> Self {
         Self { client, to, next: (sender, 0), ledger }
     }
@@ -52,7 +52,9 @@ impl Voice {
                 Err(ClientError::Unavailable { .. }) => {}
                 Err(error) => {
                     let sender = name.0;
-                    return self.ledger.is_strange(format!("{sender} was refused: {error:?}"));
+                    return self
+                        .ledger
+                        .record_unexpected(format!("{sender} was refused: {error:?}"));
                 }
             }
             if is_over.load(Ordering::Relaxed) {
@@ -64,18 +66,18 @@ impl Voice {
 
 /// All background clients.
 #[derive(Debug)]
-pub(super) struct Crowd {
+pub(super) struct Clients {
     tasks: JoinSet<()>,
     listeners: JoinSet<()>,
     is_over: Arc<AtomicBool>,
 }
 
-impl Crowd {
+impl Clients {
     pub(super) fn new() -> Self {
         Self { tasks: JoinSet::new(), listeners: JoinSet::new(), is_over: Arc::default() }
     }
 
-    pub(super) fn talks(&mut self, mut voice: Voice) {
+    pub(super) fn talks(&mut self, mut voice: Sender) {
         let is_over = Arc::clone(&self.is_over);
         self.tasks.spawn(async move {
             while !is_over.load(Ordering::Relaxed) {
@@ -95,7 +97,9 @@ impl Crowd {
                 match client.history(&of, query).await {
                     Ok(page) => ledger.read_returns(call, page.items.last()),
                     Err(ClientError::Unavailable { .. }) => {}
-                    Err(error) => ledger.is_strange(format!("a reader was refused: {error:?}")),
+                    Err(error) => {
+                        ledger.record_unexpected(format!("a reader was refused: {error:?}"))
+                    }
                 }
                 sleep(PAUSE).await;
             }
@@ -115,7 +119,7 @@ impl Crowd {
                     Ok(_) => {}
                     Err(error) => {
                         return ledger
-                            .is_strange(format!("listener {name} was refused: {error:?}"));
+                            .record_unexpected(format!("listener {name} was refused: {error:?}"));
                     }
                 }
             }
@@ -126,7 +130,7 @@ impl Crowd {
     ///
     /// # Panics
     /// When a client does not stop.
-    pub(super) async fn falls_silent(&mut self) {
+    pub(super) async fn stop_sending(&mut self) {
         self.is_over.store(true, Ordering::Relaxed);
         let all = async {
             while let Some(ended) = self.tasks.join_next().await {

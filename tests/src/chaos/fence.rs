@@ -34,7 +34,7 @@ pub(super) fn install(cluster: &Cluster, programs: Programs) {
 pub async fn switch_off(cluster: &Path, node: u64) -> bool {
     let config = cluster.join(format!("node-{node}")).join("node.toml");
     for _ in 0..LOOKS_MAX {
-        let Some(pid) = who_runs(&config) else { return true };
+        let Some(pid) = find_process(&config) else { return true };
         if kill_process(pid, Signal::KILL).is_ok() {
             sleep(LOOK).await;
         }
@@ -43,7 +43,7 @@ pub async fn switch_off(cluster: &Path, node: u64) -> bool {
 }
 
 /// Finds the live process that was started with exactly this configuration file.
-fn who_runs(config: &Path) -> Option<Pid> {
+fn find_process(config: &Path) -> Option<Pid> {
     let processes = fs::read_dir("/proc").ok()?.flatten();
     let mut running = processes.filter(|process| {
         let command = fs::read(process.path().join("cmdline")).unwrap_or_default();

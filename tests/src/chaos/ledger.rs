@@ -11,7 +11,7 @@ use std::{
 
 use chatctl::Message;
 
-use crate::sim::linear::{Linear, Seen};
+use crate::sim::linearizability::{LinearizabilityChecker, Seen};
 
 /// A sender and its message counter.
 pub(super) type Name = (u64, u64);
@@ -24,7 +24,7 @@ pub(super) struct Ledger {
 
 #[derive(Debug, Default)]
 struct Record {
-    calls: Linear<Name>,
+    calls: LinearizabilityChecker<Name>,
     reads: u64,
     begun: BTreeSet<Name>,
     /// The `seq` and `id` of each acknowledged message.
@@ -39,7 +39,7 @@ struct Record {
 
 /// Counts of the differences between a history and the acknowledgements.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Wrong {
+pub struct Anomalies {
     /// Acknowledged, but missing from the reported position.
     pub lost: u64,
     /// There more than once.
@@ -96,7 +96,7 @@ impl Ledger {
         self.record().heard.values().all(|heard| *heard >= messages)
     }
 
-    pub(super) fn is_strange(&self, answer: String) {
+    pub(super) fn record_unexpected(&self, answer: String) {
         self.record().strange.insert(answer);
     }
 
@@ -121,9 +121,9 @@ impl Ledger {
     }
 
     /// Compares the whole conversation with the acknowledgements.
-    pub(super) fn compare(&self, history: &[Message]) -> Wrong {
+    pub(super) fn compare(&self, history: &[Message]) -> Anomalies {
         let record = self.record();
-        let mut wrong = Wrong::default();
+        let mut wrong = Anomalies::default();
         let mut found: BTreeMap<Name, (u64, u64)> = BTreeMap::new();
         let mut newest: BTreeMap<u64, u64> = BTreeMap::new();
         let mut before: Option<&Message> = None;
@@ -157,7 +157,7 @@ impl Ledger {
     }
 }
 
-impl Wrong {
+impl Anomalies {
     pub(super) fn is_nothing(self) -> bool {
         self == Self::default()
     }
@@ -226,15 +226,21 @@ mod tests {
     #[test]
     fn every_broken_promise_is_counted() {
         let lost = told(&[1, 2]).compare(&[message(1, (1, 0))]);
-        assert_eq!(lost, Wrong { lost: 1, ..Wrong::default() });
+        assert_eq!(lost, Anomalies { lost: 1, ..Anomalies::default() });
         let twice = [message(1, (1, 0)), message(2, (1, 1)), message(3, (1, 1))];
-        assert_eq!(told(&[1, 3]).compare(&twice), Wrong { duplicated: 1, ..Wrong::default() });
+        assert_eq!(
+            told(&[1, 3]).compare(&twice),
+            Anomalies { duplicated: 1, ..Anomalies::default() }
+        );
         let swapped = [message(1, (1, 1)), message(2, (1, 0))];
-        assert_eq!(told(&[2, 1]).compare(&swapped), Wrong { reordered: 1, ..Wrong::default() });
+        assert_eq!(
+            told(&[2, 1]).compare(&swapped),
+            Anomalies { reordered: 1, ..Anomalies::default() }
+        );
         assert_eq!(told(&[2, 1]).check().len(), 1);
         let gap = [message(1, (1, 0)), message(3, (1, 1))];
-        assert_eq!(told(&[1, 3]).compare(&gap), Wrong { reordered: 1, ..Wrong::default() });
+        assert_eq!(told(&[1, 3]).compare(&gap), Anomalies { reordered: 1, ..Anomalies::default() });
         let strange = [message(1, (1, 0)), message(2, (2, 0))];
-        assert_eq!(told(&[1]).compare(&strange), Wrong { invented: 1, ..Wrong::default() });
+        assert_eq!(told(&[1]).compare(&strange), Anomalies { invented: 1, ..Anomalies::default() });
     }
 }

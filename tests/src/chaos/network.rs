@@ -120,7 +120,7 @@ impl Network {
     /// # Panics
     /// When the firewall rule cannot be added.
     pub(crate) fn cut(&self, host: u64, cut: Cut) {
-        self.mend(host);
+        self.restore(host);
         let nodes = format!("{HOSTS} ip saddr != {CLIENTS} ip daddr != {CLIENTS}");
         let rules = match cut {
             Cut::Deaf => vec![format!("in ip saddr {nodes} drop")],
@@ -146,7 +146,7 @@ impl Network {
     ///
     /// # Panics
     /// When the rules cannot be removed.
-    pub(crate) fn mend(&self, host: u64) {
+    pub(crate) fn restore(&self, host: u64) {
         assert!(host <= self.hosts, "no host {host}");
         nft(host, "flush ruleset");
     }

@@ -79,7 +79,7 @@ pub(super) enum Proof {
 
 /// The cluster's failure detection settings.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Manner {
+pub(super) struct FailureDetection {
     pub(super) proof: Proof,
     pub(super) dead_after_ms: u64,
 }
@@ -90,7 +90,7 @@ pub(super) struct Plan {
     rng: Rng,
     nodes: u64,
     kinds: Vec<Kind>,
-    manner: Manner,
+    manner: FailureDetection,
     first: VecDeque<Round>,
 }
 
@@ -130,7 +130,7 @@ impl Plan {
     pub(super) fn new(seed: u64, nodes: u64, kinds: &[Kind]) -> Self {
         let (mut rng, kinds) = (Rng::new(seed), kinds.to_vec());
         let proof = *rng.pick(&[Proof::Lock, Proof::Command, Proof::Nothing]);
-        let manner = Manner { proof, dead_after_ms: *rng.pick(&[500, 1_500, 5_000]) };
+        let manner = FailureDetection { proof, dead_after_ms: *rng.pick(&[500, 1_500, 5_000]) };
         let mut plan = Self { rng, nodes, kinds, manner, first: VecDeque::new() };
         let mut first: Vec<Round> = plan
             .kinds
@@ -151,7 +151,7 @@ impl Plan {
         &self.first
     }
 
-    pub(super) fn manner(&self) -> Manner {
+    pub(super) fn manner(&self) -> FailureDetection {
         self.manner
     }
 
@@ -211,7 +211,7 @@ impl Iterator for Plan {
     }
 }
 
-impl fmt::Display for Manner {
+impl fmt::Display for FailureDetection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let proof = match self.proof {
             Proof::Lock => "by its lock",

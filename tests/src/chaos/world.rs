@@ -12,14 +12,14 @@ use chatctl::{Client, ClusterStatus, Target};
 use tokio::time::{sleep, timeout};
 
 use super::{
-    Tell,
-    clients::{Crowd, Voice},
+    ProgressFn,
+    clients::{Clients, Sender},
+    counters::Counters,
     fence,
     ledger::Ledger,
-    machine::Machine,
     network::{Cut, Network},
-    plan::{Fault, Kind, Manner, Proof},
-    tally::Tally,
+    plan::{FailureDetection, Fault, Kind, Proof},
+    stalls::StallMonitor,
 };
 use crate::{
     cluster::{Cluster, Programs},
@@ -36,7 +36,7 @@ const SYNCS_WITHIN: Duration = Duration::from_secs(5);
 const SKEWS: [&str; 6] = ["+20", "-20", "+1h", "-1h", "+2d", "-2d"];
 
 /// A result whose error describes a violated guarantee.
-pub(super) type Held<T = ()> = Result<T, String>;
+pub(super) type CheckResult<T = ()> = Result<T, String>;
 
 /// A cluster and its clients.
 #[derive(Debug)]
@@ -46,21 +46,26 @@ pub(super) struct World {
     pub(super) owner: Client,
     pub(super) general: Target,
     pub(super) ledger: Arc<Ledger>,
-    pub(super) tally: Tally,
-    pub(super) machine: Machine,
-    pub(super) manner: Manner,
+    pub(super) tally: Counters,
+    pub(super) machine: StallMonitor,
+    pub(super) manner: FailureDetection,
     /// The nodes with an empty disk, each with the disk that it had.
     wiped: BTreeMap<u64, Option<String>>,
     /// The `strace` that slows down each node's disk, and the delay that it adds to every fsync.
     slow: BTreeMap<u64, (Trace, Child, Duration)>,
     senders: u64,
-    pub(super) tell: Tell,
+    pub(super) tell: ProgressFn,
     began: Instant,
 }
 
 impl World {
     /// Start a cluster of so many nodes, with a channel to talk in.
-    pub(super) async fn start(programs: Programs, nodes: u64, manner: Manner, tell: Tell) -> Self {
+    pub(super) async fn start(
+        programs: Programs,
+        nodes: u64,
+        manner: FailureDetection,
+        tell: ProgressFn,
+    ) -> Self {
         let network = Network::build(nodes);
         let count = usize::try_from(nodes).expect("a few nodes");
         let mut cluster = match &network {
@@ -80,14 +85,14 @@ impl World {
         let dead_after = serde_json::json!({"dead_after_ms": manner.dead_after_ms});
         owner.set_cluster(dead_after).await.expect("a setting");
         let general = "#general".parse().expect("a channel's name");
-        let machine = Machine::watch(&cluster.dir());
+        let machine = StallMonitor::watch(&cluster.dir());
         Self {
             cluster,
             network,
             owner,
             general,
             ledger: Arc::default(),
-            tally: Tally::default(),
+            tally: Counters::default(),
             machine,
             manner,
             wiped: BTreeMap::new(),
@@ -112,15 +117,15 @@ impl World {
     }
 
     /// Returns a new sender that prefers this node.
-    pub(super) fn voice(&mut self, node: u64) -> Voice {
+    pub(super) fn voice(&mut self, node: u64) -> Sender {
         self.senders += 1;
         let client = self.client_of(node);
-        Voice::new(client, self.general.clone(), self.senders, Arc::clone(&self.ledger))
+        Sender::new(client, self.general.clone(), self.senders, Arc::clone(&self.ledger))
     }
 
     /// Starts a writer, a reader and a subscriber for every node.
-    pub(super) fn crowd(&mut self) -> Crowd {
-        let mut crowd = Crowd::new();
+    pub(super) fn crowd(&mut self) -> Clients {
+        let mut crowd = Clients::new();
         for node in self.cluster.ids() {
             crowd.talks(self.voice(node));
             crowd.reads(self.client_of(node), self.general.clone(), Arc::clone(&self.ledger));
@@ -145,7 +150,7 @@ impl World {
     }
 
     /// Injects a fault.
-    pub(super) async fn strike(&mut self, fault: Fault, node: u64) -> Held {
+    pub(super) async fn strike(&mut self, fault: Fault, node: u64) -> CheckResult {
         let kind = fault.kind;
         self.say(format_args!("  {} at node {node}", kind.name()));
         match kind {
@@ -179,9 +184,9 @@ impl World {
     }
 
     /// Undoes all faults on a node, and restarts it if necessary.
-    pub(super) async fn mend(&mut self, node: u64) {
+    pub(super) async fn restore(&mut self, node: u64) {
         if let Some(network) = &self.network {
-            network.mend(node);
+            network.restore(node);
         }
         if let Some((_, mut strace, _)) = self.slow.remove(&node) {
             // It lets go of the node; it may have ended with it.
@@ -200,10 +205,10 @@ impl World {
     }
 
     /// Waits until every node votes again, replacing wiped nodes as soon as possible.
-    pub(super) async fn whole(&mut self) -> Held {
-        let mended = Instant::now();
+    pub(super) async fn whole(&mut self) -> CheckResult {
+        let restored = Instant::now();
         let mut last = "no node reports its status".to_owned();
-        while mended.elapsed() < WHOLE_WITHIN {
+        while restored.elapsed() < WHOLE_WITHIN {
             self.all_live().await?;
             if let Some((node, disk)) = self.wiped.first_key_value() {
                 let node = *node;
@@ -217,10 +222,13 @@ impl World {
                     for node in self.cluster.ids() {
                         self.cluster.ready(node).await;
                     }
-                    self.say(format_args!("  recovered after {} ms", mended.elapsed().as_millis()));
+                    self.say(format_args!(
+                        "  recovered after {} ms",
+                        restored.elapsed().as_millis()
+                    ));
                     return Ok(());
                 }
-                last = picture(&status);
+                last = status_summary(&status);
             }
             sleep(LOOK).await;
         }
@@ -228,7 +236,7 @@ impl World {
     }
 
     /// Checks that no started node has ended by itself; one that another node switched off is started again.
-    pub(super) async fn all_live(&mut self) -> Held {
+    pub(super) async fn all_live(&mut self) -> CheckResult {
         for node in self.cluster.ids() {
             if !self.cluster.is_started(node) || self.cluster.lives(node) {
                 continue;
@@ -273,7 +281,7 @@ impl World {
     }
 
     /// Makes fsync fail, and checks that the node exits with an error.
-    async fn fail_sync(&mut self, node: u64) -> Held {
+    async fn fail_sync(&mut self, node: u64) -> CheckResult {
         let trace = Trace::new("fdatasync:error=EIO");
         let mut strace = trace.attach(self.cluster.pid(node));
         let ends = async {
@@ -313,7 +321,7 @@ fn pick<'a>(choices: &[&'a str], variant: u64) -> &'a str {
 }
 
 /// Formats a cluster status on one line.
-pub(super) fn picture(status: &ClusterStatus) -> String {
+pub(super) fn status_summary(status: &ClusterStatus) -> String {
     let node = |node: &chatctl::NodeStatus| {
         let part = node.more.get("part").and_then(|part| part.as_str()).unwrap_or("-");
         format!("{} {part} {}", node.id, node.role)

@@ -54,7 +54,7 @@ fn run(input: &[u8]) -> bool {
             names.iter().for_each(|name| drop(right(&disk, name)));
         }
     }
-    judge(&disk)
+    check(&disk)
 }
 
 /// A log and its archive: two checkpoints, history, and some of it staged.
@@ -134,13 +134,13 @@ fn right(disk: &SimDisk, name: &str) -> io::Result<()> {
     let mut bytes = vec![0; usize::try_from(file.len()?).unwrap_or(0)];
     file.read_at(&mut bytes, 0)?;
     let frames_end = usize::try_from(frames_end).unwrap_or(usize::MAX);
-    format::history(&mut bytes, &IDENTITY, number, frames_end);
+    checksums::history(&mut bytes, &IDENTITY, number, frames_end);
     file.write_at(&bytes, 0)?;
     file.sync_data()
 }
 
 /// Opens and uses the archive. Returns whether it opened.
-fn judge(disk: &SimDisk) -> bool {
+fn check(disk: &SimDisk) -> bool {
     let archive = match Archive::open(disk.io(), IDENTITY, &options()) {
         Ok(archive) => archive,
         Err(Error::Damaged { .. } | Error::Version { .. } | Error::Io { .. }) => return false,

@@ -35,19 +35,19 @@ pub(super) const TOML: Target = Target {
 pub(super) const GENESIS: Target = Target {
     name: "genesis",
     run: |bytes| {
-        let is_taken = judge_genesis(bytes);
+        let is_taken = check_genesis(bytes);
         let Some((head, payload)) = bytes.split_at_checked(48) else { return is_taken };
         let Ok(length) = u32::try_from(payload.len()) else { return is_taken };
         let digest: [u8; 32] = Sha256::digest(payload).into();
         // Again, with a valid length and checksum.
-        judge_genesis(&[&head[..12], &length.to_le_bytes(), &digest, payload].concat()) || is_taken
+        check_genesis(&[&head[..12], &length.to_le_bytes(), &digest, payload].concat()) || is_taken
     },
     seeds: || [1, 3].map(|voters| genesis(voters).encode()).to_vec(),
     allocation_max: |len| 256 * len + 65_536,
     rounds: 5_000,
 };
 
-fn judge_genesis(bytes: &[u8]) -> bool {
+fn check_genesis(bytes: &[u8]) -> bool {
     let Ok(genesis) = Genesis::decode(bytes) else { return false };
     assert_eq!(Genesis::decode(&genesis.encode()).as_ref(), Ok(&genesis));
     assert_eq!(genesis.config().check(), Ok(()));
@@ -80,17 +80,17 @@ fn genesis(voters: u64) -> Genesis {
 pub(super) const BACKUP: Target = Target {
     name: "backup",
     run: |bytes| {
-        let is_taken = judge_backup(bytes);
+        let is_taken = check_backup(bytes);
         let mut bytes = bytes.to_vec();
-        put_backup_right(&mut bytes);
-        judge_backup(&bytes) || is_taken
+        fix_backup_checksums(&mut bytes);
+        check_backup(&bytes) || is_taken
     },
     seeds: || [0, 3].map(backup).to_vec(),
     allocation_max: |len| 16 * len + 65_536,
     rounds: 10_000,
 };
 
-fn judge_backup(bytes: &[u8]) -> bool {
+fn check_backup(bytes: &[u8]) -> bool {
     let Ok(mut reader) = Reader::open(bytes) else { return false };
     let head = reader.head().clone();
     let mut again = Vec::new();
@@ -121,7 +121,7 @@ fn judge_backup(bytes: &[u8]) -> bool {
 }
 
 /// Every checksum, as the description of the format has it.
-fn put_backup_right(bytes: &mut [u8]) {
+fn fix_backup_checksums(bytes: &mut [u8]) {
     let mut at = 12;
     while let Some(head) = bytes.get(at..at + 9) {
         let kind = head[8];

@@ -27,14 +27,14 @@ fn wire(bytes: &[u8]) -> bool {
     while is_decided(&stream)
         && let Ok(Some(frame)) = codec::split(&mut stream)
     {
-        is_taken |= judge_frame(frame);
+        is_taken |= check_frame(frame);
     }
     // And as the inside of a frame, so that the length needs no luck.
     let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
     let mut framed = BytesMut::from(&length.to_le_bytes()[..]);
     framed.extend_from_slice(bytes);
     if let Ok(Some(frame)) = codec::split(&mut framed) {
-        is_taken |= judge_frame(frame);
+        is_taken |= check_frame(frame);
     }
     is_taken
 }
@@ -45,7 +45,7 @@ fn is_decided(stream: &[u8]) -> bool {
     u64::from(length) <= left || u64::from(length) > 64 << 20
 }
 
-fn judge_frame(frame: Bytes) -> bool {
+fn check_frame(frame: Bytes) -> bool {
     let Ok(packet) = codec::decode(frame.clone()) else { return false };
     assert_eq!(codec::encode(&packet).expect("it came in"), frame, "{packet:?}");
     true

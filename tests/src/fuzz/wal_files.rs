@@ -19,7 +19,7 @@ use wal::{
 
 use super::{
     Target,
-    format::{SECTOR, put_right},
+    checksums::{SECTOR, put_right},
 };
 use crate::{
     crash::{IDENTITY, small},
@@ -57,7 +57,7 @@ fn run(input: &[u8]) -> bool {
         // A file that is gone or too short stays as it is.
         drop(change(&disk, &disk.names(), &mut input));
     }
-    judge(&disk)
+    check(&disk)
 }
 
 /// The logs that inputs change, made by the real encoder.
@@ -190,7 +190,7 @@ fn right(file: &dyn File, name: &str, offset: u64) -> io::Result<()> {
 }
 
 /// Opens, uses and reopens the log. Returns whether it opened.
-fn judge(disk: &SimDisk) -> bool {
+fn check(disk: &SimDisk) -> bool {
     let Some((log, found)) = open(disk) else { return false };
     let before = read(&log, &found);
     let mut log = log;

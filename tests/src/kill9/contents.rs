@@ -17,7 +17,7 @@ pub struct Contents {
 
 /// The log recovered from a directory.
 #[derive(Debug)]
-pub struct Found {
+pub struct RecoveredLog {
     /// The log's contents; empty if there is no log.
     pub contents: Contents,
     /// Recovery's verdict on the log's tail.
@@ -100,9 +100,9 @@ impl Contents {
 ///
 /// # Errors
 /// When it cannot be opened or read, is called damaged, or its summaries and its entries differ.
-pub fn find(dir: &Path, options: &Options, closes: bool) -> Result<Found, String> {
+pub fn find(dir: &Path, options: &Options, closes: bool) -> Result<RecoveredLog, String> {
     let text = |error: wal::Error| chain(&error);
-    let nothing = || Found { contents: Contents::default(), tail: "None".to_owned() };
+    let nothing = || RecoveredLog { contents: Contents::default(), tail: "None".to_owned() };
     if !dir.exists() {
         return Ok(nothing());
     }
@@ -120,7 +120,10 @@ pub fn find(dir: &Path, options: &Options, closes: bool) -> Result<Found, String
         log.close().map_err(text)?;
     }
     let Recovery { hard_state, bindings, tail, .. } = recovery;
-    Ok(Found { contents: Contents { hard_state, bindings, entries }, tail: format!("{tail:?}") })
+    Ok(RecoveredLog {
+        contents: Contents { hard_state, bindings, entries },
+        tail: format!("{tail:?}"),
+    })
 }
 
 fn check(entries: &[Entry], recovery: &Recovery) -> Result<(), String> {

@@ -18,12 +18,12 @@ struct Source {
     /// From the root of the tree.
     path: String,
     text: String,
-    squeezed: Squeezed,
+    squeezed: Normalized,
 }
 
 /// Source text without whitespace and comments.
 #[derive(Debug, Default)]
-struct Squeezed {
+struct Normalized {
     text: String,
     /// The original offset of each byte.
     at: Vec<usize>,
@@ -35,7 +35,7 @@ pub(super) struct Sources(Vec<Source>);
 
 /// The location of a match.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct Location {
     pub(super) path: String,
     pub(super) start: usize,
     pub(super) end: usize,
@@ -49,9 +49,9 @@ impl Sources {
     }
 
     /// The one place of `wanted`, or of what is between its marks.
-    pub(super) fn find(&self, wanted: &str) -> Result<Place, String> {
-        let places: Vec<Place> = self.0.iter().flat_map(|source| source.find(wanted)).collect();
-        if let Ok([place]) = <[Place; 1]>::try_from(places) {
+    pub(super) fn find(&self, wanted: &str) -> Result<Location, String> {
+        let places: Vec<Location> = self.0.iter().flat_map(|source| source.find(wanted)).collect();
+        if let Ok([place]) = <[Location; 1]>::try_from(places) {
             return Ok(place);
         }
         let found = self.0.iter().flat_map(|source| source.find(wanted).into_iter());
@@ -67,7 +67,7 @@ impl Sources {
     }
 
     /// Formats a location as `path:line`.
-    fn line(&self, place: &Place) -> String {
+    fn line(&self, place: &Location) -> String {
         let before = self.text(&place.path).and_then(|text| text.get(..place.start));
         format!("{}:{}", place.path, before.map_or(0, |text| text.matches('\n').count() + 1))
     }
@@ -85,15 +85,15 @@ fn read(tree: &Path, path: &str, sources: &mut Vec<Source>) -> Result<(), String
         }
     } else if found.extension().is_some_and(|extension| extension == "rs") {
         let text = fs::read_to_string(&found).map_err(failed("read", &found))?;
-        sources.push(Source { path: path.to_owned(), squeezed: Squeezed::from(&*text), text });
+        sources.push(Source { path: path.to_owned(), squeezed: Normalized::from(&*text), text });
     }
     Ok(())
 }
 
 impl Source {
-    fn find(&self, wanted: &str) -> Vec<Place> {
+    fn find(&self, wanted: &str) -> Vec<Location> {
         let plain = wanted.replace(MARKS, "");
-        let wanted = Wanted { squeezed: Squeezed::from(&*plain), meant: meant(wanted) };
+        let wanted = Pattern { squeezed: Normalized::from(&*plain), meant: meant(wanted) };
         let starts = self.squeezed.text.match_indices(&wanted.squeezed.text);
         let whole = starts.filter(|(start, text)| self.is_whole(*start..start + text.len()));
         whole.filter_map(|(start, _)| self.place(start, &wanted)).collect()
@@ -111,18 +111,18 @@ impl Source {
         !at(found.start).is_some_and(goes_on) && !end.is_some_and(goes_on)
     }
 
-    fn place(&self, start: usize, wanted: &Wanted) -> Option<Place> {
+    fn place(&self, start: usize, wanted: &Pattern) -> Option<Location> {
         let first = wanted.squeezed.at.partition_point(|at| *at < wanted.meant.start);
         let end = wanted.squeezed.at.partition_point(|at| *at < wanted.meant.end);
         let at = |index: usize| self.squeezed.at.get(start + index).copied();
         let (start, last) = (at(first)?, at(end.checked_sub(1)?)?);
-        Some(Place { path: self.path.clone(), start, end: last + 1 })
+        Some(Location { path: self.path.clone(), start, end: last + 1 })
     }
 }
 
 /// A parsed pattern.
-struct Wanted {
-    squeezed: Squeezed,
+struct Pattern {
+    squeezed: Normalized,
     /// The range to replace, in the pattern without its delimiters.
     meant: Range<usize>,
 }
@@ -137,7 +137,7 @@ fn meant(wanted: &str) -> Range<usize> {
     }
 }
 
-impl From<&str> for Squeezed {
+impl From<&str> for Normalized {
     fn from(text: &str) -> Self {
         let mut squeezed = Self::default();
         let mut offset = 0;
@@ -153,7 +153,7 @@ impl From<&str> for Squeezed {
     }
 }
 
-impl Squeezed {
+impl Normalized {
     fn push(&mut self, at: usize, char: char) {
         if ")]}".contains(char) && self.text.ends_with(',') {
             self.text.pop();
@@ -166,7 +166,7 @@ impl Squeezed {
 
 #[cfg(test)]
 mod tests {
-    use super::{Source, Sources, Squeezed};
+    use super::{Normalized, Source, Sources};
 
     const TEXT: &str = "\
 fn one() {
@@ -184,7 +184,7 @@ fn one() {
     fn found(wanted: &str) -> Result<&'static str, String> {
         let (path, text) = ("x.rs".to_owned(), TEXT.to_owned());
         let place =
-            Sources(vec![Source { path, squeezed: Squeezed::from(TEXT), text }]).find(wanted)?;
+            Sources(vec![Source { path, squeezed: Normalized::from(TEXT), text }]).find(wanted)?;
         Ok(TEXT.get(place.start..place.end).unwrap())
     }
 

@@ -93,7 +93,7 @@ impl Contents {
 
     /// Whether this equals `whole`, apart from a permitted purge.
     #[must_use]
-    pub fn is_left_of(&self, whole: &Self) -> bool {
+    pub fn is_suffix_of(&self, whole: &Self) -> bool {
         whole.may_begin_after(self.base)
             && self.last() == whole.last()
             && self.entries.iter().all(|entry| whole.at(entry.index) == Some(entry))

@@ -18,12 +18,12 @@ use wal::{Entry, Error, TailVerdict};
 use super::{
     allocations::Allocations,
     contents::Contents,
-    faults::{self, Struck},
-    history::{History, Kind, Scene},
-    mend::mend,
+    damaged_log::DamagedLog,
+    faults::{self, InjectedFault},
+    history::{CrashPoint, History, Kind},
     model::{Model, Random, open},
     path::{Path, Step},
-    remains::Remains,
+    repair::repair,
 };
 use crate::sim::{
     disk::{SimDisk, Unsettled},
@@ -72,25 +72,25 @@ pub struct Violation {
 }
 
 /// The contents that a log may have after a crash.
-struct Law<'a> {
+struct AllowedStates<'a> {
     model: &'a Model,
     kind: Kind,
     candidates: Vec<Contents>,
     /// Additional contents that are allowed if synced data was corrupted.
-    untold: Vec<Contents>,
+    undetectable_losses: Vec<Contents>,
     /// Two sectors are corrupt, so entries are only checked for having really been written. Term, vote and bindings
     /// have more than two copies.
     is_double: bool,
 }
 
 /// The result of opening a log.
-enum Found {
+enum OpenResult {
     Log {
         tail: TailVerdict,
         contents: Contents,
     },
     /// A log that reports lost entries.
-    Faulty(TailVerdict, Remains),
+    Faulty(TailVerdict, DamagedLog),
     Refused(Error),
 }
 
@@ -119,9 +119,9 @@ impl<'a> Explorer<'a> {
     }
 
     fn crash_at(&mut self, call: u64) -> Result<(), Violation> {
-        let Scene { disk, model } = live(self.history, call)?;
-        let mut law = Law::of(&model, self.history, None);
-        let limits = match law.kind {
+        let CrashPoint { disk, model } = live(self.history, call)?;
+        let mut allowed = AllowedStates::of(&model, self.history, None);
+        let limits = match allowed.kind {
             Kind::Crash | Kind::Garbage => (COMBINATIONS_MAX, DRAWN),
             Kind::Fault => (2, 2),
         };
@@ -129,48 +129,53 @@ impl<'a> Explorer<'a> {
             let crashed = disk.fork(self.history.seed());
             crashed.crash_with(&choices);
             let path = Path(vec![Step::Crash { call, choices }]);
-            if law.kind == Kind::Fault {
+            if allowed.kind == Kind::Fault {
                 for number in 0..FAULTS {
                     let draw = number << 32 | self.random.below(1 << 32);
                     let damaged = crashed.fork(draw);
-                    law.damage(&faults::strike(&damaged, draw));
-                    self.state(&damaged, &law, &path.then(Step::Fault(draw)))?;
+                    allowed.damage(&faults::strike(&damaged, draw));
+                    self.state(&damaged, &allowed, &path.then(Step::Fault(draw)))?;
                 }
                 for draw in faults::LOSSES {
                     let damaged = crashed.fork(draw);
-                    law.damage(&faults::strike(&damaged, draw));
-                    self.state(&damaged, &law, &path.then(Step::Fault(draw)))?;
+                    allowed.damage(&faults::strike(&damaged, draw));
+                    self.state(&damaged, &allowed, &path.then(Step::Fault(draw)))?;
                 }
             } else {
-                self.state(&crashed, &law, &path)?;
+                self.state(&crashed, &allowed, &path)?;
             }
         }
         Ok(())
     }
 
     /// Checks a crashed disk, unless the same state was checked before.
-    fn state(&mut self, disk: &SimDisk, law: &Law<'_>, path: &Path) -> Result<(), Violation> {
-        if !self.seen.insert((disk.image(), law.model.version())) {
+    fn state(
+        &mut self,
+        disk: &SimDisk,
+        allowed: &AllowedStates<'_>,
+        path: &Path,
+    ) -> Result<(), Violation> {
+        if !self.seen.insert((disk.image(), allowed.model.version())) {
             self.repeated += 1;
             return Ok(());
         }
         self.states += 1;
-        let (found, recovered) = judge(self.history, disk, law, path)?;
+        let (found, recovered) = check_recovery(self.history, disk, allowed, path)?;
         *self.verdicts.entry(found.verdict()).or_insert(0) += 1;
         if found.contents().is_some_and(|contents| contents.base.0 > 0) {
             *self.verdicts.entry("... without its beginning").or_insert(0) += 1;
         }
-        if found.mend(self.history, disk, law, path)? {
+        if found.repair(self.history, disk, allowed, path)? {
             *self.verdicts.entry("... and repaired").or_insert(0) += 1;
         }
         let Some(contents) = found.contents() else { return Ok(()) };
         if path.0.len() <= RECOVERIES_MAX
-            && law.kind != Kind::Fault
+            && allowed.kind != Kind::Fault
             && self.random.below(RECOVERY_SAMPLE) == 0
         {
-            let law = Law::of(law.model, self.history, Some(contents.clone()));
+            let allowed = AllowedStates::of(allowed.model, self.history, Some(contents.clone()));
             for call in 0..recovered.calls() - disk.calls() {
-                self.crash_recovery(disk, &law, path, call)?;
+                self.crash_recovery(disk, &allowed, path, call)?;
             }
         }
         Ok(())
@@ -180,7 +185,7 @@ impl<'a> Explorer<'a> {
     fn crash_recovery(
         &mut self,
         disk: &SimDisk,
-        law: &Law<'_>,
+        allowed: &AllowedStates<'_>,
         path: &Path,
         call: u64,
     ) -> Result<(), Violation> {
@@ -189,7 +194,7 @@ impl<'a> Explorer<'a> {
         for choices in choices(&cut.unsettled(), limits, &mut self.random) {
             let crashed = cut.fork(self.history.seed());
             crashed.crash_with(&choices);
-            self.state(&crashed, law, &path.then(Step::Crash { call, choices }))?;
+            self.state(&crashed, allowed, &path.then(Step::Crash { call, choices }))?;
         }
         Ok(())
     }
@@ -212,12 +217,12 @@ pub fn replay(history: &History, path: &Path) -> Result<String, Violation> {
             Step::Crash { call, choices } => {
                 let (cut, model) = match at.take() {
                     None => {
-                        let Scene { disk, model } = live(history, *call)?;
+                        let CrashPoint { disk, model } = live(history, *call)?;
                         (disk, model)
                     }
                     Some((disk, model)) => {
-                        let law = Law::of(&model, history, expected.take());
-                        let (found, _) = judge(history, &disk, &law, &followed)?;
+                        let allowed = AllowedStates::of(&model, history, expected.take());
+                        let (found, _) = check_recovery(history, &disk, &allowed, &followed)?;
                         expected = found.contents().cloned();
                         (recover_until(history, &disk, *call, &followed)?, model)
                     }
@@ -238,17 +243,17 @@ pub fn replay(history: &History, path: &Path) -> Result<String, Violation> {
         at = Some(disk);
     }
     let (disk, model) = at.expect("a path has a step");
-    let mut law = Law::of(&model, history, expected);
+    let mut allowed = AllowedStates::of(&model, history, expected);
     if let Some(struck) = struck {
-        law.damage(&struck);
+        allowed.damage(&struck);
         story.push(struck.what);
     }
-    let judged = judge(history, &disk, &law, path);
-    let mended = judged.and_then(|(found, _)| {
-        let mended = found.mend(history, &disk, &law, path)?;
-        Ok(if mended { format!("{found}\n... and repaired") } else { found.to_string() })
+    let checked = check_recovery(history, &disk, &allowed, path);
+    let repaired = checked.and_then(|(found, _)| {
+        let repaired = found.repair(history, &disk, &allowed, path)?;
+        Ok(if repaired { format!("{found}\n... and repaired") } else { found.to_string() })
     });
-    match mended {
+    match repaired {
         Ok(found) => story.push(found),
         Err(Violation { seed, path, what }) => {
             let what = format!("{}\n{what}", story.join("\n"));
@@ -258,43 +263,45 @@ pub fn replay(history: &History, path: &Path) -> Result<String, Violation> {
     Ok(story.join("\n"))
 }
 
-impl<'a> Law<'a> {
+impl<'a> AllowedStates<'a> {
     fn of(model: &'a Model, history: &History, expected: Option<Contents>) -> Self {
         let candidates = expected.map_or_else(|| model.candidates(), |contents| vec![contents]);
         let kind = history.kind();
         // Garbage written while recovery truncated a torn tail leaves less evidence.
-        let untold = if kind == Kind::Garbage { model.candidates() } else { Vec::new() };
-        Self { model, kind, candidates, untold, is_double: false }
+        let undetectable_losses =
+            if kind == Kind::Garbage { model.candidates() } else { Vec::new() };
+        Self { model, kind, candidates, undetectable_losses, is_double: false }
     }
 
     /// Accounts for corruption of synced data. If a segment is affected, the last acknowledged batch may be lost
     /// undetectably.
-    fn damage(&mut self, struck: &Struck) {
-        self.untold = if struck.places == 0 { Vec::new() } else { self.model.untold() };
+    fn damage(&mut self, struck: &InjectedFault) {
+        self.undetectable_losses =
+            if struck.places == 0 { Vec::new() } else { self.model.undetectable_losses() };
         self.is_double = struck.places > 1;
     }
 
     /// Returns the reason why `found` is not allowed, if any.
-    fn breach(&self, found: &Found) -> Option<String> {
+    fn violation_in(&self, found: &OpenResult) -> Option<String> {
         let may_report = self.kind != Kind::Crash;
         let (is_right, what): (bool, &dyn fmt::Display) = match found {
-            Found::Log { contents, .. } if !may_report => {
-                (self.candidates.iter().any(|may| contents.is_left_of(may)), contents)
+            OpenResult::Log { contents, .. } if !may_report => {
+                (self.candidates.iter().any(|may| contents.is_suffix_of(may)), contents)
             }
-            Found::Log { contents, .. } => {
-                (self.allows(contents, |may| contents.is_left_of(may)), contents)
+            OpenResult::Log { contents, .. } => {
+                (self.allows(contents, |may| contents.is_suffix_of(may)), contents)
             }
-            Found::Faulty(_, remains) if may_report => {
+            OpenResult::Faulty(_, remains) if may_report => {
                 let held = remains.as_contents();
                 let is_right = match remains.has_doubt() {
                     true => self.allows_doubted(&held, remains),
-                    false => self.allows(&held, |may| remains.are_of(may)),
+                    false => self.allows(&held, |may| remains.is_damaged_copy_of(may)),
                 };
                 (is_right, remains)
             }
-            Found::Refused(Error::Damaged { .. }) if may_report => return None,
-            Found::Refused(_) if self.kind == Kind::Fault => return None,
-            Found::Faulty(..) | Found::Refused(_) => {
+            OpenResult::Refused(Error::Damaged { .. }) if may_report => return None,
+            OpenResult::Refused(_) if self.kind == Kind::Fault => return None,
+            OpenResult::Faulty(..) | OpenResult::Refused(_) => {
                 return Some(format!("a crash is called damage: {found}"));
             }
         };
@@ -318,7 +325,7 @@ impl<'a> Law<'a> {
     /// Whether `held` is allowed under corruption. Term, vote and bindings may be newer than the rest, because the
     /// vote file has them, or older, if the newer values were never acknowledged and were lost with their batch.
     fn allows(&self, held: &Contents, is_it: impl Fn(&Contents) -> bool) -> bool {
-        let all = || self.candidates.iter().chain(&self.untold);
+        let all = || self.candidates.iter().chain(&self.undetectable_losses);
         let is_known = all().any(|may| may.hard_state == held.hard_state)
             && all().any(|may| may.bindings == held.bindings)
             && all().any(|may| held.base.0 <= may.purge_max);
@@ -327,29 +334,29 @@ impl<'a> Law<'a> {
     }
 
     /// Like `allows`, when the end is in doubt: what is lost there may have replaced what is left.
-    fn allows_doubted(&self, held: &Contents, remains: &Remains) -> bool {
-        let all = self.candidates.iter().chain(&self.untold).chain(self.model.past());
+    fn allows_doubted(&self, held: &Contents, remains: &DamagedLog) -> bool {
+        let all = self.candidates.iter().chain(&self.undetectable_losses).chain(self.model.past());
         let mut all = all.map(|may| held.with_entries_of(may));
         let is_known = self.candidates.iter().any(|may| may.bindings == held.bindings)
             && self.candidates.iter().any(|may| may.hard_state == held.hard_state)
             && self.candidates.iter().any(|may| held.base.0 <= may.purge_max);
-        is_known && (self.is_real(&held.entries) || all.any(|may| remains.are_of(&may)))
+        is_known && (self.is_real(&held.entries) || all.any(|may| remains.is_damaged_copy_of(&may)))
     }
 }
 
 /// Opens the log twice and checks both results. Also returns a disk on which it was opened once.
-fn judge(
+fn check_recovery(
     history: &History,
     disk: &SimDisk,
-    law: &Law<'_>,
+    allowed: &AllowedStates<'_>,
     path: &Path,
-) -> Result<(Found, SimDisk), Violation> {
+) -> Result<(OpenResult, SimDisk), Violation> {
     let broken = |what| violation(history, path, what);
     let first = disk.fork(history.seed());
     let (opened, largest_bytes) = Allocations::largest(|| caught(|| find(history, &first)));
     let found = opened.map_err(broken)?;
-    if let Some(breach) = law.breach(&found) {
-        return Err(broken(breach));
+    if let Some(violation_in) = allowed.violation_in(&found) {
+        return Err(broken(violation_in));
     }
     let bound = first.largest_file() + SLACK_BYTES;
     if largest_bytes as u64 > bound {
@@ -362,18 +369,20 @@ fn judge(
     let image = again.image();
     let second = caught(|| find(history, &again)).map_err(broken)?;
     match (&found, &second) {
-        (Found::Log { contents, .. }, Found::Log { contents: second, .. })
+        (OpenResult::Log { contents, .. }, OpenResult::Log { contents: second, .. })
             if contents == second => {}
-        (Found::Faulty(_, remains), Found::Faulty(_, second)) if remains == second => {}
-        (Found::Refused(Error::Damaged { .. }), Found::Refused(_)) if image == disk.image() => {}
-        (Found::Refused(Error::Io { .. }), Found::Refused(Error::Io { .. })) => {}
+        (OpenResult::Faulty(_, remains), OpenResult::Faulty(_, second)) if remains == second => {}
+        (OpenResult::Refused(Error::Damaged { .. }), OpenResult::Refused(_))
+            if image == disk.image() => {}
+        (OpenResult::Refused(Error::Io { .. }), OpenResult::Refused(Error::Io { .. })) => {}
         // After a clean shutdown, the first open trusts the last segment's footer. The second open scans instead:
         // it loses a whole batch whose entries the first found individually, and can no longer rule out data beyond
         // the end.
         (
-            Found::Log { tail: TailVerdict::Stopped, .. } | Found::Faulty(TailVerdict::Stopped, _),
-            second @ (Found::Refused(_) | Found::Faulty(..)),
-        ) if law.kind == Kind::Fault && law.breach(second).is_none() => {}
+            OpenResult::Log { tail: TailVerdict::Stopped, .. }
+            | OpenResult::Faulty(TailVerdict::Stopped, _),
+            second @ (OpenResult::Refused(_) | OpenResult::Faulty(..)),
+        ) if allowed.kind == Kind::Fault && allowed.violation_in(second).is_none() => {}
         (_, second) => {
             return Err(broken(format!("first {found}\nand then {second}")));
         }
@@ -382,22 +391,22 @@ fn judge(
 }
 
 /// Open and read everything.
-fn find(history: &History, disk: &SimDisk) -> Found {
+fn find(history: &History, disk: &SimDisk) -> OpenResult {
     let opened = open(disk, history.options()).and_then(|(log, recovery)| {
         // Entry bodies covered by a footer are verified only when read.
         let is_crash = history.kind() == Kind::Crash;
         assert!(!is_crash || recovery.rebuilt.is_empty(), "lost by a crash: {recovery:?}");
-        let remains = Remains::read(&log, &recovery)?;
+        let remains = DamagedLog::read(&log, &recovery)?;
         if !remains.is_whole() {
-            return Ok(Found::Faulty(recovery.tail, remains));
+            return Ok(OpenResult::Faulty(recovery.tail, remains));
         }
         let contents = Contents::try_of(&log, &recovery)?;
-        Ok(Found::Log { tail: recovery.tail, contents })
+        Ok(OpenResult::Log { tail: recovery.tail, contents })
     });
-    opened.unwrap_or_else(Found::Refused)
+    opened.unwrap_or_else(OpenResult::Refused)
 }
 
-fn live(history: &History, call: u64) -> Result<Scene, Violation> {
+fn live(history: &History, call: u64) -> Result<CrashPoint, Violation> {
     let path = Path(vec![Step::Crash { call, choices: Vec::new() }]);
     caught(|| history.live(Some(call))).map_err(|what| violation(history, &path, what))
 }
@@ -455,29 +464,29 @@ fn violation(history: &History, path: &Path, what: String) -> Violation {
     Violation { seed: history.seed(), path: path.clone(), what }
 }
 
-impl Found {
+impl OpenResult {
     /// Repairs the lost entries, if their true contents are known. Returns false if there is nothing to repair.
-    fn mend(
+    fn repair(
         &self,
         history: &History,
         disk: &SimDisk,
-        law: &Law<'_>,
+        allowed: &AllowedStates<'_>,
         path: &Path,
     ) -> Result<bool, Violation> {
         let Self::Faulty(_, remains) = self else { return Ok(false) };
         // With two corrupt sectors, the true contents may be unrecoverable.
-        if law.is_double {
+        if allowed.is_double {
             return Ok(false);
         }
         let held = remains.as_contents();
-        let past = if remains.has_doubt() { law.model.past() } else { &[] };
-        let all = law.candidates.iter().chain(&law.untold).chain(past);
+        let past = if remains.has_doubt() { allowed.model.past() } else { &[] };
+        let all = allowed.candidates.iter().chain(&allowed.undetectable_losses).chain(past);
         let mut all = all.map(|may| held.with_entries_of(may));
-        let may = all.find(|may| remains.are_of(may));
+        let may = all.find(|may| remains.is_damaged_copy_of(may));
         let truth = may.expect("the recovered contents passed the check");
         let disk = disk.fork(history.seed());
-        let mended = caught(|| mend(history, &disk, &truth)).and_then(|mended| mended);
-        mended.map_err(|what| violation(history, path, format!("{remains}\n{what}")))?;
+        let repaired = caught(|| repair(history, &disk, &truth)).and_then(|repaired| repaired);
+        repaired.map_err(|what| violation(history, path, format!("{remains}\n{what}")))?;
         Ok(true)
     }
 
@@ -501,7 +510,7 @@ impl Found {
     }
 }
 
-impl fmt::Display for Found {
+impl fmt::Display for OpenResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Log { contents, .. } => write!(f, "{}: {contents}", self.verdict()),

@@ -5,7 +5,7 @@ use crate::sim::disk::{SECTOR_BYTES, SimDisk};
 
 /// The corruption that was injected.
 #[derive(Debug)]
-pub(super) struct Struck {
+pub(super) struct InjectedFault {
     pub(super) what: String,
     /// Number of corrupted sectors that held data, possibly entries.
     pub(super) places: usize,
@@ -15,11 +15,11 @@ pub(super) struct Struck {
 pub(super) const LOSSES: [u64; 2] = [0, 1];
 
 /// Injects the corruption that `draw` selects.
-pub(super) fn strike(disk: &SimDisk, draw: u64) -> Struck {
+pub(super) fn strike(disk: &SimDisk, draw: u64) -> InjectedFault {
     if LOSSES.contains(&draw) {
         let name = if draw == 0 { "MANIFEST" } else { "VOTE" };
         disk.lose(name);
-        return Struck { what: format!("{name} lost"), places: 0 };
+        return InjectedFault { what: format!("{name} lost"), places: 0 };
     }
     let mut random = Random(draw);
     let mut sectors = Vec::new();
@@ -27,7 +27,7 @@ pub(super) fn strike(disk: &SimDisk, draw: u64) -> Struck {
         sectors.extend(disk.used_sectors(&name).into_iter().map(|sector| (name.clone(), sector)));
     }
     if sectors.is_empty() {
-        return Struck { what: "nothing to damage".to_owned(), places: 0 };
+        return InjectedFault { what: "nothing to damage".to_owned(), places: 0 };
     }
     let pick = |random: &mut Random| {
         let (name, sector) = &sectors[random.place(sectors.len())];
@@ -70,5 +70,5 @@ pub(super) fn strike(disk: &SimDisk, draw: u64) -> Struck {
             format!("{place}: cannot be read")
         }
     };
-    Struck { what, places }
+    InjectedFault { what, places }
 }

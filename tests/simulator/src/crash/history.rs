@@ -34,7 +34,7 @@ pub struct History {
 
 /// The disk and model at the point where a history stopped.
 #[derive(Debug)]
-pub(super) struct Scene {
+pub(super) struct CrashPoint {
     pub(super) disk: SimDisk,
     pub(super) model: Model,
 }
@@ -83,7 +83,7 @@ impl History {
     }
 
     /// Runs the history until the power fails during call `cut`. Unsynced writes are left unresolved.
-    pub(super) fn live(&self, cut: Option<u64>) -> Scene {
+    pub(super) fn live(&self, cut: Option<u64>) -> CrashPoint {
         let disk = SimDisk::new(self.seed);
         let mut random = Random(!self.seed);
         let mut model = Model::new();
@@ -101,7 +101,7 @@ impl History {
             }
         }
         disk.set_garbage(self.kind == Kind::Garbage);
-        Scene { disk, model }
+        CrashPoint { disk, model }
     }
 
     /// Runs one process lifetime. Returns `None` if the power failed.

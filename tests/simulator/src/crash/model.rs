@@ -266,10 +266,10 @@ impl Model {
     /// Returns the additional contents allowed if the disk undetectably loses the last acknowledged batch: the
     /// earlier state plus a prefix of that batch. The vote file still preserves term and vote.
     #[must_use]
-    pub fn untold(&self) -> Vec<Contents> {
-        let mut untold = after_each(&self.before, self.since.iter());
-        untold.retain(|contents| contents.hard_state == self.acknowledged.hard_state);
-        untold
+    pub fn undetectable_losses(&self) -> Vec<Contents> {
+        let mut undetectable_losses = after_each(&self.before, self.since.iter());
+        undetectable_losses.retain(|contents| contents.hard_state == self.acknowledged.hard_state);
+        undetectable_losses
     }
 
     /// Everything that the log was ever known to hold, in order.
@@ -286,7 +286,7 @@ impl Model {
         let mut way = self.candidates();
         // The last one: what was truncated again on the way to it was in the log too.
         let end =
-            way.iter().rposition(|candidate| found.is_left_of(candidate)).unwrap_or_else(|| {
+            way.iter().rposition(|candidate| found.is_suffix_of(candidate)).unwrap_or_else(|| {
                 panic!("{found}\nis not {}\nand a part of {:?}", self.acknowledged, self.submitted)
             });
         way.truncate(end + 1);
@@ -307,7 +307,7 @@ impl Model {
     /// # Panics
     /// When something was.
     pub fn expect_all(&self, found: &Contents) {
-        assert!(found.is_left_of(&self.newest), "{found}\nis not {}", self.newest);
+        assert!(found.is_suffix_of(&self.newest), "{found}\nis not {}", self.newest);
     }
 }
 

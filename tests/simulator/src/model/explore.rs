@@ -14,7 +14,7 @@ use super::state::Config;
 use crate::sim::rng::Rng;
 
 /// Maximum length of a walk; a longer one is assumed to loop.
-const WAY_MAX: usize = 300;
+const WALK_LENGTH_MAX: usize = 300;
 
 /// States per frontier chunk. A chunk is freed as soon as it has been expanded.
 const CHUNK: usize = 1 << 16;
@@ -23,7 +23,7 @@ const CHUNK: usize = 1 << 16;
 const CALM: u64 = 850;
 
 /// A transition system: states, and the steps between them.
-pub(super) trait World {
+pub(super) trait TransitionSystem {
     /// The default value is the initial state.
     type State: Copy + Default;
     type Step: Copy;
@@ -52,7 +52,7 @@ pub(super) trait World {
     fn is_disruptive(step: Self::Step) -> bool;
 
     /// Describes a step and its effect.
-    fn tell(step: Self::Step, before: &Self::State, after: &Self::State) -> String;
+    fn describe(step: Self::Step, before: &Self::State, after: &Self::State) -> String;
 }
 
 /// The result of a search.
@@ -80,19 +80,19 @@ pub struct Trace {
 }
 
 /// Visits every state, up to `states_max`.
-pub(super) fn explore<W: World>(world: W, states_max: usize) -> Report {
+pub(super) fn explore<W: TransitionSystem>(world: W, states_max: usize) -> Report {
     Search::new(world).run(states_max)
 }
 
 /// Takes `steps` random steps, restarting at every dead end.
-pub(super) fn walk<W: World>(world: &W, steps: usize) -> Report {
+pub(super) fn walk<W: TransitionSystem>(world: &W, steps: usize) -> Report {
     let mut rng = Rng::new(0);
     let (mut state, mut way) = (W::State::default(), Vec::new());
     let (mut choices, mut histories) = (Vec::new(), BTreeSet::new());
     let mut report = Report::new();
     while report.states < steps {
         world.steps(&state, &mut choices);
-        if choices.is_empty() || way.len() == WAY_MAX {
+        if choices.is_empty() || way.len() == WALK_LENGTH_MAX {
             (state, way) = (W::State::default(), Vec::new());
             continue;
         }
@@ -116,7 +116,7 @@ pub(super) fn walk<W: World>(world: &W, steps: usize) -> Report {
 
 /// One of the kinds of steps first, then one of that kind: otherwise the most frequent kind is all
 /// that happens.
-fn drawn<W: World>(choices: &[W::Step], rng: &mut Rng) -> usize {
+fn drawn<W: TransitionSystem>(choices: &[W::Step], rng: &mut Rng) -> usize {
     let calm = |nth: &usize| !W::is_disruptive(choices[*nth]);
     let mut all: Vec<usize> = (0..choices.len()).collect();
     if rng.chance(CALM) && all.iter().any(calm) {
@@ -137,18 +137,18 @@ struct Origin {
 }
 
 /// The BFS frontier: states with their indexes.
-struct Edge<S>(Vec<Vec<(u32, S)>>);
+struct Frontier<S>(Vec<Vec<(u32, S)>>);
 
-struct Search<W: World> {
+struct Search<W: TransitionSystem> {
     world: W,
-    seen: HashSet<u64, BuildHasherDefault<Known>>,
+    seen: HashSet<u64, BuildHasherDefault<IdentityHasher>>,
     origins: Vec<Origin>,
     histories: BTreeSet<Vec<Config>>,
     /// Scratch buffer for serializing a state.
     bytes: Vec<u8>,
 }
 
-impl<W: World> Search<W> {
+impl<W: TransitionSystem> Search<W> {
     fn new(world: W) -> Self {
         let (origins, histories) = (Vec::new(), BTreeSet::new());
         Self { world, seen: HashSet::default(), origins, histories, bytes: Vec::new() }
@@ -156,11 +156,11 @@ impl<W: World> Search<W> {
 
     fn run(mut self, states_max: usize) -> Report {
         let mut report = Report::new();
-        let mut edge = Edge(vec![vec![(0, W::State::default())]]);
+        let mut edge = Frontier(vec![vec![(0, W::State::default())]]);
         self.origins.push(Origin { before: 0, nth: 0 });
         let (mut steps, mut found) = (Vec::new(), Vec::new());
         while !edge.0.is_empty() && !report.unfinished {
-            let mut next = Edge(Vec::new());
+            let mut next = Frontier(Vec::new());
             for (place, state) in edge.0.into_iter().flatten() {
                 self.world.steps(&state, &mut steps);
                 for (nth, step) in steps.iter().enumerate() {
@@ -224,7 +224,7 @@ impl<W: World> Search<W> {
     }
 }
 
-impl<S> Edge<S> {
+impl<S> Frontier<S> {
     fn push(&mut self, state: (u32, S)) {
         match self.0.last_mut().filter(|chunk| chunk.len() < CHUNK) {
             Some(chunk) => chunk.push(state),
@@ -238,13 +238,13 @@ impl<S> Edge<S> {
 }
 
 /// Replays a path to a violation and describes each step.
-fn traced<W: World>(world: &W, way: &[usize]) -> Trace {
+fn traced<W: TransitionSystem>(world: &W, way: &[usize]) -> Trace {
     let (mut state, mut choices) = (W::State::default(), Vec::new());
     let (mut steps, mut broken) = (Vec::new(), None);
     for nth in way {
         world.steps(&state, &mut choices);
         let (after, violation) = world.after(&state, choices[*nth]);
-        steps.push(W::tell(choices[*nth], &state, &after));
+        steps.push(W::describe(choices[*nth], &state, &after));
         (state, broken) = (after, violation);
     }
     Trace { steps, violation: broken.expect("the last step violates an invariant").to_string() }
@@ -286,9 +286,9 @@ impl fmt::Display for Trace {
 
 /// Identity hasher for keys that are already hashes.
 #[derive(Default)]
-struct Known(u64);
+struct IdentityHasher(u64);
 
-impl Hasher for Known {
+impl Hasher for IdentityHasher {
     fn finish(&self) -> u64 {
         self.0
     }

@@ -114,7 +114,7 @@ impl Bounds {
     /// A message that lists the limits.
     pub fn check(&self) -> Result<(), String> {
         let (terms, entries) = ((self.terms, TERMS_MAX), (self.entries, ENTRIES_MAX));
-        check_room((self.nodes, self.voters), terms, entries)
+        check_capacity((self.nodes, self.voters), terms, entries)
     }
 
     /// The genesis.
@@ -124,7 +124,7 @@ impl Bounds {
 }
 
 /// Checks that bounds fit a model. Terms and entries are each passed with their maximum.
-pub(super) fn check_room(
+pub(super) fn check_capacity(
     (nodes, voters): (usize, usize),
     (terms, terms_max): (u8, usize),
     (entries, entries_max): (u8, usize),

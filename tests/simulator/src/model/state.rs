@@ -27,9 +27,9 @@ pub(super) struct Entry {
 
 /// Entries 1 to `len`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Log<const ROOM: usize = ENTRIES_MAX> {
+pub(super) struct Log<const CAPACITY: usize = ENTRIES_MAX> {
     len: u8,
-    entries: [Entry; ROOM],
+    entries: [Entry; CAPACITY],
 }
 
 /// A node's durable state, and the votes it has collected as a candidate.
@@ -144,13 +144,13 @@ impl Config {
     }
 }
 
-impl<const ROOM: usize> Default for Log<ROOM> {
+impl<const CAPACITY: usize> Default for Log<CAPACITY> {
     fn default() -> Self {
-        Self { len: 0, entries: [Entry::default(); ROOM] }
+        Self { len: 0, entries: [Entry::default(); CAPACITY] }
     }
 }
 
-impl<const ROOM: usize> Log<ROOM> {
+impl<const CAPACITY: usize> Log<CAPACITY> {
     pub(super) fn len(&self) -> u8 {
         self.len
     }

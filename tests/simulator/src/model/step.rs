@@ -6,18 +6,18 @@
 use std::fmt;
 
 use super::{
-    explore::World,
+    explore::TransitionSystem,
     quorums::{Pairs, Quorums},
     rules::{Bounds, Naive},
     state::{Config, Entry, Leader, Log, Set, State, number},
-    symmetry::Naming,
+    symmetry::Permutation,
 };
 
 /// One step.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Step {
     /// A node campaigns in its next term.
-    Stand { node: usize },
+    Campaign { node: usize },
     /// It grants its vote, durably.
     Vote { node: usize, candidate: usize },
     /// It does so before the candidate's own vote is durable: a crash may still undo that, and not this.
@@ -51,7 +51,7 @@ pub(super) struct Model {
     quorums: Quorums,
 }
 
-impl World for Model {
+impl TransitionSystem for Model {
     type State = State;
     type Step = Step;
     type Violation = Violation;
@@ -73,7 +73,7 @@ impl World for Model {
     fn after(&self, state: &State, step: Step) -> (State, Option<Violation>) {
         let mut next = *state;
         let violation = match step {
-            Step::Stand { node } => self.stand(&mut next, node),
+            Step::Campaign { node } => self.stand(&mut next, node),
             Step::Vote { node, candidate } => self.vote(&mut next, node, candidate),
             Step::VoteEarly { node, candidate } => {
                 vote_early(&mut next, node, candidate);
@@ -96,14 +96,14 @@ impl World for Model {
             }
         };
         if self.naive != Some(Naive::OldAppend) {
-            forget_the_unheard(&mut next, self.bounds.nodes);
+            forget_deposed_leaders(&mut next, self.bounds.nodes);
         }
         (next, violation)
     }
 
     fn write(&self, state: &State, bytes: &mut Vec<u8>) {
         let Bounds { nodes, voters, .. } = self.bounds;
-        Naming::of(state, nodes, voters).state(state).write(nodes, bytes);
+        Permutation::of(state, nodes, voters).state(state).write(nodes, bytes);
     }
 
     fn committed(state: &State) -> u8 {
@@ -118,7 +118,7 @@ impl World for Model {
         matches!(step, Step::Crash { .. } | Step::Rot { .. })
     }
 
-    fn tell(step: Step, before: &State, after: &State) -> String {
+    fn describe(step: Step, before: &State, after: &State) -> String {
         let lead = |state: &State| state.leaders.iter().filter(|leader| leader.node != 0).count();
         let elected = if lead(after) > lead(before) { ", and so is elected" } else { "" };
         let end = after.committed.len();
@@ -147,7 +147,7 @@ impl Model {
         let whole = me.floor <= me.log.last() || self.lacks(Naive::StandsOverTheLost);
         // Non-voters campaign too: a learner may have the only electable log.
         if me.term < self.bounds.terms && whole {
-            steps.push(Step::Stand { node });
+            steps.push(Step::Campaign { node });
         }
         for candidate in (0..self.bounds.nodes).filter(|candidate| *candidate != node) {
             let other = &state.nodes[candidate];
@@ -242,7 +242,7 @@ impl Model {
 
     fn count(&self, state: &mut State, candidate: usize) -> Option<Violation> {
         let me = &mut state.nodes[candidate];
-        if !self.quorums.elects(self.standing_under(me.log, me.config), me.votes) {
+        if !self.quorums.elects(self.campaign_config(me.log, me.config), me.votes) {
             return None;
         }
         me.votes = Set::default();
@@ -336,7 +336,7 @@ impl Model {
     }
 
     /// Returns the configuration under which a node with this log campaigns.
-    fn standing_under(&self, log: Log, kept: Config) -> Config {
+    fn campaign_config(&self, log: Log, kept: Config) -> Config {
         match self.naive {
             Some(Naive::MembersOfTheGenesis) => self.bounds.genesis(),
             Some(Naive::ConfigStays) if !kept.is_none() => kept,
@@ -346,7 +346,7 @@ impl Model {
 
     fn voters(&self, state: &State, node: usize) -> Set {
         let node = &state.nodes[node];
-        self.standing_under(node.log, node.config).voters()
+        self.campaign_config(node.log, node.config).voters()
     }
 }
 
@@ -378,7 +378,7 @@ fn lost(state: &State, term: u8) -> Option<Violation> {
 }
 
 /// Forgets leaders whose term all nodes have left, since their messages are ignored.
-fn forget_the_unheard(state: &mut State, nodes: usize) {
+fn forget_deposed_leaders(state: &mut State, nodes: usize) {
     let oldest = state.nodes[..nodes].iter().map(|node| node.term).min().unwrap_or(0);
     for leader in &mut state.leaders[..usize::from(oldest).saturating_sub(1)] {
         *leader = Leader::default();
@@ -388,7 +388,7 @@ fn forget_the_unheard(state: &mut State, nodes: usize) {
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Stand { node } => write!(f, "n{} campaigns in its next term", node + 1),
+            Self::Campaign { node } => write!(f, "n{} campaigns in its next term", node + 1),
             Self::Vote { node, candidate } => {
                 write!(f, "n{} votes for n{}", node + 1, candidate + 1)
             }
@@ -416,7 +416,9 @@ impl fmt::Display for Violation {
                 write!(f, "the leader of term {term} lacks the committed entry {index}")
             }
             Self::Diverged { index } => write!(f, "two entries were committed at {index}"),
-            Self::QuorumsApart { old, new } => write!(f, "quorums of {old} and {new} do not intersect"),
+            Self::QuorumsApart { old, new } => {
+                write!(f, "quorums of {old} and {new} do not intersect")
+            }
         }
     }
 }

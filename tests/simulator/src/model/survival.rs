@@ -27,9 +27,9 @@ mod step;
 pub use rules::{Bounds, Naive};
 use step::Model;
 
-use super::explore::World;
+use super::explore::TransitionSystem;
 
 /// The model within these bounds, without this rule.
-pub(super) fn model(bounds: Bounds, naive: Option<Naive>) -> impl World {
+pub(super) fn model(bounds: Bounds, naive: Option<Naive>) -> impl TransitionSystem {
     Model::new(bounds, naive)
 }

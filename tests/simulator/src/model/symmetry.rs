@@ -7,9 +7,9 @@ use super::state::{Config, Entry, NODES_MAX, Set, State, number};
 
 /// A permutation of the nodes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Naming([usize; NODES_MAX]);
+pub(super) struct Permutation([usize; NODES_MAX]);
 
-impl Naming {
+impl Permutation {
     /// The identity permutation.
     pub(super) const SAME: Self = {
         let (mut places, mut node) = ([0; NODES_MAX], 0);

@@ -165,20 +165,20 @@ impl SimDisk {
 
     /// Sets the total capacity, unlimited by default. Writes beyond it fail with `ENOSPC`.
     pub fn set_room(&self, bytes: Option<u64>) {
-        self.lock().room = bytes;
+        self.lock().capacity = bytes;
     }
 
     /// Returns the free space, if the capacity is limited.
     #[must_use]
     pub fn free_bytes(&self) -> Option<u64> {
         let disk = self.lock();
-        disk.room.map(|room| room.saturating_sub(disk.taken_bytes(None)))
+        disk.capacity.map(|capacity| capacity.saturating_sub(disk.taken_bytes(None)))
     }
 
     /// Shrinks the capacity so that `bytes` remain free.
-    pub fn leave_room(&self, bytes: u64) {
+    pub fn set_free_bytes(&self, bytes: u64) {
         let mut disk = self.lock();
-        disk.room = Some(disk.taken_bytes(None) + bytes);
+        disk.capacity = Some(disk.taken_bytes(None) + bytes);
     }
 
     /// The power goes during the `n`th call from now (0 is the next): that call and all later ones fail

@@ -11,9 +11,9 @@ use replication::{ClusterConfig, Effect, Effects, Input, Lane, LinkEvent, Messag
 use wal::{Entry, EntryKind, Op, TailVerdict};
 
 use super::{
-    checkers::{Checked, Violation, violated},
+    invariants::{Checked, Violation, violated},
     network::Packet,
-    node::{DiskFault, Failure, Found, HeldSend, Node, Process},
+    node::{BootSummary, DiskFault, Failure, HeldSend, Node, Process},
     shadow::Mark,
     trace::hash_bytes,
     world::{Event, World},
@@ -35,9 +35,9 @@ impl World {
                 return self.unusable(id, &error);
             }
             Err(Failure::Disk(error)) => return self.disk_failed(id, &error),
-            Err(Failure::Law(violation)) => return Err(violation),
+            Err(Failure::Invariant(violation)) => return Err(violation),
         };
-        let Found { lost, tail, at } = found;
+        let BootSummary { lost, tail, at } = found;
         self.note("start", id, self.nodes[&id].life, u64::from(lost > 0));
         self.trace.detail(&self.nodes[&id].process.as_ref().map(|process| &process.known));
         if lost > 0 {
@@ -52,8 +52,8 @@ impl World {
             TailVerdict::Torn { .. } | TailVerdict::CleanEnd | TailVerdict::Stopped => {}
         }
         self.begin_ticks(id);
-        self.urge_keeper(id);
-        self.look_for_room(id)?;
+        self.schedule_checkpoint_worker(id);
+        self.report_disk_space(id)?;
         self.input(id, Input::Wake)
     }
 
@@ -85,14 +85,14 @@ impl World {
         let node = &self.nodes[&id];
         let Node { disk_fault, damaged_at, disk, .. } = node;
         // A checkpoint may have been corrupted long ago and only be read now, after the log was repaired.
-        let had_rotted = matches!(error, wal::Error::Rotten { .. }) && node.may_lack(false);
+        let was_corrupted = matches!(error, wal::Error::Rotten { .. }) && node.may_lack(false);
         let says_full = matches!(error, wal::Error::Io { source, .. }
             if source.kind() == ErrorKind::StorageFull);
         self.trace.count(if says_full && disk.free_bytes().is_some() {
             "a full disk ended a process"
         } else if disk_fault.is_some() {
             "a failed disk ended a process"
-        } else if damaged_at.is_some() || had_rotted {
+        } else if damaged_at.is_some() || was_corrupted {
             "damage ended a process"
         } else {
             return violated(format!("node {id} and its disk: {error:?}"));
@@ -243,7 +243,7 @@ impl World {
                 let entries = match self.up(id).reader.read(first.0, last.0, bytes_max) {
                     Ok(entries) => entries,
                     Err(error @ wal::Error::Faulty { .. }) => {
-                        self.met_damage(id, &error)?;
+                        self.detected_corruption(id, &error)?;
                         Vec::new()
                     }
                     Err(wal::Error::Purged { .. }) => Vec::new(),
@@ -261,7 +261,7 @@ impl World {
             Effect::Transfer { .. } => {
                 let process = self.up(id);
                 process.keeper.begin_transfer(|| process.replica.committed());
-                self.urge_keeper(id);
+                self.schedule_checkpoint_worker(id);
             }
             Effect::Prove(about) => self.prove(id, about),
             Effect::Spared => self.spared(id),
@@ -407,8 +407,9 @@ impl World {
             Message::Forward { .. } => self.trace.count("a write was forwarded"),
             _ => {}
         }
-        let bytes: Bytes = codec::encode(&codec::Packet::Core(message))
-            .map_err(|error| Violation(format!("node {id} sends a message that cannot be encoded: {error}")))?;
+        let bytes: Bytes = codec::encode(&codec::Packet::Core(message)).map_err(|error| {
+            Violation(format!("node {id} sends a message that cannot be encoded: {error}"))
+        })?;
         self.note("send", id, to.node.0, hash_bytes(&bytes));
         self.network.send((from, to), lane, bytes, &mut self.queue);
         Ok(())

@@ -6,7 +6,7 @@ use election::NodeId;
 use replication::Input;
 
 use super::{
-    checkers::{Checked, Violation, violated},
+    invariants::{Checked, Violation, violated},
     node::{Failure, Node},
     world::{Event, World},
 };
@@ -54,7 +54,7 @@ impl World {
         let node = &self.nodes[&id];
         let alive = match node.texts() {
             Ok(alive) => alive,
-            Err(Failure::Law(violation)) => return Err(violation),
+            Err(Failure::Invariant(violation)) => return Err(violation),
             // Corruption that no read has detected yet.
             Err(Failure::Disk(_)) if node.may_lack(true) => return Ok(()),
             Err(Failure::Disk(error)) => return violated(format!("node {id}: {error:?}")),
@@ -63,7 +63,9 @@ impl World {
             let bytes = node.disk.bytes(&file);
             if let Some(dead) = names(&bytes).find(|name| !alive.contains(*name)) {
                 let dead = String::from_utf8_lossy(dead);
-                return violated(format!("erasure: node {id} still has the deleted message {dead} in {file}"));
+                return violated(format!(
+                    "erasure: node {id} still has the deleted message {dead} in {file}"
+                ));
             }
         }
         Ok(())

@@ -4,11 +4,11 @@ use election::{Micros, NodeId};
 use replication::Lane;
 
 use super::{
-    checkers::{Checked, Violation},
-    mix::{Fault, Mix},
+    fault_mix::{Fault, Mix},
+    fencing::Survival,
+    invariants::{Checked, Violation},
     network::Pair,
     node::DiskFault,
-    survival::Survival,
     world::{Event, World},
 };
 
@@ -162,7 +162,7 @@ impl World {
 
     pub(super) fn crash(&mut self, node: NodeId) {
         self.stop(node);
-        self.rot_crashed(node);
+        self.corrupt_after_crash(node);
         let down_us = self.rng.within(1_000, self.mix.restart_us.max(1_001));
         self.queue.after(down_us, Event::Restart { node });
     }

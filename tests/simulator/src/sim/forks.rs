@@ -20,10 +20,10 @@ use replication::{ClusterConfig, Input, LINEAGE_LEVEL, LinkEvent, Memory, Settin
 use self::{driver::Process, histories::Histories};
 use super::{
     Options, Report,
-    checkers::{Checked, Violation, violated},
     clock::Queue,
     disk::SimDisk,
-    mix::Weather,
+    fault_mix::NetworkConditions,
+    invariants::{Checked, Violation, violated},
     network::{Admission, NetEvent, Network, Packet},
     node::{Setup, genesis},
     panics,
@@ -134,14 +134,14 @@ impl ForkWorld {
             (*id, Machine { data, snapshot: None, life: 0, off_until: Micros(0), process: None })
         };
         let machines = ids.iter().map(&mut machine).collect();
-        let weather = Weather {
+        let weather = NetworkConditions {
             latency_us: [*rng.pick(&[500, 5_000]), *rng.pick(&[500, 5_000]), 500],
             drop_per_mille: *rng.pick(&[0, 0, 50]),
             reorder_per_mille: *rng.pick(&[0, 100]),
             // A long timeout keeps a link open while the history forks.
             idle_us: *rng.pick(&[100_000, 100_000, 10_000_000]),
             redial_us: 200_000,
-            ..Weather::CALM
+            ..NetworkConditions::CALM
         };
         Self {
             queue: Queue::new(),

@@ -8,7 +8,7 @@ use chat::{
     Rejection, RequestId,
 };
 
-use super::checkers::{Checked, Violation, violated};
+use super::invariants::{Checked, Violation, violated};
 
 /// The outcomes of all requests.
 #[derive(Debug, Default)]
@@ -37,7 +37,7 @@ pub(crate) struct Ledger {
 
 /// The effect of an entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Did {
+pub(crate) enum EntryEffect {
     /// It took effect.
     Effect,
     /// It was answered by an earlier outcome.
@@ -81,7 +81,7 @@ impl Ledger {
         index: u64,
         command: &Command,
         outcome: Outcome,
-    ) -> Result<Did, Violation> {
+    ) -> Result<EntryEffect, Violation> {
         let request = command.request();
         let accepted = match outcome {
             Ok(accepted) => accepted,
@@ -90,7 +90,7 @@ impl Ledger {
         let Accepted { answer, repeated } = accepted;
         match self.effects.entry(request) {
             Entry::Occupied(first) if repeated && is_same(first.get().1, answer) => {
-                return Ok(Did::Repeated);
+                return Ok(EntryEffect::Repeated);
             }
             Entry::Occupied(first) => {
                 return violated(format!(
@@ -113,7 +113,7 @@ impl Ledger {
         }
         self.check_seq(index, answer)?;
         self.note_deletion(command, answer);
-        Ok(Did::Effect)
+        Ok(EntryEffect::Effect)
     }
 
     /// Whether a message is deleted for everyone.
@@ -204,7 +204,7 @@ impl Ledger {
         index: u64,
         command: &Command,
         rejection: Rejection,
-    ) -> Result<Did, Violation> {
+    ) -> Result<EntryEffect, Violation> {
         let passes = matches!(rejection, Rejection::OutOfOrder | Rejection::RequestIdAhead);
         if matches!(command.body(), Body::Act { .. }) && !passes {
             let request = command.request();
@@ -215,7 +215,7 @@ impl Ledger {
                 ));
             }
         }
-        Ok(Did::Refused(rejection))
+        Ok(EntryEffect::Refused(rejection))
     }
 
     fn check_chain(&mut self, request: RequestId, index: u64) -> Checked {

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use election::{Micros, NodeId, VoterId};
 use replication::Lane;
 
-use super::{clock::Queue, mix::Weather, rng::Rng};
+use super::{clock::Queue, fault_mix::NetworkConditions, rng::Rng};
 
 /// Messages that one direction of a partitioned link keeps for the time after; more are lost.
 const HELD_MESSAGES_MAX: usize = 256;
@@ -83,7 +83,7 @@ struct Direction {
 #[derive(Debug)]
 pub(crate) struct Network {
     rng: Rng,
-    pub(crate) weather: Weather,
+    pub(crate) weather: NetworkConditions,
     nodes: Vec<NodeId>,
     connections: BTreeMap<Pair, Connection>,
     directions: BTreeMap<(NodeId, NodeId), Direction>,
@@ -103,7 +103,7 @@ impl Pair {
 }
 
 impl Network {
-    pub(crate) fn new(nodes: &[NodeId], weather: Weather, rng: Rng) -> Self {
+    pub(crate) fn new(nodes: &[NodeId], weather: NetworkConditions, rng: Rng) -> Self {
         let (connections, directions) = (BTreeMap::new(), BTreeMap::new());
         let mut network = Self { rng, weather, connections, directions, nodes: vec![], mishaps: 0 };
         for &node in nodes {

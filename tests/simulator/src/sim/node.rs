@@ -15,13 +15,13 @@ use wal::{Archive, FaultyRange, Log, Options, Reader, Scrub, TailVerdict};
 pub(super) use self::boot::boot_record;
 use self::boot::marks;
 use super::{
-    checkers::Violation,
+    checkpoint_worker::CheckpointWorker,
     clock::Clocks,
     disk::SimDisk,
-    keeper::Keeper,
+    fencing::FencingState,
+    invariants::Violation,
     rng::Rng,
     shadow::{HOLE, Image, Mark, Shadow},
-    survival::Proving,
     workload::Key,
 };
 
@@ -98,9 +98,9 @@ pub(crate) struct Process {
     /// The faulty ranges last reported to the core.
     pub(super) known: Vec<FaultyRange>,
     /// The disk space last reported to the core.
-    pub(super) room: Room,
+    pub(super) disk_space: Room,
     /// The checkpoint worker.
-    pub(super) keeper: Keeper,
+    pub(super) keeper: CheckpointWorker,
     pub(super) state: State,
     pub(super) commit: u64,
     pub(super) folded: u64,
@@ -118,8 +118,8 @@ pub(crate) struct Process {
     /// The one wake that counts: when, and which of all that were set.
     pub(super) wake_at: Option<Micros>,
     pub(super) wakes: u64,
-    pub(super) calls: Calls,
-    pub(super) proving: Proving,
+    pub(super) calls: PendingRequests,
+    pub(super) proving: FencingState,
 }
 
 /// An injected disk failure.
@@ -133,7 +133,7 @@ pub(crate) enum DiskFault {
 
 /// A summary of recovery.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Found {
+pub(crate) struct BootSummary {
     /// Number of operations lost in the preceding crash.
     pub(super) lost: usize,
     /// The state of the log's tail.
@@ -148,7 +148,7 @@ pub(crate) enum Failure {
     /// Its log cannot be opened.
     Disk(wal::Error),
     /// The recovered state violates an invariant.
-    Law(Violation),
+    Invariant(Violation),
 }
 
 /// A send that waits for its ticket.
@@ -162,23 +162,23 @@ pub(crate) struct HeldSend {
 
 /// Pending client requests.
 #[derive(Debug, Default)]
-pub(crate) struct Calls {
+pub(crate) struct PendingRequests {
     next: u64,
     pub(super) proposals: BTreeMap<ProposalId, Proposal>,
-    pub(super) reads: BTreeMap<ReadId, Question>,
+    pub(super) reads: BTreeMap<ReadId, PendingRead>,
     /// Changes that an operator waits for.
     pub(super) changes: BTreeSet<ProposalId>,
     /// Committed at this index, and to be answered once it is folded.
     pub(super) committed: BTreeMap<u64, Vec<Proposal>>,
     /// To be answered once this index is folded.
-    pub(super) confirmed: BTreeMap<u64, Vec<Question>>,
+    pub(super) confirmed: BTreeMap<u64, Vec<PendingRead>>,
     /// Each folded command and its outcome, because a forwarded write may learn its index late.
     pub(super) outcomes: BTreeMap<u64, (bytes::Bytes, chat::Outcome)>,
 }
 
 /// A read that a client of this node waits for.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Question {
+pub(crate) struct PendingRead {
     pub(super) key: Key,
     /// The account that reads the lobby.
     pub(super) reader: Option<AccountId>,
@@ -302,7 +302,7 @@ impl Node {
     }
 
     /// Whether the node may need repair before it can vote.
-    pub(super) const fn may_be_in_need(&self) -> bool {
+    pub(super) const fn may_need_repair(&self) -> bool {
         self.damaged_at.is_some() || self.is_garbled
     }
 
@@ -359,7 +359,7 @@ impl Node {
     }
 
     /// One line for a report.
-    pub(super) fn standing(&self) -> String {
+    pub(super) fn describe(&self) -> String {
         let Some(process) = &self.process else {
             return format!("node {} is down", self.id);
         };
@@ -400,11 +400,11 @@ impl From<wal::Error> for Failure {
 
 impl From<Violation> for Failure {
     fn from(violation: Violation) -> Self {
-        Self::Law(violation)
+        Self::Invariant(violation)
     }
 }
 
-impl Calls {
+impl PendingRequests {
     /// A number for the next proposal or read.
     pub(super) fn number(&mut self) -> u64 {
         self.next += 1;

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use election::Ticket;
 use wal::{HardState, Op};
 
-use super::checkers::{Checked, Violation, violated};
+use super::invariants::{Checked, Violation, violated};
 
 /// One entry, as far as comparisons go.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -22,7 +22,7 @@ pub(crate) const HOLE: Mark = Mark { term: 0, checksum: 0 };
 
 /// Disk faults in addition to losing unsynced data.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Harm {
+pub(crate) enum DiskDamage {
     None,
     /// What was not synced may be garbage: what it was, and whether there was more, may be unknown.
     Garbled,
@@ -199,7 +199,7 @@ impl Shadow {
     }
 
     /// Resets the shadow after the log was rebased to a transferred checkpoint.
-    pub(crate) fn begin_anew(&mut self, image: Image) {
+    pub(crate) fn reset_to(&mut self, image: Image) {
         (self.asked, self.durable) = (image.clone(), image);
         self.pending.clear();
         self.cut.clear();
@@ -208,7 +208,11 @@ impl Shadow {
     /// Checks a recovered log: everything durable plus a prefix of the rest, at entry granularity because the log
     /// may split an operation. Term and vote have their own file and may be ahead of the entries. Returns the
     /// number of lost changes, and resets the tickets.
-    pub(crate) fn restart(&mut self, recovered: Image, harm: Harm) -> Result<usize, Violation> {
+    pub(crate) fn restart(
+        &mut self,
+        recovered: Image,
+        harm: DiskDamage,
+    ) -> Result<usize, Violation> {
         let mut image = self.durable.clone();
         let mut kept = 0;
         while !self.may_find((&image, kept), &recovered, harm) {
@@ -227,15 +231,15 @@ impl Shadow {
     }
 
     /// Whether `found` matches `image`, allowing for a hard state requested later.
-    fn may_find(&self, (image, kept): (&Image, usize), found: &Image, harm: Harm) -> bool {
+    fn may_find(&self, (image, kept): (&Image, usize), found: &Image, harm: DiskDamage) -> bool {
         let is_found = |change: &Change| matches!(change, Change::HardState(state) if *state == found.hard_state);
         let is_same = image.entries == found.entries
             && image.is_end_unknown == found.is_end_unknown
             && image.bindings == found.bindings;
         let may_be = match harm {
-            Harm::None => false,
-            Harm::Garbled => found.is_garbled_of(image, self.durable.last()),
-            Harm::Damaged => found.is_remains_of(image, &self.cut),
+            DiskDamage::None => false,
+            DiskDamage::Garbled => found.is_garbled_of(image, self.durable.last()),
+            DiskDamage::Damaged => found.is_remains_of(image, &self.cut),
         };
         (is_same || may_be)
             && (image.hard_state == found.hard_state

@@ -8,10 +8,10 @@ use replication::Input;
 use wal::{Damage, Error};
 
 use super::{
-    checkers::{Checked, violated},
-    mix::Mix,
+    fault_mix::Mix,
+    invariants::{Checked, violated},
+    liveness::LivenessCheck,
     node::Node,
-    trouble::Trial,
     world::{Event, World},
 };
 
@@ -34,12 +34,12 @@ impl World {
             return Ok(());
         }
         self.queue.after(self.mix.tick_us, Event::Tick { node: id, life });
-        self.look_for_room(id)?;
+        self.report_disk_space(id)?;
         self.measure(id)?;
         self.tell_median(id);
-        self.look_at_history(id)?;
+        self.poll_checkpoints(id)?;
         self.scrub(id)?;
-        self.look_for_damage(id)
+        self.report_corruption(id)
     }
 
     /// Reports RTT and fsync latency to the core: roughly right, far too high, or zero.
@@ -89,25 +89,25 @@ impl World {
     /// Scrubs checkpoints and history: what is damaged is fetched from others.
     fn scrub_archive(&mut self, id: NodeId) -> Checked {
         let (keeper, mut found) = (&mut self.up(id).keeper, Vec::new());
-        if !keeper.rotten.is_empty() {
+        if !keeper.corrupt_parts.is_empty() {
             return Ok(());
         }
         if let Err(error) = keeper.scrub.step(&mut found) {
             return self.disk_failed(id, &error);
         }
-        keeper.rotten.extend(found.iter().map(|rot| rot.part));
+        keeper.corrupt_parts.extend(found.iter().map(|rot| rot.part));
         if let Some(rot) = found.first() {
             if !self.nodes[&id].may_lack(false) {
                 return violated(format!("node {id}: the scrub finds {:?}", rot.error));
             }
             self.trace.count("an archive was corrupted");
-            self.urge_keeper(id);
+            self.schedule_checkpoint_worker(id);
         }
         Ok(())
     }
 
     /// Reports a change in the log's faulty ranges to the core.
-    fn look_for_damage(&mut self, id: NodeId) -> Checked {
+    fn report_corruption(&mut self, id: NodeId) -> Checked {
         let Some(process) = self.node_mut(id).process.as_mut() else { return Ok(()) };
         let ranges = process.reader.faulty();
         if ranges == process.known {
@@ -116,14 +116,14 @@ impl World {
         process.known.clone_from(&ranges);
         self.note("damaged", id, u64::try_from(ranges.len()).expect("a handful"), 0);
         self.trace.detail(&ranges);
-        if let Trial::UnderWay { leader, is_excused, .. } = &mut self.trial {
+        if let LivenessCheck::UnderWay { leader, is_excused, .. } = &mut self.trial {
             *is_excused |= *leader == id && !ranges.is_empty();
         }
         self.input(id, Input::Damaged { ranges })
     }
 
     /// Handles corruption found by a read. It is a violation unless corruption was injected.
-    pub(super) fn met_damage(&mut self, id: NodeId, error: &Error) -> Checked {
+    pub(super) fn detected_corruption(&mut self, id: NodeId, error: &Error) -> Checked {
         if self.nodes[&id].damaged_at.is_none() {
             return violated(format!("node {id} and its disk: {error:?}"));
         }

@@ -18,11 +18,11 @@ use election::{Micros, NodeId};
 
 use self::uploads::Upload;
 use super::{
-    checkers::{Checked, violated},
     clock::{Queue, WALL_EPOCH_US},
     erasure::named,
+    invariants::{Checked, violated},
     ledger::Ledger,
-    linear::{Linear, Seen},
+    linearizability::{LinearizabilityChecker, Seen},
     rng::Rng,
     world::Event,
 };
@@ -70,7 +70,7 @@ pub(crate) enum Reply {
 
 /// A request to a node.
 #[derive(Clone, Debug)]
-pub(crate) enum Demand {
+pub(crate) enum ClientRequest {
     Write { request: RequestId, body: Bytes },
     Read { reader: Option<AccountId> },
 }
@@ -83,7 +83,7 @@ pub(crate) struct Workload {
     nodes: Vec<NodeId>,
     pub(crate) ledger: Ledger,
     /// The lobby, as the clients saw it.
-    pub(crate) lobby: Linear<RequestId>,
+    pub(crate) lobby: LinearizabilityChecker<RequestId>,
     /// The newest index that any client knows of, by an acknowledgement or a read.
     known: u64,
     begun: u64,
@@ -181,7 +181,7 @@ impl Workload {
             clients,
             nodes: nodes.to_vec(),
             ledger: Ledger::default(),
-            lobby: Linear::default(),
+            lobby: LinearizabilityChecker::default(),
             known: 0,
             begun: 0,
             acknowledged: 0,
@@ -241,16 +241,16 @@ impl Workload {
     }
 
     /// Returns an attempt's request, or `None` if the client no longer waits for it.
-    pub(crate) fn demand(&self, key: Key) -> Option<Demand> {
+    pub(crate) fn demand(&self, key: Key) -> Option<ClientRequest> {
         let operation = self.clients[key.client].under_way.get(&key.operation)?;
         if operation.attempt != key.attempt {
             return None;
         }
         Some(match &operation.kind {
             Kind::Write { request, bytes, .. } => {
-                Demand::Write { request: *request, body: bytes.clone() }
+                ClientRequest::Write { request: *request, body: bytes.clone() }
             }
-            Kind::Read { reader } => Demand::Read { reader: *reader },
+            Kind::Read { reader } => ClientRequest::Read { reader: *reader },
         })
     }
 

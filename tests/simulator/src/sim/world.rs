@@ -10,17 +10,17 @@ use election::{Micros, NodeId};
 
 use super::{
     Options, Report,
-    checkers::{Checked, Checkers, Violation, violated},
     clock::Queue,
-    levels::{Levels, oldest_build},
-    mix::{Fault, Mix},
+    fault_mix::{Fault, Mix},
+    feature_levels::{Levels, oldest_build},
+    fencing::{ProofEvent, Survival},
+    invariants::{Checked, Checkers, Violation, violated},
+    liveness::LivenessCheck,
     network::{Admission, NetEvent, Network, Packet, Pair},
     node::{Failure, Node, genesis},
     panics,
     rng::Rng,
-    survival::{ProofEvent, Survival},
     trace::{self, Trace},
-    trouble::Trial,
     workload::{ClientEvent, Workload},
 };
 
@@ -82,7 +82,7 @@ pub(crate) enum Event {
         life: u64,
     },
     /// A full disk has free space again.
-    Room {
+    SpaceFreed {
         node: NodeId,
     },
     Proof(ProofEvent),
@@ -125,7 +125,7 @@ pub(crate) struct World {
     /// Active partitions, with the directions that each blocks.
     pub(super) partitions: BTreeMap<u64, Vec<(NodeId, NodeId)>>,
     pub(super) is_healed: bool,
-    pub(super) trial: Trial,
+    pub(super) trial: LivenessCheck,
     healed_at: Micros,
     /// Since then everything is well.
     pub(super) calm_since: Micros,
@@ -173,7 +173,7 @@ impl World {
             faults: 0,
             partitions: BTreeMap::new(),
             is_healed: false,
-            trial: Trial::Ahead,
+            trial: LivenessCheck::Ahead,
             healed_at: Micros(0),
             calm_since: Micros(0),
             begun_in_storm: 0,
@@ -263,8 +263,8 @@ impl World {
             Event::Tick { node, life } => self.tick(node, life),
             Event::Restart { node } => self.start(node),
             Event::Left { node, life } => self.left(node, life),
-            Event::Room { node } => {
-                self.make_room(node);
+            Event::SpaceFreed { node } => {
+                self.free_disk(node);
                 Ok(())
             }
             Event::Proof(event) => self.proof_event(event),
@@ -307,7 +307,7 @@ impl World {
             Event::Proof(event) => event.node()?,
             Event::Net(NetEvent::Dial(_) | NetEvent::Idle { .. })
             | Event::Restart { .. }
-            | Event::Room { .. }
+            | Event::SpaceFreed { .. }
             | Event::Fault { .. }
             | Event::Depose { .. }
             | Event::NextAct
@@ -403,11 +403,11 @@ impl World {
             self.queue.after(500_000, Event::Review);
             return Ok(());
         }
-        if matches!(self.trial, Trial::UnderWay { .. }) {
+        if matches!(self.trial, LivenessCheck::UnderWay { .. }) {
             self.end_trial()?;
             self.calm_since = now;
-        } else if matches!(self.trial, Trial::HandsOver { .. }) {
-            self.watch_hand_over();
+        } else if matches!(self.trial, LivenessCheck::Transferring { .. }) {
+            self.watch_leader_transfer();
             self.calm_since = now;
             return Ok(());
         } else if self.workload.is_finished() && self.is_grown() && self.agree() {
@@ -429,7 +429,7 @@ impl World {
                 (self.is_over, self.is_reduced) = (true, true);
                 return Ok(());
             }
-            return violated(format!("no recovery: {}", self.standing()));
+            return violated(format!("no recovery: {}", self.describe()));
         }
         self.replace_lost()?;
         self.end_drains()?;
@@ -444,8 +444,8 @@ impl World {
         members.all(|node| node.folded() == Some(newest))
     }
 
-    pub(super) fn standing(&self) -> String {
-        let nodes: Vec<String> = self.nodes.values().map(Node::standing).collect();
+    pub(super) fn describe(&self) -> String {
+        let nodes: Vec<String> = self.nodes.values().map(Node::describe).collect();
         format!(
             "{} operations wait, newest commit {}; {}",
             self.workload.waiting(),
@@ -476,7 +476,7 @@ impl World {
                 Err(Failure::Disk(wal::Error::Faulty { .. } | wal::Error::Rotten { .. }))
                     if node.damaged_at.is_some() => {}
                 Ok(()) => {}
-                Err(Failure::Law(violation)) => return Err(violation),
+                Err(Failure::Invariant(violation)) => return Err(violation),
                 Err(Failure::Disk(error)) => {
                     return violated(format!("node {}: {error:?}", node.id));
                 }

@@ -31,18 +31,18 @@ use self::{
 };
 
 /// Maximum printed length of a violation.
-const LAW_CHARS: usize = 100;
+const VIOLATION_CHARS: usize = 100;
 
 const USAGE: &str = "\
-Take the rules of consensus and the safeguards of the log away, one at a time: for each a seed of the
-simulator must break a law, or a test fail.
+Run mutation tests: remove one consensus rule or log safeguard at a time, and check that a simulator
+seed or a test fails.
 
-  cargo planted-bugs            all of them
-  cargo planted-bugs --gate     one of each kind, as .ci/run does
-  cargo planted-bugs NAME...    these
-  cargo planted-bugs --list     what there is
-  cargo planted-bugs --check    only whether the text that each one changes is still found: takes seconds,
-                                for whoever changes the cores or the log";
+  cargo planted-bugs            run all mutants
+  cargo planted-bugs --gate     run one mutant of each kind, as .ci/run does
+  cargo planted-bugs NAME...    run the named mutants
+  cargo planted-bugs --list     list the mutants
+  cargo planted-bugs --check    only check that each mutant still matches the source; takes seconds.
+                                Run this after changing wal, election, replication or chat";
 
 /// The result of running one mutant.
 enum Verdict {
@@ -140,14 +140,14 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
     for mutant in chosen {
         let start = Instant::now();
         let verdict = match (mutant.caught, &scenarios) {
-            (By::Seeds(seeds), _) => simulator.judge(mutant.name, seeds)?,
+            (By::Seeds(seeds), _) => simulator.run_mutant(mutant.name, seeds)?,
             (By::Crashes(tests), _) => crashes.run(mutant.name, tests),
             (By::Scenario(test), Some(scenarios)) => scenarios.run(mutant.name, test)?,
             (By::Scenario(_), None) => return Err("the scenarios were not built".to_owned()),
         };
         survivors += usize::from(!matches!(verdict, Verdict::Caught(_)));
         let by: String = match verdict {
-            Verdict::Caught(by) => by.chars().take(LAW_CHARS).collect(),
+            Verdict::Caught(by) => by.chars().take(VIOLATION_CHARS).collect(),
             Verdict::Survived => "SURVIVED".to_owned(),
             Verdict::Endless => "TIMED OUT".to_owned(),
         };

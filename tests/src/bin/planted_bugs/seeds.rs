@@ -26,13 +26,13 @@ pub(super) struct Simulator {
 }
 
 /// The result of running a range of seeds.
-enum Ran {
+enum SeedsOutcome {
     /// The first failing seed and its violation.
     Broke {
         seed: u64,
-        law: String,
+        invariant: String,
     },
-    Kept,
+    Passed,
     /// The run timed out.
     Endless,
 }
@@ -41,31 +41,31 @@ impl Simulator {
     /// Checks that the seeds pass without a mutant.
     pub(super) fn check(&self) -> Result<(), String> {
         match self.run(None, 0..CLEAN_SEEDS)? {
-            Ran::Kept => Ok(()),
-            Ran::Broke { seed, law } => {
-                Err(format!("seed {seed} fails without any mutant: {law}"))
+            SeedsOutcome::Passed => Ok(()),
+            SeedsOutcome::Broke { seed, invariant } => {
+                Err(format!("seed {seed} fails without any mutant: {invariant}"))
             }
-            Ran::Endless => Err("without any mutant the seeds never end".to_owned()),
+            SeedsOutcome::Endless => Err("without any mutant the seeds never end".to_owned()),
         }
     }
 
     /// Runs seeds from 0 with a mutant until one fails. A seed that also fails without the mutant is skipped.
-    pub(super) fn judge(&self, mutant: &str, seeds: u64) -> Result<Verdict, String> {
+    pub(super) fn run_mutant(&self, mutant: &str, seeds: u64) -> Result<Verdict, String> {
         let mut first = 0;
         loop {
-            let (seed, law) = match self.run(Some(mutant), first..seeds)? {
-                Ran::Broke { seed, law } => (seed, law),
-                Ran::Kept => return Ok(Verdict::Survived),
-                Ran::Endless => return Ok(Verdict::Endless),
+            let (seed, invariant) = match self.run(Some(mutant), first..seeds)? {
+                SeedsOutcome::Broke { seed, invariant } => (seed, invariant),
+                SeedsOutcome::Passed => return Ok(Verdict::Survived),
+                SeedsOutcome::Endless => return Ok(Verdict::Endless),
             };
-            if !matches!(self.run(None, seed..seed + 1)?, Ran::Broke { .. }) {
-                return Ok(Verdict::Caught(format!("seed {seed} of {seeds}: {law}")));
+            if !matches!(self.run(None, seed..seed + 1)?, SeedsOutcome::Broke { .. }) {
+                return Ok(Verdict::Caught(format!("seed {seed} of {seeds}: {invariant}")));
             }
             first = seed + 1;
         }
     }
 
-    fn run(&self, mutant: Option<&str>, seeds: Range<u64>) -> Result<Ran, String> {
+    fn run(&self, mutant: Option<&str>, seeds: Range<u64>) -> Result<SeedsOutcome, String> {
         let count = seeds.end.saturating_sub(seeds.start);
         let mut command = Command::new(&self.program);
         command
@@ -73,11 +73,11 @@ impl Simulator {
             .args(["--seeds", &count.to_string()])
             .env(SWITCH, mutant.unwrap_or_default());
         let Some((report, status)) = finish(&mut command, RUN_MAX)? else {
-            return Ok(Ran::Endless);
+            return Ok(SeedsOutcome::Endless);
         };
         match (first_violation(&report), status.code()) {
-            (Some((seed, law)), Some(1)) => Ok(Ran::Broke { seed, law }),
-            (None, Some(0)) => Ok(Ran::Kept),
+            (Some((seed, invariant)), Some(1)) => Ok(SeedsOutcome::Broke { seed, invariant }),
+            (None, Some(0)) => Ok(SeedsOutcome::Passed),
             _ => Err(format!("the simulator ended with {status}:\n{report}")),
         }
     }
@@ -115,8 +115,9 @@ pub(super) fn finish(
 
 fn first_violation(report: &str) -> Option<(u64, String)> {
     let mut broken = report.lines().filter_map(|line| {
-        let (seed, law) = line.strip_prefix("seed ")?.split_once(" violated an invariant: ")?;
-        Some((seed.parse().ok()?, law.to_owned()))
+        let (seed, invariant) =
+            line.strip_prefix("seed ")?.split_once(" violated an invariant: ")?;
+        Some((seed.parse().ok()?, invariant.to_owned()))
     });
     broken.next()
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{
-    super::{rules::check_room, state::Config},
+    super::{rules::check_capacity, state::Config},
     state::{ENTRIES_MAX, TERMS_MAX},
 };
 
@@ -158,7 +158,7 @@ impl Bounds {
     /// A message that lists the limits.
     pub fn check(&self) -> Result<(), String> {
         let (terms, entries) = ((self.terms, TERMS_MAX), (self.entries, ENTRIES_MAX));
-        check_room((self.nodes, self.voters), terms, entries)
+        check_capacity((self.nodes, self.voters), terms, entries)
     }
 
     /// The genesis.

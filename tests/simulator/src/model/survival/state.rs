@@ -4,7 +4,7 @@
 
 use super::super::{
     state::{Config, Log as LogOf, NODES_MAX, Set, number},
-    symmetry::{Naming, mixed},
+    symmetry::{Permutation, mixed},
 };
 
 /// Marks consent given before the last restart. Only a naive variant accepts it.
@@ -85,7 +85,7 @@ impl State {
     /// matters. Logs mostly begin with what is committed, and that is written once.
     pub(super) fn write(&self, (nodes, voters): (usize, usize), bytes: &mut Vec<u8>) {
         let state = self.without_the_past(nodes);
-        let naming = Naming::by(&state.keys(nodes), nodes, voters);
+        let naming = Permutation::by(&state.keys(nodes), nodes, voters);
         let entries = |log: &Log, from: u8, bytes: &mut Vec<u8>| {
             for index in from..=log.len() {
                 let entry = log.at(index);

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::{
     super::{
-        explore::World,
+        explore::TransitionSystem,
         quorums::{Pairs, Quorums},
         state::{Config, Entry, Set, number},
         step::Violation,
@@ -17,7 +17,7 @@ use super::{
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Step {
     /// A node campaigns in its next term, and wins if it needs no other vote.
-    Stand {
+    Campaign {
         node: usize,
     },
     /// It grants its vote, durably.
@@ -55,7 +55,7 @@ pub(super) enum Step {
         node: usize,
     },
     /// The peer consents and waives its solo right. With `is_old`, a naive node accepts stale consent.
-    Word {
+    Consent {
         node: usize,
         is_old: bool,
     },
@@ -75,7 +75,7 @@ pub(super) struct Model {
     quorums: Quorums,
 }
 
-impl World for Model {
+impl TransitionSystem for Model {
     type State = State;
     type Step = Step;
     type Violation = Violation;
@@ -100,7 +100,7 @@ impl World for Model {
     fn after(&self, state: &State, step: Step) -> (State, Option<Violation>) {
         let mut next = *state;
         let violation = match step {
-            Step::Stand { node } => {
+            Step::Campaign { node } => {
                 let me = &mut next.nodes[node];
                 me.follow();
                 (me.term, me.voted, me.votes) = (me.term + 1, true, Set::of(node));
@@ -134,10 +134,10 @@ impl World for Model {
                 next.nodes[node].proof = number(other) + 1;
                 None
             }
-            Step::Word { node, is_old } => {
+            Step::Consent { node, is_old } => {
                 let other = self.other(state, node).expect("there is one that gives its word");
                 if !is_old {
-                    self.give_word(&mut next.nodes[other], self.in_force(state, node).0);
+                    self.give_consent(&mut next.nodes[other], self.in_force(state, node).0);
                 }
                 next.nodes[node].proof = number(other) + 1;
                 None
@@ -172,10 +172,10 @@ impl World for Model {
     }
 
     fn is_disruptive(step: Step) -> bool {
-        matches!(step, Step::Stand { .. } | Step::Elect { .. } | Step::Crash { .. })
+        matches!(step, Step::Campaign { .. } | Step::Elect { .. } | Step::Crash { .. })
     }
 
-    fn tell(step: Step, before: &State, after: &State) -> String {
+    fn describe(step: Step, before: &State, after: &State) -> String {
         let right = |state: &State, node: usize| state.nodes[node].right;
         let told = if let Step::Accept { node, .. } = step
             && right(after, node) > right(before, node)
@@ -257,7 +257,7 @@ impl Model {
             return self.elections_at_once(state, node, steps);
         }
         if me.term < self.bounds.terms {
-            steps.push(Step::Stand { node });
+            steps.push(Step::Campaign { node });
         }
         if me.votes != Set::default() {
             let others = (0..self.bounds.nodes).filter(|other| *other != node);
@@ -306,16 +306,16 @@ impl Model {
         let Some(other) = config.other(node) else { return };
         let gives = &state.nodes[other];
         if self.in_force(state, other).0 == at || gives.gave() == at {
-            steps.push(Step::Word { node, is_old: false });
+            steps.push(Step::Consent { node, is_old: false });
         }
         let is_old = self.lacks(Naive::WordOutlivesAStart) && gives.gave_once() == at
             || self.lacks(Naive::WordOutlivesItsPair) && (1..at).contains(&gives.gave());
         if is_old {
-            steps.push(Step::Word { node, is_old });
+            steps.push(Step::Consent { node, is_old });
         }
     }
 
-    fn give_word(&self, gives: &mut Node, at: u8) {
+    fn give_consent(&self, gives: &mut Node, at: u8) {
         if self.lacks(Naive::KeepsRightAfterWord) {
             return;
         }
@@ -342,7 +342,7 @@ impl Model {
                 continue;
             }
             let same = follower.log.common(&me.log);
-            let news = me.matched[other] < same || self.tells_right(state, node, other, same);
+            let news = me.matched[other] < same || self.grants_right(state, node, other, same);
             let first = if news { same } else { same + 1 };
             let ends = first..=me.log.len();
             steps.extend(ends.map(|end| Step::Accept { node: other, leader: node, end }));
@@ -403,7 +403,7 @@ impl Model {
     }
 
     /// Whether this leader grants `node` the solo right once their logs match up to `end`.
-    fn tells_right(&self, state: &State, leader: usize, node: usize, end: u8) -> bool {
+    fn grants_right(&self, state: &State, leader: usize, node: usize, end: u8) -> bool {
         let (at, config) = self.in_force(state, leader);
         let follower = &state.nodes[node];
         let is_new = follower.right != at && at <= end && self.may_regain(follower, at);
@@ -421,7 +421,7 @@ impl Model {
         if me.log.common(&log) < end {
             me.log = log.up_to(end);
         }
-        if self.tells_right(state, leader, node, end) {
+        if self.grants_right(state, leader, node, end) {
             state.nodes[node].right = self.in_force(state, leader).0;
         }
         let matched = &mut state.nodes[leader].matched[node];
@@ -487,7 +487,7 @@ fn lacks_committed(state: &State, leader: usize) -> Option<Violation> {
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Stand { node } => write!(f, "n{} campaigns in its next term", node + 1),
+            Self::Campaign { node } => write!(f, "n{} campaigns in its next term", node + 1),
             Self::Vote { node, candidate } => {
                 write!(f, "n{} votes for n{}", node + 1, candidate + 1)
             }
@@ -505,18 +505,16 @@ impl fmt::Display for Step {
             Self::Append { node, config } => {
                 write!(f, "n{} appends the configuration {config}", node + 1)
             }
-            Self::GoAlone { node } => write!(f, "n{} appends a configuration with itself as sole voter", node + 1),
+            Self::GoAlone { node } => {
+                write!(f, "n{} appends a configuration with itself as sole voter", node + 1)
+            }
             Self::Prove { node } => {
                 write!(f, "n{} fences its peer", node + 1)
             }
-            Self::Word { node, is_old: false } => {
-                write!(
-                    f,
-                    "n{} receives its peer's consent",
-                    node + 1
-                )
+            Self::Consent { node, is_old: false } => {
+                write!(f, "n{} receives its peer's consent", node + 1)
             }
-            Self::Word { node, is_old: true } => {
+            Self::Consent { node, is_old: true } => {
                 write!(f, "n{} accepts stale consent from its peer", node + 1)
             }
             Self::Hear { node } => write!(f, "n{} receives a message from its peer", node + 1),

@@ -28,7 +28,7 @@ pub(super) struct Block {
 
 /// The version of unsynced data that survives a crash.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Kept {
+pub(super) enum CrashVersion {
     /// The last synced version.
     Old,
     /// This one of the versions since.
@@ -211,18 +211,18 @@ impl Inode {
 
     /// Simulates a power failure. Calls `keep` with the version count of each unsynced sector in order, and then of
     /// the length if it is unsynced.
-    pub(super) fn crash(&mut self, keep: &mut impl FnMut(Unsynced, usize) -> Kept) {
+    pub(super) fn crash(&mut self, keep: &mut impl FnMut(Unsynced, usize) -> CrashVersion) {
         self.unwritable.clear();
         for (sector, versions) in std::mem::take(&mut self.unsynced) {
             match keep(Unsynced::Sector, versions.len()) {
-                Kept::Old => {}
-                Kept::Version(number) => self.keep(sector, versions[number].clone()),
-                Kept::Garbage(seed) => self.keep(sector, block(Random(seed).sector())),
+                CrashVersion::Old => {}
+                CrashVersion::Version(number) => self.keep(sector, versions[number].clone()),
+                CrashVersion::Garbage(seed) => self.keep(sector, block(Random(seed).sector())),
             }
         }
         let lens = std::mem::take(&mut self.unsynced_lens);
         if !lens.is_empty()
-            && let Kept::Version(number) = keep(Unsynced::Length, lens.len())
+            && let CrashVersion::Version(number) = keep(Unsynced::Length, lens.len())
         {
             self.durable_len = lens[number];
         }

@@ -14,7 +14,7 @@ use super::{
     Call, Fault, SimDisk,
     inode::SECTOR,
     random::to_usize,
-    volume::{Fate, Volume},
+    volume::{CallOutcome, Volume},
 };
 
 /// The disk in the hands of one process.
@@ -25,7 +25,7 @@ pub(super) struct SimIo {
 }
 
 impl SimIo {
-    fn enter(&self, call: Call) -> io::Result<(MutexGuard<'_, Volume>, Fate)> {
+    fn enter(&self, call: Call) -> io::Result<(MutexGuard<'_, Volume>, CallOutcome)> {
         let mut disk = self.disk.lock();
         let fate = disk.enter(self.process, call)?;
         Ok((disk, fate))
@@ -46,7 +46,7 @@ impl Io for SimIo {
         if disk.names.contains_key(name) {
             return Err(ErrorKind::AlreadyExists.into());
         }
-        if fate == Fate::Strikes(Fault::Full) || !disk.has_room(None, 1) {
+        if fate == CallOutcome::Strikes(Fault::Full) || !disk.has_space(None, 1) {
             return Err(ErrorKind::StorageFull.into());
         }
         let inode = disk.create(name);
@@ -122,9 +122,9 @@ impl SimFile {
         if !disk.file(self.inode)?.is_synced() {
             let file = disk.file_mut(self.inode)?;
             match fate {
-                Fate::Succeeds => file.sync(),
-                Fate::Strikes(_) => file.fail_sync(),
-                Fate::Cut => {}
+                CallOutcome::Succeeds => file.sync(),
+                CallOutcome::Strikes(_) => file.fail_sync(),
+                CallOutcome::Cut => {}
             }
         }
         fate.outcome()
@@ -134,7 +134,7 @@ impl SimFile {
 impl File for SimFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         let (disk, fate) = self.io.enter(Call::Read)?;
-        if fate == Fate::Strikes(Fault::Stale) {
+        if fate == CallOutcome::Strikes(Fault::Stale) {
             return disk.file(self.inode)?.read_stale(buffer, offset);
         }
         fate.outcome()?;
@@ -145,21 +145,23 @@ impl File for SimFile {
         let (mut disk, fate) = self.io.enter(Call::Write)?;
         let end = offset + bytes.len() as u64;
         let allocated = disk.file(self.inode)?.allocated;
-        if end > allocated && !disk.has_room(Some(self.inode), end) {
+        if end > allocated && !disk.has_space(Some(self.inode), end) {
             return Err(ErrorKind::StorageFull.into());
         }
         let file = disk.file_mut(self.inode)?;
         match fate {
-            Fate::Succeeds | Fate::Cut | Fate::Strikes(Fault::Eio | Fault::Stale) => {
+            CallOutcome::Succeeds
+            | CallOutcome::Cut
+            | CallOutcome::Strikes(Fault::Eio | Fault::Stale) => {
                 file.write(bytes, offset);
                 fate.outcome()
             }
-            Fate::Strikes(Fault::Full) => fate.outcome(),
-            Fate::Strikes(Fault::Lost) => {
+            CallOutcome::Strikes(Fault::Full) => fate.outcome(),
+            CallOutcome::Strikes(Fault::Lost) => {
                 file.lose(bytes, offset);
                 Ok(())
             }
-            Fate::Strikes(Fault::Misdirected { sectors }) => {
+            CallOutcome::Strikes(Fault::Misdirected { sectors }) => {
                 file.lose(bytes, offset);
                 file.write(bytes, offset + sectors * SECTOR);
                 Ok(())
@@ -183,7 +185,7 @@ impl File for SimFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         let (mut disk, fate) = self.io.enter(Call::Write)?;
-        if fate != Fate::Strikes(Fault::Full) {
+        if fate != CallOutcome::Strikes(Fault::Full) {
             disk.file_mut(self.inode)?.set_len(len);
         }
         fate.outcome()

@@ -8,7 +8,7 @@ use std::{
 
 use super::{
     Call, Fault, Piece, Unsettled, eio,
-    inode::{Inode, Kept, Unsynced},
+    inode::{CrashVersion, Inode, Unsynced},
     random::{Random, hash, mix},
 };
 
@@ -28,7 +28,7 @@ pub(super) struct Volume {
     pub(super) locks: BTreeSet<String>,
     pub(super) calls: u64,
     pub(super) garbage: bool,
-    pub(super) room: Option<u64>,
+    pub(super) capacity: Option<u64>,
     pub(super) power_cut: Option<u64>,
     /// Per kind of call: how many succeed before the fault is injected.
     pub(super) planned: BTreeMap<Call, (u64, Fault)>,
@@ -36,7 +36,7 @@ pub(super) struct Volume {
 
 /// The outcome of a call.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Fate {
+pub(super) enum CallOutcome {
     Succeeds,
     /// The power fails during the call. The crash decides which of its effects survive.
     Cut,
@@ -56,7 +56,7 @@ impl Volume {
             locks: BTreeSet::new(),
             calls: 0,
             garbage: false,
-            room: None,
+            capacity: None,
             power_cut: None,
             planned: BTreeMap::new(),
         }
@@ -81,13 +81,13 @@ impl Volume {
         let garbage = self.garbage;
         let mut draw = |what, versions| {
             if what == Some(Unsynced::Sector) && garbage && random.below(4) == 0 {
-                return Kept::Garbage(random.next());
+                return CrashVersion::Garbage(random.next());
             }
             if random.below(100) >= keep_percent {
-                return Kept::Old;
+                return CrashVersion::Old;
             }
             let last = versions - 1;
-            Kept::Version(if random.below(4) == 0 { random.below(versions) } else { last })
+            CrashVersion::Version(if random.below(4) == 0 { random.below(versions) } else { last })
         };
         self.crash_names(&mut |versions| draw(None, versions));
         self.drop_unreachable();
@@ -101,9 +101,9 @@ impl Volume {
         let mut choices = choices.iter().copied();
         let mut choose =
             |versions| match choices.next().expect("a choice for all that is unsettled") {
-                0 => Kept::Old,
-                n if n <= versions => Kept::Version(n - 1),
-                _ => Kept::Garbage(random.next()),
+                0 => CrashVersion::Old,
+                n if n <= versions => CrashVersion::Version(n - 1),
+                _ => CrashVersion::Garbage(random.next()),
             };
         self.crash_names(&mut choose);
         self.crash_files(&mut |_, versions| choose(versions));
@@ -133,10 +133,10 @@ impl Volume {
         all
     }
 
-    fn crash_names(&mut self, keep: &mut impl FnMut(usize) -> Kept) {
+    fn crash_names(&mut self, keep: &mut impl FnMut(usize) -> CrashVersion) {
         self.end_process();
         for (name, states) in std::mem::take(&mut self.unsynced_names) {
-            if let Kept::Version(number) = keep(states.len()) {
+            if let CrashVersion::Version(number) = keep(states.len()) {
                 match states[number] {
                     Some(inode) => self.durable_names.insert(name, inode),
                     None => self.durable_names.remove(&name),
@@ -146,7 +146,7 @@ impl Volume {
         self.names.clone_from(&self.durable_names);
     }
 
-    fn crash_files(&mut self, keep: &mut impl FnMut(Unsynced, usize) -> Kept) {
+    fn crash_files(&mut self, keep: &mut impl FnMut(Unsynced, usize) -> CrashVersion) {
         for file in self.files.values_mut().filter(|file| !(file.is_synced() && file.is_honest())) {
             Arc::make_mut(file).crash(keep);
         }
@@ -166,7 +166,7 @@ impl Volume {
     }
 
     /// Every call comes through here.
-    pub(super) fn enter(&mut self, process: u64, call: Call) -> io::Result<Fate> {
+    pub(super) fn enter(&mut self, process: u64, call: Call) -> io::Result<CallOutcome> {
         if process != self.process {
             return Err(io::Error::other("this process is dead"));
         }
@@ -176,19 +176,19 @@ impl Volume {
             && number >= cut
         {
             // The call that is cut short may have done a part; later ones do nothing.
-            return if number == cut { Ok(Fate::Cut) } else { Err(power_is_off()) };
+            return if number == cut { Ok(CallOutcome::Cut) } else { Err(power_is_off()) };
         }
         match self.planned.get_mut(&call) {
             Some((0, fault)) => {
                 let fault = *fault;
                 self.planned.remove(&call);
-                Ok(Fate::Strikes(fault))
+                Ok(CallOutcome::Strikes(fault))
             }
             Some((left, _)) => {
                 *left -= 1;
-                Ok(Fate::Succeeds)
+                Ok(CallOutcome::Succeeds)
             }
-            None => Ok(Fate::Succeeds),
+            None => Ok(CallOutcome::Succeeds),
         }
     }
 
@@ -221,8 +221,8 @@ impl Volume {
     }
 
     /// Whether this file, or a new one, fits with `allocated` bytes.
-    pub(super) fn has_room(&self, inode: Option<u64>, allocated: u64) -> bool {
-        self.room.is_none_or(|room| self.taken_bytes(inode) + allocated <= room)
+    pub(super) fn has_space(&self, inode: Option<u64>, allocated: u64) -> bool {
+        self.capacity.is_none_or(|capacity| self.taken_bytes(inode) + allocated <= capacity)
     }
 
     /// Returns the bytes allocated by all files except `without`.
@@ -248,7 +248,7 @@ impl Volume {
     }
 }
 
-impl Fate {
+impl CallOutcome {
     /// The plain outcome of a call that changes nothing, or whose change the crash settles.
     pub(super) fn outcome(self) -> io::Result<()> {
         match self {

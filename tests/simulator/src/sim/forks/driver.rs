@@ -17,8 +17,8 @@ use super::{
     storage::{Pull, State},
 };
 use crate::sim::{
-    checkers::{Checked, Violation, violated},
     clock::WALL_EPOCH_US,
+    invariants::{Checked, Violation, violated},
     node::{CLUSTER, boot_record},
 };
 

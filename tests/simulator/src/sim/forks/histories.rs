@@ -9,7 +9,7 @@ use election::{NodeId, Term};
 use wal::Entry;
 
 use crate::sim::{
-    checkers::{Checked, violated},
+    invariants::{Checked, violated},
     trace::hash_bytes,
 };
 

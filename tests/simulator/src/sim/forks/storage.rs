@@ -6,7 +6,7 @@ use replication::{CheckpointHead, Input, Next, Transfer, Want, answer, pieces};
 use wal::{Archive, Entry, EntryKind, IndexSet, Sieve};
 
 use super::{ForkWorld, driver::Process, histories::Tip};
-use crate::sim::checkers::{Checked, Violation, violated};
+use crate::sim::invariants::{Checked, Violation, violated};
 
 /// The fold of the committed entries.
 #[derive(Clone, Debug, Default)]

@@ -5,7 +5,7 @@ use chat::{
     Rejection, RequestId, SessionId, Target,
 };
 
-use super::{Did, Ledger};
+use super::{EntryEffect, Ledger};
 
 fn request(number: u64) -> RequestId {
     RequestId::new(1_000 + number, 0)
@@ -31,8 +31,8 @@ fn sent(index: u64, seq: u64, repeated: bool) -> Outcome {
 #[test]
 fn a_retry_is_answered_by_the_first_outcome() {
     let mut ledger = Ledger::default();
-    assert_eq!(ledger.folded(5, &send(1), sent(5, 1, false)).unwrap(), Did::Effect);
-    assert_eq!(ledger.folded(6, &send(1), sent(5, 1, true)).unwrap(), Did::Repeated);
+    assert_eq!(ledger.folded(5, &send(1), sent(5, 1, false)).unwrap(), EntryEffect::Effect);
+    assert_eq!(ledger.folded(6, &send(1), sent(5, 1, true)).unwrap(), EntryEffect::Repeated);
     ledger.acknowledged(request(1), 6, sent(5, 1, true)).unwrap();
 }
 

@@ -5,7 +5,7 @@ use election::{NodeId, StoreId, VoterId};
 use replication::Lane;
 
 use super::{Admission, NetEvent, Network, Packet, Pair};
-use crate::sim::{clock::Queue, mix::Weather, rng::Rng};
+use crate::sim::{clock::Queue, fault_mix::NetworkConditions, rng::Rng};
 
 const A: VoterId = VoterId { node: NodeId(1), store: StoreId(1) };
 const B: VoterId = VoterId { node: NodeId(2), store: StoreId(2) };
@@ -17,7 +17,7 @@ struct Bench {
 
 impl Bench {
     fn new() -> Self {
-        let network = Network::new(&[A.node, B.node], Weather::CALM, Rng::new(1));
+        let network = Network::new(&[A.node, B.node], NetworkConditions::CALM, Rng::new(1));
         Self { network, queue: Queue::new() }
     }
 
@@ -110,7 +110,7 @@ fn a_long_partition_breaks_the_connection() {
     bench.network.block(A.node, B.node, &mut bench.queue);
     bench.send("lost");
     // Until the idle time is over; dials go on and on behind the partition.
-    while bench.queue.now().0 < 2 * Weather::CALM.idle_us {
+    while bench.queue.now().0 < 2 * NetworkConditions::CALM.idle_us {
         match bench.queue.next().unwrap() {
             NetEvent::Idle { pair, epoch } => bench.network.idle(pair, epoch, &mut bench.queue),
             NetEvent::Dial(pair) => bench.network.dial(pair, true, &mut bench.queue),

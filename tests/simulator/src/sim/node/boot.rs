@@ -8,14 +8,14 @@ use election::{EntryId, HardState, Index, Micros, NodeId, StoreId, Term, Ticket,
 use replication::{Boot, CheckpointHead, Lineage, Replica, Role, Room, pieces};
 use wal::{Archive, CheckpointId, FaultyKind, Identity, Log, Reader, Recovery, Scrub, Store};
 
-use super::{CLUSTER, Calls, Failure, Found, Node, Process, Setup};
+use super::{BootSummary, CLUSTER, Failure, Node, PendingRequests, Process, Setup};
 use crate::sim::{
-    calls::level_of,
-    checkers::{Checkers, Violation},
-    keeper::Keeper,
+    checkpoint_worker::CheckpointWorker,
+    fencing::FencingState,
+    invariants::{Checkers, Violation},
+    requests::level_of,
     rng::Rng,
-    shadow::{HOLE, Harm, Image, Mark},
-    survival::Proving,
+    shadow::{DiskDamage, HOLE, Image, Mark},
 };
 
 /// The starting point of the fold.
@@ -33,7 +33,7 @@ impl Node {
         at: Micros,
         checkers: &Checkers,
         rng: &mut Rng,
-    ) -> Result<Found, Failure> {
+    ) -> Result<BootSummary, Failure> {
         assert!(self.process.is_none(), "node {} is up", self.id);
         self.life += 1;
         self.clocks.boot(at, rng);
@@ -52,7 +52,7 @@ impl Node {
         let held = recovery.base;
         let (log, recovery, lineage) = self.follow(log, recovery, &start, checkers)?;
         if recovery.base != held && archive.upto() < start.at.index.0 && !self.was_damaged {
-            return law(format!(
+            return invariant_failure(format!(
                 "node {} gives its log up for the checkpoint at {:?}, and its history ends at {}",
                 self.id,
                 start.at,
@@ -75,9 +75,9 @@ impl Node {
             log,
             scrub: Scrub::new(&reader),
             known,
-            keeper: Keeper::new(store, start.head, &start.state),
+            keeper: CheckpointWorker::new(store, start.head, &start.state),
             reader,
-            room: Room::Enough,
+            disk_space: Room::Enough,
             state: start.state,
             commit: start.at.index.0,
             folded: start.at.index.0,
@@ -90,10 +90,10 @@ impl Node {
             held: VecDeque::new(),
             wake_at: None,
             wakes: 0,
-            calls: Calls::default(),
-            proving: Proving::default(),
+            calls: PendingRequests::default(),
+            proving: FencingState::default(),
         });
-        Ok(Found { lost, tail, at: start.at.index.0 })
+        Ok(BootSummary { lost, tail, at: start.at.index.0 })
     }
 
     /// The recovered log must be what the shadow allows, and must keep every promise.
@@ -109,7 +109,7 @@ impl Node {
         let mut entries = checkers.marks(first - 1)?;
         if let Some(rebased) = self.rebased.take_if(|rebased| rebased.last() == first - 1) {
             // The crash came after the log had let its entries go.
-            self.shadow.begin_anew(rebased);
+            self.shadow.reset_to(rebased);
         }
         self.shadow.purged(&entries);
         entries.extend(marks(reader)?);
@@ -118,10 +118,12 @@ impl Node {
         let is_end_unknown = faulty.iter().any(|range| range.kind == FaultyKind::EndUnknown);
         let image = Image { entries, is_end_unknown, hard_state: recovery.hard_state, bindings };
         if image.last() != recovery.last.0 || recovery.first_index != first {
-            return law(format!("node {node} recovered {recovery:?} and reads {first}..={last}"));
+            return invariant_failure(format!(
+                "node {node} recovered {recovery:?} and reads {first}..={last}"
+            ));
         }
         if recovery.hard_state.term < self.promised_term {
-            return law(format!(
+            return invariant_failure(format!(
                 "the term of node {node} goes back from {} to {} across a restart",
                 self.promised_term, recovery.hard_state.term
             ));
@@ -129,7 +131,7 @@ impl Node {
         let found = recovery.identity;
         let is_known = self.store.is_none_or(|store| store.0 == found.store);
         if (found.cluster, found.node) != (CLUSTER, node.0) || !is_known {
-            return law(format!("node {node} finds the log of {found:?}"));
+            return invariant_failure(format!("node {node} finds the log of {found:?}"));
         }
         // Also long after: what was damaged may be met only now.
         self.was_damaged |= self.damaged_at.is_some();
@@ -137,15 +139,15 @@ impl Node {
             self.ghosts.push(self.shadow.durable.clone());
         }
         let harm = if self.was_damaged {
-            Harm::Damaged
+            DiskDamage::Damaged
         } else if self.was_garbled {
-            Harm::Garbled
+            DiskDamage::Garbled
         } else {
-            Harm::None
+            DiskDamage::None
         };
         self.shadow
             .restart(image, harm)
-            .or_else(|Violation(reason)| law(format!("node {node}: {reason}")))
+            .or_else(|Violation(reason)| invariant_failure(format!("node {node}: {reason}")))
     }
 
     /// Continues the log and its shadow after the checkpoint `at`.
@@ -168,10 +170,10 @@ impl Node {
         let (log, recovery, lineage) = head.continue_log(log, recovery, *at)?;
         self.rebased = None;
         if recovery.base != held {
-            self.shadow.begin_anew(rebased);
+            self.shadow.reset_to(rebased);
         }
         if recovery.first_index > index + 1 || recovery.last.0 < index {
-            return law(format!(
+            return invariant_failure(format!(
                 "node {} starts from the checkpoint at {index}, and its log holds {}..={}",
                 self.id, recovery.first_index, recovery.last.0
             ));
@@ -287,6 +289,6 @@ pub(super) fn marks(reader: &Reader) -> Result<Vec<Mark>, wal::Error> {
     Ok(marks)
 }
 
-fn law<T>(reason: String) -> Result<T, Failure> {
-    Err(Failure::Law(Violation(reason)))
+fn invariant_failure<T>(reason: String) -> Result<T, Failure> {
+    Err(Failure::Invariant(Violation(reason)))
 }

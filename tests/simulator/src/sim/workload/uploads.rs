@@ -18,7 +18,8 @@ pub(super) type Upload = (FileId, u64);
 impl Workload {
     /// The next step of a client's file. Until it is answered the client knows of none.
     pub(super) fn draw_file(&mut self, client: usize, request: RequestId) -> Kind {
-        let (account, session) = self.clients[client].session.expect("a client without a session registers first");
+        let (account, session) =
+            self.clients[client].session.expect("a client without a session registers first");
         let act = |act| Body::Act { account, session, action: Action::File(act) };
         let (body, rank) = match self.clients[client].upload.take() {
             None => {

@@ -10,11 +10,11 @@ use election::NodeId;
 use wal::FaultyRange;
 
 use super::{
-    checkers::{Checked, violated},
     disk::{SECTOR_BYTES, SimDisk},
-    mix::Fault,
+    fault_mix::Fault,
+    fencing::Survival,
+    invariants::{Checked, violated},
     node::Node,
-    survival::Survival,
     world::World,
 };
 
@@ -36,10 +36,10 @@ impl World {
     pub(super) fn rot(&mut self) -> bool {
         self.note_whole();
         let node = self.draw_node();
-        if self.rot_survivor(node) {
+        if self.corrupt_sole_voter(node) {
             return true;
         }
-        if self.may_rot_in_a_pair(node) {
+        if self.may_corrupt_in_pair(node) {
             self.trace.count("one of a pair was corrupted");
         } else if !self.may_be_damaged(node) {
             return false;
@@ -61,19 +61,19 @@ impl World {
     }
 
     /// May corrupt the log of a sole voter that has just crashed.
-    pub(super) fn rot_crashed(&mut self, node: NodeId) {
+    pub(super) fn corrupt_after_crash(&mut self, node: NodeId) {
         let may_rot = !self.is_healed && !self.without.contains(&Fault::Rot) && self.is_last(node);
-        if may_rot && self.rng.chance(SURVIVOR_PER_MILLE) && self.rot_survivor(node) {
+        if may_rot && self.rng.chance(SURVIVOR_PER_MILLE) && self.corrupt_sole_voter(node) {
             self.trace.count("the last survivor started with a damaged log");
         }
     }
 
     /// Flips a bit in the sole voter's log, in entries that a learner or removed voter holds.
-    fn rot_survivor(&mut self, id: NodeId) -> bool {
+    fn corrupt_sole_voter(&mut self, id: NodeId) -> bool {
         let config = self.checkers.newest_config();
         let is_alone = config.voters.iter().map(|member| member.node).eq([id]);
         let is_well =
-            |node: &NodeId| !self.is_lost(config, *node) && !self.nodes[node].may_be_in_need();
+            |node: &NodeId| !self.is_lost(config, *node) && !self.nodes[node].may_need_repair();
         if self.survival == Survival::Never || !is_alone || !is_well(&id) {
             return false;
         }
@@ -86,7 +86,7 @@ impl World {
             let (name, sector) = self.rng.pick(used).clone();
             let at = sector * SECTOR_BYTES as u64 + self.rng.below(SECTOR_BYTES as u64);
             let lost = self.nodes[&id].would_lose(&name, at);
-            if !lost.is_empty() && others.iter().any(|other| self.can_mend(*other, id, &lost)) {
+            if !lost.is_empty() && others.iter().any(|other| self.can_repair(*other, id, &lost)) {
                 self.note("damage", id, sector, at);
                 disk.corrupt(&name, at, 1);
                 let now = self.queue.now();
@@ -99,7 +99,7 @@ impl World {
     }
 
     /// Whether `other` holds the entries that `node` would lose, and the next one whose term `node` knows.
-    fn can_mend(&self, other: NodeId, node: NodeId, lost: &[FaultyRange]) -> bool {
+    fn can_repair(&self, other: NodeId, node: NodeId, lost: &[FaultyRange]) -> bool {
         let [other, node] = [other, node].map(|id| &self.nodes[&id]);
         let Some(first) = other.first_readable() else { return false };
         let holds = |index| {
@@ -145,7 +145,7 @@ impl World {
         // Log time is the median of the clocks that can be asked: a wrong one counts, too.
         let is_bad = |id: &NodeId| {
             let Node { clocks, .. } = &self.nodes[id];
-            let is_in_need = self.nodes[id].may_be_in_need();
+            let is_in_need = self.nodes[id].may_need_repair();
             lost.contains(id) || *id == node || is_in_need || clocks.is_wrong()
         };
         let bad = config.voters.iter().filter(|member| is_bad(&member.node)).count();

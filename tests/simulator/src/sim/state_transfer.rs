@@ -6,7 +6,7 @@ use replication::{CheckpointHead, Given, Next, Transfer, Want, answer, codec, me
 use wal::{IndexSet, RottenPart};
 
 use super::{
-    checkers::{Checked, Violation, violated},
+    invariants::{Checked, Violation, violated},
     world::{Event, World},
 };
 
@@ -53,10 +53,10 @@ impl World {
     }
 
     /// Repairs a corrupt part from a peer. If that fails, the scrub finds it again.
-    pub(super) fn mend_part(&mut self, id: NodeId, part: RottenPart) -> Checked {
+    pub(super) fn repair_part(&mut self, id: NodeId, part: RottenPart) -> Checked {
         let archive = self.up(id).keeper.store.archive.clone();
         let mut broken = Ok(());
-        let mended = mend(&archive, part, |want| match self.ask_peer(id, None, want) {
+        let repaired = mend(&archive, part, |want| match self.ask_peer(id, None, want) {
             Ok(given) => given.map(|(_, given)| given),
             Err(violation) => {
                 broken = Err(violation);
@@ -64,7 +64,7 @@ impl World {
             }
         });
         broken?;
-        match mended {
+        match repaired {
             Ok(0) => {}
             Ok(_) => self.trace.count("a corrupt part of an archive was repaired"),
             Err(error) => return self.disk_failed(id, &error),

@@ -18,9 +18,9 @@ use tokio::{
 };
 
 use super::{
-    clients::Voice,
+    clients::Sender,
     plan::{Fault, Kind, Proof, Walk, Way},
-    world::{Held, LOOK, World, picture},
+    world::{CheckResult, LOOK, World, status_summary},
 };
 
 /// Time limit for serving every node's clients after a tolerated failure. Stalls of the test machine are excluded.
@@ -52,7 +52,7 @@ impl World {
         victims: &[u64],
         disturbed: &[u64],
         only_if_survived: bool,
-    ) -> Held<bool> {
+    ) -> CheckResult<bool> {
         let voices = self.voices(disturbed).await;
         let promise = self.promise(victims, disturbed).await;
         if only_if_survived && promise.is_none() {
@@ -62,7 +62,9 @@ impl World {
         let killed = Instant::now();
         self.tally.struck(Kind::Kill);
         let Some(promise) = promise else {
-            self.say(format_args!("  kill -9 of {victims:?}, which no status reported as tolerated"));
+            self.say(format_args!(
+                "  kill -9 of {victims:?}, which no status reported as tolerated"
+            ));
             return Ok(true);
         };
         self.say(format_args!("  kill -9 of {victims:?}, tolerated: {promise}"));
@@ -71,7 +73,7 @@ impl World {
         }
         let (node, wait) = slowest(voices, killed).await;
         self.tally.served(wait);
-        let stood = self.machine.stood_since(killed);
+        let stood = self.machine.stalled_since(killed);
         self.say(format_args!("  served after {}", waited(wait, stood)));
         let by_command = self.manner.proof == Proof::Command && promise.contains("(fenced");
         let more = if by_command { COMMAND_TAKES } else { Duration::ZERO };
@@ -86,7 +88,7 @@ impl World {
     }
 
     /// Removes nodes one by one until one is left or no further failure is tolerated, then restarts them all.
-    pub(super) async fn walk(&mut self, walk: Walk) -> Held {
+    pub(super) async fn walk(&mut self, walk: Walk) -> CheckResult {
         let all: BTreeSet<u64> = self.cluster.ids().into_iter().collect();
         let mut live = all.clone();
         for fault in walk.between {
@@ -103,7 +105,8 @@ impl World {
         }
         if live.len() > 1 || !self.is_solo().await {
             let status = self.owner.cluster().await;
-            let told = status.map_or_else(|error| error.to_string(), |status| picture(&status));
+            let told =
+                status.map_or_else(|error| error.to_string(), |status| status_summary(&status));
             return Err(format!("it did not get down to one node: {live:?} were left; {told}"));
         }
         self.tally.solo += 1;
@@ -112,13 +115,13 @@ impl World {
             self.return_without(&all, &live).await?;
         }
         for node in all {
-            self.mend(node).await;
+            self.restore(node).await;
         }
         self.whole().await
     }
 
     /// Kills the sole voter and starts the other nodes, which must not acknowledge anything.
-    async fn return_without(&mut self, all: &BTreeSet<u64>, last: &BTreeSet<u64>) -> Held {
+    async fn return_without(&mut self, all: &BTreeSet<u64>, last: &BTreeSet<u64>) -> CheckResult {
         let victims: Vec<u64> = last.iter().copied().collect();
         self.cluster.kill_all(&victims);
         self.tally.struck(Kind::Kill);
@@ -126,7 +129,7 @@ impl World {
         sleep(SETTLED).await;
         let before = self.ledger.acknowledged();
         for node in all.difference(last) {
-            self.mend(*node).await;
+            self.restore(*node).await;
         }
         sleep(WITHOUT).await;
         let served = self.ledger.acknowledged() - before;
@@ -140,17 +143,17 @@ impl World {
     }
 
     /// A fault at one of those who are left, and its end.
-    async fn trouble(&mut self, fault: Fault, live: &BTreeSet<u64>) -> Held {
+    async fn trouble(&mut self, fault: Fault, live: &BTreeSet<u64>) -> CheckResult {
         let place = usize::try_from(fault.rank).expect("a few nodes") % live.len();
         let node = live.iter().copied().nth(place).expect("one of them");
         self.strike(fault, node).await?;
         sleep(fault.lasts).await;
-        self.mend(node).await;
+        self.restore(node).await;
         Ok(())
     }
 
     /// Waits until the status tolerates losing a live node, then kills it. Prefers the leader.
-    async fn kill_next(&mut self, live: &BTreeSet<u64>) -> Held<Option<u64>> {
+    async fn kill_next(&mut self, live: &BTreeSet<u64>) -> CheckResult<Option<u64>> {
         let asked = Instant::now();
         sleep(SETTLED).await;
         while asked.elapsed() < NEXT_WITHIN {
@@ -171,7 +174,7 @@ impl World {
     }
 
     /// Sends SIGTERM to the leader and checks that the others keep serving.
-    async fn stop_leader(&mut self, live: &BTreeSet<u64>) -> Held<u64> {
+    async fn stop_leader(&mut self, live: &BTreeSet<u64>) -> CheckResult<u64> {
         sleep(APART).await;
         let leader = self.cluster.leader(&self.owner).await;
         if !live.contains(&leader) {
@@ -190,7 +193,7 @@ impl World {
             return Err(format!("node {leader} ended with {code:?} after SIGTERM"));
         }
         self.tally.struck(Kind::Restart);
-        let stood = self.machine.stood_since(stopped);
+        let stood = self.machine.stalled_since(stopped);
         let waited = waited(wait, stood);
         self.say(format_args!("  node {leader} stopped; clients waited for {waited}"));
         if wait > SERVED_WITHIN + stood {
@@ -202,7 +205,7 @@ impl World {
     }
 
     /// Returns a new connected sender for each node that is not `disturbed` and is serving.
-    async fn voices(&mut self, disturbed: &[u64]) -> Vec<(u64, Voice)> {
+    async fn voices(&mut self, disturbed: &[u64]) -> Vec<(u64, Sender)> {
         let mut sends = JoinSet::new();
         for node in self.cluster.ids() {
             if !disturbed.contains(&node) {
@@ -226,7 +229,7 @@ impl World {
             let endpoint = self.cluster.url(node).parse().expect("an endpoint");
             let status = self.owner.only(&endpoint).cluster().await.ok();
             if let Some(status) = status.filter(|status| survives(status, victims)) {
-                return Some(format!("node {node} reported ({})", picture(&status)));
+                return Some(format!("node {node} reported ({})", status_summary(&status)));
             }
         }
         None
@@ -246,7 +249,7 @@ impl World {
 }
 
 /// Sends once from every sender. Returns the longest wait since `since`, with its node.
-async fn slowest(voices: Vec<(u64, Voice)>, since: Instant) -> (u64, Duration) {
+async fn slowest(voices: Vec<(u64, Sender)>, since: Instant) -> (u64, Duration) {
     let mut sends = JoinSet::new();
     for (node, mut voice) in voices {
         sends.spawn(async move {
@@ -260,7 +263,7 @@ async fn slowest(voices: Vec<(u64, Voice)>, since: Instant) -> (u64, Duration) {
 }
 
 /// Sends until the node is down, and once more. Returns the longest single wait, with its node.
-async fn longest(voices: Vec<(u64, Voice)>, is_off: Arc<AtomicBool>) -> (u64, Duration) {
+async fn longest(voices: Vec<(u64, Sender)>, is_off: Arc<AtomicBool>) -> (u64, Duration) {
     let mut sends = JoinSet::new();
     for (node, mut voice) in voices {
         let is_off = Arc::clone(&is_off);

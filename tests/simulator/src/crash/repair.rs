@@ -2,7 +2,7 @@
 
 use wal::{Error, Log, Op, Recovery};
 
-use super::{contents::Contents, history::History, model::open, remains::Remains};
+use super::{contents::Contents, damaged_log::DamagedLog, history::History, model::open};
 use crate::sim::disk::SimDisk;
 
 /// Each open may find more corruption than the previous one, which trusted a footer, but this must converge.
@@ -10,7 +10,7 @@ const ROUNDS_MAX: usize = 4;
 
 /// Repairs a log from `truth` and reopens it until it is intact or refuses to open. Returns a description of any
 /// violation.
-pub(super) fn mend(history: &History, disk: &SimDisk, truth: &Contents) -> Result<(), String> {
+pub(super) fn repair(history: &History, disk: &SimDisk, truth: &Contents) -> Result<(), String> {
     let mut expected = truth.clone();
     for _ in 0..ROUNDS_MAX {
         let opened = open(disk, history.options());
@@ -19,7 +19,7 @@ pub(super) fn mend(history: &History, disk: &SimDisk, truth: &Contents) -> Resul
             Err(Error::Damaged { .. } | Error::Io { .. }) => return Ok(()),
             Err(error) => return Err(format!("repair failed: {error}")),
         };
-        let remains = match Remains::read(&log, &recovery) {
+        let remains = match DamagedLog::read(&log, &recovery) {
             Ok(remains) => remains,
             Err(Error::Io { .. }) => return Ok(()),
             Err(error) => return Err(format!("repair failed: {error}")),
@@ -27,12 +27,12 @@ pub(super) fn mend(history: &History, disk: &SimDisk, truth: &Contents) -> Resul
         if remains.is_whole() {
             return expect_whole(&log, &recovery, &expected);
         }
-        if !remains.are_of(&expected) {
+        if !remains.is_damaged_copy_of(&expected) {
             return Err(format!("repair left {remains}\nof {expected}"));
         }
         // Where the end was in doubt, a leader goes on from what is there.
         expected.entries.retain(|entry| entry.index <= remains.last());
-        put_back(&mut log, &remains, &expected)
+        restore_entries(&mut log, &remains, &expected)
             .map_err(|error| format!("repairing {remains} failed: {error}"))?;
         drop((log, recovery));
         disk.crash();
@@ -40,7 +40,7 @@ pub(super) fn mend(history: &History, disk: &SimDisk, truth: &Contents) -> Resul
     Err(format!("still faulty after {ROUNDS_MAX} repairs; {expected}"))
 }
 
-fn put_back(log: &mut Log, remains: &Remains, truth: &Contents) -> Result<(), Error> {
+fn restore_entries(log: &mut Log, remains: &DamagedLog, truth: &Contents) -> Result<(), Error> {
     let lost = truth.entries.iter().filter(|entry| remains.lost(entry.index)).cloned();
     let ops = lost.map(Op::Repair).chain(remains.has_doubt().then_some(Op::Settle));
     for (ticket, op) in (1..).zip(ops) {
@@ -52,8 +52,9 @@ fn put_back(log: &mut Log, remains: &Remains, truth: &Contents) -> Result<(), Er
 }
 
 fn expect_whole(log: &Log, recovery: &Recovery, expected: &Contents) -> Result<(), String> {
-    let found = Contents::try_of(log, recovery).map_err(|error| format!("after repair: {error}"))?;
-    if found.is_left_of(expected) {
+    let found =
+        Contents::try_of(log, recovery).map_err(|error| format!("after repair: {error}"))?;
+    if found.is_suffix_of(expected) {
         Ok(())
     } else {
         Err(format!("repaired to {found}\nfrom {expected}"))

@@ -10,7 +10,7 @@ use super::{Batch, Fault, Options, Report, run_seed};
 /// Seeds on which a reduction is tried.
 const SEEDS: u64 = 40;
 /// Number of leading words of a report that identify the invariant.
-const LAW_WORDS: usize = 4;
+const INVARIANT_WORDS: usize = 4;
 /// A shorter run is no easier to debug.
 const STORM_MS_MIN: u64 = 1_000;
 
@@ -19,13 +19,13 @@ const STORM_MS_MIN: u64 = 1_000;
 pub fn shrink(seed: u64, options: &Options, mut says: impl FnMut(&Report)) -> Option<Report> {
     let mut options = options.clone();
     let mut best = run_seed(seed, &options);
-    let law = law(&best)?;
+    let invariant = invariant(&best)?;
     says(&best);
     let mut has_shrunk = true;
     while has_shrunk {
         has_shrunk = false;
         for smaller in reductions(&options, &best) {
-            if let Some(found) = find(best.seed, &smaller, &law) {
+            if let Some(found) = find(best.seed, &smaller, &invariant) {
                 says(&found);
                 (options, best, has_shrunk) = (smaller, found, true);
                 break;
@@ -36,10 +36,10 @@ pub fn shrink(seed: u64, options: &Options, mut says: impl FnMut(&Report)) -> Op
 }
 
 /// Identifies the violated invariant by the report's leading words, ignoring numbers.
-fn law(report: &Report) -> Option<String> {
+fn invariant(report: &Report) -> Option<String> {
     let words = report.violation.as_deref()?.split(' ');
     let words = words.filter(|word| !word.contains(|c: char| c.is_ascii_digit()));
-    Some(words.take(LAW_WORDS).collect::<Vec<_>>().join(" "))
+    Some(words.take(INVARIANT_WORDS).collect::<Vec<_>>().join(" "))
 }
 
 /// Each way to make it a little smaller, those that take away most first.
@@ -73,8 +73,8 @@ fn reductions(options: &Options, best: &Report) -> Vec<Options> {
     all
 }
 
-fn find(first: u64, options: &Options, law_broken: &str) -> Option<Report> {
+fn find(first: u64, options: &Options, violated: &str) -> Option<Report> {
     let seeds = first..first.saturating_add(SEEDS);
     let found = Batch { stops_early: true, ..Batch::new(seeds, options.clone()) }.run();
-    found.violations.into_iter().find(|report| law(report).as_deref() == Some(law_broken))
+    found.violations.into_iter().find(|report| invariant(report).as_deref() == Some(violated))
 }

@@ -8,7 +8,7 @@ use replication::split_stamp;
 use wal::IndexSet;
 
 use super::{
-    checkers::{Checked, Violation, violated},
+    invariants::{Checked, Violation, violated},
     node::{Failure, Process},
     shadow::Mark,
     world::World,

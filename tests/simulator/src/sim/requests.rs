@@ -8,14 +8,14 @@ use replication::{ClusterConfig, Input, Outcome, ProposalId, ReadId, Refusal, Ro
 use wal::{Entry, EntryKind};
 
 use super::{
-    checkers::{Checked, Violation, violated},
     clock::wall_max_us,
     driver::answered_twice,
-    ledger::Did,
-    linear::Seen,
-    node::{Failure, Proposal, Question},
+    invariants::{Checked, Violation, violated},
+    ledger::EntryEffect,
+    linearizability::Seen,
+    node::{Failure, PendingRead, Proposal},
     shadow::Mark,
-    workload::{ClientEvent, Demand, Key, LOBBY, Reply, uploads},
+    workload::{ClientEvent, ClientRequest, Key, LOBBY, Reply, uploads},
     world::{Event, World},
 };
 
@@ -24,14 +24,14 @@ const FOLD_BYTES: usize = 16 * 1024;
 
 impl World {
     /// A request comes to a node.
-    pub(super) fn ask(&mut self, id: NodeId, key: Key, demand: Demand) -> Checked {
+    pub(super) fn ask(&mut self, id: NodeId, key: Key, demand: ClientRequest) -> Checked {
         let Some(process) = self.node_mut(id).process.as_mut() else {
             self.answer(key, Reply::Again);
             return Ok(());
         };
         let number = process.calls.number();
         let input = match demand {
-            Demand::Write { request, body } => {
+            ClientRequest::Write { request, body } => {
                 let id = ProposalId(number);
                 let term = process.term;
                 let proposal = Proposal { term, key, request, body: body.clone() };
@@ -39,9 +39,9 @@ impl World {
                 self.workload.ledger.proposed(request);
                 Input::Propose { id, body }
             }
-            Demand::Read { reader } => {
+            ClientRequest::Read { reader } => {
                 let id = ReadId(number);
-                process.calls.reads.insert(id, Question { key, reader });
+                process.calls.reads.insert(id, PendingRead { key, reader });
                 Input::Read { id }
             }
         };
@@ -60,7 +60,7 @@ impl World {
             Ok(entries) => entries,
             Err(error @ wal::Error::Faulty { .. }) => {
                 self.rest(id);
-                return self.met_damage(id, &error);
+                return self.detected_corruption(id, &error);
             }
             Err(error) => return self.disk_failed(id, &error),
         };
@@ -71,7 +71,7 @@ impl World {
             self.fold_entry(id, &entry)?;
         }
         self.note("fold", id, self.nodes[&id].folded().unwrap_or(0), 0);
-        self.urge_keeper(id);
+        self.schedule_checkpoint_worker(id);
         self.settle(id)
     }
 
@@ -165,7 +165,7 @@ impl World {
         if let (true, Some((command, outcome, has_lost_files))) = (is_first, applied) {
             self.workload.ledger.committed(command.request())?;
             match self.workload.ledger.folded(index, &command, outcome)? {
-                Did::Effect => {
+                EntryEffect::Effect => {
                     self.trace.count("a request took effect");
                     let of_file = uploads::done(command.body());
                     for what in outcome.ok().and_then(change).into_iter().chain(of_file) {
@@ -175,8 +175,10 @@ impl World {
                         self.trace.count("an attachment was deleted with its message");
                     }
                 }
-                Did::Repeated => self.trace.count("a retry was answered by the first outcome"),
-                Did::Refused(rejection) => self.trace.count(rejection.code()),
+                EntryEffect::Repeated => {
+                    self.trace.count("a retry was answered by the first outcome");
+                }
+                EntryEffect::Refused(rejection) => self.trace.count(rejection.code()),
             }
         }
         calls.into_iter().try_for_each(|call| self.answer_write(id, index, call))
@@ -213,7 +215,7 @@ impl World {
     /// A read cannot be confirmed.
     pub(super) fn read_failed(&mut self, id: NodeId, read: ReadId) -> Checked {
         let question = self.up(id).calls.reads.remove(&read);
-        let Question { key, reader: _ } = question.ok_or_else(|| answered_twice(id, read.0))?;
+        let PendingRead { key, reader: _ } = question.ok_or_else(|| answered_twice(id, read.0))?;
         self.answer(key, Reply::Again);
         Ok(())
     }
@@ -224,14 +226,14 @@ impl World {
         let folded = process.folded;
         let later = process.calls.confirmed.split_off(&(folded + 1));
         let due = std::mem::replace(&mut process.calls.confirmed, later);
-        for Question { key, reader } in due.into_values().flatten() {
+        for PendingRead { key, reader } in due.into_values().flatten() {
             let lobby = match reader.map(|reader| self.lobby(id, reader)).transpose() {
                 Ok(lobby) => lobby.flatten(),
-                Err(Failure::Law(violation)) => return Err(violation),
+                Err(Failure::Invariant(violation)) => return Err(violation),
                 Err(Failure::Disk(
                     error @ (wal::Error::Faulty { .. } | wal::Error::Rotten { .. }),
                 )) => {
-                    self.met_damage(id, &error)?;
+                    self.detected_corruption(id, &error)?;
                     self.answer(key, Reply::Again);
                     continue;
                 }

@@ -6,7 +6,7 @@ use super::plan::Kind;
 
 /// Counters.
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct Counters {
     faults: BTreeMap<Kind, u64>,
     /// Two faults at once.
     pub(super) doubles: u64,
@@ -16,7 +16,7 @@ pub(super) struct Tally {
     waits: Vec<Duration>,
 }
 
-impl Tally {
+impl Counters {
     pub(super) fn struck(&mut self, kind: Kind) {
         *self.faults.entry(kind).or_default() += 1;
     }

@@ -17,11 +17,11 @@
 
 use std::{collections::BTreeMap, fmt::Debug};
 
-use super::checkers::{Checked, violated};
+use super::invariants::{Checked, violated};
 
 /// The client-observed history of one conversation. `K` identifies a message.
 #[derive(Debug)]
-pub struct Linear<K> {
+pub struct LinearizabilityChecker<K> {
     events: Vec<Event<K>>,
 }
 
@@ -42,13 +42,13 @@ pub struct Seen<K> {
     pub last: Option<K>,
 }
 
-impl<K> Default for Linear<K> {
+impl<K> Default for LinearizabilityChecker<K> {
     fn default() -> Self {
         Self { events: Vec::new() }
     }
 }
 
-impl<K: Copy + Debug + Ord> Linear<K> {
+impl<K: Copy + Debug + Ord> LinearizabilityChecker<K> {
     /// A client sends this message.
     pub fn send_begins(&mut self, message: K) {
         self.events.push(Event::SendBegins(message));
@@ -109,7 +109,7 @@ impl<K: Copy + Debug + Ord> Linear<K> {
     }
 
     /// Returns the unique sequence number of each message that has one.
-    fn places(&self) -> Result<BTreeMap<K, u64>, super::checkers::Violation> {
+    fn places(&self) -> Result<BTreeMap<K, u64>, super::invariants::Violation> {
         let mut places = BTreeMap::new();
         let mut messages = BTreeMap::new();
         for event in &self.events {
@@ -139,15 +139,15 @@ impl<K: Copy + Debug + Ord> Linear<K> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Linear, Seen};
+    use super::{LinearizabilityChecker, Seen};
 
     fn seen(count: u64, last: char) -> Seen<char> {
         Seen { count, last: Some(last) }
     }
 
     /// Two messages, one after the other.
-    fn two() -> Linear<char> {
-        let mut history = Linear::default();
+    fn two() -> LinearizabilityChecker<char> {
+        let mut history = LinearizabilityChecker::default();
         for (message, place) in [('a', 1), ('b', 2)] {
             history.send_begins(message);
             history.send_returns(message, place);
@@ -156,13 +156,13 @@ mod tests {
     }
 
     #[track_caller]
-    fn broken(history: &Linear<char>) {
+    fn broken(history: &LinearizabilityChecker<char>) {
         history.check().unwrap_err();
     }
 
     #[test]
     fn calls_that_overlap_may_come_in_any_order() {
-        let mut history = Linear::default();
+        let mut history = LinearizabilityChecker::default();
         history.read_begins(1);
         history.send_begins('a');
         history.send_begins('b');
@@ -196,7 +196,7 @@ mod tests {
 
     #[test]
     fn reordered_messages_are_found() {
-        let mut history = Linear::default();
+        let mut history = LinearizabilityChecker::default();
         for (message, place) in [('a', 2), ('b', 1)] {
             history.send_begins(message);
             history.send_returns(message, place);
@@ -206,7 +206,7 @@ mod tests {
 
     #[test]
     fn a_message_from_the_future_is_found() {
-        let mut history = Linear::default();
+        let mut history = LinearizabilityChecker::default();
         history.read_begins(1);
         history.read_returns(1, seen(1, 'a'));
         history.send_begins('a');

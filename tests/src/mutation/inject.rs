@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::{
     Changed,
-    source::{Place, Sources},
+    source::{Location, Sources},
 };
 
 /// Environment variable that names the enabled mutant.
@@ -44,7 +44,7 @@ pub struct Change {
 /// # Errors
 /// In words, all texts that are not found exactly once.
 pub fn plant(changes: impl IntoIterator<Item = Change>) -> Result<Changed, String> {
-    let mut packages: BTreeMap<&str, (Sources, BTreeMap<Place, Vec<Change>>)> = BTreeMap::new();
+    let mut packages: BTreeMap<&str, (Sources, BTreeMap<Location, Vec<Change>>)> = BTreeMap::new();
     let mut problems = Vec::new();
     for change in changes {
         let package = change.package;
@@ -67,7 +67,7 @@ pub fn plant(changes: impl IntoIterator<Item = Change>) -> Result<Changed, Strin
         changed.insert(library, text.to_owned());
         // From the end on, so that what is before stays where it is.
         let mut rest = (String::new(), 0);
-        for (Place { path, start, end }, changes) in places.into_iter().rev() {
+        for (Location { path, start, end }, changes) in places.into_iter().rev() {
             if rest.0 == path && end > rest.1 {
                 let names: Vec<&str> = changes.iter().map(|change| change.mutant).collect();
                 return Err(format!("{path}: {} and another overlap", names.join(", ")));

@@ -11,7 +11,7 @@ use election::{NodeId, VoterId};
 use replication::{ClusterConfig, LINEAGE_LEVEL};
 
 use super::{
-    checkers::{Checked, violated},
+    invariants::{Checked, violated},
     world::World,
 };
 
@@ -32,7 +32,7 @@ pub(super) const fn oldest_build(seed: u64) -> u16 {
 #[derive(Debug, Default)]
 pub(crate) struct Levels {
     said: BTreeMap<(VoterId, u64), u16>,
-    judged: BTreeSet<(u64, u64)>,
+    checked: BTreeSet<(u64, u64)>,
 }
 
 impl Levels {
@@ -58,7 +58,7 @@ impl Levels {
         match silent {
             Some(member) => violated(format!(
                 "levels: {leader} raises {before} to {} at {index} of term {term}, and node {} has not \
- reported support for it",
+                 reported support for it",
                 config.level, member.node
             )),
             None => Ok(()),
@@ -93,7 +93,7 @@ impl World {
                 config.level, node.build
             ));
         }
-        if !self.levels.judged.insert(at) {
+        if !self.levels.checked.insert(at) {
             return Ok(());
         }
         let before = self.checkers.config_in_force(&node.shadow.asked).clone();

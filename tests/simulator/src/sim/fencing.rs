@@ -10,7 +10,7 @@ use election::{Micros, NodeId, StoreId, VoterId};
 use replication::{Change, ClusterConfig, Input, Mode, Proof, Setting, Settings};
 
 use super::{
-    checkers::Checked,
+    invariants::Checked,
     node::Node,
     rng::Rng,
     world::{Event, World},
@@ -43,7 +43,7 @@ pub enum Survival {
 
 /// The fencing state of a process.
 #[derive(Debug, Default)]
-pub(crate) struct Proving {
+pub(crate) struct FencingState {
     /// The nodes that it has met, each with its disk.
     met: BTreeMap<NodeId, StoreId>,
     /// The sequence number of the current fence request.
@@ -55,7 +55,7 @@ pub(crate) struct Proving {
 
 /// A fence request, possibly outdated.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Question {
+pub(crate) struct FenceRequest {
     by: NodeId,
     life: u64,
     number: u64,
@@ -66,11 +66,11 @@ pub(crate) struct Question {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ProofEvent {
     /// The lock is tried.
-    Try(Question),
+    Try(FenceRequest),
     /// The command acts, whatever became of who runs it.
-    Act(Question),
+    Act(FenceRequest),
     /// And says whether the other one was off.
-    Say(Question, bool),
+    Say(FenceRequest, bool),
 }
 
 impl Survival {
@@ -166,7 +166,7 @@ impl World {
         (proving.asked, proving.holds) = (about, None);
         let number = proving.number;
         let Some(about) = about else { return };
-        let question = Question { by: id, life, number, about };
+        let question = FenceRequest { by: id, life, number, about };
         if self.survival == Survival::Commands {
             let takes_us = self.rng.within(1_000, COMMAND_US_MAX);
             self.commands_until = self.queue.now().plus(Micros(COMMAND_US_MAX));
@@ -194,12 +194,12 @@ impl World {
     }
 
     /// The process to which this question still matters.
-    fn proving(&mut self, question: Question) -> Option<&mut Proving> {
+    fn proving(&mut self, question: FenceRequest) -> Option<&mut FencingState> {
         let process = self.process(question.by, question.life)?;
         (process.proving.number == question.number).then_some(&mut process.proving)
     }
 
-    fn answer_proof(&mut self, question: Question, input: Input) -> Checked {
+    fn answer_proof(&mut self, question: FenceRequest, input: Input) -> Checked {
         if self.proving(question).is_none() {
             self.trace.count("a fence result arrived too late");
             return Ok(());
@@ -208,8 +208,8 @@ impl World {
         self.input(question.by, input)
     }
 
-    fn try_lock(&mut self, question: Question) -> Checked {
-        let Question { about, .. } = question;
+    fn try_lock(&mut self, question: FenceRequest) -> Checked {
+        let FenceRequest { about, .. } = question;
         let Some(proving) = self.proving(question) else { return Ok(()) };
         let Some(&store) = proving.met.get(&about) else { return Ok(()) };
         let other = VoterId { node: about, store };
@@ -248,8 +248,8 @@ impl World {
 
     /// Runs a fence command, which powers the peer off, only checks it, or fails. The peer may restart before the
     /// result arrives.
-    fn run_command(&mut self, question: Question) {
-        let Question { about, .. } = question;
+    fn run_command(&mut self, question: FenceRequest) {
+        let FenceRequest { about, .. } = question;
         let is_sure = self.is_healed || !self.rng.chance(CANNOT_TELL_PER_MILLE);
         let only_looks = self.rng.chance(ONLY_LOOKS_PER_MILLE);
         if self.nodes[&about].is_up() && is_sure && !only_looks {
@@ -319,7 +319,7 @@ impl World {
     }
 
     /// Whether this member of a pair may be corrupted. Its peer must be intact and hold all its entries.
-    pub(super) fn may_rot_in_a_pair(&self, id: NodeId) -> bool {
+    pub(super) fn may_corrupt_in_pair(&self, id: NodeId) -> bool {
         let config = self.checkers.newest_config();
         let [one, two] = &config.voters[..] else { return false };
         let other = if one.node == id { two.node } else { one.node };
@@ -329,7 +329,7 @@ impl World {
             && [one.node, two.node].contains(&id)
             && !self.is_last(id)
             && [id, other].iter().all(|node| !self.is_lost(config, *node))
-            && !others.may_be_in_need()
+            && !others.may_need_repair()
             && others.shadow.durable.entries.starts_with(all)
     }
 

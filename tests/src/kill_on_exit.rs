@@ -21,7 +21,7 @@ use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 const WAITING_MAX: usize = 16;
 
 /// A command, and where its child is handed over.
-type Wish = (Command, SyncSender<io::Result<Child>>);
+type SpawnRequest = (Command, SyncSender<io::Result<Child>>);
 
 /// Requests SIGKILL when the parent dies. Every test binary calls this first.
 ///
@@ -41,8 +41,8 @@ pub fn end_with_parent() {
 /// # Panics
 /// Never: the thread that starts it never ends.
 pub fn start(command: Command) -> io::Result<Child> {
-    static STARTER: LazyLock<SyncSender<Wish>> = LazyLock::new(|| {
-        let (wishes, waiting) = sync_channel::<Wish>(WAITING_MAX);
+    static STARTER: LazyLock<SyncSender<SpawnRequest>> = LazyLock::new(|| {
+        let (wishes, waiting) = sync_channel::<SpawnRequest>(WAITING_MAX);
         thread::spawn(move || {
             for (mut command, started) in waiting {
                 // The thread that asked for the process waits for the answer.

@@ -19,7 +19,7 @@ pub(crate) type Checked = Result<(), Violation>;
 
 /// A committed entry.
 #[derive(Clone, Copy, Debug)]
-struct Golden {
+struct CommittedEntry {
     mark: Mark,
     /// The term of the leader that committed it.
     committed_in: u64,
@@ -35,7 +35,7 @@ pub(crate) struct Checkers {
     /// Log matching: what follows which term at each (index, term).
     entries: BTreeMap<(u64, u64), (u32, u64)>,
     /// State-machine safety: the one committed log.
-    golden: Vec<Golden>,
+    golden: Vec<CommittedEntry>,
     /// One vote a term: for whom each identity voted.
     votes: BTreeMap<(VoterId, u64), VoterId>,
     /// One fold: the running hash after each index.
@@ -250,7 +250,7 @@ impl Checkers {
                      {copies:?} of {electorate:?}"
                 ));
             }
-            self.golden.push(Golden { mark, committed_in: term });
+            self.golden.push(CommittedEntry { mark, committed_in: term });
             news += 1;
         }
         Ok(news)
@@ -309,7 +309,10 @@ impl Checkers {
     pub(crate) fn marks(&self, upto: u64) -> Result<Vec<Mark>, Violation> {
         let upto = usize::try_from(upto).expect("an index fits memory");
         let golden = self.golden.get(..upto).ok_or_else(|| {
-            Violation(format!("a log begins after {upto}, but only {} entries are committed", self.newest()))
+            Violation(format!(
+                "a log begins after {upto}, but only {} entries are committed",
+                self.newest()
+            ))
         })?;
         Ok(golden.iter().map(|golden| golden.mark).collect())
     }
@@ -319,7 +322,7 @@ impl Checkers {
         u64::try_from(self.golden.len()).expect("a length fits 64 bits")
     }
 
-    fn golden(&self, index: u64) -> Option<&Golden> {
+    fn golden(&self, index: u64) -> Option<&CommittedEntry> {
         self.golden.get(usize::try_from(index - 1).expect("an index fits memory"))
     }
 }

@@ -7,7 +7,7 @@ use election::NodeId;
 use replication::{Input, Room};
 
 use super::{
-    checkers::Checked,
+    invariants::Checked,
     world::{Event, World},
 };
 
@@ -28,35 +28,40 @@ impl World {
             _ => self.rng.within(RESERVE_BYTES / 2, RESERVE_BYTES),
         };
         let lasts_us = self.rng.within(10_000, 3_000_000);
-        self.node_mut(id).disk.leave_room(left_bytes);
+        self.node_mut(id).disk.set_free_bytes(left_bytes);
         self.note("filled", id, left_bytes, lasts_us);
-        self.queue.after(lasts_us, Event::Room { node: id });
+        self.queue.after(lasts_us, Event::SpaceFreed { node: id });
         true
     }
 
     /// Frees the disk space again.
-    pub(super) fn make_room(&mut self, id: NodeId) {
+    pub(super) fn free_disk(&mut self, id: NodeId) {
         self.node_mut(id).disk.set_room(None);
         self.note("emptied", id, 0, 0);
     }
 
     /// Reports a change in free space to the core.
-    pub(super) fn look_for_room(&mut self, id: NodeId) -> Checked {
-        let room = match self.nodes[&id].disk.free_bytes() {
+    pub(super) fn report_disk_space(&mut self, id: NodeId) -> Checked {
+        let disk_space = match self.nodes[&id].disk.free_bytes() {
             Some(free) if free < RESERVE_BYTES / 2 => Room::None,
             Some(free) if free < RESERVE_BYTES => Room::Low,
             Some(_) | None => Room::Enough,
         };
-        let told = std::mem::replace(&mut self.up(id).room, room);
-        if told == room {
+        let told = std::mem::replace(&mut self.up(id).disk_space, disk_space);
+        if told == disk_space {
             return Ok(());
         }
-        self.trace.count(match room {
+        self.trace.count(match disk_space {
             Room::None => "a disk was full",
             Room::Low => "a disk was low on space",
             Room::Enough => "a disk had free space again",
         });
-        self.note("space", id, u64::from(room == Room::Enough), u64::from(room == Room::None));
-        self.input(id, Input::Space(room))
+        self.note(
+            "space",
+            id,
+            u64::from(disk_space == Room::Enough),
+            u64::from(disk_space == Room::None),
+        );
+        self.input(id, Input::Space(disk_space))
     }
 }

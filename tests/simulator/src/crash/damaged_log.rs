@@ -8,7 +8,7 @@ use super::contents::Contents;
 
 /// The readable entries of a log, and the ranges that it reports as faulty.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Remains {
+pub(super) struct DamagedLog {
     base: (u64, u64),
     entries: BTreeMap<u64, Entry>,
     last: u64,
@@ -17,7 +17,7 @@ pub(super) struct Remains {
     bindings: BTreeMap<u64, u128>,
 }
 
-impl Remains {
+impl DamagedLog {
     /// Read every entry on its own: each is there, or said to be faulty.
     ///
     /// # Panics
@@ -76,7 +76,7 @@ impl Remains {
     }
 
     /// Whether this could be a damaged copy of `whole`. Term, vote and bindings are never lost.
-    pub(super) fn are_of(&self, whole: &Contents) -> bool {
+    pub(super) fn is_damaged_copy_of(&self, whole: &Contents) -> bool {
         let at = |index: u64| whole.at(index);
         let (whole_last, _) = whole.last();
         let doubt = self.faulty.iter().find(|range| range.kind == FaultyKind::EndUnknown);
@@ -113,7 +113,7 @@ fn covers(range: &FaultyRange, index: u64) -> bool {
     range.kind != FaultyKind::EndUnknown && range.contains(index)
 }
 
-impl fmt::Display for Remains {
+impl fmt::Display for DamagedLog {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let HardState { term, voted_for } = self.hard_state;
         write!(f, "term {term}, vote {:?}, bound ", voted_for.map(|vote| vote.node))?;

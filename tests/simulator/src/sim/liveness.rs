@@ -7,7 +7,7 @@ use election::{Micros, NodeId, Term};
 use replication::{Change, Room};
 
 use super::{
-    checkers::{Checked, Violation, violated},
+    invariants::{Checked, Violation, violated},
     network::Pair,
     node::Node,
     world::{Event, World},
@@ -22,7 +22,7 @@ const WATCH_US: u64 = 100;
 
 /// The persistent fault.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Trouble {
+pub(crate) enum PersistentFault {
     /// The leader and one follower are partitioned from each other only (trap 27).
     Apart(NodeId),
     /// The leader can send but receives nothing (trap 28).
@@ -37,11 +37,11 @@ pub(crate) enum Trouble {
 
 /// The progress of the liveness check.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) enum Trial {
+pub(crate) enum LivenessCheck {
     #[default]
     Ahead,
     /// A leadership transfer is in progress; the fault starts when the target campaigns.
-    HandsOver {
+    Transferring {
         to: NodeId,
         leader: NodeId,
         term: Term,
@@ -49,7 +49,7 @@ pub(crate) enum Trial {
         until: Micros,
     },
     UnderWay {
-        trouble: Trouble,
+        trouble: PersistentFault,
         leader: NodeId,
         term: Term,
         /// The newest commit at its beginning.
@@ -63,17 +63,17 @@ pub(crate) enum Trial {
 impl World {
     /// Everyone agrees: begin the trial. False when it is over, or there is nothing to try.
     pub(super) fn begin_trial(&mut self) -> Result<bool, Violation> {
-        if self.trial != Trial::Ahead {
+        if self.trial != LivenessCheck::Ahead {
             return Ok(false);
         }
-        self.trial = Trial::Over;
+        self.trial = LivenessCheck::Over;
         if !self.network.is_calm(self.queue.now()) {
             return Ok(false);
         }
         self.note_whole();
         let leader = self.calm_leader();
         // A leader that finds corruption in its log transfers leadership.
-        let leader = leader.filter(|(_, leader)| !self.nodes[leader].may_be_in_need());
+        let leader = leader.filter(|(_, leader)| !self.nodes[leader].may_need_repair());
         let Some((term, leader)) = leader else { return Ok(false) };
         let others: Vec<NodeId> = self.other_voters(leader);
         // Without the leader they can do nothing before they have found each other again.
@@ -88,13 +88,13 @@ impl World {
         }
         let other = *self.rng.pick(&others);
         let trouble = match self.rng.below(5) {
-            0 => Trouble::Apart(other),
-            1 => Trouble::Deaf,
-            2 => Trouble::Stalled(leader),
-            3 => Trouble::Alone,
+            0 => PersistentFault::Apart(other),
+            1 => PersistentFault::Deaf,
+            2 => PersistentFault::Stalled(leader),
+            3 => PersistentFault::Alone,
             _ => {
                 let until = self.queue.now().plus(Micros(self.trial_us(leader)));
-                self.trial = Trial::HandsOver { to: other, leader, term, until };
+                self.trial = LivenessCheck::Transferring { to: other, leader, term, until };
                 self.ask_at(leader, Change::Transfer(Some(other)))?;
                 self.queue.after(WATCH_US, Event::Review);
                 return Ok(true);
@@ -109,55 +109,57 @@ impl World {
         let is_whole = |node: &Node| {
             let process = node.process.as_ref();
             let may_go_alone = process.is_some_and(|it| it.replica.status().may_go_alone);
-            may_go_alone && !node.may_be_in_need()
+            may_go_alone && !node.may_need_repair()
         };
         let is_calm = self.queue.now() >= self.commands_until;
         if !is_calm || !pair.iter().all(|node| is_whole(&self.nodes[node])) {
             return false;
         }
         let stalled = *self.rng.pick(&pair);
-        self.suffer(Trouble::Stalled(stalled), (pair[0], term));
+        self.suffer(PersistentFault::Stalled(stalled), (pair[0], term));
         true
     }
 
     /// Blocks the transfer target's messages as soon as it campaigns.
-    pub(super) fn watch_hand_over(&mut self) {
-        let Trial::HandsOver { to, leader, term, until } = self.trial else { return };
+    pub(super) fn watch_leader_transfer(&mut self) {
+        let LivenessCheck::Transferring { to, leader, term, until } = self.trial else { return };
         if self.nodes[&to].term() > Some(term) && self.leader() == Some(leader) {
-            self.suffer(Trouble::Unheard(to), (leader, term));
+            self.suffer(PersistentFault::Unheard(to), (leader, term));
         } else if self.queue.now() >= until || self.leader() != Some(leader) {
-            self.trial = Trial::Over;
+            self.trial = LivenessCheck::Over;
             self.queue.after(WATCH_US, Event::Review);
         } else {
             self.queue.after(WATCH_US, Event::Review);
         }
     }
 
-    fn suffer(&mut self, trouble: Trouble, (leader, term): (NodeId, Term)) {
+    fn suffer(&mut self, trouble: PersistentFault, (leader, term): (NodeId, Term)) {
         let newest = self.checkers.newest();
         let lasts_us = self.trial_us(leader);
         // A connection outlives the trouble, as it does until the transport gives it up.
         self.network.weather.idle_us = lasts_us * 10;
         match trouble {
-            Trouble::Apart(other) => self.stand_between(vec![(leader, other), (other, leader)]),
-            Trouble::Deaf => {
+            PersistentFault::Apart(other) => {
+                self.block_directions(vec![(leader, other), (other, leader)]);
+            }
+            PersistentFault::Deaf => {
                 let everyone: Vec<NodeId> = self.nodes.keys().copied().collect();
                 let others = everyone.into_iter().filter(|&node| node != leader);
-                self.stand_between(others.map(|node| (node, leader)).collect());
+                self.block_directions(others.map(|node| (node, leader)).collect());
             }
-            Trouble::Alone => {
+            PersistentFault::Alone => {
                 let everyone: Vec<NodeId> = self.nodes.keys().copied().collect();
                 let others = everyone.into_iter().filter(|&node| node != leader);
                 let both = |node| [(node, leader), (leader, node)];
-                self.stand_between(others.flat_map(both).collect());
+                self.block_directions(others.flat_map(both).collect());
                 self.ask_more();
             }
-            Trouble::Unheard(node) => {
+            PersistentFault::Unheard(node) => {
                 let others = self.nodes.keys().copied().filter(|&other| other != node);
-                self.stand_between(others.map(|other| (node, other)).collect());
+                self.block_directions(others.map(|other| (node, other)).collect());
                 self.ask_more();
             }
-            Trouble::Stalled(stalled) => {
+            PersistentFault::Stalled(stalled) => {
                 for node in self.nodes.values_mut() {
                     node.slow_until = Micros(0);
                 }
@@ -168,31 +170,32 @@ impl World {
             }
         }
         self.note("trouble", leader, term.0, lasts_us);
-        self.trial = Trial::UnderWay { trouble, leader, term, newest, is_excused: false };
+        self.trial = LivenessCheck::UnderWay { trouble, leader, term, newest, is_excused: false };
         self.queue.after(lasts_us, Event::Review);
     }
 
     /// Checks the outcome of the persistent fault.
     pub(super) fn end_trial(&mut self) -> Checked {
-        let Trial::UnderWay { trouble, leader, term, newest, is_excused } = self.trial else {
+        let LivenessCheck::UnderWay { trouble, leader, term, newest, is_excused } = self.trial
+        else {
             return Ok(());
         };
-        self.trial = Trial::Over;
+        self.trial = LivenessCheck::Over;
         let now_leads = self.leader();
         match trouble {
-            Trouble::Apart(_) => {
+            PersistentFault::Apart(_) => {
                 let newest_term = self.nodes.values().filter_map(Node::term).max();
                 let stayed = newest_term == Some(term) && now_leads == Some(leader);
                 if !stayed && !is_excused {
                     return violated(format!(
                         "a leader in peace: {leader} of {term:?} is apart from one node alone, and \
                          {now_leads:?} leads, the newest term is {newest_term:?}: {}",
-                        self.standing()
+                        self.describe()
                     ));
                 }
                 self.trace.count("a leader partitioned from a follower continued");
             }
-            Trouble::Unheard(node) => {
+            PersistentFault::Unheard(node) => {
                 // Its messages are lost, but the leader must still learn of the newer term.
                 let others = self.nodes.keys().copied().filter(|&other| other != node);
                 let links: Vec<Pair> = others.map(|other| Pair::new(node, other)).collect();
@@ -201,25 +204,28 @@ impl World {
                 }
                 self.trace.count("an isolated candidate reconnected");
             }
-            Trouble::Deaf | Trouble::Alone | Trouble::Stalled(_) => {
-                let ill = if let Trouble::Stalled(stalled) = trouble { stalled } else { leader };
+            PersistentFault::Deaf | PersistentFault::Alone | PersistentFault::Stalled(_) => {
+                let ill =
+                    if let PersistentFault::Stalled(stalled) = trouble { stalled } else { leader };
                 if now_leads.is_none_or(|now| now == ill) || self.checkers.newest() <= newest {
                     return violated(format!(
                         "a leader gives way: {leader} of {term:?} is {trouble:?}, {now_leads:?} \
                          leads, and the newest commit went from {newest} to {}: {}",
                         self.checkers.newest(),
-                        self.standing()
+                        self.describe()
                     ));
                 }
                 self.trace.count(match trouble {
-                    Trouble::Stalled(_) if self.checkers.newest_config().voters.len() == 1 => {
+                    PersistentFault::Stalled(_)
+                        if self.checkers.newest_config().voters.len() == 1 =>
+                    {
                         "one of a pair removed a peer with a stalled disk"
                     }
-                    Trouble::Stalled(_) => "a leader with a stalled disk was replaced",
-                    Trouble::Alone => "an isolated leader was replaced",
-                    Trouble::Apart(_) | Trouble::Deaf | Trouble::Unheard(_) => {
-                        "a leader that received nothing was replaced"
-                    }
+                    PersistentFault::Stalled(_) => "a leader with a stalled disk was replaced",
+                    PersistentFault::Alone => "an isolated leader was replaced",
+                    PersistentFault::Apart(_)
+                    | PersistentFault::Deaf
+                    | PersistentFault::Unheard(_) => "a leader that received nothing was replaced",
                 });
             }
         }
@@ -243,7 +249,7 @@ impl World {
                     && status.term == term
                     && status.bound
                     && !status.draining
-                    && process.room == Room::Enough
+                    && process.disk_space == Room::Enough
                     && status.faulty.is_empty()
                     && status.config == *config
             })
@@ -272,7 +278,7 @@ impl World {
             + solo_us
     }
 
-    fn stand_between(&mut self, directions: Vec<(NodeId, NodeId)>) {
+    fn block_directions(&mut self, directions: Vec<(NodeId, NodeId)>) {
         for &(from, to) in &directions {
             self.network.block(from, to, &mut self.queue);
         }

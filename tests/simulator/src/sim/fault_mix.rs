@@ -9,7 +9,7 @@ use super::rng::Rng;
 
 /// The state of the network.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Weather {
+pub(crate) struct NetworkConditions {
     /// A message takes half of this to all of it, on each lane: control, log, bulk.
     pub(crate) latency_us: [u64; 3],
     /// Per-mille probability of a tenfold latency spike.
@@ -29,7 +29,7 @@ pub(crate) struct Weather {
 /// The relative frequency and duration of each kind of fault.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Mix {
-    pub(crate) weather: Weather,
+    pub(crate) weather: NetworkConditions,
     /// The mean time between faults.
     pub(crate) interval_us: u64,
     pub(crate) weights: Weights,
@@ -69,7 +69,7 @@ pub(crate) struct Mix {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Weights([u64; Fault::ALL.len()]);
 
-impl Weather {
+impl NetworkConditions {
     /// A quiet local network.
     pub(crate) const CALM: Self = Self {
         latency_us: [500; 3],
@@ -102,7 +102,7 @@ impl Weather {
 impl Mix {
     /// Nothing goes wrong.
     pub(crate) const CALM: Self = Self {
-        weather: Weather::CALM,
+        weather: NetworkConditions::CALM,
         interval_us: u64::MAX,
         weights: Weights::NONE,
         reign_us: 0,
@@ -156,14 +156,14 @@ impl Mix {
             mix.garbage_per_mille = 0;
         }
         if without.contains(&Fault::Weather) {
-            mix.weather = Weather::CALM;
+            mix.weather = NetworkConditions::CALM;
         }
         self
     }
 
     fn draw_any(rng: &mut Rng) -> Self {
         Self {
-            weather: Weather::draw(rng),
+            weather: NetworkConditions::draw(rng),
             interval_us: rng.magnitude(30_000, 2_000_000),
             weights: Weights::draw(rng),
             reign_us: *rng.pick(&[0, 0, 0, 20_000, 100_000, 500_000]),

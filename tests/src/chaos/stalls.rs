@@ -19,17 +19,17 @@ const USUAL_MAX: Duration = Duration::from_millis(100);
 
 /// Detects stalls by repeatedly syncing a small file on the nodes' disk.
 #[derive(Debug)]
-pub(super) struct Machine {
+pub(super) struct StallMonitor {
     /// The start and duration of each stall.
     stood: Arc<Mutex<Vec<(Instant, Duration)>>>,
     /// Dropped, it ends the thread.
     _stop: SyncSender<()>,
 }
 
-impl Machine {
+impl StallMonitor {
     /// Starts watching the disk that holds this directory.
-    pub(super) fn watch(folder: &Path) -> Self {
-        let mut file = File::create(folder.join("pulse")).expect("a small file");
+    pub(super) fn watch(dir: &Path) -> Self {
+        let mut file = File::create(dir.join("pulse")).expect("a small file");
         let stood = Arc::new(Mutex::new(Vec::new()));
         let (stop, stopped) = sync_channel(1);
         let found = Arc::clone(&stood);
@@ -50,7 +50,7 @@ impl Machine {
     }
 
     /// Returns the total stall time since `since`.
-    pub(super) fn stood_since(&self, since: Instant) -> Duration {
+    pub(super) fn stalled_since(&self, since: Instant) -> Duration {
         let stood = self.stood.lock().unwrap_or_else(PoisonError::into_inner);
         let recent = stood.iter().rev().take_while(|(began, took)| *began + *took > since);
         recent.map(|(began, took)| *took - since.saturating_duration_since(*began)).sum()
@@ -73,9 +73,9 @@ mod tests {
         let at = |millis| now + Duration::from_millis(millis);
         let span = Duration::from_millis;
         let stood = vec![(at(0), span(100)), (at(200), span(100)), (at(400), span(50))];
-        let machine = Machine { stood: Arc::new(Mutex::new(stood)), _stop: stop };
-        assert_eq!(machine.stood_since(at(0)), span(250));
-        assert_eq!(machine.stood_since(at(220)), span(130));
-        assert_eq!(machine.stood_since(at(500)), span(0));
+        let machine = StallMonitor { stood: Arc::new(Mutex::new(stood)), _stop: stop };
+        assert_eq!(machine.stalled_since(at(0)), span(250));
+        assert_eq!(machine.stalled_since(at(220)), span(130));
+        assert_eq!(machine.stalled_since(at(500)), span(0));
     }
 }

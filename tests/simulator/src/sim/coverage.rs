@@ -6,7 +6,7 @@
 use election::{NodeId, Term, VoterId};
 use replication::{ClusterConfig, Message, Role, Survival};
 
-use super::{node::Proposal, survival::step, world::World};
+use super::{fencing::step, node::Proposal, world::World};
 
 /// Per-mille probability of isolating a leader when that may cause figure 8.
 const FIGURE_8_PER_MILLE: u64 = 700;
@@ -112,7 +112,7 @@ impl World {
     fn refuses_for_loss(&self, voter: NodeId, candidate: VoterId) -> bool {
         let (voter, candidate) = (&self.nodes[&voter], &self.nodes[&candidate.node]);
         let both = voter.process.as_ref().zip(candidate.process.as_ref());
-        voter.may_be_in_need()
+        voter.may_need_repair()
             && both.is_some_and(|(voter, candidate)| {
                 let (voter, candidate) = (voter.replica.status(), candidate.replica.status());
                 !voter.faulty.is_empty() && voter.leader.is_none() && candidate.last >= voter.last

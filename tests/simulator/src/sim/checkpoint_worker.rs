@@ -9,7 +9,7 @@ use replication::{CheckpointHead, Committed, Input, Role, Transfer, stretches};
 use wal::{ArchiveScrub, Compaction, Entry, RottenPart, Sieve, Store};
 
 use super::{
-    checkers::{Checked, violated},
+    invariants::{Checked, violated},
     node::Process,
     world::{Event, World},
 };
@@ -21,18 +21,18 @@ const FAILURES_MAX: u32 = 3;
 
 /// The checkpoint worker of one process.
 #[derive(Debug)]
-pub(crate) struct Keeper {
+pub(crate) struct CheckpointWorker {
     pub(super) store: Store,
     /// All configurations up to the last folded entry.
     head: CheckpointHead,
     /// States at checkpoint entries, waiting to be written.
-    taken: VecDeque<Taken>,
-    sifting: Option<Sifting>,
+    taken: VecDeque<PendingCheckpoint>,
+    sifting: Option<ActiveCompaction>,
     /// The filter of the last compaction.
     sieve: Option<Sieve>,
     pub(super) scrub: ArchiveScrub,
     /// Corrupt parts to fetch from peers.
-    pub(super) rotten: Vec<RottenPart>,
+    pub(super) corrupt_parts: Vec<RottenPart>,
     pub(super) transfer: Option<Transfer>,
     /// The node that offered the checkpoint of the transfer.
     pub(super) source: Option<NodeId>,
@@ -49,7 +49,7 @@ pub(crate) struct Keeper {
 }
 
 #[derive(Debug)]
-struct Taken {
+struct PendingCheckpoint {
     at: EntryId,
     state: State,
     head: CheckpointHead,
@@ -57,18 +57,18 @@ struct Taken {
 
 /// A compaction in progress.
 #[derive(Debug)]
-struct Sifting {
+struct ActiveCompaction {
     sieve: Sieve,
     compaction: Compaction,
 }
 
-impl Keeper {
+impl CheckpointWorker {
     /// Resumes after a restart. `state` is the checkpoint's state.
     pub(super) fn new(store: Store, head: CheckpointHead, state: &State) -> Self {
         let first = store.reader.bounds().0;
         let mut keeper = Self {
             scrub: store.archive.scrub(),
-            rotten: Vec::new(),
+            corrupt_parts: Vec::new(),
             sieve: None,
             store,
             head,
@@ -94,7 +94,11 @@ impl Keeper {
     /// A checkpoint entry is folded.
     pub(super) fn take(&mut self, entry: &Entry, state: &State) {
         let at = EntryId { term: Term(entry.term), index: Index(entry.index) };
-        self.taken.push_back(Taken { at, state: state.clone(), head: self.head.clone() });
+        self.taken.push_back(PendingCheckpoint {
+            at,
+            state: state.clone(),
+            head: self.head.clone(),
+        });
     }
 
     /// Handles a log that cannot catch up or be repaired. If the newest checkpoint covers the lost entries, purges
@@ -111,7 +115,7 @@ impl Keeper {
             let sieve = Sieve { upto: sieve.live_at, ..sieve.clone() };
             self.sifting.get_or_insert_with(|| {
                 let compaction = archive.compact(&self.store.reader, sieve.clone());
-                Sifting { sieve, compaction }
+                ActiveCompaction { sieve, compaction }
             });
             return;
         }
@@ -124,7 +128,7 @@ impl Keeper {
     pub(super) fn is_idle(&self) -> bool {
         self.taken.is_empty()
             && self.sifting.is_none()
-            && self.rotten.is_empty()
+            && self.corrupt_parts.is_empty()
             && self.transfer.is_none()
     }
 
@@ -141,15 +145,15 @@ impl Keeper {
         self.sifting = self.sieve.take().map(|sieve| self.sift(sieve));
     }
 
-    fn sift(&self, sieve: Sieve) -> Sifting {
+    fn sift(&self, sieve: Sieve) -> ActiveCompaction {
         let compaction = self.store.archive.compact(&self.store.reader, sieve.clone());
-        Sifting { sieve, compaction }
+        ActiveCompaction { sieve, compaction }
     }
 }
 
 impl World {
     /// Occasionally requests a checkpoint on a leader, and reports purges to the core.
-    pub(super) fn look_at_history(&mut self, id: NodeId) -> Checked {
+    pub(super) fn poll_checkpoints(&mut self, id: NodeId) -> Checked {
         let Some(process) = self.nodes[&id].process.as_ref() else { return Ok(()) };
         if process.role == Role::Leader && self.rng.below(self.mix.checkpoint_us) < self.mix.tick_us
         {
@@ -168,7 +172,7 @@ impl World {
     }
 
     /// Schedules the worker's next step if it has work.
-    pub(super) fn urge_keeper(&mut self, id: NodeId) {
+    pub(super) fn schedule_checkpoint_worker(&mut self, id: NodeId) {
         let wait_us = self.rng.within(self.mix.keep_us / 4, self.mix.keep_us);
         let node = self.node_mut(id);
         let life = node.life;
@@ -196,15 +200,19 @@ impl World {
             }
         } else if keeper.transfer.is_some() {
             self.pull(id)?;
-        } else if let Some(part) = keeper.rotten.pop() {
-            self.mend_part(id, part)?;
+        } else if let Some(part) = keeper.corrupt_parts.pop() {
+            self.repair_part(id, part)?;
         }
-        self.urge_keeper(id);
+        self.schedule_checkpoint_worker(id);
         Ok(())
     }
 
-    fn write_checkpoint(&mut self, id: NodeId, taken: &Taken) -> Checked {
-        let Taken { at: EntryId { index: Index(index), term: Term(term) }, state, head } = taken;
+    fn write_checkpoint(&mut self, id: NodeId, taken: &PendingCheckpoint) -> Checked {
+        let PendingCheckpoint {
+            at: EntryId { index: Index(index), term: Term(term) },
+            state,
+            head,
+        } = taken;
         let archive = self.up(id).keeper.store.archive.clone();
         if archive.checkpoints().first().is_some_and(|newest| newest.index >= *index) {
             return Ok(());
@@ -226,7 +234,7 @@ impl World {
         Ok(())
     }
 
-    fn sift(&mut self, id: NodeId, mut sifting: Sifting) -> Checked {
+    fn sift(&mut self, id: NodeId, mut sifting: ActiveCompaction) -> Checked {
         let bytes_max =
             usize::try_from(self.rng.magnitude(4_096, STEP_BYTES)).expect("it is small");
         match sifting.compaction.step(bytes_max) {
@@ -244,9 +252,9 @@ impl World {
         let Sieve { upto, erases, .. } = sifting.sieve;
         let keeper = &mut self.up(id).keeper;
         keeper.failures += u32::from(!lost.is_empty());
-        keeper.rotten.retain(|part| matches!(part, RottenPart::Chunk { .. }));
+        keeper.corrupt_parts.retain(|part| matches!(part, RottenPart::Chunk { .. }));
         let parts = stretches(sifting.compaction.lost()).into_iter();
-        keeper.rotten.extend(parts.map(|(first, last)| RottenPart::Entries { first, last }));
+        keeper.corrupt_parts.extend(parts.map(|(first, last)| RottenPart::Entries { first, last }));
         let sieve = Sieve { erases: true, ..sifting.sieve };
         if erases || !lost.is_empty() {
             keeper.sieve = Some(sieve);

@@ -36,9 +36,9 @@ fn voter(node: u64) -> VoterId {
 }
 
 #[track_caller]
-fn broken<T: std::fmt::Debug>(result: Result<T, Violation>, law: &str) {
+fn broken<T: std::fmt::Debug>(result: Result<T, Violation>, invariant: &str) {
     let Violation(reason) = result.unwrap_err();
-    assert!(reason.starts_with(law), "{reason}");
+    assert!(reason.starts_with(invariant), "{reason}");
 }
 
 #[test]
@@ -96,14 +96,14 @@ fn the_last_configuration_of_a_log_is_in_force() {
 #[test]
 fn members_change_one_at_a_time() {
     let (solo, copy) = (genesis(&[ONE], Settings::default()), log(&[1, 1]));
-    let law = "one change at a time";
-    broken(cluster(3).configured(ONE, (1, 1), &pair(), &log(&[])), law);
-    broken(committed(1).configured(ONE, (2, 2), &pair(), &log(&[1])), law);
-    broken(committed(1).configured(ONE, (2, 1), &solo, &log(&[1])), law);
+    let invariant = "one change at a time";
+    broken(cluster(3).configured(ONE, (1, 1), &pair(), &log(&[])), invariant);
+    broken(committed(1).configured(ONE, (2, 2), &pair(), &log(&[1])), invariant);
+    broken(committed(1).configured(ONE, (2, 1), &solo, &log(&[1])), invariant);
     let mut checkers = committed(1);
     checkers.configured(ONE, (2, 1), &pair(), &log(&[1])).unwrap();
     let next = ClusterConfig { predecessor: Index(2), ..solo };
-    broken(checkers.configured(ONE, (3, 1), &next, &copy), law);
+    broken(checkers.configured(ONE, (3, 1), &next, &copy), invariant);
     checkers.committed((ONE, 1), (1, 2), &copy, on(&[&copy, &copy])).unwrap();
     checkers.configured(ONE, (3, 1), &next, &copy).unwrap();
 }

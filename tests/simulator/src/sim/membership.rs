@@ -9,7 +9,7 @@ use election::{NodeId, VoterId};
 use replication::{Change, ClusterConfig, Halt, Input, Mode, Outcome, ProposalId, Refusal};
 
 use super::{
-    checkers::{Checked, Violation, quorums, violated},
+    invariants::{Checked, Violation, quorums, violated},
     node::{Node, member},
     world::{Event, World},
 };
@@ -41,7 +41,7 @@ impl World {
         };
         let change = self.draw_setting().unwrap_or(change);
         let is_smaller = matches!(change, Change::Remove(_));
-        if is_smaller && voters.iter().any(|voter| self.nodes[voter].may_be_in_need()) {
+        if is_smaller && voters.iter().any(|voter| self.nodes[voter].may_need_repair()) {
             // A smaller cluster tolerates fewer damaged voters.
             return Ok(false);
         }
