@@ -208,7 +208,7 @@ async fn the_cluster_view_shows_a_dead_node() {
 #[test]
 fn missing_browser_is_reported_with_an_install_hint() {
     let mut other = Command::new(std::env::current_exe().unwrap());
-    other.args(["--exact", "scenarios::the_policy_holds_in_a_browser"]);
+    other.args(["--exact", "scenarios::browser_enforces_the_csp"]);
     let output = other.env("PATH", "/nowhere").env_remove(MUST_RUN).output().unwrap();
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.success(), "{said}");

@@ -46,7 +46,7 @@ impl Speaker {
         Self { task: tokio::spawn(speech.speak()), stop, acknowledged }
     }
 
-    /// How many messages have been acknowledged.
+    /// Returns the number of acknowledged messages.
     #[must_use]
     pub fn acknowledged(&self) -> usize {
         self.acknowledged.load(Ordering::Relaxed)

@@ -167,7 +167,7 @@ impl Talk {
         history.len()
     }
 
-    /// A client of this node, and of the others when it does not answer.
+    /// Returns a client that prefers this node and fails over to the others.
     fn client_of(&self, node: u64) -> Client {
         let mut ids = self.cluster.ids();
         let place = ids.iter().position(|id| *id == node).unwrap_or(0);

@@ -29,7 +29,7 @@ pub struct Target {
     pub seeds: fn() -> Vec<Vec<u8>>,
     /// The largest single allocation for an input of this many bytes.
     pub allocation_max: fn(usize) -> usize,
-    /// How many mutations `cargo test` tries.
+    /// Number of mutations that `cargo test` tries.
     pub rounds: usize,
 }
 

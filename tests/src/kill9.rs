@@ -80,10 +80,10 @@ pub enum End {
 /// The timing of a kill.
 #[derive(Clone, Copy, Debug)]
 struct Moment {
-    /// Wait for this first.
+    /// The event to wait for first.
     after: After,
     delay: Duration,
-    /// Stop it that long before, and let it go on for a moment.
+    /// Sends SIGSTOP for this long, then SIGCONT, shortly before the kill.
     stopped: Option<Duration>,
 }
 
@@ -189,7 +189,7 @@ impl Appending {
         if moment.after == After::Acknowledgement {
             let deadline = Instant::now() + PATIENCE;
             while alive && watch.acknowledged() == 0 {
-                alive = self.listen_once(deadline, watch)?.ok_or("it says nothing")?;
+                alive = self.listen_once(deadline, watch)?.ok_or("the child prints nothing")?;
             }
         }
         alive = alive && self.listen(moment.delay, watch)?;
@@ -226,7 +226,7 @@ impl Appending {
         }
     }
 
-    /// False when it has ended, none when nothing was said until the deadline.
+    /// Processes one line. Returns `Some(false)` if the child has exited, and `None` on timeout.
     fn listen_once(&self, deadline: Instant, watch: &mut Watch) -> Result<Option<bool>, String> {
         let left = deadline.saturating_duration_since(Instant::now());
         match self.lines.recv_timeout(left) {

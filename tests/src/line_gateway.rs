@@ -32,9 +32,9 @@ use tokio::{
 
 use crate::crash::Allocations;
 
-/// A call is given up after so long, unless `mute` says otherwise.
+/// Default request timeout; `mute` changes it.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// Events that are asked for at once.
+/// Maximum number of events per poll.
 const EVENTS_MAX: usize = 64;
 
 /// Enabled when the node's directory has a file `line`, to which it writes its address.

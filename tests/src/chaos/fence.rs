@@ -25,7 +25,7 @@ pub(super) fn install(cluster: &Cluster, programs: Programs) {
         let file = cluster.node_dir(id).join("node.toml");
         let text = fs::read_to_string(&file).expect("a configuration");
         let with = text.replace("[cluster]\n", &section);
-        assert_ne!(text, with, "it says in which cluster it is");
+        assert_ne!(text, with, "the configuration has a [cluster] section");
         fs::write(&file, with).expect("a configuration can be rewritten");
     }
 }

@@ -31,9 +31,9 @@ struct Record {
     acknowledged: BTreeMap<Name, (u64, u64)>,
     last: Option<Instant>,
     longest_gap: Duration,
-    /// The last message that each listener heard, by `seq`.
+    /// The last `seq` that each subscriber received.
     heard: BTreeMap<u64, u64>,
-    /// Answers that no client should get.
+    /// Unexpected responses.
     strange: BTreeSet<String>,
 }
 

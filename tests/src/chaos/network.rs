@@ -72,7 +72,7 @@ pub fn enter() -> Result<(), Missing> {
         return Err(Missing::right("network namespaces are forbidden here"));
     }
     let me = env::current_exe().map_err(|error| unknown(&error))?;
-    // It becomes the new program: whoever ends this process ends that one.
+    // `exec` keeps the process id, so killing this process kills the new program.
     let error = alone(&me.to_string_lossy()).args(env::args_os().skip(1)).env(INSIDE, "1").exec();
     Err(unknown(&error))
 }

@@ -32,7 +32,7 @@ const FAILOVER_FSYNCS: u32 = 4;
 const COMMAND_TAKES: Duration = Duration::from_millis(super::fence::TIMEOUT_MS + 2_000);
 /// A client that is not served by then has no quorum.
 const READY_WITHIN: Duration = Duration::from_secs(3);
-/// What is not served by then is not waited for.
+/// Maximum wait for an acknowledgement.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// Time after which the status is accurate: nodes report every 50 ms, and this machine may be busy.
 pub(super) const SETTLED: Duration = Duration::from_millis(500);
@@ -125,7 +125,7 @@ impl World {
         let victims: Vec<u64> = last.iter().copied().collect();
         self.cluster.kill_all(&victims);
         self.tally.struck(Kind::Kill);
-        // What it had acknowledged may be on its way.
+        // Its last acknowledgements may still be in flight.
         sleep(SETTLED).await;
         let before = self.ledger.acknowledged();
         for node in all.difference(last) {

@@ -21,9 +21,9 @@ pub enum Kind {
     Loss,
     /// An fsync fails.
     FailedSync,
-    /// Every fsync takes long.
+    /// Every fsync is slow.
     SlowSync,
-    /// Its clock is wrong.
+    /// The wall clock is skewed.
     Clock,
 }
 
@@ -41,13 +41,13 @@ pub(super) struct Fault {
 /// The faults injected between two full recoveries.
 #[derive(Clone, Debug)]
 pub(super) enum Round {
-    /// These at once.
+    /// Simultaneous faults.
     Faults(Vec<Fault>),
-    /// Node after node is lost down to one, and all return.
+    /// Nodes are removed down to a sole voter, then all return.
     Walk(Walk),
 }
 
-/// From all nodes to one, and back.
+/// A round that shrinks the cluster to one node and grows it back.
 #[derive(Clone, Debug)]
 pub(super) struct Walk {
     pub(super) way: Way,
@@ -69,11 +69,11 @@ pub(super) enum Way {
 /// The fencing method.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Proof {
-    /// By its lock, as on one machine.
+    /// By the liveness lock, as on one machine.
     Lock,
     /// By a fence command.
     Command,
-    /// It has none.
+    /// No fencing.
     Nothing,
 }
 
@@ -84,7 +84,7 @@ pub(super) struct FailureDetection {
     pub(super) dead_after_ms: u64,
 }
 
-/// All rounds of a seed; there is always one more.
+/// The endless sequence of a seed's rounds.
 #[derive(Debug)]
 pub(super) struct Plan {
     rng: Rng,
@@ -108,7 +108,7 @@ impl Kind {
         Self::Clock,
     ];
 
-    /// In the summary.
+    /// Returns the name used in the summary.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -126,7 +126,7 @@ impl Kind {
 }
 
 impl Plan {
-    /// Of faults that are possible here.
+    /// Creates a plan from the available kinds of fault.
     pub(super) fn new(seed: u64, nodes: u64, kinds: &[Kind]) -> Self {
         let (mut rng, kinds) = (Rng::new(seed), kinds.to_vec());
         let proof = *rng.pick(&[Proof::Lock, Proof::Command, Proof::Nothing]);
@@ -168,7 +168,7 @@ impl Plan {
     }
 
     fn two(&mut self) -> Round {
-        // With one of three away the last two need both of their disks.
+        // In a three-node cluster with one node down, the other two both need their disks.
         let may_wipe = self.nodes >= 5;
         let kinds = self.kinds.iter().copied().filter(|kind| may_wipe || *kind != Kind::Wipe);
         let kinds: Vec<Kind> = kinds.collect();

@@ -108,7 +108,7 @@ impl World {
         (self.tell)(&format!("{:7.1} s  {what}", self.began.elapsed().as_secs_f64()));
     }
 
-    /// A client that asks this node, and the others when it does not answer.
+    /// Returns a client that prefers this node and fails over to the others.
     pub(super) fn client_of(&self, node: u64) -> Client {
         let mut ids = self.cluster.ids();
         let place = ids.iter().position(|id| *id == node).unwrap_or(0);

@@ -7,7 +7,7 @@ use crate::needs::{Missing, leave_out};
 
 /// The file in a node's directory that holds its clock offset.
 const FILE: &str = "clock";
-/// Where Debian's package has the library.
+/// The library's paths on Debian.
 const LIBRARIES: [&str; 2] = [
     "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1",
     "/usr/lib/aarch64-linux-gnu/faketime/libfaketimeMT.so.1",

@@ -33,7 +33,7 @@ pub(super) const TARGET: Target = Target {
 /// Changes in one input.
 const CHANGES_MAX: usize = 12;
 const LAST: u64 = 60;
-/// Parts that are scrubbed of an archive that says it has more.
+/// Maximum number of parts to scrub.
 const PARTS_MAX: usize = 200;
 
 fn run(input: &[u8]) -> bool {

@@ -37,7 +37,7 @@ pub(super) const TARGET: Target = Target {
 
 /// Changes in one input.
 const CHANGES_MAX: usize = 16;
-/// Entries that are read of a log that says it has more.
+/// Maximum number of entries to read.
 const READ_MAX: u64 = 400;
 /// The largest batch whose checksums are recomputed.
 const BATCH_BYTES_MAX: usize = 20 * SECTOR;
@@ -259,7 +259,7 @@ fn refused<T>(error: &Error) -> Option<T> {
     None
 }
 
-/// Each entry, or none where the log says that it cannot be read.
+/// Returns each entry, or `None` where it is unreadable.
 fn read(log: &Log, found: &Recovery) -> Vec<Option<Entry>> {
     let reader = log.reader();
     let count = found.last.0.min(READ_MAX);

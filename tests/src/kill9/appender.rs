@@ -32,7 +32,7 @@ pub struct Appender {
     pub seed: u64,
     /// The round number.
     pub round: u64,
-    /// That many sessions, instead of what the plan says.
+    /// Overrides the plan's number of sessions.
     pub sessions: Option<u64>,
 }
 
@@ -146,5 +146,5 @@ fn check_some(reader: &Reader, rng: &mut Rng) -> Result<(), Error> {
 fn say(line: &str) {
     let line = Bytes::from(format!("{line}\n"));
     let mut out = stdout().lock();
-    out.write_all(&line).and_then(|()| out.flush()).expect("somebody listens");
+    out.write_all(&line).and_then(|()| out.flush()).expect("stdout is open");
 }

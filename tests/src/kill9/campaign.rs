@@ -44,10 +44,10 @@ pub struct Totals {
 }
 
 impl Campaign {
-    /// Run all; `progress` hears the totals after each history.
+    /// Runs all histories, and calls `progress` after each.
     ///
     /// # Panics
-    /// When a directory cannot be made or removed, or a child cannot be started.
+    /// When a directory cannot be created or removed, or a child cannot be started.
     pub fn run(&self, progress: impl Fn(&Totals) + Sync) -> Totals {
         let next = AtomicU64::new(self.seeds.start);
         let totals = Mutex::new(Totals::default());

@@ -12,15 +12,15 @@ use super::{
 /// The phase that the child last reported.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Phase {
-    /// Nothing yet.
+    /// No output yet.
     Starting,
-    /// Opens the log.
+    /// Opening the log.
     Opening,
-    /// Appends.
+    /// Appending.
     Appending,
-    /// Closes the log.
+    /// Closing the log.
     Closing,
-    /// Has closed it.
+    /// The log is closed.
     Closed,
 }
 
@@ -43,7 +43,7 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// Of a child with this plan, seed and round, that finds `contents`.
+    /// Creates the model of a child that starts from `contents`.
     #[must_use]
     pub fn new(plan: &Plan, seed: (u64, u64), contents: Contents) -> Self {
         Self {
@@ -87,7 +87,7 @@ impl Watch {
                 self.acknowledge_until(u64::MAX)?;
                 self.rest = None;
             }
-            _ => return Err(format!("it said {line:?}")),
+            _ => return Err(format!("unexpected output {line:?}")),
         }
         Ok(())
     }

@@ -16,7 +16,7 @@ pub const SWITCH: &str = "PLANTED";
 
 /// Appended to each mutated crate. It imports `std` because the crate may be `no_std`.
 const SWITCHBOARD: &str = r#"
-/// Is this mutant on?
+/// Whether this mutant is enabled.
 pub fn planted(name: &str) -> bool {
     extern crate std;
     static ON: std::sync::OnceLock<std::option::Option<std::string::String>> =

@@ -177,7 +177,7 @@ fn one() {
     );
     unsay(1, \"zwölf\");
     lock(); store();
-    mend(); store();
+    open(); store();
 }
 ";
 
@@ -197,7 +197,7 @@ fn one() {
 
     #[test]
     fn context_disambiguates_a_pattern() {
-        assert_eq!(found("mend(); «store();»").unwrap(), "store();");
+        assert_eq!(found("open(); «store();»").unwrap(), "store();");
         assert_eq!(found("«lock()»; store").unwrap(), "lock()");
         assert_eq!(
             found("store();").unwrap_err(),

@@ -18,7 +18,7 @@ pub(super) struct DamagedLog {
 }
 
 impl DamagedLog {
-    /// Read every entry on its own: each is there, or said to be faulty.
+    /// Reads every entry individually; each must be present or reported as faulty.
     ///
     /// # Panics
     /// When the log contradicts itself.

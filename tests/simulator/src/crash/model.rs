@@ -95,7 +95,7 @@ impl Model {
             0 => Op::HardState(self.draw_hard_state(random)),
             1 => Op::Bind { node: random.below(9), store: u128::from(random.draw()) },
             2 => {
-                // What may be dropped is never truncated.
+                // Entries that may be purged are never truncated.
                 let index = last.saturating_sub(random.below(8));
                 Op::TruncateAfter(index.max(self.newest.purge_max))
             }
@@ -174,7 +174,7 @@ impl Model {
         self.acknowledged_ticket = ticket;
         let count = self.submitted.iter().take_while(|(of, _)| *of <= ticket).count();
         let acknowledged: Vec<Op> = self.submitted.drain(..count).map(|(_, op)| op).collect();
-        // What wrote nothing leaves what was written before it the newest on the disk.
+        // An empty append writes nothing, so the previous batch stays the newest on disk.
         if acknowledged.iter().any(|op| *op != Op::Append(Vec::new())) {
             self.version += 1;
             self.before = self.acknowledged.clone();

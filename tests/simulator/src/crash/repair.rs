@@ -30,7 +30,7 @@ pub(super) fn repair(history: &History, disk: &SimDisk, truth: &Contents) -> Res
         if !remains.is_damaged_copy_of(&expected) {
             return Err(format!("repair left {remains}\nof {expected}"));
         }
-        // Where the end was in doubt, a leader goes on from what is there.
+        // If the tail was in doubt, a leader continues from the entries that exist.
         expected.entries.retain(|entry| entry.index <= remains.last());
         restore_entries(&mut log, &remains, &expected)
             .map_err(|error| format!("repairing {remains} failed: {error}"))?;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::state::{Config, ENTRIES_MAX, NODES_MAX, TERMS_MAX};
 
-/// One rule less. Each must lead to a violation.
+/// A variant with one rule dropped. Each must lead to a violation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Naive {
     /// Trap 1: a crash forgets the vote.

@@ -36,7 +36,7 @@ pub(super) struct Log<const CAPACITY: usize = ENTRIES_MAX> {
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct Node {
     pub(super) term: u8,
-    /// The node voted for in this term, counted from 1; 0 is nobody.
+    /// The vote in this term, counted from 1; 0 if none.
     pub(super) vote: u8,
     /// Empty unless the node is a candidate.
     pub(super) votes: Set,

@@ -18,19 +18,19 @@ use super::{
 pub(super) enum Step {
     /// A node campaigns in its next term.
     Campaign { node: usize },
-    /// It grants its vote, durably.
+    /// A node durably grants its vote.
     Vote { node: usize, candidate: usize },
-    /// It does so before the candidate's own vote is durable: a crash may still undo that, and not this.
+    /// A node votes before the candidate's own vote is durable, which a crash may still undo.
     VoteEarly { node: usize, candidate: usize },
     /// The leader of a term appends an entry.
     Append { term: u8 },
-    /// And a configuration.
+    /// The leader appends a configuration.
     Change { term: u8, config: Config },
     /// A node, possibly the leader itself, persists this leader's log up to `end` and acknowledges it.
     Accept { node: usize, term: u8, end: u8 },
     /// A node detects that its last entry is corrupt.
     Rot { node: usize },
-    /// A naive node stops, and has forgotten something when it is back.
+    /// A naive node restarts and loses some state.
     Crash { node: usize },
 }
 

@@ -25,7 +25,7 @@ impl Permutation {
         Self::by(&std::array::from_fn(|node| key(state, node, nodes)), nodes, voters)
     }
 
-    /// By keys that say nothing of any node's number. The first `voters` nodes stay the first.
+    /// Orders nodes by identity-independent keys. The first `voters` nodes stay first.
     pub(super) fn by(keys: &[u64; NODES_MAX], nodes: usize, voters: usize) -> Self {
         let mut order = Self::SAME.0;
         order[..voters].sort_by_key(|node| keys[*node]);
@@ -69,7 +69,7 @@ impl Permutation {
         named
     }
 
-    /// A node that is counted from 1, or nobody.
+    /// Maps a node that is counted from 1; 0 stays 0.
     pub(super) fn counted(self, node: u8) -> u8 {
         usize::from(node).checked_sub(1).map_or(0, |node| number(self.0[node]) + 1)
     }

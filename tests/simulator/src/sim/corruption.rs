@@ -18,7 +18,7 @@ use super::{
     world::World,
 };
 
-/// Sectors that one strike damages.
+/// Maximum number of sectors corrupted at once.
 const HITS_MAX: u64 = 3;
 /// Near the end of a log, a write lost after its sync is indistinguishable from one that never happened, and
 /// replicas cannot help. Writes are lost only if this many sectors follow them.
@@ -142,7 +142,7 @@ impl World {
     pub(super) fn may_be_damaged(&self, node: NodeId) -> bool {
         let config = self.checkers.newest_config();
         let lost = self.lost_voters(config);
-        // Log time is the median of the clocks that can be asked: a wrong one counts, too.
+        // Log time is the median of the reachable clocks, so a wrong clock counts as a fault too.
         let is_bad = |id: &NodeId| {
             let Node { clocks, .. } = &self.nodes[id];
             let is_in_need = self.nodes[id].may_need_repair();

@@ -12,7 +12,7 @@ use super::{fencing::step, node::Proposal, world::World};
 const FIGURE_8_PER_MILLE: u64 = 700;
 
 impl World {
-    /// A node is about to play this part in this term.
+    /// Counts a leader's role change.
     pub(super) fn count_role(&mut self, id: NodeId, role: Role, term: Term) {
         let process = self.up(id);
         if process.role != Role::Leader || role == Role::Leader {

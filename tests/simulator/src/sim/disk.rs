@@ -41,19 +41,19 @@ pub struct SimDisk {
 /// A kind of call.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Call {
-    /// Bytes, a length, a map; forgetting the cache.
+    /// Reading data or a length, mapping, or dropping the cache.
     Read,
-    /// Bytes or a length.
+    /// Writing data or a length.
     Write,
-    /// Of a file or of the directory.
+    /// Syncing a file or the directory.
     Sync,
-    /// Of a file.
+    /// Creating a file.
     Create,
-    /// Of a file; taking a lock.
+    /// Opening a file or taking a lock.
     Open,
-    /// Of a file.
+    /// Removing a file.
     Remove,
-    /// Of the directory.
+    /// Listing the directory.
     List,
 }
 
@@ -117,8 +117,7 @@ impl SimDisk {
         Self { disk: Arc::new(Mutex::new(Volume::new(seed))) }
     }
 
-    /// The disk as the process now running sees it. After [`SimDisk::crash`] or [`SimDisk::kill`] ask for
-    /// it again.
+    /// Returns the running process's handle. Get a new one after [`SimDisk::crash`] or [`SimDisk::kill`].
     #[must_use]
     pub fn io(&self) -> Arc<dyn Io> {
         let process = self.lock().process;

@@ -431,7 +431,7 @@ impl World {
         Ok(())
     }
 
-    /// Answer the reads that are due, and see to the next fold and the next wake.
+    /// Completes the reads that are due, and schedules the next fold and wake-up.
     pub(super) fn settle(&mut self, id: NodeId) -> Checked {
         let now = self.queue.now();
         let fold_us = self.rng.within(self.mix.apply_us / 4, self.mix.apply_us);

@@ -7,15 +7,15 @@ use std::collections::BTreeSet;
 
 use super::rng::Rng;
 
-/// The state of the network.
+/// Network latency and fault rates.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NetworkConditions {
-    /// A message takes half of this to all of it, on each lane: control, log, bulk.
+    /// Maximum latency of the control, log and bulk lanes. The minimum is half of it.
     pub(crate) latency_us: [u64; 3],
     /// Per-mille probability of a tenfold latency spike.
     pub(crate) spike_per_mille: u64,
     pub(crate) drop_per_mille: u64,
-    /// On the log lane alone: elections go on, and what they should replicate gets through rarely.
+    /// Loss on the log lane only: elections succeed while replication rarely does.
     pub(crate) log_drop_per_mille: u64,
     pub(crate) duplicate_per_mille: u64,
     /// Per-mille probability of reordering within a lane.
@@ -45,9 +45,9 @@ pub(crate) struct Mix {
     pub(crate) partition_us: u64,
     /// The longest time for which a node gets no inputs.
     pub(crate) pause_us: u64,
-    /// A sync takes up to this, ...
+    /// Maximum fsync latency.
     pub(crate) sync_us: u64,
-    /// ... and on a slow disk so much more.
+    /// Additional fsync latency of a slow disk.
     pub(crate) slow_sync_us: u64,
     /// A committed entry waits up to this before it is folded.
     pub(crate) apply_us: u64,
@@ -59,9 +59,9 @@ pub(crate) struct Mix {
     pub(crate) keep_us: u64,
     /// Measured RTT and fsync latency, in percent of the true values.
     pub(crate) pace_percent: u64,
-    /// So many starts of a thousand are with a newer build, ...
+    /// Per-mille probability of restarting with a newer build.
     pub(crate) upgrade_per_mille: u64,
-    /// ... and so many with an older one.
+    /// Per-mille probability of restarting with an older build.
     pub(crate) downgrade_per_mille: u64,
 }
 
@@ -122,7 +122,7 @@ impl Mix {
         downgrade_per_mille: 0,
     };
 
-    /// Nodes go one after the other and stay away for long; else little goes wrong.
+    /// Returns a mix in which nodes fail one by one and stay down long, with few other faults.
     pub(crate) fn dwindling(rng: &mut Rng) -> Self {
         let kinds = [Fault::CrashOne, Fault::CrashLeader, Fault::Pause, Fault::Leave];
         let weights =
@@ -136,12 +136,12 @@ impl Mix {
         }
     }
 
-    /// Draw one, without those faults.
+    /// Draws a mix without the given faults.
     pub(crate) fn draw(rng: &mut Rng, without: &BTreeSet<Fault>) -> Self {
         Self::draw_any(rng).without(without)
     }
 
-    /// This one, without those faults.
+    /// Disables the given faults.
     pub(crate) fn without(mut self, without: &BTreeSet<Fault>) -> Self {
         let mix = &mut self;
         for (fault, weight) in Fault::ALL.into_iter().zip(&mut mix.weights.0) {
@@ -190,25 +190,25 @@ impl Mix {
 pub enum Fault {
     /// A process or its machine dies.
     CrashOne,
-    /// Two in the same instant.
+    /// Two nodes crash simultaneously.
     CrashTwo,
     /// The leader dies.
     CrashLeader,
-    /// Any number in the same instant.
+    /// A random number of nodes crash simultaneously.
     CrashSeveral,
-    /// All of them in the same instant.
+    /// All nodes crash simultaneously.
     CrashAll,
     /// One direction of one link carries nothing.
     PartitionOneWay,
-    /// A node is cut off, in both directions or in one.
+    /// A node is partitioned from the others, in one or both directions.
     PartitionNode,
-    /// A half is cut off, in both directions or in one.
+    /// Half of the nodes are partitioned from the others, in one or both directions.
     PartitionHalves,
     /// Two groups are partitioned from each other, and one node reaches both.
     PartitionBridge,
     /// A connection breaks.
     BreakConnection,
-    /// What is in flight on a lane is lost.
+    /// In-flight messages on a lane are lost.
     ResetLane,
     /// A node gets no inputs for a while.
     Pause,

@@ -25,19 +25,19 @@ const COMMAND_US_MAX: u64 = 400_000;
 /// Per-mille probabilities that a fence command is inconclusive, and that it only checks.
 const CANNOT_TELL_PER_MILLE: u64 = 200;
 const ONLY_LOOKS_PER_MILLE: u64 = 300;
-/// So many changes of a thousand are of settings.
+/// Per-mille probability that a configuration change alters a setting.
 const SETTING_PER_MILLE: u64 = 150;
 
 /// Whether a seed's cluster shrinks automatically, and its fencing method.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Survival {
-    /// It stays as large as its operators make it.
+    /// The cluster never shrinks automatically.
     Never,
     /// No fencing.
     Bare,
     /// All nodes are on one machine.
     Locks,
-    /// By a command that switches it off.
+    /// Fencing by a command that powers the peer off.
     Commands,
 }
 
@@ -65,11 +65,11 @@ pub(crate) struct FenceRequest {
 /// A step of a fence request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ProofEvent {
-    /// The lock is tried.
+    /// An attempt to take the peer's liveness lock.
     Try(FenceRequest),
-    /// The command acts, whatever became of who runs it.
+    /// The command takes effect, even if the requesting node has died.
     Act(FenceRequest),
-    /// And says whether the other one was off.
+    /// The command reports whether the peer was down.
     Say(FenceRequest, bool),
 }
 
@@ -94,7 +94,7 @@ impl Survival {
         Self::ALL.into_iter().find(|survival| survival.name() == name)
     }
 
-    /// Of a seed, with the settings that its genesis has.
+    /// Draws a seed's mode and its genesis settings.
     pub(super) fn draw(seed: u64, wanted: Option<Self>) -> (Self, Settings) {
         let mut rng = Rng::new(seed ^ DRAWS);
         let drawn = *rng.pick(&[
@@ -136,7 +136,7 @@ impl ProofEvent {
 }
 
 impl World {
-    /// A node is linked with another one, so that one runs: from now on it can be proved to be off.
+    /// Records a connected peer, which can be fenced from now on.
     pub(super) fn meet(&mut self, id: NodeId, peer: VoterId) -> Checked {
         let Some(by) = self.survival.proof() else { return Ok(()) };
         let runs = self.runs(peer);
@@ -193,7 +193,7 @@ impl World {
         }
     }
 
-    /// The process to which this question still matters.
+    /// Returns the requesting process's fencing state, if the request is still current.
     fn proving(&mut self, question: FenceRequest) -> Option<&mut FencingState> {
         let process = self.process(question.by, question.life)?;
         (process.proving.number == question.number).then_some(&mut process.proving)
@@ -236,7 +236,7 @@ impl World {
         processes.any(|process| process.proving.holds == Some(id))
     }
 
-    /// A node starts when nobody holds its lock. False when it has to wait.
+    /// Whether the node's liveness lock is free. If not, schedules another start.
     pub(super) fn may_start(&mut self, id: NodeId) -> bool {
         let is_kept_off = self.nodes[&id].identity().is_some_and(|id| self.is_kept_off(id));
         if is_kept_off {
@@ -284,7 +284,7 @@ impl World {
         }
     }
 
-    /// A node that is to stop is no longer needed.
+    /// Completes the shutdown of a node that the cluster no longer needs.
     pub(super) fn spared(&mut self, id: NodeId) {
         self.note("spared", id, 0, 0);
         self.trace.count("a stopping node was removed from the voters");

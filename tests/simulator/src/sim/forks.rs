@@ -58,7 +58,7 @@ impl From<NetEvent> for Event {
     }
 }
 
-/// What a snapshot of a virtual machine's disk contains.
+/// The contents of a virtual machine's disk snapshot.
 #[derive(Debug)]
 struct DataDir {
     disk: SimDisk,

@@ -49,7 +49,7 @@ impl World {
                 return broken(format!("node {id}: the entry {index} is not the send {request}"));
             }
         }
-        // A conversation that everyone has left is to be seen by nobody.
+        // A conversation without members is visible to no account.
         expected.retain(|conversation, _| seen.contains_key(conversation));
         seen.retain(|_, messages| !messages.is_empty());
         if seen != expected {

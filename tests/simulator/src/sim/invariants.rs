@@ -28,15 +28,15 @@ struct CommittedEntry {
 /// The global record of the cluster's history.
 #[derive(Debug)]
 pub(crate) struct Checkers {
-    /// Every configuration that anybody appended, by index and term; (0, 0) is the genesis.
+    /// Every configuration ever appended, by index and term; (0, 0) is the genesis.
     configs: BTreeMap<(u64, u64), (ClusterConfig, Electorate)>,
-    /// Election safety: who led each term.
+    /// Election safety: the leader of each term.
     leaders: BTreeMap<u64, NodeId>,
-    /// Log matching: what follows which term at each (index, term).
+    /// Log matching: the checksum and previous term at each (index, term).
     entries: BTreeMap<(u64, u64), (u32, u64)>,
     /// State-machine safety: the one committed log.
     golden: Vec<CommittedEntry>,
-    /// One vote a term: for whom each identity voted.
+    /// One vote per term: each identity's vote.
     votes: BTreeMap<(VoterId, u64), VoterId>,
     /// One fold: the running hash after each index.
     folded: Vec<u64>,
@@ -124,7 +124,7 @@ impl Checkers {
         let found = newest_first.find(|&(&(index, term), _)| {
             index == 0 || at(index).is_some_and(|mark| mark.term == term)
         });
-        found.map(|(_, config)| config).expect("the genesis stands in every log")
+        found.map(|(_, config)| config).expect("every log has the genesis")
     }
 
     /// Counts the terms with several candidates and no winner.
@@ -305,7 +305,7 @@ impl Checkers {
         Ok(())
     }
 
-    /// The first committed entries.
+    /// Returns the first `upto` committed entries.
     pub(crate) fn marks(&self, upto: u64) -> Result<Vec<Mark>, Violation> {
         let upto = usize::try_from(upto).expect("an index fits memory");
         let golden = self.golden.get(..upto).ok_or_else(|| {
@@ -317,7 +317,7 @@ impl Checkers {
         Ok(golden.iter().map(|golden| golden.mark).collect())
     }
 
-    /// The newest committed index known to anybody.
+    /// Returns the highest committed index.
     pub(crate) fn newest(&self) -> u64 {
         u64::try_from(self.golden.len()).expect("a length fits 64 bits")
     }

@@ -62,7 +62,7 @@ impl Ledger {
         self.entries.entry(request).or_default().0 += 1;
     }
 
-    /// A proposal was answered "not in the log, nor ever will be".
+    /// Records a proposal that was definitely not appended.
     pub(crate) fn turned_away(&mut self, request: RequestId) -> Checked {
         let (proposed, _) = self.entries.entry(request).or_default();
         *proposed -= 1;
@@ -144,7 +144,7 @@ impl Ledger {
             };
             if first > index || !is_same(effect, answer) {
                 return violated(format!(
-                    "{request:?} did {effect:?} at {first} and is told {answer:?} at {index}"
+                    "{request:?} did {effect:?} at {first} but returned {answer:?} at {index}"
                 ));
             }
             did_at = first;
@@ -156,7 +156,7 @@ impl Ledger {
             }
             Entry::Occupied(before) if is_same_outcome(*before.get(), told) => Ok(did_at),
             Entry::Occupied(before) => {
-                violated(format!("{request:?} is told {:?}, then {told:?}", before.get()))
+                violated(format!("{request:?} returned {:?}, then {told:?}", before.get()))
             }
         }
     }

@@ -13,7 +13,7 @@ use super::{
     world::{Event, World},
 };
 
-/// A trouble lasts so many election time-outs, and the longest delay of a disk.
+/// Duration of the fault in election timeouts, in addition to the disk stall limit.
 const TIMEOUTS: u64 = 20;
 /// Operations that clients begin meanwhile, where it takes any.
 const OPERATIONS: u64 = 30;
@@ -29,7 +29,7 @@ pub(crate) enum PersistentFault {
     Deaf,
     /// The leader is isolated from its peers but reachable by clients (trap 40).
     Alone,
-    /// The disk of this one makes nothing durable: of the leader (trap 32), or of either of a fenced pair.
+    /// This node's disk is stalled: the leader (trap 32), or either node of a fenced pair.
     Stalled(NodeId),
     /// The target of a leadership transfer can no longer send (trap 29).
     Unheard(NodeId),
@@ -45,7 +45,7 @@ pub(crate) enum LivenessCheck {
         to: NodeId,
         leader: NodeId,
         term: Term,
-        /// At the latest then it does.
+        /// Deadline for the target to campaign.
         until: Micros,
     },
     UnderWay {
@@ -61,7 +61,7 @@ pub(crate) enum LivenessCheck {
 }
 
 impl World {
-    /// Everyone agrees: begin the trial. False when it is over, or there is nothing to try.
+    /// Starts the liveness check once all nodes have converged. Returns false if it is over or not applicable.
     pub(super) fn begin_trial(&mut self) -> Result<bool, Violation> {
         if self.trial != LivenessCheck::Ahead {
             return Ok(false);
@@ -104,7 +104,7 @@ impl World {
         Ok(true)
     }
 
-    /// Of two, one that makes nothing durable is survived where the other one may go on alone.
+    /// Stalls the disk of one node of a pair, if either may become sole voter.
     fn try_pair(&mut self, pair: [NodeId; 2], term: Term) -> bool {
         let is_whole = |node: &Node| {
             let process = node.process.as_ref();
@@ -236,7 +236,7 @@ impl World {
         Ok(())
     }
 
-    /// The leader, when all voters of the newest configuration follow it and nobody has asked it to go.
+    /// Returns the leader, if all voters of the newest configuration follow it and none is draining.
     fn calm_leader(&self) -> Option<(Term, NodeId)> {
         let leader = self.leader()?;
         let term = self.nodes[&leader].leads()?;

@@ -22,7 +22,7 @@ const VOTERS_MAX: usize = 5;
 const RETURN_US: (u64, u64) = (100_000, 1_000_000);
 
 impl World {
-    /// An operator asks some node for a change of the members.
+    /// Requests a random membership change on a random node.
     pub(super) fn change_members(&mut self) -> Result<bool, Violation> {
         let config = self.checkers.newest_config().clone();
         let lost: Vec<NodeId> = self.lost_voters(&config);
@@ -217,7 +217,7 @@ impl World {
         Ok(true)
     }
 
-    /// An operator of this node, which is up, asks for a change.
+    /// Requests a change on this running node.
     pub(super) fn ask_at(&mut self, at: NodeId, change: Change) -> Checked {
         let calls = &mut self.up(at).calls;
         let id = ProposalId(calls.number());

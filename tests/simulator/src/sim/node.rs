@@ -32,7 +32,7 @@ const SEGMENT_BYTES: u64 = 128 * 1024;
 /// Large enough for an entry of 22 KiB.
 const SMALL_SEGMENT_BYTES: u64 = 72 * 1024;
 
-/// One node.
+/// A simulated machine.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(super) id: NodeId,
@@ -52,9 +52,9 @@ pub(crate) struct Node {
     /// Number of starts.
     pub(super) life: u64,
     pub(super) process: Option<Process>,
-    /// It gets no inputs before this.
+    /// The node receives no inputs before this time.
     pub(super) paused_until: Micros,
-    /// A call to its disk was made to fail: an error is no surprise, and ends the process.
+    /// An injected disk fault, whose error is expected and ends the process.
     pub(super) disk_fault: Option<DiskFault>,
     /// Set from a corruption until the node reports that it is repaired.
     pub(super) damaged_at: Option<Micros>,
@@ -62,7 +62,7 @@ pub(crate) struct Node {
     /// Set from a crash that left garbage until the node reports that it is repaired.
     pub(super) is_garbled: bool,
     was_garbled: bool,
-    /// Its syncs take longer before this.
+    /// The disk is slow until this time.
     pub(super) slow_until: Micros,
     /// The highest term that any released message rests on: a restart may not find a lower one.
     pub(super) promised_term: u64,
@@ -115,7 +115,7 @@ pub(crate) struct Process {
     pub(super) is_syncing: bool,
     /// Sends that wait for their ticket.
     pub(super) held: VecDeque<HeldSend>,
-    /// The one wake that counts: when, and which of all that were set.
+    /// The time and sequence number of the only valid wake-up.
     pub(super) wake_at: Option<Micros>,
     pub(super) wakes: u64,
     pub(super) calls: PendingRequests,
@@ -206,8 +206,8 @@ impl Node {
         let setup = Setup::draw(build.max(oldest_build), genesis, rng);
         let node = |&id: &NodeId| (id, Self::new(id, setup.clone(), rng));
         let mut nodes: BTreeMap<NodeId, Self> = ids.iter().map(node).collect();
-        // A minority may have any time at all: the median of the voters' clocks is right. Where only three may be
-        // left for a median, that is one.
+        // A minority of clocks may be arbitrarily wrong, since the median stays correct. With auto-shrinking only
+        // three voters may remain, so at most one is wrong.
         let most = if genesis.settings.auto_shrink { 1 } else { usize::MAX };
         let minority = most.min((ids.len() - 1) / 2);
         if minority > 0 && rng.chance(300) {

@@ -24,7 +24,7 @@ pub(crate) const HOLE: Mark = Mark { term: 0, checksum: 0 };
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum DiskDamage {
     None,
-    /// What was not synced may be garbage: what it was, and whether there was more, may be unknown.
+    /// Unsynced data may be garbage, so its contents and length may be unknown.
     Garbled,
     /// Anything may be.
     Damaged,
@@ -45,11 +45,11 @@ pub(crate) struct Image {
 /// The shadow of one node's log.
 #[derive(Debug, Default)]
 pub(crate) struct Shadow {
-    /// After every operation asked for.
+    /// The log after every requested operation.
     pub(crate) asked: Image,
     /// After every operation reported durable.
     pub(crate) durable: Image,
-    /// Asked for and not reported durable.
+    /// Changes requested but not yet reported durable.
     pending: VecDeque<(Ticket, Change)>,
     /// Truncated entries. They reappear if corruption destroys the truncation record.
     cut: BTreeMap<u64, Vec<Mark>>,
@@ -129,8 +129,8 @@ impl Image {
 }
 
 impl Shadow {
-    /// The replica asks for `op`. Entries follow the last one, terms never go back, and a vote is
-    /// never changed within its term.
+    /// Records a requested operation. Entries must be contiguous, terms must not decrease, and a vote must not
+    /// change within its term.
     pub(crate) fn ask(&mut self, ticket: Ticket, op: &Op) -> Checked {
         if ticket.0 != self.newest.0 + 1 {
             return violated(format!("ticket {} follows {}", ticket.0, self.newest.0));
@@ -185,7 +185,7 @@ impl Shadow {
         }
     }
 
-    /// The log was closed: everything asked for is durable.
+    /// Marks everything as durable after a clean close.
     pub(crate) fn settle_all(&mut self) {
         self.settle(self.newest);
     }

@@ -10,9 +10,9 @@ use super::{
     world::{Event, World},
 };
 
-/// So many answers of a thousand are lost during the storm.
+/// Per-mille probability of losing a response during the storm.
 const LOST_PER_MILLE: u64 = 50;
-/// After so many answers in a row that brought nothing, no node seems to have a newer checkpoint.
+/// After this many consecutive empty responses, assume that no node has a newer checkpoint.
 const REFUSALS_MAX: u32 = 20;
 
 impl World {
@@ -36,7 +36,7 @@ impl World {
                 match keeper.transfer.as_mut().map_or(Ok(false), |transfer| transfer.take(given)) {
                     Ok(is_news) => {
                         keeper.refusals = if is_news { 0 } else { keeper.refusals + 1 };
-                        // The core asks again when it still needs one.
+                        // The core requests another transfer if it still needs one.
                         let is_vain = want == Want::Checkpoint && keeper.refusals > REFUSALS_MAX;
                         keeper.transfer.take_if(|_| is_vain);
                         Ok(())

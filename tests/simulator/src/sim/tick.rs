@@ -15,13 +15,13 @@ use super::{
     world::{Event, World},
 };
 
-/// A fold that met damage looks again after this time.
+/// Retry delay of a fold that hit corruption.
 const REST_US: u64 = 20_000;
-/// The scrub goes on at so many ticks of a thousand where nothing is known to be amiss.
+/// Per-mille probability of scrubbing at a tick when no corruption is known.
 const SCRUB_PER_MILLE: u64 = 20;
 
 impl World {
-    /// The first tick of a life.
+    /// Schedules a process's first tick.
     pub(super) fn begin_ticks(&mut self, id: NodeId) {
         let life = self.nodes[&id].life;
         let first_us = self.rng.below(self.mix.tick_us);
@@ -69,7 +69,7 @@ impl World {
         }
         let Node { damaged_at, disk_fault, .. } = &self.nodes[&id];
         let (is_damaged, is_failing) = (damaged_at.is_some(), disk_fault.is_some());
-        // What fails takes the process with it, and needs no scrub.
+        // A failing disk ends the process anyway.
         if is_failing || !is_damaged && !self.rng.chance(SCRUB_PER_MILLE) {
             return Ok(());
         }

@@ -9,7 +9,7 @@ use std::{
 
 use election::Micros;
 
-/// How many events a report shows.
+/// Number of events in a report.
 const TAIL_EVENTS: usize = 60;
 
 /// One event as numbers: what kind, where, and two details whose meaning is the kind's.

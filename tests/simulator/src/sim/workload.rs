@@ -27,9 +27,9 @@ use super::{
     world::Event,
 };
 
-/// All clients together begin an operation every so many microseconds: 22 to 40 a second.
+/// Mean interval between operations across all clients: 22 to 40 per second.
 const INTERVAL_US: (u64, u64) = (25_000, 45_000);
-/// A client has at most so many operations under way.
+/// Maximum in-flight operations per client.
 const UNDER_WAY_MAX: usize = 40;
 /// The channel that everyone joins.
 pub(super) const LOBBY: &str = "lobby";
@@ -39,13 +39,13 @@ pub(super) const OWNER_TOKEN: [u8; 32] = [0xaa; 32];
 /// A client event.
 #[derive(Clone, Debug)]
 pub(crate) enum ClientEvent {
-    /// It may begin something new.
+    /// The client may start a new operation.
     Begin { client: usize },
-    /// A request of it comes to a node.
+    /// A request reaches a node.
     Ask { key: Key, node: NodeId },
-    /// An answer comes to it.
+    /// A response reaches the client.
     Answer { key: Key, reply: Reply },
-    /// It has waited long enough for this attempt.
+    /// The attempt times out.
     Timeout { key: Key },
 }
 
@@ -64,7 +64,7 @@ pub(crate) enum Reply {
     Outcome { index: u64, outcome: Outcome },
     /// The state as of this index, and the lobby in it, for those who may see it.
     Read { folded: u64, lobby: Option<Seen<RequestId>> },
-    /// Not now, or not known: ask again.
+    /// Rejected for now, or unknown outcome: retry.
     Again,
 }
 
@@ -141,11 +141,11 @@ enum Kind {
 /// The consequence of abandoning a write.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Rank {
-    /// The client can do nothing without it.
+    /// The client cannot proceed without it.
     Needed,
-    /// A link of the chain of sends.
+    /// Later sends are chained to it.
     Send { to_lobby: bool },
-    /// Nothing.
+    /// No consequence.
     Loose,
 }
 
@@ -197,7 +197,7 @@ impl Workload {
         }
     }
 
-    /// There is one node more to ask.
+    /// Adds a node that clients can use.
     pub(crate) fn knows(&mut self, node: NodeId) {
         self.nodes.push(node);
     }
@@ -326,7 +326,7 @@ impl Workload {
         }
     }
 
-    /// A node has answered an attempt, maybe one that the client gave up: the answer counts.
+    /// Processes a response, even one to an earlier attempt.
     pub(crate) fn answered(&mut self, key: Key, reply: Reply, queue: &mut Queue<Event>) -> Checked {
         let client = &mut self.clients[key.client];
         let Some(operation) = client.under_way.get(&key.operation) else {
@@ -508,12 +508,12 @@ impl Client {
         kinds.filter(|kind| matches!(kind, Kind::Write { .. })).count()
     }
 
-    /// How long an operation has been under way.
+    /// Returns the age of an operation.
     fn waited_us(&self, operation: u64, now: Micros) -> u64 {
         self.under_way.get(&operation).map_or(0, |operation| now.since(operation.begun_at).0)
     }
 
-    /// As whom it reads.
+    /// Returns the account that the client reads as.
     fn reader(&self) -> Option<AccountId> {
         self.session.map(|(account, _)| account)
     }
@@ -528,7 +528,7 @@ impl Client {
         } else if let Answer::LoggedIn { session, .. } = answer {
             self.spare_session = Some(session);
         } else if let Answer::AccountDeleted { .. } = answer {
-            // It comes back as somebody else.
+            // The client registers again as a new account.
             self.deleted += 1;
             (self.session, self.spare_session, self.last_send) = (None, None, None);
             self.upload = None;

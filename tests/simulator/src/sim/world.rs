@@ -24,15 +24,15 @@ use super::{
     workload::{ClientEvent, Workload},
 };
 
-/// The storm lasts at least this long, ...
+/// Minimum duration of the storm.
 const STORM_US_MIN: u64 = 30_000_000;
-/// ... goes on until so many faults struck, ...
+/// The storm continues until this many faults were injected.
 const FAULTS_MIN: u64 = 20;
-/// ... and so many operations were begun, ...
+/// The storm continues until this many operations were started.
 const OPERATIONS_MIN: u64 = 100;
-/// ... and ends in any case.
+/// Maximum duration of the storm.
 const STORM_US_MAX: u64 = 120_000_000;
-/// Operations begun in each second of the storm, on average, at least.
+/// Minimum average rate of operations during the storm.
 const OPERATIONS_PER_S: u64 = 20;
 /// Time limit for a healed cluster to elect a leader, finish all work and converge.
 const RECOVERY_US_MAX: u64 = 10_000_000;
@@ -100,7 +100,7 @@ pub(crate) enum Event {
     Reconnect {
         partition: u64,
     },
-    /// See whether the storm or the recovery is over.
+    /// Checks whether the storm or the recovery is over.
     Review,
 }
 

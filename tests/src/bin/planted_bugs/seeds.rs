@@ -100,7 +100,7 @@ pub(super) fn finish(
     thread::spawn(move || {
         let mut text = String::new();
         let read = output.read_to_string(&mut text);
-        // Nobody waits for it any more when it took too long.
+        // The receiver is gone after a timeout.
         drop(sender.send(read.map(|_| text)));
     });
     let Ok(said) = said.recv_timeout(within) else {

@@ -7,7 +7,7 @@ use super::{
     state::{ENTRIES_MAX, TERMS_MAX},
 };
 
-/// One rule less, or one step more. Each must lead to a violation.
+/// A variant with one rule dropped or one transition added. Each must lead to a violation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Naive {
     /// A leader that receives no messages becomes sole voter, in any mode.

@@ -42,7 +42,7 @@ pub(super) struct Node {
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct State {
     pub(super) nodes: [Node; NODES_MAX],
-    /// In which terms somebody was elected: one bit each.
+    /// Bit set of the terms that had a leader.
     pub(super) led: u16,
     pub(super) committed: Log,
 }
@@ -54,7 +54,7 @@ impl Node {
         self.matched = [0; NODES_MAX];
     }
 
-    /// It is off and comes back with what was on its disk.
+    /// Restarts the node with its durable state.
     pub(super) fn restart(&mut self, keeps_right: bool) {
         self.log.cut(self.log.len() - self.behind);
         self.follow();
@@ -81,8 +81,8 @@ impl Node {
 }
 
 impl State {
-    /// As bytes, the same for all states that differ only in which node is which, or in what no longer
-    /// matters. Logs mostly begin with what is committed, and that is written once.
+    /// Serializes the state canonically, ignoring node identities and irrelevant history. The committed prefix is
+    /// written only once.
     pub(super) fn write(&self, (nodes, voters): (usize, usize), bytes: &mut Vec<u8>) {
         let state = self.without_the_past(nodes);
         let naming = Permutation::by(&state.keys(nodes), nodes, voters);

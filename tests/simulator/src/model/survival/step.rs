@@ -20,7 +20,7 @@ pub(super) enum Step {
     Campaign {
         node: usize,
     },
-    /// It grants its vote, durably.
+    /// A node durably grants its vote.
     Vote {
         node: usize,
         candidate: usize,
@@ -31,7 +31,7 @@ pub(super) enum Step {
         term: u8,
         votes: Set,
     },
-    /// All that a leader has sent is on its disk.
+    /// A leader syncs everything that it has sent.
     Sync {
         node: usize,
     },
@@ -127,7 +127,7 @@ impl TransitionSystem for Model {
                 self.append(&mut next, node, Config::new(Set::of(node), None))
             }
             Step::Prove { node } => {
-                let other = self.other(state, node).expect("there is one to ask about");
+                let other = self.other(state, node).expect("the node has a peer");
                 if !self.lacks(Naive::PausedForDead) {
                     next.nodes[other].restart(self.lacks(Naive::RightOutlivesAStart));
                 }
@@ -135,7 +135,7 @@ impl TransitionSystem for Model {
                 None
             }
             Step::Consent { node, is_old } => {
-                let other = self.other(state, node).expect("there is one that gives its word");
+                let other = self.other(state, node).expect("the node has a peer");
                 if !is_old {
                     self.give_consent(&mut next.nodes[other], self.in_force(state, node).0);
                 }

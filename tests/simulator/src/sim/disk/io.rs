@@ -17,7 +17,7 @@ use super::{
     volume::{CallOutcome, Volume},
 };
 
-/// The disk in the hands of one process.
+/// One process's handle to the disk.
 #[derive(Clone, Debug)]
 pub(super) struct SimIo {
     pub(super) disk: SimDisk,

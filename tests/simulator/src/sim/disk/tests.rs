@@ -45,7 +45,7 @@ fn combinations(unsettled: &[Unsettled]) -> Vec<Vec<usize>> {
 }
 
 #[test]
-fn what_is_synced_survives_and_what_is_not_may_be_old_or_new() {
+fn synced_data_survives_and_unsynced_data_is_old_or_new() {
     let disk = with_file();
     write(&disk, 2, 0, 2);
     sync(&disk);

@@ -122,7 +122,7 @@ impl ForkWorld {
             Next::Ask(want) => {
                 let given = self.ask(node, pull.source, want)?;
                 if !given.map_or(Ok(false), |given| pull.transfer.take(given))? {
-                    // The core asks again, perhaps naming a leader of another history.
+                    // The core requests another transfer, perhaps from a leader of another history.
                     return Ok(pull.transfer.leave()?);
                 }
             }

@@ -73,7 +73,7 @@ fn a_committed_entry_never_changes() {
 }
 
 #[test]
-fn what_is_committed_is_durable_on_a_majority() {
+fn committed_entries_are_durable_on_a_majority() {
     let (full, short) = (log(&[1, 1]), log(&[1]));
     let commit =
         |size, durable: &[&Image]| cluster(size).committed((ONE, 1), (0, 2), &full, on(durable));
@@ -120,7 +120,7 @@ fn becoming_sole_voter_waits_for_no_commit() {
         checkers.committed((ONE, 1), (1, 2), &copy, on(&[&copy, &copy])).unwrap();
         let ready = ClusterConfig { mode, predecessor: Index(2), ..pair() };
         checkers.configured(ONE, (3, 1), &ready, &copy).unwrap();
-        // Nobody has committed what made the pair ready, nor anything of the new term.
+        // Neither the pair's configuration nor any entry of the new term is committed.
         checkers.configured(node, (4, 2), &alone(node), &copy)
     };
     goes_alone(Mode::Armed { survivor: TWO }, TWO).unwrap();

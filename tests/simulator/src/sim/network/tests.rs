@@ -77,7 +77,7 @@ fn nothing_is_sent_without_a_connection() {
 }
 
 #[test]
-fn what_was_in_flight_when_a_connection_broke_never_arrives() {
+fn broken_connection_drops_in_flight_messages() {
     let mut bench = Bench::connected();
     bench.send("old");
     bench.sever();

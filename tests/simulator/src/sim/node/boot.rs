@@ -105,7 +105,7 @@ impl Node {
     ) -> Result<usize, Failure> {
         let node = self.id;
         let (first, last) = reader.bounds();
-        // What is committed is known, wherever it is kept.
+        // Purged entries are committed, so the checkers know them.
         let mut entries = checkers.marks(first - 1)?;
         if let Some(rebased) = self.rebased.take_if(|rebased| rebased.last() == first - 1) {
             // The crash came after the log had let its entries go.
@@ -231,7 +231,7 @@ pub(in super::super) fn boot_record(
 }
 
 impl Start {
-    /// From the newest checkpoint that can be read; before the first one, from nothing.
+    /// Loads the newest readable checkpoint, or the empty state if there is none.
     fn read(archive: &Archive, log_first: u64) -> Result<Self, Failure> {
         let mut failed = None;
         for id in archive.checkpoints_before(log_first) {

@@ -61,7 +61,7 @@ fn term_and_vote_may_survive_the_entries_before_them() {
     let mut shadow = asked(&ops);
     shadow.settle(Ticket(1));
     shadow.restart(found.clone(), DiskDamage::None).unwrap();
-    // But not what was never asked for.
+    // But a hard state that was never requested is rejected.
     asked(&ops[..2]).restart(found, DiskDamage::None).unwrap_err();
 }
 

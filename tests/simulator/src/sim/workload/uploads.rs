@@ -16,7 +16,7 @@ const SHORT_BYTES: usize = 40;
 pub(super) type Upload = (FileId, u64);
 
 impl Workload {
-    /// The next step of a client's file. Until it is answered the client knows of none.
+    /// Draws the next step of a client's upload. The client forgets the upload until the response arrives.
     pub(super) fn draw_file(&mut self, client: usize, request: RequestId) -> Kind {
         let (account, session) =
             self.clients[client].session.expect("a client without a session registers first");
