@@ -14,7 +14,7 @@ use std::{
 use wal::{Archive, Entry, EntryKind, Error, IndexSet, Log, Op, Options, Sieve};
 
 use super::{
-    Target, format,
+    Target, checksums,
     wal_files::{Input, change},
 };
 use crate::{
