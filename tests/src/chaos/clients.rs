@@ -98,7 +98,7 @@ impl Clients {
                     Ok(page) => ledger.read_returns(call, page.items.last()),
                     Err(ClientError::Unavailable { .. }) => {}
                     Err(error) => {
-                        ledger.record_unexpected(format!("a reader was refused: {error:?}"))
+                        ledger.record_unexpected(format!("a reader was refused: {error:?}"));
                     }
                 }
                 sleep(PAUSE).await;
