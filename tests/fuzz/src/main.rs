@@ -49,7 +49,7 @@ fn write_seeds(target: &Target, corpus: &Path) {
     let dir = corpus.join(target.name);
     fs::create_dir_all(&dir).expect("the corpus directory can be created");
     for (number, seed) in (target.seeds)().iter().enumerate() {
-        fs::write(dir.join(format!("seed-{number:03}")), seed).expect("the corpus directory is writable");
+        fs::write(dir.join(format!("seed-{number:03}")), seed).expect("a writable corpus");
     }
 }
 

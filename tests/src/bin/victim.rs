@@ -4,7 +4,7 @@
 
 use std::{env, process::ExitCode};
 
-use tests::{cluster::LEVEL, crash::Allocations, kill_on_exit, line};
+use tests::{cluster::LEVEL, crash::Allocations, kill_on_exit, line_gateway};
 
 #[global_allocator]
 static ALLOCATIONS: Allocations = Allocations;
