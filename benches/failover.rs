@@ -14,7 +14,7 @@ use benches::{
 };
 use tests::{
     cluster::Programs,
-    failover::{Talk, Wait},
+    failover::{FailoverTest, Wait},
 };
 
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
@@ -93,12 +93,12 @@ impl Waits {
 }
 
 async fn leaders(nodes: usize, kills: usize) {
-    let mut talk = Talk::start(PROGRAMS, nodes).await;
+    let mut talk = FailoverTest::start(PROGRAMS, nodes).await;
     let mut waits = Waits::default();
     for _ in 0..kills {
         let leader = talk.leader().await;
         waits.add(&[leader], talk.kill(&[leader]).await);
-        talk.mend(&[leader]).await;
+        talk.restart_nodes(&[leader]).await;
     }
     waits.report_line(&format!("kill -9 of {nodes}, p50"), 500, 250.0);
     waits.report_line(&format!("kill -9 of {nodes}, p99"), 990, 500.0);
@@ -110,12 +110,12 @@ async fn leaders(nodes: usize, kills: usize) {
 }
 
 async fn stops(nodes: usize, stops: usize) {
-    let mut talk = Talk::start(PROGRAMS, nodes).await;
+    let mut talk = FailoverTest::start(PROGRAMS, nodes).await;
     let mut waits = Waits::default();
     for _ in 0..stops {
         let (leader, gaps) = talk.stop_leader().await;
         waits.add(&[leader], gaps);
-        talk.mend(&[leader]).await;
+        talk.restart_nodes(&[leader]).await;
     }
     waits.report_line(&format!("SIGTERM of {nodes}, worst gap"), 1_000, 100.0);
     let messages = talk.check().await;
@@ -126,13 +126,13 @@ async fn stops(nodes: usize, stops: usize) {
 }
 
 async fn pairs(times: usize) {
-    let mut talk = Talk::start(PROGRAMS, 5).await;
+    let mut talk = FailoverTest::start(PROGRAMS, 5).await;
     let mut waits = Waits::default();
     for _ in 0..times {
         for first in 1..=5 {
             for second in first + 1..=5 {
                 waits.add(&[first, second], talk.kill(&[first, second]).await);
-                talk.mend(&[first, second]).await;
+                talk.restart_nodes(&[first, second]).await;
             }
         }
     }

@@ -18,7 +18,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::json;
 use tests::{
     cluster::{Cluster, Programs},
-    courier::{Courier, noise},
+    uploader::{Uploader, noise},
 };
 use tokio::{
     sync::{mpsc, watch},
@@ -49,10 +49,10 @@ async fn main() -> Result<()> {
     let mut cluster = Cluster::start(PROGRAMS, asked.next().unwrap_or(3)).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await?;
-    let courier = Courier::new(&cluster, &cluster.ids(), &owner.token().context("a token")?);
+    let uploader = Uploader::new(&cluster, &cluster.ids(), &owner.token().context("a token")?);
     let limits = json!({"file_bytes": 100 * MIB, "all_bytes": 50_u64 << 30});
     let change = (Method::PATCH, "/v1/admin/files");
-    courier.ask(change, StatusCode::OK, |request| request.json(&limits)).await;
+    uploader.ask(change, StatusCode::OK, |request| request.json(&limits)).await;
 
     fill_caches(&owner).await?;
     let before = most_memory(&cluster)?;
@@ -62,7 +62,7 @@ async fn main() -> Result<()> {
     for round in 0..if is_full_run() { ROUNDS } else { 1 } {
         let file = noise(&format!("round {round}"), bytes);
         let begun = Instant::now();
-        courier.send(&file).await;
+        uploader.send(&file).await;
         spans.push(begun.elapsed().as_secs_f64());
     }
     stop.send_replace(true);
@@ -78,13 +78,13 @@ async fn main() -> Result<()> {
     report_target("send p99, ms", percentile(&waits, 990), Threshold::AtMost(30.0), &more);
 
     if cluster.ids().len() > 1 {
-        through_a_failover(&mut cluster, &owner, &courier, bytes).await?;
+        through_a_failover(&mut cluster, &owner, &uploader, bytes).await?;
     }
 
     let mut most = before;
     for at in (0..all).step_by(step) {
         let file = noise(&format!("at {at}"), step.min(all - at));
-        let mut sending = pin!(courier.send(&file));
+        let mut sending = pin!(uploader.send(&file));
         let id = loop {
             most = most.max(most_memory(&cluster)?);
             if let Ok(id) = timeout(SAMPLE_INTERVAL, &mut sending).await {
@@ -92,7 +92,7 @@ async fn main() -> Result<()> {
             }
         };
         // The number of unattached files is limited.
-        courier.post("#general", "", &[&id]).await;
+        uploader.post("#general", "", &[&id]).await;
     }
     let more = format!("after {} MiB of files; {before:.0} with texts alone", all / MIB);
     report_target("memory above, MiB", most - before, Threshold::AtMost(64.0), &more);
@@ -126,26 +126,26 @@ async fn fill_caches(sender: &Client) -> Result<()> {
 async fn through_a_failover(
     cluster: &mut Cluster,
     owner: &Client,
-    courier: &Courier,
+    uploader: &Uploader,
     bytes: usize,
 ) -> Result<()> {
     let leader = cluster.leader(owner).await;
     let file = noise("failover", bytes);
     let begun = Instant::now();
     let sending = tokio::spawn({
-        let (courier, file) = (courier.clone(), file.clone());
-        async move { courier.send(&file).await }
+        let (uploader, file) = (uploader.clone(), file.clone());
+        async move { uploader.send(&file).await }
     });
     sleep(Duration::from_millis(200)).await;
     cluster.kill(leader);
     let id = sending.await?;
     let took = begun.elapsed().as_secs_f64();
-    ensure!(courier.get(&id).await == file, "the file is whole");
+    ensure!(uploader.get(&id).await == file, "the file is whole");
     report_line(&format!("{} MiB up while the leader is killed: {took:.1} s, whole", bytes / MIB));
     let (begun, file) = (Instant::now(), noise("one dead", bytes));
-    let id = courier.send(&file).await;
+    let id = uploader.send(&file).await;
     let took = begun.elapsed().as_secs_f64();
-    ensure!(courier.get(&id).await == file, "the file is whole");
+    ensure!(uploader.get(&id).await == file, "the file is whole");
     report_line(&format!("{} MiB up while it stays dead: {took:.1} s, whole", bytes / MIB));
     cluster.spawn(leader);
     cluster.ready(leader).await;

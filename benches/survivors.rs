@@ -15,7 +15,7 @@ use anyhow::Result;
 use benches::{
     Threshold, handled_list_request, is_full_run, millis, percentile, report_line, report_target,
 };
-use tests::{cluster::Programs, failover::Talk};
+use tests::{cluster::Programs, failover::FailoverTest};
 use tokio::time::sleep;
 
 const PROGRAMS: Programs = Programs { node: env!("CARGO_BIN_EXE_bench_node") };
@@ -33,16 +33,16 @@ async fn main() -> Result<()> {
     report_line(&format!("{:<26} {:>10}      {:<8} {:<7}", "milliseconds", "measured", "mark", ""));
     let second = Duration::from_secs(1);
     if is_asked("together") {
-        let talk = Talk::start_together(PROGRAMS, 3).await;
+        let talk = FailoverTest::start_together(PROGRAMS, 3).await;
         walk(talk, "3 on one machine", (2 * repetitions(TOGETHER), second), |nth| nth % 2).await;
     }
     if is_asked("apart") {
         // Always kill the leader, because the follower is the designated survivor.
-        let talk = Talk::start(PROGRAMS, 3).await;
+        let talk = FailoverTest::start(PROGRAMS, 3).await;
         walk(talk, "3 apart", (repetitions(APART), 10 * second), |_| 0).await;
     }
     if is_asked("five") {
-        let talk = Talk::start_together(PROGRAMS, 5).await;
+        let talk = FailoverTest::start_together(PROGRAMS, 5).await;
         walk(talk, "5 on one machine", (repetitions(FIVE), second), |nth| nth).await;
     }
     Ok(())
@@ -66,7 +66,7 @@ fn repetitions(full: usize) -> usize {
 /// Kills the leader and then all but one of the other nodes, pausing after each, and restarts them all. `victim`
 /// picks the next node, counted from the leader.
 async fn walk(
-    mut talk: Talk,
+    mut talk: FailoverTest,
     name: &str,
     (times, pause): (usize, Duration),
     victim: impl Fn(usize) -> usize,
@@ -87,7 +87,7 @@ async fn walk(
             sleep(pause).await;
         }
         let start = Instant::now();
-        talk.mend(&dead).await;
+        talk.restart_nodes(&dead).await;
         talk.votes_again().await;
         back.push(millis(start.elapsed()));
     }

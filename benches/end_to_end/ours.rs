@@ -28,7 +28,7 @@ impl Ours {
     /// Starts the cluster and registers `clients` accounts.
     pub(crate) async fn start(programs: Programs, clients: usize) -> Result<Self> {
         let mut cluster = Cluster::init(programs, NODES);
-        cluster.serve_in_clear();
+        cluster.serve_plaintext();
         for id in cluster.ids() {
             cluster.spawn(id);
         }

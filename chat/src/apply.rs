@@ -27,11 +27,11 @@ mod team;
 use mentions::Recipients;
 
 use crate::{
-    command::{Action, Body, Command, Posting, TalkAct},
+    command::{Action, Body, Command, MessageAction, Posting},
     hash,
     id::{AccountId, SessionId},
-    limits::TALK_LEVEL,
-    outcome::{Accepted, Answer, Applied, Event},
+    limits::THREADS_LEVEL,
+    outcome::{Accepted, Applied, CommandResponse, Event},
     rejection::Rejection,
     request::{Admission, RequestId},
     state::State,
@@ -59,7 +59,7 @@ struct Caller {
 }
 
 /// The result of executing a command.
-pub(crate) type ExecResult = Result<(Answer, Option<Event>), Rejection>;
+pub(crate) type ExecResult = Result<(CommandResponse, Option<Event>), Rejection>;
 
 impl State {
     /// Applies the command at `index`, which the leader timestamped with `stamp_us`.
@@ -171,7 +171,7 @@ impl State {
                 self.check_order(entry, account, *after_request)?;
                 let sent =
                     self.send(entry, account, to, message::Draft { text, reply_to: *reply_to })?;
-                if self.level < TALK_LEVEL {
+                if self.level < THREADS_LEVEL {
                     return Ok(sent);
                 }
                 let is_reply = reply_to.is_some();
@@ -223,7 +223,9 @@ impl Action {
             Self::Team(act) => of(&Self::Team(act.without_token())),
             // Another build may parse different mentions from the same body, and one at a lower level proposed it
             // as `Send`.
-            Self::Talk(TalkAct::Post(Posting { to, text, reply_to, after_request, .. })) => {
+            Self::Talk(MessageAction::Post(Posting {
+                to, text, reply_to, after_request, ..
+            })) => {
                 let as_send = (hash::Tag::Act, SEND_VARIANT, to, text, reply_to, after_request);
                 hash::continued(hash::START, &as_send)
             }
@@ -252,7 +254,7 @@ impl Applied {
         let is_piece = matches!(
             self.outcome,
             Ok(Accepted {
-                answer: Answer::PieceAdded { .. } | Answer::FileBegun { .. },
+                answer: CommandResponse::PieceAdded { .. } | CommandResponse::FileBegun { .. },
                 repeated: false
             })
         );
@@ -268,7 +270,7 @@ impl Applied {
         }
     }
 
-    fn repeated(result: Result<Answer, Rejection>) -> Self {
+    fn repeated(result: Result<CommandResponse, Rejection>) -> Self {
         Self { outcome: result.map(|answer| Accepted { answer, repeated: true }), event: None }
     }
 

@@ -20,13 +20,13 @@ use alloc::{borrow::ToOwned, format, string::String, vec::Vec};
 use core::fmt;
 
 pub use file::{
-    Bytes, FileAct, FileTick, KeepFiles, NewFile, Picture, Piece, Place, SetFileLimits,
+    Bytes, FileAction, FileTick, KeepFiles, NewFile, Picture, Piece, Place, SetFileLimits,
 };
-pub use image::FaceAct;
-pub use message::{Posting, TalkAct};
+pub use image::ImageAction;
+pub use message::{MessageAction, Posting};
 use postcard::ser_flavors::Flavor;
 use serde::{Deserialize, Serialize};
-pub use team::{Keep, Reset, SetChannel, SetProfile, Status, TeamAct, Tick};
+pub use team::{Keep, Reset, SetChannel, SetProfile, Status, TeamAction, Tick};
 
 use crate::{
     account::Registration,
@@ -218,13 +218,13 @@ pub enum Action {
         within_us: u64,
     },
     /// Administer the team, a channel or the caller's profile.
-    Team(TeamAct),
+    Team(TeamAction),
     /// React to, pin, save or post a message, or mark it unread.
-    Talk(TalkAct),
+    Talk(MessageAction),
     /// Upload or send attachments.
-    File(FileAct),
+    File(FileAction),
     /// Change the caller's avatar or a custom emoji.
-    Face(FaceAct),
+    Face(ImageAction),
 }
 
 impl Action {
@@ -318,7 +318,7 @@ impl Command {
             self.body(),
             Body::Piece(_)
                 | Body::Act {
-                    action: Action::File(FileAct::Begin(_) | FileAct::SetMetadata { .. }),
+                    action: Action::File(FileAction::Begin(_) | FileAction::SetMetadata { .. }),
                     ..
                 }
         );
@@ -332,8 +332,8 @@ impl Command {
             _,
             Action::Send { text, .. }
             | Action::Edit { text, .. }
-            | Action::Talk(TalkAct::Post(Posting { text, .. }))
-            | Action::File(FileAct::Post { posting: Posting { text, .. }, .. }),
+            | Action::Talk(MessageAction::Post(Posting { text, .. }))
+            | Action::File(FileAction::Post { posting: Posting { text, .. }, .. }),
         )) = self.body().act()
         {
             Some(text.as_str())
@@ -382,8 +382,8 @@ impl Command {
         let after_request = if let Some((
             _,
             Action::Send { after_request, .. }
-            | Action::Talk(TalkAct::Post(Posting { after_request, .. }))
-            | Action::File(FileAct::Post { posting: Posting { after_request, .. }, .. }),
+            | Action::Talk(MessageAction::Post(Posting { after_request, .. }))
+            | Action::File(FileAction::Post { posting: Posting { after_request, .. }, .. }),
         )) = self.body().act()
         {
             *after_request

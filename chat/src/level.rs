@@ -1,5 +1,5 @@
 //! Feature level transitions. For example, [`CLOCKS_LEVEL`] checks request ids against the clocks, and
-//! [`TALK_LEVEL`] groups replies into threads.
+//! [`THREADS_LEVEL`] groups replies into threads.
 //!
 //! The level is recorded in the log, so every node switches at the same entry, and earlier entries always replay as
 //! they first did.
@@ -8,8 +8,8 @@ use alloc::vec::Vec;
 
 use crate::{
     id::{AccountId, ConversationId},
-    limits::{ACCESS_LEVEL, CLOCKS_LEVEL, SWEEP_EVERY, TALK_LEVEL},
-    outcome::Answer,
+    limits::{ACCESS_LEVEL, CLOCKS_LEVEL, SWEEP_EVERY, THREADS_LEVEL},
+    outcome::CommandResponse,
     rejection::Rejection,
     request::{RequestId, newest_old},
     state::State,
@@ -30,7 +30,7 @@ impl State {
     pub fn pass_level(&mut self, index: u64, level: u16) {
         self.skip(index);
         let is_new = self.level < CLOCKS_LEVEL && level >= CLOCKS_LEVEL;
-        if self.level < TALK_LEVEL && level >= TALK_LEVEL {
+        if self.level < THREADS_LEVEL && level >= THREADS_LEVEL {
             self.find_threads();
         }
         let gains_access_rules = self.level < ACCESS_LEVEL && level >= ACCESS_LEVEL;
@@ -85,7 +85,7 @@ impl State {
         account: AccountId,
         request: RequestId,
         body_hash: u64,
-        result: Result<Answer, Rejection>,
+        result: Result<CommandResponse, Rejection>,
     ) {
         let requests = &mut self.account_known_mut(account).requests;
         requests.remember(request, body_hash, result);

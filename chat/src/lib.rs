@@ -70,21 +70,21 @@ mod tests;
 pub use account::{PasswordHash, Registration, Role};
 pub use checkpoint::CheckpointError;
 pub use command::{
-    Action, Body, Bytes, Command, CommandV1, DecodeError, FaceAct, FileAct, FileTick, Keep,
-    KeepFiles, Login, NewFile, Picture, Piece, Place, Posting, Register, Reset, SetChannel,
-    SetFileLimits, SetProfile, Status, TalkAct, Target, TeamAct, Tick,
+    Action, Body, Bytes, Command, CommandV1, DecodeError, FileAction, FileTick, ImageAction, Keep,
+    KeepFiles, Login, MessageAction, NewFile, Picture, Piece, Place, Posting, Register, Reset,
+    SetChannel, SetFileLimits, SetProfile, Status, Target, TeamAction, Tick,
 };
 pub use files::FileLimits;
 pub use id::{AccountId, ConversationId, FileId, InviteId, MessageId, SessionId, TokenHash};
-pub use outcome::{Accepted, Answer, Applied, Change, Concern, Event, Outcome};
+pub use outcome::{Accepted, Applied, Change, CommandResponse, Concern, Event, Outcome};
 pub use query::{
-    AccountPage, AccountView, AuditView, Census, ChannelPage, ChannelView, Content, DELETED_USER,
-    Details, EmojiView, FileSource, FileUsage, FileView, History, InboxItem, InboxPage, InviteView,
-    LargeFile, MemberPage, MessageView, Passed, Posted, SessionView, UploadView, Usage, Walk,
-    Wanted, Window,
+    AccountPage, AccountView, AuditView, ChannelPage, ChannelView, Content, DELETED_USER, Details,
+    EmojiView, FileSource, FileUsage, FileView, History, InboxItem, InboxPage, InviteView,
+    LargeFile, MemberPage, MessageFilter, MessageScan, MessageView, Posted, ScannedMessage,
+    SessionView, StateStats, UploadView, Usage, Window,
 };
 pub use rejection::{Kind, Rejection};
 pub use request::RequestId;
 pub use setting::{Setting, Settings};
 pub use state::{Genesis, State};
-pub use team::Deed;
+pub use team::AuditAction;

@@ -167,7 +167,7 @@ pub const CLOCKS_LEVEL: u16 = 2;
 /// The feature level that adds invites, roles, display names and channel moderation.
 pub const TEAM_LEVEL: u16 = 4;
 /// The feature level that adds reactions, mentions, threads and pins.
-pub const TALK_LEVEL: u16 = 5;
+pub const THREADS_LEVEL: u16 = 5;
 /// The feature level that adds attachments, avatars and custom emoji.
 pub const FILES_LEVEL: u16 = 6;
 /// The feature level of release 0.3.0. It adds channel deletion and per-account quotas, and revokes links together
@@ -402,7 +402,7 @@ pub fn emoji(text: &str) -> Result<(), Rejection> {
 
 /// Extracts the name from `:name:`, the syntax for a custom emoji.
 #[must_use]
-pub fn team_emoji(text: &str) -> Option<&str> {
+pub fn custom_emoji_name(text: &str) -> Option<&str> {
     text.strip_prefix(':')?.strip_suffix(':').filter(|name| is_name(name))
 }
 
@@ -411,7 +411,7 @@ pub fn team_emoji(text: &str) -> Option<&str> {
 /// # Errors
 /// [`Rejection::EmojiInvalid`].
 pub fn reaction(text: &str) -> Result<(), Rejection> {
-    if team_emoji(text).is_some() { Ok(()) } else { emoji(text) }
+    if custom_emoji_name(text).is_some() { Ok(()) } else { emoji(text) }
 }
 
 /// Validates an invite's uses and lifetime.

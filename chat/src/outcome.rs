@@ -59,14 +59,14 @@ pub(crate) enum Audience {
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Accepted {
     /// The response to the command.
-    pub answer: Answer,
+    pub answer: CommandResponse,
     /// Whether this is a retry: an earlier entry with this request id took effect, and this one did not.
     pub repeated: bool,
 }
 
 /// The response to an accepted command. New variants are appended.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub enum Answer {
+pub enum CommandResponse {
     /// An account was made. The command's token opens the session, for a retry too.
     Registered {
         /// The new account.

@@ -51,7 +51,7 @@ fn without_colours(given: &str) -> String {
 /// Strips the byte order mark from a stored message body. The log keeps the body as received, so that a retry is
 /// still the same request.
 #[must_use]
-pub fn without_mark(kept: String) -> String {
+pub fn strip_bom(kept: String) -> String {
     match kept.strip_prefix(BYTE_ORDER_MARK) {
         Some(bare) if !bare.is_empty() => bare.to_owned(),
         Some(_) | None => kept,
@@ -94,7 +94,7 @@ pub fn emoji(text: &str) -> bool {
                 letters = letters.saturating_add(1);
                 is_joined = false;
             }
-            _ if is_joined && is_picture(c) => is_joined = false,
+            _ if is_joined && is_pictographic(c) => is_joined = false,
             '0'..='9' | '#' | '*' if at == 0 && text.ends_with('\u{20e3}') => is_joined = false,
             _ => return false,
         }
@@ -104,7 +104,7 @@ pub fn emoji(text: &str) -> bool {
 
 /// Whether `c` is a pictographic character. Reactions and search share this list.
 #[must_use]
-pub const fn is_picture(c: char) -> bool {
+pub const fn is_pictographic(c: char) -> bool {
     matches!(c,
         '\u{a9}' | '\u{ae}' | '\u{203c}' | '\u{2049}' | '\u{2122}' | '\u{2139}' | '\u{24c2}'
         | '\u{2190}'..='\u{21ff}' | '\u{2300}'..='\u{23ff}' | '\u{25a0}'..='\u{27bf}'
@@ -114,7 +114,7 @@ pub const fn is_picture(c: char) -> bool {
 
 /// Describes the first character that is not allowed in a name, if any.
 #[must_use]
-pub fn not_of_name(name: &str) -> Option<String> {
+pub fn invalid_name_character(name: &str) -> Option<String> {
     let is_wrong = |c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '_' | '-');
     let (at, found) = name.chars().enumerate().find(|(_, c)| is_wrong(*c))?;
     Some(match found {
@@ -166,7 +166,7 @@ pub fn utf8(bytes: Vec<u8>) -> Result<String, String> {
 /// Describes the first typographic quote, space or hyphen in a configuration line, as inserted by word processing
 /// software or web pages. Quoted strings and comments are not checked.
 #[must_use]
-pub fn odd_sign(line: &str) -> Option<String> {
+pub fn typographic_character(line: &str) -> Option<String> {
     let mut quote = None;
     for (at, c) in line.chars().enumerate() {
         match quote {
@@ -222,7 +222,7 @@ mod tests {
     #[test]
     fn the_byte_order_mark_is_stripped() {
         for (kept, expected) in [("\u{feff}one", "one"), ("one", "one"), ("\u{feff}", "\u{feff}")] {
-            assert_eq!(without_mark(kept.to_owned()), expected);
+            assert_eq!(strip_bom(kept.to_owned()), expected);
         }
     }
 
@@ -277,9 +277,9 @@ mod tests {
             ("a\n", "line breaks are not allowed"),
             ("car\u{200b}l", "the invisible character U+200B at position 4 is not allowed"),
         ] {
-            assert_eq!(not_of_name(invalid).as_deref(), Some(expected));
+            assert_eq!(invalid_name_character(invalid).as_deref(), Some(expected));
         }
-        assert_eq!(not_of_name("-a.b_C"), None);
+        assert_eq!(invalid_name_character("-a.b_C"), None);
         assert_eq!(name("##general", '#'), "#general");
     }
 
@@ -293,12 +293,16 @@ mod tests {
             ("name = \u{2018}team\u{2019}", "character 8 is \u{2018}: write a plain '"),
             ("id\u{a0}= 1", "character 3 is \u{a0} (U+00A0): write a plain space"),
         ] {
-            assert!(odd_sign(line).unwrap().starts_with(expected), "{line}: {:?}", odd_sign(line));
+            assert!(
+                typographic_character(line).unwrap().starts_with(expected),
+                "{line}: {:?}",
+                typographic_character(line)
+            );
         }
         for fine in
             ["topic = \"\u{201c}x\u{201d}\"", "id = 1 # \u{201c}one\u{201d}", "\u{feff}id = 1"]
         {
-            assert_eq!(odd_sign(fine), None, "{fine}");
+            assert_eq!(typographic_character(fine), None, "{fine}");
         }
     }
 

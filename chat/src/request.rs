@@ -19,7 +19,7 @@ use crate::{
     apply::Entry,
     id::ConversationId,
     limits::{REQUEST_AHEAD_US_MAX, REQUEST_REMEMBERED_US, REQUESTS_MAX},
-    outcome::Answer,
+    outcome::CommandResponse,
     persistent_map::Map,
     rejection::Rejection,
 };
@@ -129,7 +129,7 @@ pub(crate) struct Requests {
 pub(crate) struct Remembered {
     /// Hash of the command, excluding fields that a retry may change.
     body_hash: u64,
-    result: Result<Answer, Rejection>,
+    result: Result<CommandResponse, Rejection>,
 }
 
 /// The result of checking a request id.
@@ -138,7 +138,7 @@ pub(crate) enum Admission {
     /// A new request: execute it and remember the outcome.
     Fresh,
     /// A retry: return this outcome.
-    Repeated(Result<Answer, Rejection>),
+    Repeated(Result<CommandResponse, Rejection>),
     /// An unusable id. This rejection is not remembered.
     Refused(Rejection),
 }
@@ -181,7 +181,7 @@ impl Requests {
         &mut self,
         id: RequestId,
         body_hash: u64,
-        result: Result<Answer, Rejection>,
+        result: Result<CommandResponse, Rejection>,
     ) {
         let before = self.remembered.insert(id, Remembered { body_hash, result });
         assert!(before.is_none(), "a request is executed once");
@@ -218,7 +218,7 @@ impl Requests {
     /// The conversation of the newest request, if it sent a message.
     pub(crate) fn latest_sent_to(&self) -> Option<ConversationId> {
         let (_, newest) = self.remembered.last()?;
-        if let Ok(Answer::Sent { conversation, .. }) = newest.result {
+        if let Ok(CommandResponse::Sent { conversation, .. }) = newest.result {
             Some(conversation)
         } else {
             None
@@ -229,7 +229,10 @@ impl Requests {
     /// dropped. A remembered change counts whatever its time, because the client chose that.
     pub(crate) fn may_have_set_password_since(&self, time_us: u64) -> bool {
         self.dropped.is_some_and(|dropped| dropped.time_us() >= time_us)
-            || self.remembered.values().any(|outcome| outcome.result == Ok(Answer::PasswordSet))
+            || self
+                .remembered
+                .values()
+                .any(|outcome| outcome.result == Ok(CommandResponse::PasswordSet))
     }
 
     pub(crate) fn len(&self) -> usize {

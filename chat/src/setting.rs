@@ -11,10 +11,10 @@ use crate::{
     checkpoint::section::{Section, all, item},
     id::AccountId,
     limits::{self, TEAM_LEVEL},
-    outcome::Answer,
+    outcome::CommandResponse,
     permissions::Permission,
     state::State,
-    team::Deed,
+    team::AuditAction,
 };
 
 /// A setting and its new value, as used in commands and the audit log. New variants are appended.
@@ -87,8 +87,8 @@ impl State {
                 self.settings.retention_us = Some(within_us);
             }
         }
-        self.audit(entry, by, Deed::Set(setting));
-        Ok((Answer::SettingChanged, None))
+        self.audit(entry, by, AuditAction::Set(setting));
+        Ok((CommandResponse::SettingChanged, None))
     }
 
     pub(crate) fn set_registration(
@@ -99,8 +99,8 @@ impl State {
     ) -> ExecResult {
         self.check_permission(account, Permission::SetRegistration)?;
         self.registration = registration;
-        self.audit_setting(entry, account, Deed::RegistrationSet { registration });
-        Ok((Answer::SettingChanged, None))
+        self.audit_setting(entry, account, AuditAction::RegistrationSet { registration });
+        Ok((CommandResponse::SettingChanged, None))
     }
 
     pub(crate) fn set_erase_within(
@@ -111,12 +111,12 @@ impl State {
     ) -> ExecResult {
         self.check_permission(account, Permission::SetErasureDeadline)?;
         self.erasure.within_us = limits::erase_within(within_us)?;
-        self.audit_setting(entry, account, Deed::EraseWithinSet { within_us });
-        Ok((Answer::SettingChanged, None))
+        self.audit_setting(entry, account, AuditAction::EraseWithinSet { within_us });
+        Ok((CommandResponse::SettingChanged, None))
     }
 
     /// Lower levels did not audit these settings, and must replay the same way.
-    fn audit_setting(&mut self, entry: Entry, by: AccountId, deed: Deed) {
+    fn audit_setting(&mut self, entry: Entry, by: AccountId, deed: AuditAction) {
         if self.level >= TEAM_LEVEL {
             self.audit(entry, by, deed);
         }

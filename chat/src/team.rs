@@ -81,12 +81,12 @@ pub(crate) struct Profile {
 pub(crate) struct AuditEntry {
     pub(crate) by: AccountId,
     pub(crate) time_us: u64,
-    pub(crate) deed: Deed,
+    pub(crate) deed: AuditAction,
 }
 
 /// An action in the audit log. New variants are appended.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub enum Deed {
+pub enum AuditAction {
     /// An account's role was changed.
     RoleSet {
         /// The account whose role was set.
@@ -169,7 +169,7 @@ pub enum Deed {
     },
 }
 
-impl Deed {
+impl AuditAction {
     /// Whether a channel moderator can do this without being an admin.
     pub(crate) const fn is_moderation(self) -> bool {
         matches!(

@@ -5,25 +5,25 @@
 use election::Index;
 use wal::{Archive, CHUNK_BYTES, IndexSet, RottenPart};
 
-use crate::{Given, Want};
+use crate::{TransferRequest, TransferResponse};
 
 /// Lost entries at most this far apart are requested together.
 const GAP_MAX: u64 = 64;
 
 /// Repairs a corrupt part of the archive. `ask` sends a request to another node and returns its
-/// [response](Want::is_answered_by). Returns the number of chunks or entries repaired. History that the other node
+/// [response](TransferRequest::accepts_response). Returns the number of chunks or entries repaired. History that the other node
 /// lacks was erased, or is lost there too. Repaired entries stay in memory until a compaction.
 ///
 /// # Errors
 /// If the disk cannot be written.
-pub fn mend(
+pub fn repair_archive(
     archive: &Archive,
     part: RottenPart,
-    mut ask: impl FnMut(Want) -> Option<Given>,
+    mut ask: impl FnMut(TransferRequest) -> Option<TransferResponse>,
 ) -> Result<usize, wal::Error> {
     match part {
-        RottenPart::Chunk { id, offset } => match ask(Want::Chunk { id, offset }) {
-            Some(Given::Chunk { bytes, .. }) => {
+        RottenPart::Chunk { id, offset } => match ask(TransferRequest::Chunk { id, offset }) {
+            Some(TransferResponse::Chunk { bytes, .. }) => {
                 let chunk = bytes.get(..CHUNK_BYTES).unwrap_or(&bytes);
                 archive.put_back_chunk(&id, offset, chunk).map(usize::from)
             }
@@ -33,8 +33,8 @@ pub fn mend(
             let (mut after, last) = (Index(first.saturating_sub(1)), Index(last));
             let mut repaired = 0_usize;
             while after < last
-                && let Some(Given::History { upto, entries, .. }) =
-                    ask(Want::History { after, upto: last })
+                && let Some(TransferResponse::History { upto, entries, .. }) =
+                    ask(TransferRequest::History { after, upto: last })
                 && upto > after
             {
                 for entry in entries {
@@ -52,13 +52,13 @@ pub fn mend(
 
 /// Groups nearby lost entries into inclusive ranges, each of which is one request.
 #[must_use]
-pub fn stretches(lost: &IndexSet) -> Vec<(u64, u64)> {
-    let mut stretches: Vec<(u64, u64)> = Vec::new();
+pub fn repair_ranges(lost: &IndexSet) -> Vec<(u64, u64)> {
+    let mut repair_ranges: Vec<(u64, u64)> = Vec::new();
     for index in lost.range(0, u64::MAX) {
-        match stretches.last_mut() {
+        match repair_ranges.last_mut() {
             Some((_, last)) if index - *last <= GAP_MAX => *last = index,
-            _ => stretches.push((index, index)),
+            _ => repair_ranges.push((index, index)),
         }
     }
-    stretches
+    repair_ranges
 }

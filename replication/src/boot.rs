@@ -34,7 +34,7 @@ pub struct Boot {
     /// The last persisted hint of the newest entry that is committed and durable here. A stale or missing hint only
     /// costs time.
     pub committed: EntryId,
-    /// The start counter of this data directory: see [`Seen::run`](crate::Seen::run).
+    /// The start counter of this data directory: see [`Watermark::run`](crate::Watermark::run).
     pub run: u64,
     /// The last entry of the log; term 0 and index 0 when there is none.
     pub last: EntryId,

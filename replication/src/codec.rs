@@ -13,7 +13,8 @@ use bytes::{Buf, Bytes, BytesMut};
 use election::VoterId;
 
 use crate::{
-    ADDRESS_BYTES_MAX, CONFIG_BYTES_MAX, Change, DecodeError, Given, Message, STAMP_BYTES, Want,
+    ADDRESS_BYTES_MAX, CONFIG_BYTES_MAX, Change, DecodeError, Message, STAMP_BYTES,
+    TransferRequest, TransferResponse,
 };
 
 mod blob;
@@ -67,13 +68,13 @@ pub enum Packet {
     /// A small status report from the sender's driver, opaque to this crate.
     Report(Bytes),
     /// A joining node's request for the genesis.
-    GenesisQuestion,
-    /// The response to [`Packet::GenesisQuestion`], opaque to this crate.
+    GenesisRequest,
+    /// The response to [`Packet::GenesisRequest`], opaque to this crate.
     Genesis(Bytes),
     /// A request for state transfer or history repair.
-    Want(Want),
-    /// The response to [`Packet::Want`].
-    Given(Given),
+    TransferRequest(TransferRequest),
+    /// The response to [`Packet::TransferRequest`].
+    TransferResponse(TransferResponse),
 }
 
 #[cfg(feature = "quic")]
@@ -81,24 +82,24 @@ impl Packet {
     /// The oldest protocol version that knows this packet.
     pub(crate) const fn version(&self) -> u16 {
         match self {
-            Self::Core(Message::Seen(_) | Message::Lacks { .. }) => 2,
+            Self::Core(Message::Watermark(_) | Message::Lacks { .. }) => 2,
             Self::Core(
                 Message::Survival(_)
                 | Message::Reconfigure { change: Change::Set(_), .. }
-                | Message::Forwarded { outcome: Err(crate::Refusal::NotUnderstood), .. },
+                | Message::Forwarded { outcome: Err(crate::ProposeError::NotUnderstood), .. },
             ) => 3,
             Self::Core(
                 Message::Lineage(_)
                 | Message::Append { epoch: Some(_), .. }
-                | Message::Mend { epoch: Some(_), .. },
+                | Message::RepairRequest { epoch: Some(_), .. },
             ) => LINEAGE_VERSION,
             Self::Hello(_)
             | Self::Core(_)
             | Self::Report(_)
-            | Self::GenesisQuestion
+            | Self::GenesisRequest
             | Self::Genesis(_)
-            | Self::Want(_)
-            | Self::Given(_) => 1,
+            | Self::TransferRequest(_)
+            | Self::TransferResponse(_) => 1,
         }
     }
 }
@@ -227,14 +228,14 @@ fn check_bounds(packet: &Packet) -> Result<usize, TooLarge> {
             let client = within("address bytes", member.client.len(), ADDRESS_BYTES_MAX)?;
             Ok(peer.saturating_add(client))
         }
-        Packet::Core(Message::Recalled { config, .. }) => {
+        Packet::Core(Message::RecoveryResponse { config, .. }) => {
             within("config bytes", config.len(), CONFIG_BYTES_MAX)
         }
-        Packet::Given(Given::Chunk { bytes, .. }) => {
+        Packet::TransferResponse(TransferResponse::Chunk { bytes, .. }) => {
             within("chunk bytes", bytes.len(), APPEND_BYTES_MAX)
         }
-        Packet::Core(Message::Append { entries, .. } | Message::Mended { entries, .. })
-        | Packet::Given(Given::History { entries, .. }) => {
+        Packet::Core(Message::Append { entries, .. } | Message::RepairResponse { entries, .. })
+        | Packet::TransferResponse(TransferResponse::History { entries, .. }) => {
             within("entries", entries.len(), APPEND_ENTRIES_MAX)?;
             let bytes = entries.iter().fold(0_usize, |sum, entry| {
                 sum.saturating_add(entry.payload.len()).saturating_add(ENTRY_OVERHEAD_BYTES)
@@ -243,9 +244,9 @@ fn check_bounds(packet: &Packet) -> Result<usize, TooLarge> {
         }
         Packet::Core(_)
         | Packet::Hello(_)
-        | Packet::GenesisQuestion
-        | Packet::Want(_)
-        | Packet::Given(Given::Checkpoint(_)) => Ok(0),
+        | Packet::GenesisRequest
+        | Packet::TransferRequest(_)
+        | Packet::TransferResponse(TransferResponse::Checkpoint(_)) => Ok(0),
     }
 }
 

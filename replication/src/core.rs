@@ -13,8 +13,8 @@ use election::{
 };
 
 use crate::{
-    Boot, ClusterConfig, Committed, Effect, Effects, Limits, Member, Message, Now, PeerStatus,
-    Role, Room, Status, Timing,
+    Boot, ClusterConfig, Committed, DiskSpace, Effect, Effects, Limits, Member, Message, Now,
+    PeerStatus, Role, Status, Timing,
     core::{
         binding::Binding, disk_rollback::RollbackState, fork::Forks, leader::Leader,
         leaderless_recovery::RecoveryState, log::Log, proposal::Proposals,
@@ -106,7 +106,7 @@ pub(crate) struct Core {
     /// request of this one.
     names: u64,
     fetches: u64,
-    pub(crate) disk_space: Room,
+    pub(crate) disk_space: DiskSpace,
     /// Whether a graceful shutdown is in progress.
     pub(crate) leaving: bool,
     /// The time at which this node began waiting to be removed before shutdown; `None` if it need not wait.
@@ -206,7 +206,7 @@ impl Core {
             forwards_seen: forward::SeenForwards::default(),
             names,
             fetches: 0,
-            disk_space: Room::Enough,
+            disk_space: DiskSpace::Enough,
             leaving: false,
             waits_since: None,
             draining: false,

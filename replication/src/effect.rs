@@ -40,7 +40,7 @@ pub enum Outcome {
     /// Committed at this index. The fold determines its result.
     Committed(Index),
     /// Not in the log, and never will be: there is no leader, or it rejected the proposal. Safe to retry.
-    NotAccepted(Refusal),
+    NotAccepted(ProposeError),
     /// The command may or may not commit, because the leader changed or the link broke. Retry with the same request
     /// id to find out.
     Unknown,
@@ -48,12 +48,12 @@ pub enum Outcome {
 
 /// The reason why a proposal was rejected before it was appended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Refusal {
+pub enum ProposeError {
     /// No leader is known, or it does not know the clocks of a majority yet.
     NoLeader,
     /// Too much data is waiting to be committed.
     Busy,
-    /// The leader's disk is full.
+    /// The leader's disk has no room for writes.
     NoSpace,
     /// The node is shutting down or transferring leadership.
     Draining,
@@ -115,12 +115,12 @@ pub enum Halt {
         fork: Fork,
     },
     /// Another process runs with a copy of this node's data directory, or this one has the copy.
-    Twin {
+    DuplicateProcess {
         /// The peer that refused this process.
         by: NodeId,
     },
     /// The sole voter's data directory was restored from an older copy. Nothing was changed.
-    Older {
+    RolledBack {
         /// The node that reported the rollback.
         by: NodeId,
         /// A committed entry that the store used to hold.
@@ -138,8 +138,8 @@ impl Halt {
             Self::BoundElsewhere { .. }
             | Self::Removed
             | Self::TooOld { .. }
-            | Self::Twin { .. }
-            | Self::Older { .. } => None,
+            | Self::DuplicateProcess { .. }
+            | Self::RolledBack { .. } => None,
         }
     }
 }
@@ -217,9 +217,9 @@ pub enum Effect {
     /// The active configuration changed: connect to its members.
     Config(ClusterConfig),
     /// Fence this node: keep trying to prove that it is down, report success with
-    /// [`Input::Off`](crate::Input::Off), and keep it down if possible. `None` cancels the request and releases any
+    /// [`Input::Fenced`](crate::Input::Fenced), and keep it down if possible. `None` cancels the request and releases any
     /// lock.
-    Prove(Option<NodeId>),
+    Fence(Option<NodeId>),
     /// The cluster can continue without this node, so its shutdown may proceed.
     Spared,
     /// Stop the process; nothing more may be sent or written.

@@ -47,7 +47,7 @@ pub enum Change {
 /// The free disk space for the log. The levels are staggered so that followers whose disks fill at the same rate
 /// can still store what the leader accepted.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Room {
+pub enum DiskSpace {
     /// Enough to lead.
     Enough,
     /// Enough to follow, but a leader rejects new commands.
@@ -145,7 +145,7 @@ pub enum Input {
     /// twice from one snapshot does not use the same id twice.
     Entropy(u128),
     /// The free disk space for the log.
-    Space(Room),
+    Space(DiskSpace),
     /// Starts a graceful shutdown: transfer leadership and stop accepting proposals.
     Leave,
     /// Drains a node. It transfers leadership, and neither campaigns nor accepts a transfer until this is undone or
@@ -157,7 +157,7 @@ pub enum Input {
         undo: bool,
     },
     /// The nodes that this node can currently fence, each with the method.
-    Proves(Vec<(NodeId, Proof)>),
+    FenceMethods(Vec<(NodeId, Proof)>),
     /// Fence commands between this node and a peer are killed after `timeout`, so the two can take turns.
     FenceTimeout {
         /// The peer.
@@ -165,10 +165,10 @@ pub enum Input {
         /// The longer of the two nodes' timeouts.
         timeout: Micros,
     },
-    /// The result of [`Effect::Prove`](crate::Effect::Prove): the node was down at some time after the request.
-    Off(NodeId),
+    /// The result of [`Effect::Fence`](crate::Effect::Fence): the node was down at some time after the request.
+    Fenced(NodeId),
     /// The fence command for this node failed.
-    Unproven(NodeId),
+    FenceFailed(NodeId),
     /// The measured network and disk latency, to which election timeouts adapt.
     Pace {
         /// The 99th percentile of the round-trip time to the other voters.

@@ -47,7 +47,7 @@ mod steady_clock;
 mod survival;
 mod watermarks;
 
-pub use archive_repair::{mend, stretches};
+pub use archive_repair::{repair_archive, repair_ranges};
 pub use boot::{Boot, Limits, Timing};
 pub use checkpoint::{CheckpointHead, pieces};
 pub use codec::ENTRY_OVERHEAD_BYTES;
@@ -55,17 +55,21 @@ pub use config::{
     ADDRESS_BYTES_MAX, CONFIG_BYTES_MAX, ClusterConfig, MEMBERS_MAX, MIN_COPIES_MAX, Member, Mode,
     SETTINGS_LEVEL, SPAN_MAX, Setting, Settings, SettingsV1,
 };
-pub use effect::{Effect, Effects, Halt, Lane, Outcome, Refusal, Role, STAMP_BYTES, split_stamp};
+pub use effect::{
+    Effect, Effects, Halt, Lane, Outcome, ProposeError, Role, STAMP_BYTES, split_stamp,
+};
 pub use error::DecodeError;
-pub use input::{Change, FetchId, Input, LinkEvent, Now, ProposalId, ReadId, Room};
+pub use input::{Change, DiskSpace, FetchId, Input, LinkEvent, Now, ProposalId, ReadId};
 pub use lineage::{EPOCHS_MAX, EpochId, EpochSpan, Fork, LINEAGE_LEVEL, Lineage, LineageReport};
 pub use message::{Fitness, Message, NO_ROUND, TERM_MAX};
 pub use replica::Replica;
-pub use state_transfer::{Committed, Given, Next, Transfer, Want, answer};
-pub use status::{PeerStatus, Status, Unread};
+pub use state_transfer::{
+    Committed, Transfer, TransferRequest, TransferResponse, TransferStep, answer,
+};
+pub use status::{LostRange, PeerStatus, Status};
 pub use steady_clock::SteadyClock;
 pub use survival::{Proof, Survival};
-pub use watermarks::{DISKS_MAX, Memory, Seen};
+pub use watermarks::{DISKS_MAX, Watermark, Watermarks};
 
 #[cfg(test)]
 mod tests;

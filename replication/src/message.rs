@@ -4,7 +4,7 @@ use bytes::Bytes;
 use election::{EntryId, Index, Micros, NodeId, StoreId, Term};
 use wal::Entry;
 
-use crate::{Change, EpochSpan, Lane, LineageReport, Refusal, Seen, Survival};
+use crate::{Change, EpochSpan, Lane, LineageReport, ProposeError, Survival, Watermark};
 
 /// The highest term accepted. A thousand elections a second would reach it in a hundred million years.
 pub const TERM_MAX: Term = Term(1 << 62);
@@ -99,7 +99,7 @@ pub enum Message {
         /// The request id.
         id: u64,
         /// The entry's position in the leader's log, or the reason for rejecting it.
-        outcome: Result<EntryId, Refusal>,
+        outcome: Result<EntryId, ProposeError>,
     },
     /// A `ReadIndex` request (Raft thesis §6.4).
     Read {
@@ -134,7 +134,7 @@ pub enum Message {
         end: Index,
     },
     /// Requests entries that the sender cannot read, from a log that has `anchor`.
-    Mend {
+    RepairRequest {
         /// The request id.
         id: u64,
         /// The first entry requested.
@@ -147,8 +147,8 @@ pub enum Message {
         /// The sender's newest known epoch up to the anchor. A log that contradicts it does not have the anchor.
         epoch: Option<EpochSpan>,
     },
-    /// The response to [`Message::Mend`].
-    Mended {
+    /// The response to [`Message::RepairRequest`].
+    RepairResponse {
         /// The request id.
         id: u64,
         /// The responder's term.
@@ -164,15 +164,15 @@ pub enum Message {
     },
     /// Asks how far the receiver can read its log. A damaged node without a leader sends it to every voter. Both
     /// sides persist the term first.
-    Recall {
+    RecoveryRequest {
         /// The request id.
         id: u64,
         /// The sender's term.
         term: Term,
     },
-    /// The response to [`Message::Recall`]. Everything that the responder accepted in earlier terms is in its log
+    /// The response to [`Message::RecoveryRequest`]. Everything that the responder accepted in earlier terms is in its log
     /// by now.
-    Recalled {
+    RecoveryResponse {
         /// The request id.
         id: u64,
         /// The responder's term.
@@ -215,8 +215,8 @@ pub enum Message {
         committed: EntryId,
     },
     /// The sender's watermark for the receiver's store, from this start or an earlier one.
-    Seen(Seen),
-    /// The response to [`Message::Seen`] if the store now holds less, because it was restored from an older copy.
+    Watermark(Watermark),
+    /// The response to [`Message::Watermark`] if the store now holds less, because it was restored from an older copy.
     Lacks {
         /// The entry that the receiver reported.
         held: EntryId,
@@ -264,14 +264,14 @@ impl Message {
             | Self::TimeoutNow { .. }
             | Self::Behind { .. }
             | Self::Regressed { .. }
-            | Self::Recall { .. }
-            | Self::Recalled { .. }
+            | Self::RecoveryRequest { .. }
+            | Self::RecoveryResponse { .. }
             | Self::Drain { .. }
             | Self::Bind { .. }
             | Self::Bound { .. }
             | Self::Named { .. }
             | Self::Removed { .. }
-            | Self::Seen(_)
+            | Self::Watermark(_)
             | Self::Lacks { .. }
             | Self::Lineage(_)
             | Self::Survival(_) => Lane::Control,
@@ -281,7 +281,7 @@ impl Message {
             | Self::Forward { .. }
             | Self::Reconfigure { .. }
             | Self::Forwarded { .. } => Lane::Log,
-            Self::Mend { .. } | Self::Mended { .. } => Lane::Bulk,
+            Self::RepairRequest { .. } | Self::RepairResponse { .. } => Lane::Bulk,
         }
     }
 
@@ -298,17 +298,17 @@ impl Message {
             | Self::TimeoutNow { term }
             | Self::Behind { term, .. }
             | Self::Regressed { term, .. }
-            | Self::Recall { term, .. }
-            | Self::Recalled { term, .. }
-            | Self::Mended { term, .. }
-            | Self::Seen(Seen { term, .. }) => *term,
+            | Self::RecoveryRequest { term, .. }
+            | Self::RecoveryResponse { term, .. }
+            | Self::RepairResponse { term, .. }
+            | Self::Watermark(Watermark { term, .. }) => *term,
             Self::Forward { .. }
             | Self::Reconfigure { .. }
             | Self::Forwarded { .. }
             | Self::Read { .. }
             | Self::ReadAnswer { .. }
             | Self::Drain { .. }
-            | Self::Mend { .. }
+            | Self::RepairRequest { .. }
             | Self::Bind { .. }
             | Self::Bound { .. }
             | Self::Named { .. }
@@ -338,7 +338,7 @@ impl Message {
                     | Self::TimeoutNow { .. }
                     | Self::Forwarded { .. }
                     | Self::ReadAnswer { .. }
-                    | Self::Recalled { .. }
+                    | Self::RecoveryResponse { .. }
                     | Self::Survival(Survival::Spared { .. })
             )
     }
@@ -351,7 +351,7 @@ impl Message {
                 | Self::Bound { .. }
                 | Self::Named { .. }
                 | Self::Removed { .. }
-                | Self::Seen(_)
+                | Self::Watermark(_)
                 | Self::Lacks { .. }
         )
     }

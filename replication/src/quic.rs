@@ -14,7 +14,7 @@ use quinn::AsyncUdpSocket;
 use tokio::{runtime::Handle, sync::mpsc};
 
 use self::{error::CloseCode, identity::Credentials, peer::Node};
-use crate::{Given, Lane, LinkEvent, Message, Want, codec::Packet};
+use crate::{Lane, LinkEvent, Message, TransferRequest, TransferResponse, codec::Packet};
 
 mod endpoint;
 mod error;
@@ -44,7 +44,7 @@ pub enum Event {
         bytes: Bytes,
     },
     /// A joining node, usually a guest, requests the genesis.
-    GenesisQuestion {
+    GenesisRequest {
         /// The authenticated sender.
         from: VoterId,
     },
@@ -56,18 +56,18 @@ pub enum Event {
         bytes: Bytes,
     },
     /// A peer's request for state transfer or history repair: see [`answer`](crate::answer).
-    Want {
+    TransferRequest {
         /// The authenticated sender.
         from: VoterId,
         /// The request.
-        want: Want,
+        want: TransferRequest,
     },
     /// A peer's response to such a request from this node.
-    Given {
+    TransferResponse {
         /// The authenticated sender.
         from: VoterId,
         /// The response.
-        given: Given,
+        given: TransferResponse,
     },
     /// A new link's peer speaks a protocol version that cannot compare lineages. This follows the link's
     /// [`LinkEvent::Up`], and comes for a guest too.
@@ -76,7 +76,7 @@ pub enum Event {
         from: VoterId,
     },
     /// A peer rejected this process, because two processes are running from copies of one data directory.
-    Twin {
+    DuplicateProcess {
         /// The peer that refused it.
         by: NodeId,
     },
@@ -125,7 +125,7 @@ pub struct Options {
     /// which applies backpressure to the peers.
     pub events: mpsc::Sender<Event>,
     /// The send queue limits for each lane and peer.
-    pub queues: QueueBounds,
+    pub queues: QueueLimits,
 }
 
 /// The capacity of the event channel.
@@ -134,7 +134,7 @@ pub const EVENTS_MAX: usize = 256;
 /// The send queue limits for one peer, in bytes. If a lane overflows, the connection is closed and redialled, and
 /// both cores are notified.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct QueueBounds {
+pub struct QueueLimits {
     /// In [`Lane::Control`].
     pub control_bytes: usize,
     /// In [`Lane::Log`].

@@ -7,8 +7,8 @@
 use election::{Election, EntryId, Index, Micros, NodeId, Term, VoterId};
 
 use crate::{
-    Boot, Committed, Effect, Effects, Fork, Input, LinkEvent, Message, Now, Role, Seen, Status,
-    Survival,
+    Boot, Committed, Effect, Effects, Fork, Input, LinkEvent, Message, Now, Role, Status, Survival,
+    Watermark,
     core::{Core, fork::TrustChange, repair::RepairReply},
 };
 
@@ -109,7 +109,7 @@ impl Replica {
 
     /// This store's durable watermark, for its peers and its own next start.
     #[must_use]
-    pub fn seen(&self) -> Seen {
+    pub fn seen(&self) -> Watermark {
         self.core.seen()
     }
 
@@ -221,10 +221,10 @@ impl Replica {
             Input::Space(disk_space) => self.core.disk_space = disk_space,
             Input::Leave => self.core.leave(now),
             Input::Drain { node, undo } => self.core.drain(now, node, undo, effects),
-            Input::Proves(proves) => self.core.set_fence_methods(proves),
+            Input::FenceMethods(proves) => self.core.set_fence_methods(proves),
             Input::FenceTimeout { peer, timeout } => self.core.set_fence_timeout(peer, timeout),
-            Input::Off(node) => self.core.on_peer_fenced(node),
-            Input::Unproven(node) => self.core.on_fence_failed(now, node, effects),
+            Input::Fenced(node) => self.core.on_peer_fenced(node),
+            Input::FenceFailed(node) => self.core.on_fence_failed(now, node, effects),
             Input::Pace { rtt, fsync } => {
                 self.elect(now, election::Input::Pace { rtt, fsync }, effects);
                 let timing = *self.election.timing();
@@ -327,10 +327,10 @@ impl Replica {
             }
             Message::TimeoutNow { term } => self.on_timeout_now(now, from, term, effects),
             Message::Drain { undo } => self.core.drain(now, self.core.me.node, undo, effects),
-            Message::Mend { .. }
-            | Message::Mended { .. }
-            | Message::Recall { .. }
-            | Message::Recalled { .. } => {
+            Message::RepairRequest { .. }
+            | Message::RepairResponse { .. }
+            | Message::RecoveryRequest { .. }
+            | Message::RecoveryResponse { .. } => {
                 // Repair and recovery also work without a leader.
                 self.on_repair_message(now, from, message, effects);
             }
@@ -338,7 +338,7 @@ impl Replica {
             | Message::Bound { .. }
             | Message::Named { .. }
             | Message::Removed { .. }
-            | Message::Seen(_)
+            | Message::Watermark(_)
             | Message::Lacks { .. } => self.on_identity_message(now, from, &message, effects),
             Message::Survival(reported) => self.on_shrink_message(now, from, reported, effects),
             // `Self::receive` has handled it.
@@ -416,7 +416,7 @@ impl Replica {
             }
             Message::Named { store, at } => self.core.on_named(store, at),
             Message::Removed { committed } => self.core.on_removed(committed, effects),
-            Message::Seen(seen) if self.core.is_older_than(seen) => {
+            Message::Watermark(seen) if self.core.is_older_than(seen) => {
                 self.elect(now, election::Input::TermSeen(seen.term), effects);
                 self.core.on_rollback(now, from, seen, effects);
             }
@@ -435,26 +435,26 @@ impl Replica {
         effects: &mut Effects,
     ) {
         match message {
-            Message::Mend { id, first, epoch: Some(epoch), .. }
+            Message::RepairRequest { id, first, epoch: Some(epoch), .. }
                 if self.core.log.conflict(epoch).is_some() =>
             {
                 self.core.refuse_repair(from.node, id, first, effects);
             }
-            Message::Mend { id, first, last, anchor, .. } => {
+            Message::RepairRequest { id, first, last, anchor, .. } => {
                 self.core.on_repair_request(from, id, (first, last, anchor), effects);
             }
-            Message::Mended { id, term, end, holds, first, entries } => {
+            Message::RepairResponse { id, term, end, holds, first, entries } => {
                 let answer = RepairReply { id, term, end, holds, first, entries };
                 self.core.on_repair_response(now, from, answer, effects);
             }
-            Message::Recall { id, term } => {
+            Message::RecoveryRequest { id, term } => {
                 let has_leader = self.election.hears_leader(now.monotonic);
                 if !has_leader {
                     self.elect(now, election::Input::TermSeen(term), effects);
                 }
                 self.core.on_recovery_request(from, id, has_leader, effects);
             }
-            Message::Recalled { .. } if !self.election.hears_leader(now.monotonic) => {
+            Message::RecoveryResponse { .. } if !self.election.hears_leader(now.monotonic) => {
                 self.core.on_recovery_response(now, from, message, effects);
             }
             _ => {}

@@ -42,7 +42,7 @@ const UNSETTLED_BYTES_MAX: usize = 64 << 20;
 
 /// A request for state transfer or history repair.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Want {
+pub enum TransferRequest {
     /// Requests the id of the newest checkpoint.
     Checkpoint,
     /// Requests the bytes of a checkpoint, starting at an offset.
@@ -61,9 +61,9 @@ pub enum Want {
     },
 }
 
-/// The response to a [`Want`], limited to one frame.
+/// The response to a [`TransferRequest`], limited to one frame.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Given {
+pub enum TransferResponse {
     /// The newest checkpoint, if there is one.
     Checkpoint(Option<CheckpointId>),
     /// Checkpoint bytes. Empty if the checkpoint was deleted or is unreadable at that offset.
@@ -87,18 +87,19 @@ pub enum Given {
     },
 }
 
-impl Want {
+impl TransferRequest {
     /// Whether `given` is a response to this request, from any node.
     #[must_use]
-    pub fn is_answered_by(&self, given: &Given) -> bool {
+    pub fn accepts_response(&self, given: &TransferResponse) -> bool {
         match (*self, given) {
-            (Self::Checkpoint, Given::Checkpoint(_)) => true,
-            (Self::Chunk { id, offset }, Given::Chunk { id: of, offset: at, .. }) => {
+            (Self::Checkpoint, TransferResponse::Checkpoint(_)) => true,
+            (Self::Chunk { id, offset }, TransferResponse::Chunk { id: of, offset: at, .. }) => {
                 (id, offset) == (*of, *at)
             }
-            (Self::History { after, upto }, Given::History { after: from, upto: to, .. }) => {
-                after == *from && (after..=upto).contains(to)
-            }
+            (
+                Self::History { after, upto },
+                TransferResponse::History { after: from, upto: to, .. },
+            ) => after == *from && (after..=upto).contains(to),
             _ => false,
         }
     }
@@ -106,11 +107,11 @@ impl Want {
 
 /// The receiver's next step.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Next {
-    /// Send this request to the node that offered the checkpoint, or to any node for [`Want::Checkpoint`].
-    Ask(Want),
-    /// Read the state in [`Transfer::checkpoint`], and pass its header and live entries to [`Transfer::sifted`].
-    Sift,
+pub enum TransferStep {
+    /// Send this request to the node that offered the checkpoint, or to any node for [`TransferRequest::Checkpoint`].
+    Ask(TransferRequest),
+    /// Read the state in [`Transfer::checkpoint`], and pass its header and live entries to [`Transfer::scanned`].
+    ScanState,
     /// The checkpoint belongs to another history. Nothing was adopted.
     Forked(Fork),
     /// The checkpoint is adopted: restart from it.
@@ -130,7 +131,7 @@ struct StagedTransfer {
     id: CheckpointId,
     staging: Staging,
     /// The live entries and the check of the local ones, once the checkpoint has been read.
-    sifted: Option<(IndexSet, ReuseCheck)>,
+    scanned: Option<(IndexSet, ReuseCheck)>,
     unsettled_bytes: usize,
 }
 
@@ -138,13 +139,19 @@ struct StagedTransfer {
 ///
 /// # Errors
 /// On an I/O error, or if the log has failed.
-pub fn answer(archive: &Archive, reader: &Reader, want: Want) -> Result<Given, wal::Error> {
+pub fn answer(
+    archive: &Archive,
+    reader: &Reader,
+    want: TransferRequest,
+) -> Result<TransferResponse, wal::Error> {
     Ok(match want {
-        Want::Checkpoint => Given::Checkpoint(archive.checkpoints().first().copied()),
-        Want::Chunk { id, offset } => {
-            Given::Chunk { id, offset, bytes: chunks(archive, id, offset)? }
+        TransferRequest::Checkpoint => {
+            TransferResponse::Checkpoint(archive.checkpoints().first().copied())
         }
-        Want::History { after, upto } => {
+        TransferRequest::Chunk { id, offset } => {
+            TransferResponse::Chunk { id, offset, bytes: chunks(archive, id, offset)? }
+        }
+        TransferRequest::History { after, upto } => {
             let is_history = after.0 < archive.upto();
             let end = if is_history { upto.0.min(archive.upto()) } else { upto.0 };
             let found = if is_history {
@@ -161,13 +168,19 @@ pub fn answer(archive: &Archive, reader: &Reader, want: Want) -> Result<Given, w
             };
             let mut entries = match found {
                 Err(error) if is_fatal(&error) => return Err(error),
-                Err(_) => return Ok(Given::History { after, upto: after, entries: Vec::new() }),
+                Err(_) => {
+                    return Ok(TransferResponse::History {
+                        after,
+                        upto: after,
+                        entries: Vec::new(),
+                    });
+                }
                 Ok(entries) => entries,
             };
             entries.truncate(APPEND_ENTRIES_MAX);
             let nothing = if is_history { Index(end) } else { after };
             let upto = entries.last().map_or(nothing, |entry| Index(entry.index));
-            Given::History { after, upto, entries }
+            TransferResponse::History { after, upto, entries }
         }
     })
 }
@@ -201,16 +214,16 @@ impl Transfer {
     ///
     /// # Errors
     /// If the disk cannot be read or written.
-    pub fn go_on(&mut self) -> Result<Next, wal::Error> {
+    pub fn next_step(&mut self) -> Result<TransferStep, wal::Error> {
         self.forget_unwanted();
-        let Some(StagedTransfer { id, staging, sifted, .. }) = &mut self.taken else {
-            return Ok(Next::Ask(Want::Checkpoint));
+        let Some(StagedTransfer { id, staging, scanned, .. }) = &mut self.taken else {
+            return Ok(TransferStep::Ask(TransferRequest::Checkpoint));
         };
         let (id, offset) = (*id, staging.checkpoint_bytes());
         if offset < id.bytes {
-            return Ok(Next::Ask(Want::Chunk { id, offset }));
+            return Ok(TransferStep::Ask(TransferRequest::Chunk { id, offset }));
         }
-        let Some((live, check)) = sifted else { return Ok(Next::Sift) };
+        let Some((live, check)) = scanned else { return Ok(TransferStep::ScanState) };
         if let Some(next) = check.next() {
             return Ok(next);
         }
@@ -218,29 +231,33 @@ impl Transfer {
         let after = staging.history_upto();
         if after < id.index {
             let (after, upto) = (Index(after), Index(id.index));
-            return Ok(Next::Ask(Want::History { after, upto }));
+            return Ok(TransferStep::Ask(TransferRequest::History { after, upto }));
         }
         let is_adopted = self.taken.take().map_or(Ok(false), |taken| taken.staging.adopt())?;
-        Ok(if is_adopted { Next::Done } else { Next::Ask(Want::Checkpoint) })
+        Ok(if is_adopted {
+            TransferStep::Done
+        } else {
+            TransferStep::Ask(TransferRequest::Checkpoint)
+        })
     }
 
     /// Handles a response, and returns whether it made progress. If not, retry later or with another node.
     ///
     /// # Errors
     /// If the disk cannot be written.
-    pub fn take(&mut self, given: Given) -> Result<bool, wal::Error> {
+    pub fn take(&mut self, given: TransferResponse) -> Result<bool, wal::Error> {
         self.forget_unwanted();
         match given {
-            Given::Checkpoint(id) => {
+            TransferResponse::Checkpoint(id) => {
                 let Some(id) = id.filter(|id| self.is_wanted(id)) else { return Ok(false) };
                 if self.taken.is_none() {
                     let staging = self.store.archive.stage(id)?;
                     self.taken =
-                        Some(StagedTransfer { id, staging, sifted: None, unsettled_bytes: 0 });
+                        Some(StagedTransfer { id, staging, scanned: None, unsettled_bytes: 0 });
                 }
                 Ok(true)
             }
-            Given::Chunk { id, offset, bytes } => {
+            TransferResponse::Chunk { id, offset, bytes } => {
                 let Some(taken) = self.taken.as_mut().filter(|taken| taken.id == id) else {
                     return Ok(false);
                 };
@@ -258,12 +275,14 @@ impl Transfer {
                 }
                 Ok(taken.staging.checkpoint_bytes() > offset)
             }
-            Given::History { after, upto, entries } => {
+            TransferResponse::History { after, upto, entries } => {
                 let Some(taken) = &mut self.taken else { return Ok(false) };
-                let Some((live, check)) = &mut taken.sifted else { return Ok(false) };
+                let Some((live, check)) = &mut taken.scanned else { return Ok(false) };
                 let before = taken.staging.history_upto();
                 let is_news = match check.next() {
-                    Some(Next::Ask(Want::History { after: asked, .. })) if asked == after => {
+                    Some(TransferStep::Ask(TransferRequest::History { after: asked, .. }))
+                        if asked == after =>
+                    {
                         check.compare(&self.store, &mut taken.staging, &entries, upto)?
                     }
                     None if after.0 == before => {
@@ -301,14 +320,14 @@ impl Transfer {
     }
 
     /// Supplies the checkpoint's header and the entries that are live in its state.
-    pub fn sifted(&mut self, head: &CheckpointHead, live: IndexSet) {
+    pub fn scanned(&mut self, head: &CheckpointHead, live: IndexSet) {
         if let Some(taken) = &mut self.taken {
             let archived = self.store.archive.upto();
             let staged =
                 live.range(archived.saturating_add(1), taken.staging.history_upto()).last();
             let archived = Index(archived.min(taken.id.index));
             let check = ReuseCheck::new(&self.committed, head, archived, staged.map(Index));
-            taken.sifted = Some((live, check));
+            taken.scanned = Some((live, check));
         }
     }
 

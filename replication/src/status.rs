@@ -26,7 +26,7 @@ pub struct Status {
     pub faulty: Vec<FaultyRange>,
     /// Lost entries that no connected voter could supply. For a sole voter, those that no other known node could
     /// supply.
-    pub unread: Vec<Unread>,
+    pub unread: Vec<LostRange>,
     /// The index from which this process discarded entries. No voter could read them, so they were never committed.
     pub given_up: Option<Index>,
     /// The active configuration.
@@ -49,7 +49,7 @@ pub struct Status {
 
 /// A range of lost entries that no other node could supply.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Unread {
+pub struct LostRange {
     /// The first lost index.
     pub first: Index,
     /// The last lost index; `None` if the end is unknown.

@@ -53,7 +53,7 @@ impl SteadyClock {
 
     /// The size of a jump that is currently being ignored, in microseconds.
     #[must_use]
-    pub fn leapt_us(&self) -> Option<i64> {
+    pub fn jump_us(&self) -> Option<i64> {
         let (counts, (_, jump)) = (self.counts?, self.jump?);
         Some(jump.ahead_us.saturating_sub(counts.ahead_us))
     }
@@ -124,7 +124,7 @@ mod tests {
         let mut clock = SteadyClock::default();
         let mut read = |second: u64, ahead_us: u64| {
             clock.read(Micros(second * SECOND_US), Micros(START_US + ahead_us));
-            clock.leapt_us()
+            clock.jump_us()
         };
         assert_eq!(read(0, 0), None);
         assert!(read(1, DAY_US).is_some_and(|us| us.unsigned_abs().abs_diff(DAY_US) <= SECOND_US));

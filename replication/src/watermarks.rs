@@ -1,8 +1,8 @@
 //! Durable watermarks of peers' stores, and the local commit hint.
 //!
 //! A store restored from an older copy has lost votes and entries that counted, and cannot detect that itself. So
-//! each node reports its durable state ([`Seen`]). Its peers persist the highest values ([`Memory`]), and send them
-//! back when it reconnects ([`Message::Seen`](crate::Message)). A node that learns that its store once held more
+//! each node reports its durable state ([`Watermark`]). Its peers persist the highest values ([`Watermarks`]), and send them
+//! back when it reconnects ([`Message::Watermark`](crate::Message)). A node that learns that its store once held more
 //! treats its log as having lost its end (`core/disk_rollback.rs`).
 //!
 //! Invariant: every recorded term was durable on that store, and every recorded entry was durable and committed. So
@@ -23,7 +23,7 @@ const FORMAT: u8 = 1;
 
 /// The durable state that a store is known to have reached.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Seen {
+pub struct Watermark {
     /// Identifies a start of the data directory. The high 32 bits count its starts, and the low 32 are random, so
     /// that two copies differ. 0 if unknown.
     pub run: u64,
@@ -33,7 +33,7 @@ pub struct Seen {
     pub held: EntryId,
 }
 
-impl Seen {
+impl Watermark {
     /// Appends the encoded values to `bytes`, as part of a driver's report.
     #[must_use]
     #[expect(clippy::missing_panics_doc, reason = "plain structs always encode into memory")]
@@ -58,24 +58,24 @@ impl Seen {
 
 /// The watermarks and hints that a node persists across restarts.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Memory {
+pub struct Watermarks {
     /// The newest entry that was known to be committed, and durable here.
     pub committed: EntryId,
     /// The offset of the cluster's median clock from this host's, in seconds.
     pub clock_ahead_s: i64,
     /// The last trusted time at which the node ran, in microseconds since 1970; 0 if unknown.
     pub last_ran_us: u64,
-    disks: BTreeMap<VoterId, Seen>,
+    disks: BTreeMap<VoterId, Watermark>,
     /// The stores that were found to hold another history, with an index at which it differs.
     forks: BTreeMap<NodeId, (StoreId, Index)>,
 }
 
-impl Memory {
+impl Watermarks {
     /// Merges a store's reported watermark. Returns whether anything changed.
-    pub fn hear(&mut self, disk: VoterId, now: Seen) -> bool {
+    pub fn hear(&mut self, disk: VoterId, now: Watermark) -> bool {
         let before = self.disks.get(&disk).copied();
         let known = before.unwrap_or_default();
-        let newest = Seen {
+        let newest = Watermark {
             run: if now.run == 0 { known.run } else { now.run },
             term: known.term.max(now.term),
             held: known.held.max(now.held),
@@ -94,12 +94,12 @@ impl Memory {
 
     /// The watermark of this store, if any.
     #[must_use]
-    pub fn of(&self, disk: VoterId) -> Option<Seen> {
+    pub fn of(&self, disk: VoterId) -> Option<Watermark> {
         self.disks.get(&disk).copied()
     }
 
     /// All remembered stores and their watermarks.
-    pub fn disks(&self) -> impl Iterator<Item = (VoterId, Seen)> {
+    pub fn disks(&self) -> impl Iterator<Item = (VoterId, Watermark)> {
         self.disks.iter().map(|(disk, seen)| (*disk, *seen))
     }
 
@@ -188,13 +188,13 @@ struct MemoryV1 {
     disks: Vec<DiskV1>,
 }
 
-impl From<Seen> for SeenV1 {
-    fn from(Seen { run, term, held }: Seen) -> Self {
+impl From<Watermark> for SeenV1 {
+    fn from(Watermark { run, term, held }: Watermark) -> Self {
         Self { run, term: term.0, held: (held.term.0, held.index.0) }
     }
 }
 
-impl From<SeenV1> for Seen {
+impl From<SeenV1> for Watermark {
     fn from(SeenV1 { run, term, held: (held, index) }: SeenV1) -> Self {
         Self { run, term: Term(term), held: EntryId { term: Term(held), index: Index(index) } }
     }
@@ -208,14 +208,14 @@ mod tests {
         VoterId { node: NodeId(1), store: StoreId(store) }
     }
 
-    fn seen(run: u64, term: u64, index: u64) -> Seen {
+    fn seen(run: u64, term: u64, index: u64) -> Watermark {
         let held = EntryId { term: Term(term), index: Index(index) };
-        Seen { run, term: Term(term), held }
+        Watermark { run, term: Term(term), held }
     }
 
     #[test]
     fn keeps_the_highest_watermark_and_the_last_reported_start() {
-        let mut memory = Memory::default();
+        let mut memory = Watermarks::default();
         assert!(memory.hear(disk(1), seen(2 << 32, 3, 10)));
         assert!(!memory.hear(disk(1), seen(2 << 32, 2, 9)), "lower values change nothing");
         assert!(memory.hear(disk(1), seen(1 << 32, 2, 9)), "a different start is a change");
@@ -237,7 +237,7 @@ mod tests {
 
     #[test]
     fn forks_are_stored_up_to_the_limit_and_can_be_cleared() {
-        let mut memory = Memory::default();
+        let mut memory = Watermarks::default();
         let node = |node| VoterId { node: NodeId(node), store: StoreId(7) };
         for id in 0..=MEMBERS_MAX as u64 {
             assert_eq!(memory.set_fork(node(id), Some(Index(9))), id < MEMBERS_MAX as u64);
@@ -245,31 +245,35 @@ mod tests {
         assert!(!memory.set_fork(node(1), Some(Index(9))), "the same fork is not new");
         assert!(memory.set_fork(node(0), None));
         assert_eq!(memory.forks().next(), Some((node(1), Index(9))));
-        assert_eq!(Memory::decode(&memory.encode()), Some(memory));
+        assert_eq!(Watermarks::decode(&memory.encode()), Some(memory));
     }
 
     #[test]
     fn stores_are_limited_and_the_encoding_round_trips() {
         let committed = seen(0, 4, 77).held;
-        let mut memory = Memory { committed, clock_ahead_s: -1, ..Memory::default() };
+        let mut memory = Watermarks { committed, clock_ahead_s: -1, ..Watermarks::default() };
         for store in 0..=DISKS_MAX as u64 {
             memory.hear(disk(store.into()), seen(1 << 32, 1, 5 + store));
         }
         assert_eq!((memory.disks.len(), memory.of(disk(0))), (DISKS_MAX, None));
         let bytes = memory.encode();
-        assert_eq!(Memory::decode(&bytes), Some(memory.clone()));
-        let with_time = Memory { last_ran_us: 1 << 50, ..memory.clone() };
+        assert_eq!(Watermarks::decode(&bytes), Some(memory.clone()));
+        let with_time = Watermarks { last_ran_us: 1 << 50, ..memory.clone() };
         assert!(
             with_time.encode().starts_with(&bytes[..bytes.len() - 2]),
             "release 0.2.0 ignores the suffix"
         );
-        assert_eq!(Memory::decode(&with_time.encode()), Some(with_time));
+        assert_eq!(Watermarks::decode(&with_time.encode()), Some(with_time));
         let older = &bytes[..bytes.len() - 3];
-        let without_clock = Memory { clock_ahead_s: 0, ..memory };
-        assert_eq!(Memory::decode(older), Some(without_clock), "the older format still decodes");
+        let without_clock = Watermarks { clock_ahead_s: 0, ..memory };
+        assert_eq!(
+            Watermarks::decode(older),
+            Some(without_clock),
+            "the older format still decodes"
+        );
         let newer = [&[FORMAT + 1], &bytes[1..]].concat();
         for wrong in [&older[..older.len() - 1], &newer, &[]] {
-            assert_eq!(Memory::decode(wrong), None);
+            assert_eq!(Watermarks::decode(wrong), None);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::net::{SocketAddr, UdpSocket};
 use election::Random;
 use tests::{
     cluster::Cluster,
-    conversation::{Speaker, check_promises, whole_history},
+    conversation::{BackgroundSender, check_delivery_guarantees, whole_history},
 };
 
 use crate::PROGRAMS;
@@ -63,7 +63,8 @@ async fn random_datagrams_and_malformed_initials_do_not_disrupt_a_cluster() {
         })
         .collect();
     let before = owner.cluster().await.unwrap();
-    let speaker = Speaker::start(owner.clone(), "#general".parse().unwrap(), "through the storm");
+    let speaker =
+        BackgroundSender::start(owner.clone(), "#general".parse().unwrap(), "through the storm");
     let storm = tokio::task::spawn_blocking(move || {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
         let mut random = Random::new(7);
@@ -84,7 +85,10 @@ async fn random_datagrams_and_malformed_initials_do_not_disrupt_a_cluster() {
         "the leader did not change"
     );
     assert_eq!(pids, cluster.ids().into_iter().map(|id| cluster.pid(id)).collect::<Vec<_>>());
-    check_promises(&whole_history(&owner, &"#general".parse().unwrap()).await, &[spoken]);
+    check_delivery_guarantees(
+        &whole_history(&owner, &"#general".parse().unwrap()).await,
+        &[spoken],
+    );
     for id in cluster.ids() {
         let log = std::fs::read_to_string(cluster.node_dir(id).join("node.log")).unwrap();
         assert!(!log.contains("panicked at"), "{log}");

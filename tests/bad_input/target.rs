@@ -50,7 +50,7 @@ impl Target {
     /// Starts a dedicated node with additional configuration.
     pub(crate) async fn start(more: &str) -> Self {
         let mut cluster = Cluster::init(PROGRAMS, 1);
-        cluster.serve_in_clear();
+        cluster.serve_plaintext();
         cluster.configure(&format!("{SHORT_TIMEOUTS}{more}"));
         cluster.spawn(1);
         cluster.ready(1).await;

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use tests::{
     cluster::Cluster,
-    needs::{leave_out, program},
+    prerequisites::{program, report_skip},
 };
 
 use crate::PROGRAMS;
@@ -22,7 +22,7 @@ fn code_blocks(language: &str) -> String {
 async fn the_examples_print_the_documented_output() {
     for name in ["bash", "curl", "jq"] {
         if let Err(missing) = program(name, name) {
-            return leave_out("the examples of the API guide", &missing);
+            return report_skip("the examples of the API guide", &missing);
         }
     }
     let cluster = Cluster::start(PROGRAMS, 1).await;

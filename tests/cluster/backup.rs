@@ -6,7 +6,7 @@ use chatctl::{Client, Message, Options};
 use serde_json::Value;
 use tests::{
     cluster::{Cluster, PASSWORD},
-    conversation::{Speaker, whole_history},
+    conversation::{BackgroundSender, whole_history},
 };
 
 use crate::{
@@ -44,10 +44,14 @@ async fn a_backup_taken_under_load_restores_completely() {
     let old = Cluster::start_with(PROGRAMS, 3, SMALL).await;
     let owner = old.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
-    let speakers: Vec<Speaker> = (0..8)
+    let speakers: Vec<BackgroundSender> = (0..8)
         .map(|number| {
             let client = old.client_with(&old.ids(), owner.token());
-            Speaker::start(client, general(), &format!("speaker {number} {}", "x".repeat(500)))
+            BackgroundSender::start(
+                client,
+                general(),
+                &format!("speaker {number} {}", "x".repeat(500)),
+            )
         })
         .collect();
     for speaker in &speakers {
@@ -80,7 +84,8 @@ async fn a_backup_taken_under_load_restores_completely() {
     };
     assert_eq!(history, upto(after), "ids, sequence numbers, times and bodies are unchanged");
 
-    let speaker = Speaker::start(new.client_with(&[2, 1], again.token()), general(), "new");
+    let speaker =
+        BackgroundSender::start(new.client_with(&[2, 1], again.token()), general(), "new");
     speaker.goes_on(20).await;
     let spoken = speaker.stop().await.acknowledged;
     assert!(spoken[0].id > index, "ids keep increasing");

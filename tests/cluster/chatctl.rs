@@ -154,17 +154,17 @@ fn avatars_and_emoji(cli: &Profiles<'_>) {
     };
     let (ship, notes) = (file("ship.gif", "GIF89a"), file("notes.txt", "one"));
     let said = cli.said("bob", &["account", "picture", &ship]);
-    assert_eq!(said, "others see your picture now\n");
+    assert_eq!(said, "avatar updated\n");
     let seen = &cli.told("carol", &["users", "bob"])[0]["picture"];
     assert!(seen.as_str().unwrap().starts_with("/v1/files/"), "{seen}");
     let refused = cli.refused("bob", &["account", "picture", &notes]);
     assert_eq!(refused, (1, "not_a_picture".to_owned()));
-    assert_eq!(cli.said("bob", &["account", "picture", "--remove"]), "you have no picture\n");
-    assert_eq!(cli.said("bob", &["emoji", "add", "ship", &ship]), ":ship: is there\n");
+    assert_eq!(cli.said("bob", &["account", "picture", "--remove"]), "avatar removed\n");
+    assert_eq!(cli.said("bob", &["emoji", "add", "ship", &ship]), "added :ship:\n");
     assert_eq!(cli.said("carol", &["emoji"]), ":ship: by bob\n");
     let refused = cli.refused("carol", &["emoji", "remove", "ship"]);
     assert_eq!(refused, (1, "not_allowed".to_owned()));
-    assert_eq!(cli.said("alice", &["emoji", "remove", ":ship:"]), ":ship: is gone\n");
+    assert_eq!(cli.said("alice", &["emoji", "remove", ":ship:"]), "removed :ship:\n");
     assert!(cli.told("carol", &["emoji"]).is_empty());
 }
 

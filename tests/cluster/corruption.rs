@@ -84,7 +84,7 @@ async fn corrupt_under_load(count: usize, victims: &[(u64, &[usize])]) {
     .await;
     for (id, _) in victims {
         let said = cluster.said(*id);
-        assert!(said.contains("the log is whole"), "{said}");
+        assert!(said.contains("the log is repaired"), "{said}");
         assert_eq!(cluster.terminate(*id).await, Some(0));
         let found = verify(&cluster, *id);
         assert_eq!(found["lost"], Value::Array(Vec::new()), "{found}");
@@ -142,7 +142,7 @@ async fn corruption_on_a_running_node_is_found_and_repaired() {
         running.write_all_at(&[bytes[at] ^ 4], at as u64).unwrap();
         eventually("the damage is found and repaired", async || {
             let said = cluster.said(2);
-            said.contains("damage was found") && said.contains("the log is whole")
+            said.contains("damage was found") && said.contains("the log is repaired")
         })
         .await;
     })

@@ -3,7 +3,7 @@
 use chatctl::{Client, Target};
 use tests::{
     cluster::Cluster,
-    conversation::{Speaker, check_promises, whole_history},
+    conversation::{BackgroundSender, check_delivery_guarantees, whole_history},
 };
 
 use crate::PROGRAMS;
@@ -51,15 +51,15 @@ pub(crate) async fn under_load(
     cluster: &mut Cluster,
     owner: &Client,
     round: &str,
-    trouble: impl AsyncFnOnce(&mut Cluster, &[Speaker]),
+    trouble: impl AsyncFnOnce(&mut Cluster, &[BackgroundSender]),
 ) {
     let mut ids = cluster.ids();
-    let speakers: Vec<Speaker> = ["a", "b"]
+    let speakers: Vec<BackgroundSender> = ["a", "b"]
         .into_iter()
         .map(|name| {
             ids.rotate_left(1);
             let client = cluster.client_with(&ids, owner.token());
-            Speaker::start(client, general(), &format!("{round} {name}"))
+            BackgroundSender::start(client, general(), &format!("{round} {name}"))
         })
         .collect();
     await_progress(&speakers).await;
@@ -87,18 +87,18 @@ pub(crate) async fn under_load(
             for message in &mut acknowledged {
                 message.seq -= before;
             }
-            relative.push(tests::conversation::Spoken {
+            relative.push(tests::conversation::SentMessages {
                 acknowledged,
                 unknown: one.unknown.clone(),
                 unavailable: 0,
             });
         }
-        check_promises(&this_round, &relative);
+        check_delivery_guarantees(&this_round, &relative);
     }
 }
 
 /// Waits until each writer has had more messages acknowledged.
-pub(crate) async fn await_progress(speakers: &[Speaker]) {
+pub(crate) async fn await_progress(speakers: &[BackgroundSender]) {
     for speaker in speakers {
         speaker.goes_on(STRETCH).await;
     }

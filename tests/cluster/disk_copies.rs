@@ -104,7 +104,7 @@ async fn restoring_older_snapshots_loses_nothing() {
     cluster.spawn(2);
     cluster.ready(2).await;
     all_are_there(&cluster, &owner, 25).await;
-    let lacks = "put back from an older copy";
+    let lacks = "restored from an older copy";
     eventually("the rollback is logged", async || {
         [1, 3].iter().any(|id| cluster.said(*id).contains(lacks))
     })
@@ -155,11 +155,11 @@ async fn a_node_restored_from_its_single_node_days_does_not_lead() {
     assert_eq!(cluster.ended(1).await, Some(1));
     let said = cluster.said(1);
     assert!(
-        said.contains("it was put back from a copy of the time when this node was alone"),
+        said.contains("restored from a copy made while this node was the sole voter"),
         "{said}"
     );
     assert!(!said.split_at(before).1.contains("role=Leader"), "{said}");
-    let lacks = "put back from an older copy";
+    let lacks = "restored from an older copy";
     assert!([2, 3].into_iter().any(|id| cluster.said(id).contains(lacks)), "both sides log it");
     seen(&owner, "another node is the leader", |status| {
         status.leader.is_some_and(|leader| leader != 1)

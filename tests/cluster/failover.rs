@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use tests::{
     cluster::Cluster,
-    failover::{Talk, Wait},
+    failover::{FailoverTest, Wait},
 };
 use tokio::task::JoinSet;
 
@@ -25,12 +25,12 @@ fn millis(millis: u64) -> Duration {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_of_every_node_resume_soon_after_the_leader_is_killed() {
-    let mut talk = Talk::start(PROGRAMS, 3).await;
+    let mut talk = FailoverTest::start(PROGRAMS, 3).await;
     let mut waits = Vec::new();
     for _ in 0..5 {
         let leader = talk.leader().await;
         waits.extend(talk.kill(&[leader]).await);
-        talk.mend(&[leader]).await;
+        talk.restart_nodes(&[leader]).await;
     }
     assert!(percentile(&waits, 50) <= millis(500), "{waits:?}");
     assert!(percentile(&waits, 90) <= millis(1_000), "{waits:?}");
@@ -39,12 +39,12 @@ async fn clients_of_every_node_resume_soon_after_the_leader_is_killed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_send_fails_or_waits_long_while_the_leader_stops() {
-    let mut talk = Talk::start(PROGRAMS, 3).await;
+    let mut talk = FailoverTest::start(PROGRAMS, 3).await;
     let mut waits = Vec::new();
     for _ in 0..3 {
         let (leader, gaps) = talk.stop_leader().await;
         waits.extend(gaps);
-        talk.mend(&[leader]).await;
+        talk.restart_nodes(&[leader]).await;
     }
     assert!(percentile(&waits, 50) <= millis(200), "{waits:?}");
     talk.check().await;
@@ -52,13 +52,13 @@ async fn no_send_fails_or_waits_long_while_the_leader_stops() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn five_nodes_serve_soon_after_any_two_were_killed_at_once() {
-    let mut talk = Talk::start(PROGRAMS, 5).await;
+    let mut talk = FailoverTest::start(PROGRAMS, 5).await;
     let mut waits = Vec::new();
     for other in 0..2 {
         let leader = talk.leader().await;
         let victim = talk.cluster.ids().into_iter().filter(|id| *id != leader).nth(other).unwrap();
         waits.extend(talk.kill(&[leader, victim]).await);
-        talk.mend(&[leader, victim]).await;
+        talk.restart_nodes(&[leader, victim]).await;
     }
     assert!(percentile(&waits, 90) <= millis(2_000), "{waits:?}");
     talk.check().await;

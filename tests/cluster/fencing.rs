@@ -145,7 +145,7 @@ async fn a_paused_follower_does_not_fence_the_leader() {
     pair.cluster.resume(follower);
     send(&pair.client(follower), "awake again").await;
     let log = pair.cluster.said(follower);
-    assert!(!log.contains("having it switched off"), "{log}");
+    assert!(!log.contains("unresponsive; fencing it"), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

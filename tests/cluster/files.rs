@@ -13,7 +13,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
-    courier::{Courier, noise},
+    uploader::{Uploader, noise},
 };
 
 use crate::{
@@ -28,22 +28,22 @@ const SETTINGS: &str =
 /// Enough bytes for several checkpoints.
 const MANY_BYTES: usize = 3 << 20;
 
-async fn start(count: usize) -> (Cluster, Client, Courier) {
+async fn start(count: usize) -> (Cluster, Client, Uploader) {
     let cluster = Cluster::start_with(PROGRAMS, count, SETTINGS).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
-    let courier = courier(&cluster, &cluster.ids(), &owner);
-    (cluster, owner, courier)
+    let uploader = uploader(&cluster, &cluster.ids(), &owner);
+    (cluster, owner, uploader)
 }
 
-fn courier(cluster: &Cluster, ids: &[u64], who: &Client) -> Courier {
-    Courier::new(cluster, ids, &who.token().unwrap())
+fn uploader(cluster: &Cluster, ids: &[u64], who: &Client) -> Uploader {
+    Uploader::new(cluster, ids, &who.token().unwrap())
 }
 
 /// Checks that every node returns the same bytes.
 async fn check_same_file(cluster: &Cluster, owner: &Client, id: &str, bytes: &[u8]) {
     for node in cluster.ids() {
-        let found = courier(cluster, &[node], owner).get(id).await;
+        let found = uploader(cluster, &[node], owner).get(id).await;
         assert!(found == bytes, "node {node} returned a different file, of {} bytes", found.len());
     }
 }
@@ -60,7 +60,7 @@ async fn an_upload_survives_the_leaders_death_and_works_with_one_node_down() {
         let mut ids = cluster.ids();
         // The leader is the last.
         ids.rotate_left(usize::try_from(leader).unwrap());
-        let sender = courier(cluster, &ids, &owner);
+        let sender = uploader(cluster, &ids, &owner);
         let sent = bytes.clone();
         let sending = tokio::spawn(async move {
             let id = sender.send(&sent).await;
@@ -81,7 +81,7 @@ async fn an_upload_survives_the_leaders_death_and_works_with_one_node_down() {
         cluster.kill(leader);
         await_progress(speakers).await;
         id = sending.await.unwrap();
-        let (alive, late) = (courier(cluster, &ids[..2], &owner), noise("late", MANY_BYTES));
+        let (alive, late) = (uploader(cluster, &ids[..2], &owner), noise("late", MANY_BYTES));
         assert!(alive.get(&alive.send(&late).await).await == late, "a new upload is complete");
         cluster.spawn(leader);
         cluster.ready(leader).await;
@@ -134,20 +134,20 @@ async fn chatctl_sends_files_through_a_kill_and_gets_them_back() {
 /// Archived attachments are compacted, reach an empty node by state transfer, and survive a full restart.
 #[tokio::test(flavor = "multi_thread")]
 async fn attachments_reach_a_replaced_node_by_state_transfer() {
-    let (mut cluster, owner, courier) = start(3).await;
+    let (mut cluster, owner, uploader) = start(3).await;
     let bytes = noise("kept", MANY_BYTES);
-    let id = courier.send(&bytes).await;
-    courier.post("#general", "kept", &[&id]).await;
-    let dropped = courier.send(&noise("dropped", MANY_BYTES)).await;
+    let id = uploader.send(&bytes).await;
+    uploader.post("#general", "kept", &[&id]).await;
+    let dropped = uploader.send(&noise("dropped", MANY_BYTES)).await;
     let path = format!("/v1/files/{dropped}");
-    courier.ask((Method::DELETE, &path), StatusCode::NO_CONTENT, |request| request).await;
-    courier.send(&noise("more", MANY_BYTES)).await;
+    uploader.ask((Method::DELETE, &path), StatusCode::NO_CONTENT, |request| request).await;
+    uploader.send(&noise("more", MANY_BYTES)).await;
     cluster.kill(3);
     cluster.wipe(3);
     owner.replace_node(3, None).await.unwrap();
     cluster.spawn(3);
     cluster.ready(3).await;
-    assert!(cluster.said(3).contains("a checkpoint has come"));
+    assert!(cluster.said(3).contains("state transfer complete"));
     cluster.converged(&owner).await;
     check_same_file(&cluster, &owner, &id, &bytes).await;
     cluster.kill_all(&[1, 2, 3]);
@@ -172,10 +172,10 @@ fn find(cluster: &Cluster, id: u64, wanted: &[u8]) -> Option<(PathBuf, usize)> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_corrupt_chunk_is_repaired_from_peers() {
-    let (mut cluster, owner, courier) = start(3).await;
+    let (mut cluster, owner, uploader) = start(3).await;
     let bytes = noise("corrupt", MANY_BYTES);
-    let id = courier.send(&bytes).await;
-    courier.post("#general", "", &[&id]).await;
+    let id = uploader.send(&bytes).await;
+    uploader.post("#general", "", &[&id]).await;
     assert_eq!(cluster.terminate(2).await, Some(0));
     let part = &bytes[PIECE_BYTES_MAX * 5 + 100..][..64];
     let (path, at) = find(&cluster, 2, part).unwrap();
@@ -193,20 +193,20 @@ async fn a_corrupt_chunk_is_repaired_from_peers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_byte_of_a_deleted_file_is_left_after_the_deadline() {
     const ERASE_WITHIN: Duration = Duration::from_secs(16);
-    let (cluster, owner, courier) = start(3).await;
+    let (cluster, owner, uploader) = start(3).await;
     let marks = ["DELETED-FILE", "GIVEN-UP-FILE", "KEPT-FILE"];
     let mut ids = Vec::new();
     for mark in marks {
-        ids.push(courier.send(&noise(mark, 2 * PIECE_BYTES_MAX)).await);
+        ids.push(uploader.send(&noise(mark, 2 * PIECE_BYTES_MAX)).await);
     }
-    let deleted = courier.post("#general", "a", &[&ids[0]]).await;
-    courier.post("#general", "b", &[&ids[2]]).await;
+    let deleted = uploader.post("#general", "a", &[&ids[0]]).await;
+    uploader.post("#general", "b", &[&ids[2]]).await;
     owner.set_settings(None, Some(ERASE_WITHIN.as_secs())).await.unwrap();
     let gone = deleted["id"].as_str().unwrap().parse().unwrap();
     let deleted_at = Instant::now();
     owner.delete(gone).await.unwrap();
     let path = format!("/v1/files/{}", ids[1]);
-    courier.ask((Method::DELETE, &path), StatusCode::NO_CONTENT, |request| request).await;
+    uploader.ask((Method::DELETE, &path), StatusCode::NO_CONTENT, |request| request).await;
     eventually("the deleted files leave all disks", async || {
         let is_late = deleted_at.elapsed() > ERASE_WITHIN;
         let is_there = |mark: &str| {
@@ -222,10 +222,10 @@ async fn no_byte_of_a_deleted_file_is_left_after_the_deadline() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_includes_attachments_or_marks_them_as_missing() {
-    let (old, _, courier) = start(1).await;
+    let (old, _, uploader) = start(1).await;
     let bytes = noise("saved", MANY_BYTES);
-    let id = courier.send(&bytes).await;
-    let message = courier.post("#general", "look", &[&id]).await;
+    let id = uploader.send(&bytes).await;
+    let message = uploader.post("#general", "look", &[&id]).await;
     let home = tempfile::tempdir().unwrap();
     for (name, more) in [("whole", None), ("small", Some("--without-files"))] {
         let file = home.path().join(name);
@@ -243,7 +243,7 @@ async fn a_backup_includes_attachments_or_marks_them_as_missing() {
         new.spawn_all().await;
         let again = new.client(&new.ids());
         again.login("owner", PASSWORD).await.unwrap();
-        let reader = self::courier(&new, &new.ids(), &again);
+        let reader = self::uploader(&new, &new.ids(), &again);
         let path = format!("/v1/messages/{}", message["id"].as_str().unwrap());
         let read = reader.ask((Method::GET, &path), StatusCode::OK, |request| request).await;
         let read: Value = read.json().await.unwrap();

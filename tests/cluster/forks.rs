@@ -12,13 +12,13 @@ use std::{
 use chatctl::{Client, ClusterStatus, Outgoing};
 use election::Index;
 use replication::{
-    CheckpointHead, Committed, EpochId, LINEAGE_LEVEL, Next, Transfer, answer, pieces,
+    CheckpointHead, Committed, EpochId, LINEAGE_LEVEL, Transfer, TransferStep, answer, pieces,
 };
 use serde_json::{Value, json};
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
     conversation::whole_history,
-    courier::{Courier, noise},
+    uploader::{Uploader, noise},
 };
 use wal::{Archive, Entry, EntryKind, Log, Options, RealIo, Store};
 
@@ -114,9 +114,9 @@ async fn fork(level: u16, lost_to: &str, checkpoints: bool) -> Forked {
     copy(&cluster.node_dir(restored).join("data"), &snapshot);
     cluster.resume(restored);
     send_all(&owner, lost_to, "secret").await;
-    let courier = Courier::new(&cluster, &[returning], &owner.token().unwrap());
-    let file = courier.send(&noise("attached", 100_000)).await;
-    courier.post(lost_to, "with a file", &[&file]).await;
+    let uploader = Uploader::new(&cluster, &[returning], &owner.token().unwrap());
+    let file = uploader.send(&noise("attached", 100_000)).await;
+    uploader.post(lost_to, "with a file", &[&file]).await;
     tokio::time::sleep(WATERMARKS_PERSISTED).await;
     cluster.kill_all(&[restored, returning]);
 
@@ -300,18 +300,18 @@ fn mix(forked: &Forked) {
     let epoch = head.lineage.span(index).map(|span| span.up_to(index));
     let mut transfer = Transfer::new(store, Committed { index, epoch, configs: Vec::new() });
     loop {
-        match transfer.go_on().unwrap() {
-            Next::Ask(want) => assert!(
+        match transfer.next_step().unwrap() {
+            TransferStep::Ask(want) => assert!(
                 transfer.take(answer(&source.archive, &source.reader, want).unwrap()).unwrap()
             ),
-            Next::Sift => {
+            TransferStep::ScanState => {
                 let read = |offset, bytes_max| transfer.checkpoint(offset, bytes_max);
                 let (_, state_at) = CheckpointHead::read(read).unwrap().unwrap();
                 let state = chat::State::read_checkpoint(pieces(read, state_at)).unwrap();
-                transfer.sifted(&head, state.live().collect());
+                transfer.scanned(&head, state.live().collect());
             }
-            Next::Done => return,
-            Next::Forked(fork) => panic!("{fork:?}"),
+            TransferStep::Done => return,
+            TransferStep::Forked(fork) => panic!("{fork:?}"),
         }
     }
 }

@@ -11,9 +11,9 @@ use serde_json::json;
 use tests::{
     cluster::{Cluster, eventually},
     conversation::whole_history,
-    courier::{Courier, noise},
     mark::Mark,
     small_disk::SmallDisk,
+    uploader::{Uploader, noise},
 };
 use tokio::time::{Instant, timeout};
 
@@ -180,7 +180,7 @@ async fn an_upload_completes_when_one_disk_fills_up() {
     cluster.spawn_all().await;
     let owner = cluster.owner().await;
     let token = owner.token().unwrap();
-    let courier = Courier::new(&cluster, &[1, 2], &token);
+    let uploader = Uploader::new(&cluster, &[1, 2], &token);
     let url = format!("{}/v1/files", cluster.url(1));
     let begin = async |bytes: usize| {
         let request = cluster.http().post(&url).bearer_auth(&token);
@@ -189,18 +189,18 @@ async fn an_upload_completes_when_one_disk_fills_up() {
     eventually("a large file is refused", async || is_disk_full(begin(25 << 20).await).await).await;
 
     let bytes = noise("halves", 4 << 20);
-    let id = courier.begin(bytes.len()).await;
-    courier.bring(&id, &bytes[..bytes.len() / 2]).await;
+    let id = uploader.begin(bytes.len()).await;
+    uploader.bring(&id, &bytes[..bytes.len() / 2]).await;
     disk.fill_up_to(RESERVE_BYTES / 4);
     seen(&owner, "the full disk is reported", |status| disk_states(status)[2] != "enough").await;
-    courier.bring(&id, &bytes).await;
-    assert!(courier.get(&id).await == bytes, "the others have it whole");
+    uploader.bring(&id, &bytes).await;
+    assert!(uploader.get(&id).await == bytes, "the others have it whole");
     disk.empty();
-    let returned = Courier::new(&cluster, &[3], &token);
+    let returned = Uploader::new(&cluster, &[3], &token);
     assert!(returned.get(&id).await == bytes, "the node has it too once there is space");
 }
 
-/// Only the leader's disk is full: another node takes over, and writes continue.
+/// Only the leader's disk has no room for writes: another node takes over, and writes continue.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_with_a_full_disk_transfers_leadership() {
     let Some(disk) = SmallDisk::mount(DISK_BYTES) else { return };
@@ -254,7 +254,7 @@ async fn a_checkpoint_failure_on_a_full_disk_is_not_fatal() {
     owner.create_channel("general", false, None).await.unwrap();
     let mut taken = 0;
     disk.fill_up_to(0);
-    let out_of_space = "no room for checkpoints";
+    let out_of_space = "no disk space for checkpoints";
     eventually("a checkpoint fails for lack of space", async || {
         let message = Outgoing {
             to: general(),

@@ -82,7 +82,7 @@ async fn a_node_that_was_down_for_long_receives_a_checkpoint_under_load() {
         send_until_purged(&owner, "between").await;
         cluster.spawn(away);
         cluster.ready(away).await;
-        assert!(cluster.said(away).contains("a checkpoint has come"));
+        assert!(cluster.said(away).contains("state transfer complete"));
         // The node counts towards the quorum: the cluster survives losing another one.
         let other = away % 3 + 1;
         cluster.kill(if other == leader { other % 3 + 1 } else { other });

@@ -7,7 +7,7 @@ use reqwest::StatusCode;
 use tempfile::TempDir;
 use tests::{
     cluster::{Cluster, eventually},
-    conversation::{Speaker, check_promises, whole_history},
+    conversation::{BackgroundSender, check_delivery_guarantees, whole_history},
 };
 
 use crate::{
@@ -45,15 +45,15 @@ impl OwnerCli {
     }
 }
 
-pub(crate) fn speakers(cluster: &Cluster, owner: &Client) -> Vec<Speaker> {
+pub(crate) fn speakers(cluster: &Cluster, owner: &Client) -> Vec<BackgroundSender> {
     let speak = |(name, ids): (&str, [u64; 3])| {
         let client = cluster.client_with(&ids, owner.token());
-        Speaker::start(client, general(), name)
+        BackgroundSender::start(client, general(), name)
     };
     [("a", [1, 2, 3]), ("b", [2, 3, 1])].into_iter().map(speak).collect()
 }
 
-pub(crate) async fn await_progress(speakers: &[Speaker]) {
+pub(crate) async fn await_progress(speakers: &[BackgroundSender]) {
     for speaker in speakers {
         speaker.goes_on(STRETCH).await;
     }
@@ -63,7 +63,7 @@ pub(crate) async fn await_progress(speakers: &[Speaker]) {
 pub(crate) async fn assert_no_send_failed(
     cluster: &Cluster,
     owner: &Client,
-    speakers: Vec<Speaker>,
+    speakers: Vec<BackgroundSender>,
 ) {
     await_progress(&speakers).await;
     let mut spoken = Vec::new();
@@ -75,7 +75,7 @@ pub(crate) async fn assert_no_send_failed(
         assert!(one.unknown.is_empty(), "every send was answered: {:?}", one.unknown);
         assert_eq!(one.unavailable, 0, "and none refused");
     }
-    check_promises(&whole_history(owner, &general()).await, &spoken);
+    check_delivery_guarantees(&whole_history(owner, &general()).await, &spoken);
 }
 
 fn part(status: &ClusterStatus, id: u64) -> Option<&str> {
@@ -123,7 +123,7 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
     assert!(cli.told(&cluster, &words).contains("node 6 is a voter"));
     assert!(cli.told(&cluster, &words).contains("node 6 is a voter"), "the command is idempotent");
     await_progress(&speakers).await;
-    assert!(cli.told(&cluster, &["cluster", "transfer", "6"]).contains("node 6 leads now"));
+    assert!(cli.told(&cluster, &["cluster", "transfer", "6"]).contains("node 6 is now the leader"));
     cluster.spawn(away);
     cluster.ready(away).await;
     seen(&owner, "all six vote", |status| {
@@ -133,7 +133,7 @@ async fn a_sixth_machine_joins_and_an_old_one_leaves_while_clients_write() {
 
     // Remove the leader itself.
     cli.told(&cluster, &["cluster", "transfer", "1"]);
-    assert!(cli.told(&cluster, &["cluster", "remove", "1"]).contains("node 1 is out"));
+    assert!(cli.told(&cluster, &["cluster", "remove", "1"]).contains("node 1 was removed"));
     assert_eq!(cluster.ended(1).await, Some(1));
     assert!(cluster.said(1).contains("this node was removed from the cluster"));
     seen(&owner, "five are left", |status| {
@@ -172,7 +172,7 @@ async fn a_wiped_voter_is_replaced_and_returns_as_a_new_store() {
         spoken.push(speaker.stop().await);
     }
     cluster.converged(&owner).await;
-    check_promises(&whole_history(&owner, &general()).await, &spoken);
+    check_delivery_guarantees(&whole_history(&owner, &general()).await, &spoken);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -184,7 +184,7 @@ async fn leadership_moves_on_request_and_no_send_fails() {
     let leader = cluster.leader(&owner).await;
     let heir = leader % 3 + 1;
     let told = cli.told(&cluster, &["cluster", "transfer", &heir.to_string()]);
-    assert!(told.contains(&format!("node {heir} leads now")), "{told}");
+    assert!(told.contains(&format!("node {heir} is now the leader")), "{told}");
     await_progress(&speakers).await;
     let told = cli.told(&cluster, &["cluster", "transfer", "-o", "json"]);
     assert!(!told.contains(&format!("\"leader\":{heir},")), "{told}");
@@ -192,7 +192,7 @@ async fn leadership_moves_on_request_and_no_send_fails() {
 
     let leader = cluster.leader(&owner).await;
     let told = cli.told(&cluster, &["cluster", "drain", &leader.to_string()]);
-    assert!(told.contains("leads no more, until `chatctl cluster drain"), "{told}");
+    assert!(told.contains("is drained until `chatctl cluster drain"), "{told}");
     assert_ne!(cluster.leader(&owner).await, leader);
     assert!(cli.told(&cluster, &["cluster", "status"]).contains("follower, drained"));
     let refused =
@@ -202,7 +202,7 @@ async fn leadership_moves_on_request_and_no_send_fails() {
     assert_ne!(cluster.leader(&owner).await, leader);
     cli.told(&cluster, &["cluster", "drain", &leader.to_string(), "--undo"]);
     let told = cli.told(&cluster, &["cluster", "transfer", &leader.to_string()]);
-    assert!(told.contains(&format!("node {leader} leads now")), "{told}");
+    assert!(told.contains(&format!("node {leader} is now the leader")), "{told}");
     let unknown = cli.run(&cluster, &["cluster", "drain", "9"]);
     assert_eq!(unknown.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&unknown.stderr).contains("not_member"));

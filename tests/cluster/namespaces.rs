@@ -21,7 +21,7 @@ use tempfile::TempDir;
 use tests::{
     cluster::{PASSWORD, eventually},
     mark::Mark,
-    needs::{Missing, leave_out, program},
+    prerequisites::{Missing, program, report_skip},
 };
 
 use crate::{CHATCTL, PROGRAMS};
@@ -45,7 +45,7 @@ struct Host {
 async fn five_hosts_are_partitioned_and_healed() {
     let network = match Network::build() {
         Ok(network) => network,
-        Err(missing) => return leave_out("five hosts in network namespaces", &missing),
+        Err(missing) => return report_skip("five hosts in network namespaces", &missing),
     };
     let dir = tempfile::tempdir().unwrap();
     let mut hosts = start_hosts(&network, &dir).await;

@@ -59,7 +59,7 @@ async fn a_cluster_without_a_quorum_reports_the_outage_and_the_missing_nodes() {
     let (out, err) = (text(&said.stdout), text(&said.stderr));
     let down = "chat is down: start node 1 or 3";
     assert!(out.contains(down) && !out.contains("survives"), "{out}");
-    assert!(err.contains(down) && err.contains("hint: chat goes on by itself then"), "{err}");
+    assert!(err.contains(down) && err.contains("hint: chat then resumes automatically"), "{err}");
     let object = run(&["cluster", "status", "-o", "json"]);
     let status: Value = serde_json::from_slice(&object.stdout).unwrap();
     assert_eq!((object.status.code(), &status["leader"]), (Some(3), &Value::Null));
@@ -67,7 +67,7 @@ async fn a_cluster_without_a_quorum_reports_the_outage_and_the_missing_nodes() {
     let doctor = run(&["doctor"]);
     assert_eq!(doctor.status.code(), Some(1));
     let out = text(&doctor.stdout);
-    assert!(out.contains(&format!("{down}; chat goes on by itself then")), "{out}");
+    assert!(out.contains(&format!("{down}; chat then resumes automatically")), "{out}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -75,7 +75,7 @@ async fn connection_errors_are_explained_immediately() {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let other = Cluster::init(PROGRAMS, 1);
     let mut clear = Cluster::init(PROGRAMS, 1);
-    clear.serve_in_clear();
+    clear.serve_plaintext();
     clear.spawn_all().await;
     let (ca, wrong) = (cluster.ca(), other.ca());
     let (ca, wrong) = (ca.to_str().unwrap(), wrong.to_str().unwrap());
@@ -85,11 +85,19 @@ async fn connection_errors_are_explained_immediately() {
     let secure = clear.url(1).replace("http://", "https://");
     let cli = BareCli::new();
     for (arguments, what, fix) in [
-        (&["--endpoint", url][..], "an authority that is not trusted here", "--ca"),
-        (&["--endpoint", url, "--ca", wrong], "an authority that is not trusted here", "--ca"),
-        (&["--endpoint", &named, "--ca", ca], "does not have this name, but", "--endpoint"),
-        (&["--endpoint", &plain], "speaks https there, not http", "https://"),
-        (&["--endpoint", &secure], "speaks http there, not https", "http://"),
+        (&["--endpoint", url][..], "an authority that is not trusted on this machine", "--ca"),
+        (
+            &["--endpoint", url, "--ca", wrong],
+            "an authority that is not trusted on this machine",
+            "--ca",
+        ),
+        (
+            &["--endpoint", &named, "--ca", ca],
+            "is not valid for this host name, only for",
+            "--endpoint",
+        ),
+        (&["--endpoint", &plain], "this port uses https, not http", "https://"),
+        (&["--endpoint", &secure], "this port uses http, not https", "http://"),
     ] {
         for command in [&["login", "owner"][..], &["doctor"]] {
             let begun = Instant::now();

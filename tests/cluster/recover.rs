@@ -11,7 +11,7 @@ use chatctl::{Client, Message, Outgoing};
 use serde_json::Value;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
-    conversation::{Speaker, Spoken, check_promises, whole_history},
+    conversation::{BackgroundSender, SentMessages, check_delivery_guarantees, whole_history},
 };
 
 use crate::{
@@ -52,14 +52,14 @@ async fn signed_in(cluster: &Cluster, name: &str) -> Client {
 }
 
 /// Fills three nodes with a conversation. Returns it with the writers' acknowledgements.
-async fn three_that_talked(cluster: &Cluster) -> (Vec<Message>, Vec<Spoken>) {
+async fn three_that_talked(cluster: &Cluster) -> (Vec<Message>, Vec<SentMessages>) {
     let owner = set_up_channel(cluster).await;
     cluster.client(&[2]).register("bob", PASSWORD, None).await.unwrap();
-    let speakers: Vec<Speaker> = ["a", "b"]
+    let speakers: Vec<BackgroundSender> = ["a", "b"]
         .into_iter()
         .map(|name| {
             let client = cluster.client_with(&cluster.ids(), owner.token());
-            Speaker::start(client, general(), &format!("{name} {}", "x".repeat(4000)))
+            BackgroundSender::start(client, general(), &format!("{name} {}", "x".repeat(4000)))
         })
         .collect();
     await_progress(&speakers).await;
@@ -98,7 +98,7 @@ async fn the_disk_of_one_of_three_becomes_a_cluster_that_grows_again() {
     let owner = signed_in(&new, "owner").await;
     let history = whole_history(&owner, &general()).await;
     assert_eq!(history, before, "ids, sequence numbers, times and bodies are unchanged");
-    check_promises(&history, &spoken);
+    check_delivery_guarantees(&history, &spoken);
     assert_eq!(signed_in(&new, "bob").await.me().await.unwrap().name, "bob");
 
     for _ in 0..2 {
@@ -109,7 +109,8 @@ async fn the_disk_of_one_of_three_becomes_a_cluster_that_grows_again() {
         new.ready(id).await;
     }
     seen(&owner, "three nodes vote", |status| status.mode == "majority").await;
-    let speaker = Speaker::start(new.client_with(&[3, 2, 1], owner.token()), general(), "new");
+    let speaker =
+        BackgroundSender::start(new.client_with(&[3, 2, 1], owner.token()), general(), "new");
     speaker.goes_on(10).await;
     new.converged(&owner).await;
     left_behind(&mut old, &mut new, &owner).await;

@@ -16,7 +16,7 @@ use chat::Body;
 use serde_json::Value;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
-    courier::{Courier, noise},
+    uploader::{Uploader, noise},
 };
 use wal::{EntryKind, RealIo};
 
@@ -168,10 +168,10 @@ async fn a_released_data_directory_opens_intact_and_continues() {
     let last = then.iter().rfind(|seen| seen.message["conversation"] == "#general").unwrap();
     let sent = cli.told("bob", "", &["send", "#general", "and on it goes"]).remove(0);
     assert_eq!(sent["seq"].as_u64(), last.message["seq"].as_u64().map(|seq| seq + 1));
-    let courier = Courier::new(&cluster, &[1], &client.token().unwrap());
+    let uploader = Uploader::new(&cluster, &[1], &client.token().unwrap());
     let bytes = noise("what did not exist then", 100_000);
-    let file = courier.send(&bytes).await;
-    courier.post("#general", "", &[&file]).await;
+    let file = uploader.send(&bytes).await;
+    uploader.post("#general", "", &[&file]).await;
 
     assert_eq!(cluster.terminate(1).await, Some(0));
     cluster.spawn_all().await;
@@ -180,7 +180,7 @@ async fn a_released_data_directory_opens_intact_and_continues() {
     let read = cli.told("ann", "", &["read", "#general", "--limit", "2"]);
     assert_eq!(read[0]["text"], "and on it goes");
     assert_eq!(read[1]["files"][0]["id"], file);
-    assert!(courier.get(&file).await == bytes, "the file is whole");
+    assert!(uploader.get(&file).await == bytes, "the file is whole");
     assert_clean_log(&cluster);
 }
 

@@ -5,7 +5,7 @@ use std::{fs, process::Command};
 
 use tests::{
     cluster::{Cluster, eventually},
-    conversation::{Speaker, check_promises, whole_history},
+    conversation::{BackgroundSender, check_delivery_guarantees, whole_history},
 };
 
 use crate::PROGRAMS;
@@ -19,7 +19,7 @@ async fn a_stopped_leader_transfers_leadership_and_no_send_fails() {
     let leader = cluster.leader(&owner).await;
     let others: Vec<u64> = cluster.ids().into_iter().filter(|id| *id != leader).collect();
     let client = cluster.client_with(&others, owner.token());
-    let speaker = Speaker::start(client, "#general".parse().unwrap(), "s");
+    let speaker = BackgroundSender::start(client, "#general".parse().unwrap(), "s");
     speaker.goes_on(30).await;
     assert_eq!(cluster.terminate(leader).await, Some(0), "a clean exit");
     speaker.goes_on(30).await;
@@ -30,7 +30,7 @@ async fn a_stopped_leader_transfers_leadership_and_no_send_fails() {
     let spoken = speaker.stop().await;
     assert!(spoken.unknown.is_empty(), "every send was answered: {:?}", spoken.unknown);
     cluster.converged(&owner).await;
-    check_promises(&whole_history(&owner, &general).await, &[spoken]);
+    check_delivery_guarantees(&whole_history(&owner, &general).await, &[spoken]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -12,7 +12,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
-    conversation::{Speaker, check_promises, whole_history},
+    conversation::{BackgroundSender, check_delivery_guarantees, whole_history},
 };
 
 use crate::{
@@ -182,7 +182,7 @@ async fn after_the_survivor_is_killed_the_status_names_it() {
 struct Survivor {
     cluster: Cluster,
     owner: Client,
-    speaker: Speaker,
+    speaker: BackgroundSender,
     lost: Vec<u64>,
     id: u64,
 }
@@ -194,8 +194,11 @@ impl Survivor {
         cluster.spawn_all().await;
         let owner = set_up_channel(&cluster).await;
         // The corruption helpers look for this prefix.
-        let speaker =
-            Speaker::start(cluster.client_with(&cluster.ids(), owner.token()), general(), "rot");
+        let speaker = BackgroundSender::start(
+            cluster.client_with(&cluster.ids(), owner.token()),
+            general(),
+            "rot",
+        );
         speaker.goes_on(STRETCH).await;
         let mut lost = Vec::new();
         for _ in 0..2 {
@@ -224,7 +227,7 @@ impl Survivor {
         for id in cluster.ids() {
             let reader = cluster.client_with(&[id], owner.token());
             let history = whole_history(&reader, &general()).await;
-            check_promises(&history, std::slice::from_ref(&spoken));
+            check_delivery_guarantees(&history, std::slice::from_ref(&spoken));
         }
     }
 }
@@ -251,7 +254,8 @@ async fn corruption_on_the_sole_voter_is_repaired_from_former_voters() {
     for lost in all.lost.clone() {
         cluster.spawn(lost);
     }
-    eventually("the log is repaired", async || cluster.said(id).contains("the log is whole")).await;
+    eventually("the log is repaired", async || cluster.said(id).contains("the log is repaired"))
+        .await;
     all.assert_recovers().await;
 }
 

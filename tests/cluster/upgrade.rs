@@ -56,7 +56,7 @@ async fn the_level_rises_when_the_last_node_runs_the_next_build_and_no_send_fail
     cluster.spawn(late);
     assert_eq!(cluster.ended(late).await, Some(1), "a build too old stops");
     let said = cluster.said(late);
-    let reason = "the cluster went on to feature level 2, and this version understands only 1: nothing \
+    let reason = "the cluster is at feature level 2, but this version supports only 1: nothing \
                   was changed; run the version that the other nodes run";
     assert!(said.contains(reason), "{said}");
     cluster.install(late, NEW);

@@ -12,20 +12,20 @@ use serde_json::Value;
 use tests::{
     browser::node_script,
     cluster::Cluster,
-    courier::{Courier, noise},
-    needs::{leave_out, program},
     nginx::Nginx,
+    prerequisites::{program, report_skip},
+    uploader::{Uploader, noise},
 };
 use uuid::Uuid;
 
 use crate::{PROGRAMS, chatctl_of};
 
-async fn start() -> (Cluster, Client, Courier) {
+async fn start() -> (Cluster, Client, Uploader) {
     let cluster = Cluster::start(PROGRAMS, 1).await;
     let owner = cluster.owner().await;
     owner.create_channel("general", false, None).await.unwrap();
-    let courier = Courier::new(&cluster, &[1], &owner.token().unwrap());
-    (cluster, owner, courier)
+    let uploader = Uploader::new(&cluster, &[1], &owner.token().unwrap());
+    (cluster, owner, uploader)
 }
 
 fn json_of(output: &Output) -> Value {
@@ -37,7 +37,7 @@ fn json_of(output: &Output) -> Value {
 async fn tus_js_client_stores_the_right_bytes_or_fails() {
     let mut script = match node_script("tus.mjs").await {
         Ok(script) => script,
-        Err(missing) => return leave_out("uploads with tus-js-client", &missing),
+        Err(missing) => return report_skip("uploads with tus-js-client", &missing),
     };
     let (cluster, owner, _) = start().await;
     script.arg(cluster.url(1)).env("NODE_EXTRA_CA_CERTS", cluster.ca());
@@ -49,7 +49,7 @@ async fn tus_js_client_stores_the_right_bytes_or_fails() {
 async fn curl_uploads_the_right_bytes_and_saves_them_under_their_name() {
     let curl = match program("curl", "curl") {
         Ok(curl) => curl,
-        Err(missing) => return leave_out("uploads with curl", &missing),
+        Err(missing) => return report_skip("uploads with curl", &missing),
     };
     let (cluster, owner, _) = start().await;
     let directory = tempfile::tempdir().unwrap();
@@ -83,7 +83,7 @@ async fn curl_uploads_the_right_bytes_and_saves_them_under_their_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_client_library_shrinks_its_chunks_to_the_limit_of_a_proxy() {
-    let (cluster, owner, courier) = start().await;
+    let (cluster, owner, uploader) = start().await;
     let bytes = noise("large", 1_200_000);
     let mut file = tempfile::tempfile().unwrap();
     file.write_all(&bytes).unwrap();
@@ -96,7 +96,7 @@ async fn the_client_library_shrinks_its_chunks_to_the_limit_of_a_proxy() {
         let about = ("large.bin", "application/octet-stream");
         let uploaded = client.upload(&file, about, Uuid::now_v7(), drop).await;
         if fits {
-            assert!(courier.get(&uploaded.unwrap().id.to_string()).await == bytes, "{limit}");
+            assert!(uploader.get(&uploaded.unwrap().id.to_string()).await == bytes, "{limit}");
         } else {
             assert_eq!(uploaded.unwrap_err().code(), "http_413");
         }
@@ -105,7 +105,7 @@ async fn the_client_library_shrinks_its_chunks_to_the_limit_of_a_proxy() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chatctl_sends_exactly_what_it_reads_and_warns_of_a_location() {
-    let (cluster, owner, courier) = start().await;
+    let (cluster, owner, uploader) = start().await;
     let home = tempfile::tempdir().unwrap();
     let chatctl = |arguments: &[&str], stdin: &[u8]| {
         let mut command = chatctl_of(home.path(), &cluster, &[1]);
@@ -127,7 +127,7 @@ async fn chatctl_sends_exactly_what_it_reads_and_warns_of_a_location() {
         let output =
             chatctl(&["send", "#general", "--file", path], if is_pipe { &piped } else { b"" });
         let id = json_of(&output)["files"][0]["id"].clone();
-        assert!(courier.get(id.as_str().unwrap()).await == expected, "{path}");
+        assert!(uploader.get(id.as_str().unwrap()).await == expected, "{path}");
         assert_eq!(has_warning(&output), path == gps, "{output:?}");
     }
     for arguments in [&["account", "picture", &gps][..], &["emoji", "add", "home", &gps]] {
@@ -138,5 +138,5 @@ async fn chatctl_sends_exactly_what_it_reads_and_warns_of_a_location() {
 
     let (file, id) = (File::open("/proc/version").unwrap(), Uuid::now_v7());
     let uploaded = owner.upload(&file, ("version", "text/plain"), id, drop).await.unwrap();
-    assert_eq!(courier.get(&uploaded.id.to_string()).await, fs::read("/proc/version").unwrap());
+    assert_eq!(uploader.get(&uploaded.id.to_string()).await, fs::read("/proc/version").unwrap());
 }

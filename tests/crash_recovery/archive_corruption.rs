@@ -65,7 +65,7 @@ type SectorFault = (&'static str, fn(&SimDisk, &str, u64));
 const SECTOR_FAULTS: [SectorFault; 5] = [
     ("corrupt", |disk, name, sector| disk.corrupt(name, sector * 512 + sector * 37 % 512, 4)),
     ("zeroed", |disk, name, sector| disk.zero_sector(name, sector)),
-    ("unreadable", |disk, name, sector| disk.spoil_sector(name, sector)),
+    ("unreadable", |disk, name, sector| disk.make_sector_unreadable(name, sector)),
     ("of another place", |disk, name, sector| disk.misdirect((name, sector + 1), (name, sector))),
     ("gone back", |disk, name, sector| disk.revert_sector(name, sector)),
 ];

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tests::{fuzz::put_right, sim::disk::SimDisk};
+use tests::{fuzz::fix_checksums, sim::disk::SimDisk};
 use wal::{
     Archive, CheckpointId, Entry, EntryKind, Error, IndexSet, Log, Op, Options, RetainFilter,
 };
@@ -77,7 +77,7 @@ fn a_golden_archive_of_a_later_version_is_refused() {
             let mut bytes = vec![0; if slots == 2 { 65_536 } else { 64 }];
             file.read_at(&mut bytes, slot * 65_536).unwrap();
             bytes[8..10].copy_from_slice(&2_u16.to_le_bytes());
-            put_right(&name, &[], slot * 65_536, &mut bytes);
+            fix_checksums(&name, &[], slot * 65_536, &mut bytes);
             if slots == 1 {
                 let crc = crc32fast::hash(&bytes[..60]);
                 bytes[60..].copy_from_slice(&crc.to_le_bytes());

@@ -105,7 +105,7 @@ fn a_full_disk_of_any_size_loses_nothing() {
     let (mut refused, mut served) = (0, 0);
     for kib in (136..1000).step_by(12) {
         let (disk, mut model) = (SimDisk::new(kib), Model::new());
-        disk.set_room(Some(kib * 1024));
+        disk.set_capacity(Some(kib * 1024));
         match live(&disk, &mut model, 5) {
             Ok(()) => served += 1,
             Err(error) => {
@@ -120,7 +120,7 @@ fn a_full_disk_of_any_size_loses_nothing() {
             model.recover(Contents::of(&log, &recovery));
         }
         disk.crash();
-        disk.set_room(None);
+        disk.set_capacity(None);
         let (mut log, recovery) = open(&disk, &options()).unwrap();
         model.recover(Contents::of(&log, &recovery));
         work_on(&mut log, &mut model);

@@ -164,7 +164,7 @@ fn log_continues_without_space_for_a_spare() {
     let disk = SimDisk::new(6);
     let (mut log, _) = open(&disk, &small()).unwrap();
     // Manifest, vote file, one segment, and not enough for another.
-    disk.set_room(Some((128 + 8 + 64 + 32) * 1024));
+    disk.set_capacity(Some((128 + 8 + 64 + 32) * 1024));
     log.upkeep().unwrap();
     let mut durable = 0;
     let error = loop {
@@ -183,7 +183,7 @@ fn log_continues_without_space_for_a_spare() {
     assert_eq!(recovery.last.0, durable);
     drop(log);
     disk.crash();
-    disk.set_room(None);
+    disk.set_capacity(None);
     let (mut log, _) = open(&disk, &small()).unwrap();
     log.stage(1, entry(durable + 1, 1000));
     log.write().unwrap();

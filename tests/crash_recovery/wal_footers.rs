@@ -155,7 +155,7 @@ fn a_footer_needs_no_space() {
         log.write().unwrap();
         log.sync().unwrap();
     }
-    disk.set_room(Some(0));
+    disk.set_capacity(Some(0));
     log.upkeep().unwrap();
     log.close().unwrap();
     disk.crash();

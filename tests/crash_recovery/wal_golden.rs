@@ -5,7 +5,7 @@
 
 use std::{fmt::Write as _, fs, path::PathBuf, sync::Arc};
 
-use tests::{fuzz::put_right, sim::disk::SimDisk};
+use tests::{fuzz::fix_checksums, sim::disk::SimDisk};
 use wal::{Entry, EntryKind, Error, HardState, Identity, Log, Op, Options, TailVerdict, Vote};
 
 use crate::archive_golden;
@@ -308,7 +308,7 @@ fn golden_bytes_of_a_later_version_are_refused() {
         file.read_at(&mut header, 0).unwrap();
         file.read_at(&mut bytes, at).unwrap();
         bytes[8..10].copy_from_slice(&2_u16.to_le_bytes());
-        put_right(name, &header, at, &mut bytes);
+        fix_checksums(name, &header, at, &mut bytes);
         file.write_at(&bytes, at).unwrap();
         file.sync_data().unwrap();
         let error = open(&disk).unwrap_err();

@@ -257,7 +257,7 @@ fn recovery_needs_no_space() {
         }
         drop(log);
         disk.crash();
-        disk.set_room(Some(0));
+        disk.set_capacity(Some(0));
         let recorder = Recorder::new(disk.io(), Protocol::default());
         let (_log, contents) = open(&recorder, &small()).unwrap();
         assert!(contents.entries.len() >= 7);

@@ -20,7 +20,7 @@ const SECTOR_FAULTS: [SectorFault; 4] = [
     ("zeroed", |disk, name, sector| disk.zero_sector(name, sector)),
     ("corrupt", |disk, name, sector| disk.corrupt(name, sector * 512 + 40, 1)),
     ("gone back", |disk, name, sector| disk.revert_sector(name, sector)),
-    ("unreadable", |disk, name, sector| disk.spoil_sector(name, sector)),
+    ("unreadable", |disk, name, sector| disk.make_sector_unreadable(name, sector)),
 ];
 
 /// Both slots of each file hold one state.
@@ -130,7 +130,7 @@ const LOSSES: [Loss; 3] = [
     }),
     ("cannot be read", |disk, name| {
         for sector in disk.used_sectors(name) {
-            disk.spoil_sector(name, sector);
+            disk.make_sector_unreadable(name, sector);
         }
     }),
 ];

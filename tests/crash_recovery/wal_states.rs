@@ -17,8 +17,8 @@ fn every_crash_state_is_recovered_or_reported() {
     for verdict in [
         "clean end",
         "refused: damaged",
-        "stopped in order",
-        "torn, and cut",
+        "clean shutdown",
+        "torn tail truncated",
         "... without its beginning",
     ] {
         assert!(verdicts.get(verdict).is_some_and(|&count| count > 20), "{verdict}: {verdicts:?}");

@@ -99,7 +99,7 @@ impl Log<'_> {
             assert_eq!(touched, None, "{fault}: after it failed");
         }
         let found = find(self.dir, &plan.options, false).unwrap();
-        watch.judge(&found).unwrap();
+        watch.verify(&found).unwrap();
         let again = find(self.dir, &plan.options, false).unwrap();
         assert_eq!(again.contents, found.contents, "{fault}");
         self.contents = found.contents;

@@ -30,7 +30,7 @@ use tokio::{
 
 use crate::{
     cluster::{Cluster, PASSWORD, TEAM},
-    needs::{Missing, leave_out, program},
+    prerequisites::{Missing, program, report_skip},
 };
 
 /// A script that has not ended after this time fails the test.
@@ -60,7 +60,7 @@ enum ScriptRequest {
 /// When they cannot run and skipping is forbidden.
 pub async fn can_play() -> bool {
     let stage = tools().await;
-    stage.map_err(|missing| leave_out("browser tests", &missing)).is_ok()
+    stage.map_err(|missing| report_skip("browser tests", &missing)).is_ok()
 }
 
 /// Runs `scenario` against a running cluster and returns its result.
@@ -95,7 +95,7 @@ pub async fn play(cluster: &mut Cluster, scenario: &str, settings: Value) -> Val
 pub async fn unit_tests() {
     let node = match program("node", "nodejs") {
         Ok(node) => node,
-        Err(missing) => return leave_out("web client unit tests", &missing),
+        Err(missing) => return report_skip("web client unit tests", &missing),
     };
     let mut tests: Vec<PathBuf> = fs::read_dir(Path::new(DIR).join("unit"))
         .expect("the unit tests can be listed")
@@ -115,7 +115,7 @@ pub async fn can_name() -> bool {
     let can = output.is_ok_and(|output| output.status.success());
     if !can {
         let missing = Missing::right("nothing may be mounted here");
-        leave_out("one name for several nodes", &missing);
+        report_skip("one name for several nodes", &missing);
     }
     can
 }

@@ -27,7 +27,7 @@ use self::{
 use crate::{
     cluster::{Cluster, Programs, eventually},
     conversation::whole_history,
-    needs::{Missing, leave_out},
+    prerequisites::{Missing, report_skip},
     trace::can_trace,
 };
 
@@ -106,7 +106,7 @@ fn possible() -> Vec<Kind> {
     let (has_clocks, can_trace, has_network) =
         (Cluster::has_clocks(), can_trace(), Network::is_there());
     if !has_network {
-        leave_out(
+        report_skip(
             "partitions and lost packets",
             &Missing::right("this run has no network of its own"),
         );

@@ -207,7 +207,7 @@ impl Cluster {
     ///
     /// # Panics
     /// When a node's configuration cannot be rewritten.
-    pub fn serve_in_clear(&mut self) {
+    pub fn serve_plaintext(&mut self) {
         for id in self.ids() {
             let file = self.node_dir(id).join("node.toml");
             let text = fs::read_to_string(&file).expect("a configuration");

@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 
 /// The messages that one sender sent, in order.
 #[derive(Clone, Debug, Default)]
-pub struct Spoken {
+pub struct SentMessages {
     /// Acknowledged: must be there, once, in this order.
     pub acknowledged: Vec<Message>,
     /// Outcome unknown: may be there, once.
@@ -24,13 +24,13 @@ pub struct Spoken {
 
 /// A background client that sends messages sequentially until it is stopped.
 #[derive(Debug)]
-pub struct Speaker {
-    task: JoinHandle<Spoken>,
+pub struct BackgroundSender {
+    task: JoinHandle<SentMessages>,
     stop: Arc<AtomicBool>,
     acknowledged: Arc<AtomicUsize>,
 }
 
-impl Speaker {
+impl BackgroundSender {
     /// Starts sending to `target`. Every message body starts with `name`.
     #[must_use]
     pub fn start(client: Client, target: Target, name: &str) -> Self {
@@ -65,7 +65,7 @@ impl Speaker {
     ///
     /// # Panics
     /// When a send was rejected.
-    pub async fn stop(self) -> Spoken {
+    pub async fn stop(self) -> SentMessages {
         self.stop.store(true, Ordering::Relaxed);
         self.task.await.expect("the speaker was never refused")
     }
@@ -80,8 +80,8 @@ struct Speech {
 }
 
 impl Speech {
-    async fn speak(self) -> Spoken {
-        let mut spoken = Spoken::default();
+    async fn speak(self) -> SentMessages {
+        let mut spoken = SentMessages::default();
         for number in 0.. {
             if self.stop.load(Ordering::Relaxed) {
                 break;
@@ -131,7 +131,7 @@ pub async fn whole_history(client: &Client, target: &Target) -> Vec<Message> {
 ///
 /// # Panics
 /// When one of these does not hold.
-pub fn check_promises(history: &[Message], speakers: &[Spoken]) {
+pub fn check_delivery_guarantees(history: &[Message], speakers: &[SentMessages]) {
     for (place, message) in history.iter().enumerate() {
         assert_eq!(message.seq, place as u64 + 1, "seq is gapless");
     }

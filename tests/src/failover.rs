@@ -15,7 +15,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use crate::{
     cluster::{Cluster, Programs, eventually},
-    conversation::{Spoken, check_promises, whole_history},
+    conversation::{SentMessages, check_delivery_guarantees, whole_history},
 };
 
 /// The wait of one node's client.
@@ -29,16 +29,16 @@ pub struct Wait {
 
 /// A cluster with one sending client per node.
 #[derive(Debug)]
-pub struct Talk {
+pub struct FailoverTest {
     /// The nodes.
     pub cluster: Cluster,
     owner: Client,
     general: Target,
     rounds: usize,
-    spoken: Vec<Spoken>,
+    spoken: Vec<SentMessages>,
 }
 
-impl Talk {
+impl FailoverTest {
     /// Start a cluster with a channel to talk in.
     ///
     /// # Panics
@@ -98,11 +98,12 @@ impl Talk {
                 let span = start.elapsed();
                 (
                     Wait { node, span },
-                    Spoken { acknowledged: vec![before, after], ..Spoken::default() },
+                    SentMessages { acknowledged: vec![before, after], ..SentMessages::default() },
                 )
             });
         }
-        let (waits, spoken): (Vec<Wait>, Vec<Spoken>) = sends.join_all().await.into_iter().unzip();
+        let (waits, spoken): (Vec<Wait>, Vec<SentMessages>) =
+            sends.join_all().await.into_iter().unzip();
         self.spoken.extend(spoken);
         waits
     }
@@ -135,7 +136,7 @@ impl Talk {
     }
 
     /// Restarts these nodes and waits until all nodes converge.
-    pub async fn mend(&mut self, victims: &[u64]) {
+    pub async fn restart_nodes(&mut self, victims: &[u64]) {
         for node in victims {
             self.cluster.spawn(*node);
         }
@@ -163,7 +164,7 @@ impl Talk {
     /// Checks that every acknowledged message is present once and in order. Returns the number of messages.
     pub async fn check(self) -> usize {
         let history = whole_history(&self.owner, &self.general).await;
-        check_promises(&history, &self.spoken);
+        check_delivery_guarantees(&history, &self.spoken);
         history.len()
     }
 
@@ -182,7 +183,7 @@ impl Talk {
         let round = self.rounds;
         let (ends, times) = (Arc::clone(&stop), Arc::clone(&acknowledged));
         let task = tokio::spawn(async move {
-            let mut spoken = Spoken::default();
+            let mut spoken = SentMessages::default();
             while !ends.load(Ordering::Relaxed) {
                 let text = format!("{round} of {node}: {}", spoken.acknowledged.len());
                 let message = say(&client, &general, text).await.expect("no send fails");
@@ -197,7 +198,7 @@ impl Talk {
 
 /// A client that sends one message after the other.
 struct Talker {
-    task: JoinHandle<Spoken>,
+    task: JoinHandle<SentMessages>,
     stop: Arc<AtomicBool>,
     /// When each was acknowledged.
     acknowledged: Arc<Mutex<Vec<Instant>>>,
@@ -214,7 +215,7 @@ impl Talker {
         .await;
     }
 
-    async fn stop(self) -> (Spoken, Vec<Instant>) {
+    async fn stop(self) -> (SentMessages, Vec<Instant>) {
         self.stop.store(true, Ordering::Relaxed);
         let spoken = self.task.await.expect("no send failed");
         let times = std::mem::take(&mut *lock(&self.acknowledged));

@@ -15,7 +15,7 @@ mod parsers;
 mod wal_files;
 mod wal_ops;
 
-pub use self::{checksums::put_right, mutate::mutate};
+pub use self::{checksums::fix_checksums, mutate::mutate};
 use crate::crash::Allocations;
 
 /// One target.

@@ -132,7 +132,7 @@ impl History {
         let found = find(&self.dir, &plan.options, false).map_err(named)?;
         let acknowledged = watch.acknowledged();
         let phase = watch.phase();
-        let beyond = watch.judge(&found).map_err(named)?;
+        let beyond = watch.verify(&found).map_err(named)?;
         let again = find(&self.dir, &plan.options, rng.chance(250)).map_err(named)?;
         if again.contents != found.contents {
             return Err(named("opened twice, it is not the same".to_owned()));

@@ -9,8 +9,6 @@ pub mod cluster;
 #[cfg(feature = "processes")]
 pub mod conversation;
 #[cfg(feature = "processes")]
-pub mod courier;
-#[cfg(feature = "processes")]
 pub mod failover;
 pub mod fuzz;
 pub mod kill9;
@@ -19,10 +17,12 @@ pub mod kill_on_exit;
 pub mod line_gateway;
 pub mod mark;
 pub mod mutation;
-pub mod needs;
 #[cfg(feature = "processes")]
 pub mod nginx;
+pub mod prerequisites;
 pub mod small_disk;
 pub mod trace;
+#[cfg(feature = "processes")]
+pub mod uploader;
 
 pub use simulator::{crash, model, sim};

@@ -21,7 +21,10 @@ use node::{
     FileError, NodeError,
     config::Config,
     genesis::token_hash,
-    service::{Call, Caller, Draft, Gateway, GatewayError, Happened, Refusal, Service, Told},
+    service::{
+        Caller, ClientEvent, Delivery, Draft, Gateway, GatewayError, RequestContext, Service,
+        ServiceError,
+    },
 };
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, BufStream, Lines},
@@ -92,7 +95,7 @@ impl Gateway for LineGateway {
 /// One connection.
 struct Client {
     service: Service,
-    call: Call,
+    call: RequestContext,
     from: IpAddr,
     caller: Option<Caller>,
     patience: Duration,
@@ -114,7 +117,7 @@ impl Client {
         Ok(())
     }
 
-    async fn answer(&mut self, words: &[&str]) -> Result<String, Refusal> {
+    async fn answer(&mut self, words: &[&str]) -> Result<String, ServiceError> {
         let Self { call, from, .. } = self;
         let request = self.service.request_id()?;
         let opened = match *words {
@@ -139,7 +142,7 @@ impl Client {
     }
 
     /// Handles the requests that need a session.
-    async fn act(&self, words: &[&str], request: RequestId) -> Result<String, Refusal> {
+    async fn act(&self, words: &[&str], request: RequestId) -> Result<String, ServiceError> {
         let caller = self.caller.ok_or(chat::Rejection::SessionEnded)?;
         match *words {
             ["logout"] => self.call.end_session(caller, request, caller.session).await?,
@@ -158,7 +161,7 @@ impl Client {
     }
 
     async fn follow(self, after: Option<u64>, lines: &mut Wire) -> io::Result<()> {
-        let refused = |refusal: Refusal| format!("refused\t{}", refusal.code);
+        let refused = |refusal: ServiceError| format!("refused\t{}", refusal.code);
         let Some(caller) = self.caller else { return write(lines, "refused\tsession_ended").await };
         let mut following = match self.call.follow(caller, after).await {
             Ok(following) => following,
@@ -170,7 +173,7 @@ impl Client {
                 Err(refusal) => return write(lines, &refused(refusal)).await,
             };
             for (index, told) in told {
-                if let Told::Happened { what: Happened::Message(message), .. } = told {
+                if let Delivery::ClientEvent { what: ClientEvent::Message(message), .. } = told {
                     let text = message.content.map(|content| content.text).unwrap_or_default();
                     let (conversation, author) = (message.conversation, message.author);
                     write(lines, &format!("{index}\t{conversation}\t{author}\t{text}")).await?;

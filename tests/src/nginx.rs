@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use crate::{
     cluster::{Cluster, free_ports},
     kill_on_exit,
-    needs::{leave_out, program},
+    prerequisites::{program, report_skip},
 };
 
 /// The time that nginx may take to start.
@@ -36,7 +36,7 @@ impl Nginx {
         let programs = program("nginx", "nginx")
             .and_then(|nginx| Ok((nginx, program("setpriv", "util-linux")?)));
         let (nginx, setpriv) =
-            programs.map_err(|missing| leave_out("uploads through nginx", &missing)).ok()?;
+            programs.map_err(|missing| report_skip("uploads through nginx", &missing)).ok()?;
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = |name: &str| directory.path().join(name);
         let port = free_ports(1)[0] + 1;

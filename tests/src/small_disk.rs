@@ -13,7 +13,7 @@ use std::{
 use rustix::fs::statvfs;
 use tempfile::TempDir;
 
-use crate::needs::{Missing, leave_out, program};
+use crate::prerequisites::{Missing, program, report_skip};
 
 /// A file system of its own.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ impl SmallDisk {
     #[must_use]
     pub fn mount(bytes: u64) -> Option<Self> {
         let disk = Self::mounted(bytes);
-        disk.map_err(|missing| leave_out("disk-full and corruption tests", &missing)).ok()
+        disk.map_err(|missing| report_skip("disk-full and corruption tests", &missing)).ok()
     }
 
     fn mounted(bytes: u64) -> Result<Self, Missing> {

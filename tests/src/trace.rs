@@ -9,7 +9,7 @@ use std::{
 
 use tempfile::TempDir;
 
-use crate::needs::{Missing, leave_out, program};
+use crate::prerequisites::{Missing, program, report_skip};
 
 /// The calls that change a file or make it durable.
 const CALLS: &str = "pwrite64,pwritev2,fdatasync,fsync,write";
@@ -44,7 +44,7 @@ pub fn can_trace() -> bool {
         let can = strace.status().is_ok_and(|status| status.success());
         can.then_some(()).ok_or_else(|| Missing::right("strace may trace no process here"))
     });
-    can.map_err(|missing| leave_out("syscall fault injection", &missing)).is_ok()
+    can.map_err(|missing| report_skip("syscall fault injection", &missing)).is_ok()
 }
 
 impl Trace {

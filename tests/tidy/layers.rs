@@ -8,8 +8,8 @@ use super::{all_sources, sources};
 const LAYERS: [&[&str]; 16] = [
     &["main", "lib"],
     &["program"],
-    &["recover", "run", "small_log"],
-    &["dev", "docs", "install", "issue", "offline", "restore"],
+    &["recover", "run", "test_log"],
+    &["dev", "man", "install", "certs_command", "wal_command", "restore"],
     &["init"],
     &["args", "certs", "output", "systemd", "telemetry"],
     &["error", "fork_marker"],
@@ -20,8 +20,8 @@ const LAYERS: [&[&str]; 16] = [
     &["history"],
     &["metrics"],
     &["peers"],
-    &["alive", "backup", "durable", "genesis", "memory"],
-    &["allocator", "called", "clock", "config", "errors", "level", "pem"],
+    &["liveness_lock", "backup", "durable_fs", "genesis", "peer_watermarks"],
+    &["allocator", "program_name", "clock", "config", "file_error", "feature_level", "pem"],
 ];
 
 /// Returns every path under `root` that a source names, with groups expanded: `a::{b, c::d}` gives `a::b` and

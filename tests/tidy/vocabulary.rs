@@ -18,8 +18,12 @@ const BANNED: [(&str, &str); 12] = [
     ("what always holds", "invariants"),
 ];
 
+/// Released keys and function names that contain a banned word, and cannot change.
+const FROZEN: [&str; 3] = ["\"folder\"", "\"mend\"", "put_back"];
+
 /// Returns the banned entries in a line. Parts of snake-case names count as words.
 fn banned_in(line: &str) -> Vec<(&'static str, &'static str)> {
+    let line = FROZEN.iter().fold(line.to_owned(), |line, name| line.replace(name, ""));
     let words = line.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " ");
     let words = format!(" {words} ");
     BANNED.into_iter().filter(|(word, _)| words.contains(&format!(" {word} "))).collect()

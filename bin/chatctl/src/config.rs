@@ -164,7 +164,7 @@ fn read(path: &Path, must_exist: bool) -> Result<Raw, ClientError> {
         let line = text.lines().nth(before.matches('\n').count());
         ClientError::usage_hint(
             format!("configuration {}: {}", path.display(), error.to_string().trim_end()),
-            line.and_then(plain::odd_sign).unwrap_or_else(|| ALLOWED.to_owned()),
+            line.and_then(plain::typographic_character).unwrap_or_else(|| ALLOWED.to_owned()),
         )
     })
 }

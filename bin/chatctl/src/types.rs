@@ -70,7 +70,7 @@ impl FromStr for Target {
 /// Validates a name and converts it to lowercase.
 pub(crate) fn checked_name(name: &str) -> Result<String, ClientError> {
     chat::limits::name(name).map_err(|_invalid| {
-        let place = chat::plain::not_of_name(name).map_or(String::new(), |it| format!(": {it}"));
+        let place = chat::plain::invalid_name_character(name).map_or(String::new(), |it| format!(": {it}"));
         ClientError::usage_hint(
             format!("{name:?} is not a valid name{place}"),
             "a name is 1 to 32 letters (a-z), digits, dots, underscores or hyphens, and starts with a letter \

@@ -183,10 +183,10 @@ impl Clock {
     pub(crate) fn look(&self) {
         let mut known = self.known();
         let right_us = known.right_us();
-        let leapt_us = known.wall.leapt_us();
-        if leapt_us.is_some() != known.has_leapt {
-            known.has_leapt = leapt_us.is_some();
-            match leapt_us {
+        let jump_us = known.wall.jump_us();
+        if jump_us.is_some() != known.has_leapt {
+            known.has_leapt = jump_us.is_some();
+            match jump_us {
                 Some(us) => tracing::warn!(
                     seconds = us / 1_000_000,
                     "this host's clock jumped: the new time is used once it has been stable for 30 seconds"

@@ -43,7 +43,7 @@ use self::{
     children::Children,
     status::{ClusterView, StatusReport},
 };
-use crate::{NodeError, args::DevArgs, errors::chain, output::say};
+use crate::{NodeError, args::DevArgs, file_error::chain, output::say};
 
 /// The environment variable that holds the parent's process id.
 const PARENT_VARIABLE: &str = "HOLDFAST_DEV_PARENT";

@@ -16,25 +16,25 @@
 
 mod checkpoint;
 mod commit_notify;
-pub(crate) mod damage;
+pub(crate) mod corruption;
+pub(crate) mod disk_space;
 mod error;
 pub(crate) mod fence;
+pub(crate) mod fencing;
 pub(crate) mod fetch;
 mod fork;
-pub(crate) mod line;
 mod load;
-pub(crate) mod memory;
-pub(crate) mod proof;
-pub(crate) mod space;
 mod stats;
+pub(crate) mod wal_queue;
+pub(crate) mod watermarks;
 
 use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use election::{Index, Micros, NodeId, Ticket, VoterId};
 use replication::{
-    Change, ClusterConfig, Effect, Effects, Halt, Input, Lane, LinkEvent, Message, Outcome,
-    ProposalId, ReadId, Replica, Role, Room,
+    Change, ClusterConfig, DiskSpace, Effect, Effects, Halt, Input, Lane, LinkEvent, Message,
+    Outcome, ProposalId, ReadId, Replica, Role,
     codec::Packet,
     quic::{self, Transport},
 };
@@ -47,16 +47,16 @@ use tokio::{
 pub use self::error::CoreError;
 use self::{
     commit_notify::CommitNotifier,
+    fencing::Fencing,
     fetch::{Fetch, Fetched, Fetches},
-    line::Line,
     load::Load,
-    memory::{Remembered, log_rollback, on_fatal},
-    proof::Proofs,
+    wal_queue::WalQueue,
+    watermarks::{WatermarkStore, log_rollback, on_fatal},
 };
 use crate::{
     clock::Clock,
-    fold::{Fold, Refused, Responder, Turn, deliver},
-    history::{History, answers::Answers},
+    fold::{Fold, Responder, SubmitFailure, Turn, deliver},
+    history::{History, transfer_server::TransferServer},
     metrics::{LatencyWindow, Metrics},
     peers::{CoreStatus, Reports},
 };
@@ -99,16 +99,16 @@ pub(crate) struct Parts {
     pub(crate) me: VoterId,
     pub(crate) replica: Replica,
     /// The persisted watermarks of the peers' stores.
-    pub(crate) remembered: Remembered,
+    pub(crate) watermarks: WatermarkStore,
     /// Obtains proof that another node is down.
-    pub(crate) proofs: Proofs,
-    pub(crate) line: Line,
+    pub(crate) fencing: Fencing,
+    pub(crate) wal_queue: WalQueue,
     pub(crate) reader: wal::Reader,
     pub(crate) fetches: Fetches,
     pub(crate) fetched: mpsc::Receiver<Fetched>,
     pub(crate) durability: watch::Receiver<Durability>,
     /// The free disk space level.
-    pub(crate) space: watch::Receiver<Room>,
+    pub(crate) space: watch::Receiver<DiskSpace>,
     pub(crate) transport: Arc<Transport>,
     /// Seed nodes to contact for admission while this node is not in the configuration.
     pub(crate) seeds: Vec<(NodeId, String)>,
@@ -120,7 +120,7 @@ pub(crate) struct Parts {
     pub(crate) turn: Turn,
     pub(crate) history: History,
     /// Serves state transfers to peers.
-    pub(crate) answers: Answers,
+    pub(crate) transfer_server: TransferServer,
     /// Log bytes between checkpoints.
     pub(crate) checkpoint_bytes: u64,
     /// Disk space that writes may not use.
@@ -157,7 +157,7 @@ pub(crate) struct Driver {
     round_trips: LatencyWindow,
     /// Report intervals since the core last received RTT and fsync latencies.
     since_latency_update: u32,
-    known: damage::LoggedProblems,
+    known: corruption::LoggedProblems,
     checkpoints: checkpoint::CheckpointSchedule,
     halted: Option<Halt>,
 }
@@ -165,7 +165,7 @@ pub(crate) struct Driver {
 impl Driver {
     pub(crate) fn new(parts: Parts) -> Self {
         let view = parts.view.borrow().clone();
-        let known = damage::LoggedProblems::new(parts.reader.faulty());
+        let known = corruption::LoggedProblems::new(parts.reader.faulty());
         let checkpoints = checkpoint::CheckpointSchedule::new(&parts.reader);
         let notified_commit = view.commit;
         Self {
@@ -201,9 +201,9 @@ impl Driver {
         if let Err(error) = self.turns().await {
             return Err(on_fatal(error).await);
         }
-        self.parts.remembered.close(self.parts.replica.seen()).await;
-        let line = self.parts.line;
-        let stopped = spawn_blocking(move || line.stop()).await;
+        self.parts.watermarks.close(self.parts.replica.seen()).await;
+        let wal_queue = self.parts.wal_queue;
+        let stopped = spawn_blocking(move || wal_queue.stop()).await;
         Ok(stopped.map_err(|_panic| CoreError::Ended("log"))??)
     }
 
@@ -232,7 +232,7 @@ impl Driver {
                 }
                 Ok(()) = self.parts.space.changed() => self.on_space(),
                 Some(event) = self.parts.peer_events.recv() => self.on_peer(event),
-                Some(proof) = self.parts.proofs.answer() => self.push_input(proof),
+                Some(proof) = self.parts.fencing.answer() => self.push_input(proof),
                 Some(fetched) = self.parts.fetched.recv() => self.on_fetched(fetched)?,
                 Some(request) = self.parts.requests.recv() => {
                     if self.on_request(request) {
@@ -248,8 +248,8 @@ impl Driver {
                     self.request_ready_index();
                     self.report();
                     let clock_ahead_s = self.parts.clock.median_ahead_s();
-                    self.parts.remembered.keep_time(self.parts.clock.trusted_us());
-                    self.parts.remembered.keep(self.parts.replica.seen(), clock_ahead_s);
+                    self.parts.watermarks.keep_time(self.parts.clock.trusted_us());
+                    self.parts.watermarks.keep(self.parts.replica.seen(), clock_ahead_s);
                     self.load.sample(self.view.commit);
                     self.commit_notifier.sample(self.load.is_steady());
                 }
@@ -304,8 +304,8 @@ impl Driver {
     }
 
     fn on_space(&mut self) {
-        self.view.room = *self.parts.space.borrow_and_update();
-        self.push_input(Input::Space(self.view.room));
+        self.view.disk_space = *self.parts.space.borrow_and_update();
+        self.push_input(Input::Space(self.view.disk_space));
     }
 
     fn on_durable(&mut self) -> Result<(), CoreError> {
@@ -350,30 +350,34 @@ impl Driver {
                 self.commit_notifier.on_message(from, &message);
                 self.push_input(Input::Message { from, message });
             }
-            quic::Event::Report { from, .. } | quic::Event::Given { from, .. }
+            quic::Event::Report { from, .. } | quic::Event::TransferResponse { from, .. }
                 if !self.trusts(from) => {}
             // A node that has lost its checkpoints skips the history comparison and verifies what it receives.
-            quic::Event::Want { from, .. } if self.is_forked(from) => {}
+            quic::Event::TransferRequest { from, .. } if self.is_forked(from) => {}
             quic::Event::Report { from, bytes } => self.on_report(from, &bytes),
             quic::Event::OldProtocol { from } => self.push_input(Input::OldProtocol(from)),
-            quic::Event::Twin { by } => self.halted = Some(Halt::Twin { by }),
-            quic::Event::GenesisQuestion { from } => {
+            quic::Event::DuplicateProcess { by } => {
+                self.halted = Some(Halt::DuplicateProcess { by });
+            }
+            quic::Event::GenesisRequest { from } => {
                 let genesis = Packet::Genesis(self.parts.genesis.clone());
                 self.parts.transport.send(from, Lane::Bulk, genesis);
             }
             // This node already has a genesis.
             quic::Event::Genesis { .. } => {}
-            quic::Event::Want { from, want } => self.parts.answers.ask(from, want),
-            quic::Event::Given { from: _, given } => self.parts.history.given(given),
+            quic::Event::TransferRequest { from, want } => {
+                self.parts.transfer_server.ask(from, want);
+            }
+            quic::Event::TransferResponse { from: _, given } => self.parts.history.given(given),
             quic::Event::Link { peer, event } => {
                 match event {
                     LinkEvent::Up(voter) => {
                         // The greeting must precede any vote request to this peer.
-                        if let Some(greeting) = self.parts.remembered.greeting(voter) {
+                        if let Some(greeting) = self.parts.watermarks.greeting(voter) {
                             self.send(voter, Lane::Control, greeting);
                         }
                         self.parts.reports.connected(voter);
-                        let proves = self.parts.proofs.on_connected(voter);
+                        let proves = self.parts.fencing.on_connected(voter);
                         self.push_input(proves);
                     }
                     LinkEvent::Lost | LinkEvent::SteppedDown => self.parts.reports.lost(peer),
@@ -417,7 +421,7 @@ impl Driver {
 
     /// Passes the queued inputs to the core and executes its effects in order.
     fn perform(&mut self) -> Result<(), CoreError> {
-        self.parts.line.advance();
+        self.parts.wal_queue.advance();
         while !self.inputs.is_empty() {
             let now = self.parts.clock.now();
             self.parts.replica.handle_all(now, self.inputs.drain(..), &mut self.effects);
@@ -428,7 +432,7 @@ impl Driver {
         // While operations are in the overflow queue, log readers may miss an entry or see one that was
         // overwritten.
         let seen =
-            if self.parts.line.is_drained() { self.view.commit } else { self.notified_commit };
+            if self.parts.wal_queue.is_drained() { self.view.commit } else { self.notified_commit };
         if seen > self.notified_commit || !self.committed.is_empty() {
             self.notified_commit = seen;
             self.parts.fold.commit(seen.0, self.committed.drain(..), &self.parts.turn)?;
@@ -447,7 +451,7 @@ impl Driver {
             Effect::Persist { ticket, op } => {
                 self.parts.metrics.disk.submitted(ticket.0, &op);
                 fork::log_truncation(&op);
-                self.parts.line.submit(ticket, op);
+                self.parts.wal_queue.submit(ticket, op);
             }
             Effect::Send { to, lane, message, after } => {
                 if after > self.durable {
@@ -482,7 +486,7 @@ impl Driver {
                 self.parts.clock.set_has_peers(!config.names_one_node());
                 self.view.config = Arc::new(config);
             }
-            Effect::Prove(node) => self.parts.proofs.ask(node),
+            Effect::Fence(node) => self.parts.fencing.ask(node),
             Effect::Spared => self.view.is_spared = true,
             Effect::Halt(halt) => self.halted = Some(halt),
         }
@@ -492,7 +496,10 @@ impl Driver {
     /// Requests the index that this node must apply before it is ready: the commit index when it first knew a
     /// leader.
     fn request_ready_index(&mut self) {
-        if self.view.goal.is_none() && self.view.leader.is_some() && self.ready_read.is_none() {
+        if self.view.ready_index.is_none()
+            && self.view.leader.is_some()
+            && self.ready_read.is_none()
+        {
             let id = ReadId(self.fresh_id());
             self.ready_read = Some(id);
             self.push_input(Input::Read { id });
@@ -502,7 +509,7 @@ impl Driver {
     fn answer_read(&mut self, id: ReadId, index: Option<u64>) {
         if self.ready_read == Some(id) {
             self.ready_read = None;
-            self.view.goal = index.map(Index);
+            self.view.ready_index = index.map(Index);
         }
         if let Some(answer) = self.reads.remove(&id) {
             deliver(answer, index);
@@ -520,8 +527,8 @@ impl Driver {
                 self.committed.push((index.0, answer));
                 return;
             }
-            Outcome::NotAccepted(refusal) => Refused::NotAccepted(refusal),
-            Outcome::Unknown => Refused::Unknown,
+            Outcome::NotAccepted(refusal) => SubmitFailure::NotAccepted(refusal),
+            Outcome::Unknown => SubmitFailure::Unknown,
         };
         deliver(answer, Err(refusal));
     }

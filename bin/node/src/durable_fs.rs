@@ -9,7 +9,7 @@ use std::{
     path::Path,
 };
 
-use crate::errors::FileError;
+use crate::file_error::FileError;
 
 /// File permissions.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

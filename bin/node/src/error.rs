@@ -7,7 +7,7 @@ use std::{io, net::SocketAddr, path::PathBuf};
 use replication::quic;
 
 use crate::{
-    config::ConfigError, driver::CoreError, errors::FileError, history::StateError,
+    config::ConfigError, driver::CoreError, file_error::FileError, history::StateError,
     http::HttpError, service::GatewayError,
 };
 
@@ -137,7 +137,7 @@ impl NodeError {
                     StateError::Log(wal::Error::Damaged { .. } | wal::Error::Faulty { .. })
                     | StateError::NoState,
                 )
-                | CoreError::OddState { .. }
+                | CoreError::DivergedState { .. }
                 | CoreError::SplitState { .. },
             ) => 4,
             Self::System { .. }

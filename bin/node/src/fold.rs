@@ -11,7 +11,7 @@
 //! - a response or event is sent only after the state reflects it.
 
 mod body_reader;
-pub(crate) mod kept;
+pub(crate) mod event_buffer;
 mod subscribers;
 
 use std::{
@@ -22,16 +22,16 @@ use std::{
 
 use chat::{AccountId, Concern};
 use election::{EntryId, Index, Term};
-use replication::{CheckpointHead, ENTRY_OVERHEAD_BYTES, Refusal, STAMP_BYTES, split_stamp};
+use replication::{CheckpointHead, ENTRY_OVERHEAD_BYTES, ProposeError, STAMP_BYTES, split_stamp};
 use tokio::sync::{oneshot, watch};
 use wal::{Entry, EntryKind, Reader};
 
-pub use self::kept::{Live, Missed};
+pub use self::event_buffer::{BufferedEvent, Lagged};
 pub(crate) use self::{
     body_reader::{BodyError, BodyReader, BodySelection, bodies_at},
     subscribers::Subscriber,
 };
-use self::{kept::EventBuffer, subscribers::Subscribers};
+use self::{event_buffer::EventBuffer, subscribers::Subscribers};
 use crate::{
     clock::Clock,
     history::{History, Start, StateError, level_of},
@@ -62,13 +62,13 @@ const REPAIR_CHECK: Duration = Duration::from_millis(20);
 /// Number of entries between state hash comparisons.
 const MARK_EVERY: u64 = 1_024;
 /// The response channel of a proposal. Dropping it means that the outcome is unknown.
-pub(crate) type Responder = oneshot::Sender<Result<Submitted, Refused>>;
+pub(crate) type Responder = oneshot::Sender<Result<Submitted, SubmitFailure>>;
 
 /// The reason why a proposal has no outcome.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Refused {
+pub(crate) enum SubmitFailure {
     /// The command is provably not in the log.
-    NotAccepted(Refusal),
+    NotAccepted(ProposeError),
     /// The command may be in the log.
     Unknown,
 }
@@ -276,7 +276,7 @@ impl Fold {
         subscriber: &Subscriber,
         cursor: &mut u64,
         count_max: usize,
-    ) -> Result<Option<Vec<Live>>, Missed> {
+    ) -> Result<Option<Vec<BufferedEvent>>, Lagged> {
         let Some(first) = subscriber.first() else { return Ok(None) };
         let progress = self.progress();
         let after = first.saturating_sub(1).max(*cursor);

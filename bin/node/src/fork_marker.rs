@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     durable_fs::{self, Access},
-    errors::{FileError, chain},
+    file_error::{FileError, chain},
 };
 
 const FILE: &str = "FORKED";

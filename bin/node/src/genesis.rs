@@ -21,7 +21,7 @@ use replication::{ClusterConfig, Member, Settings, SettingsV1};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use crate::{config::Config, errors::FileError};
+use crate::{config::Config, file_error::FileError};
 
 /// The name of the file in the data directory.
 pub const GENESIS_FILE: &str = "genesis";

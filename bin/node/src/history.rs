@@ -12,12 +12,12 @@
 //! - nothing blocks on this thread;
 //! - compaction runs at most half of the time.
 
-pub(crate) mod answers;
 mod compaction;
 mod error;
 mod load;
 mod repair;
 mod transfer_client;
+pub(crate) mod transfer_server;
 
 use std::{
     collections::VecDeque,
@@ -29,7 +29,9 @@ use std::{
 };
 
 use election::VoterId;
-use replication::{ClusterConfig, Committed, Fork, Given, Want, quic::Transport};
+use replication::{
+    ClusterConfig, Committed, Fork, TransferRequest, TransferResponse, quic::Transport,
+};
 use tokio::sync::Notify;
 pub(crate) use wal::Store;
 use wal::{Entry, Purger, RottenPart};
@@ -86,8 +88,8 @@ struct JobQueue {
     /// Corrupt parts that no node could repair at the last attempt.
     lacking: VecDeque<RottenPart>,
     /// The request in flight. `given` receives its response.
-    asked: Option<Want>,
-    given: Option<Given>,
+    asked: Option<TransferRequest>,
+    given: Option<TransferResponse>,
 }
 
 /// The worker's next job.
@@ -110,7 +112,7 @@ pub(crate) struct Parts {
 
 /// The thread that writes checkpoints, compacts and repairs.
 #[derive(Debug)]
-pub(crate) struct Keeper {
+pub(crate) struct CheckpointWorker {
     parts: Parts,
     shared: Arc<Shared>,
     /// The most recent compaction plan.
@@ -124,14 +126,24 @@ pub(crate) struct Keeper {
 }
 
 impl History {
-    /// Creates the handle and a worker that has yet to [run](Keeper::run). The fold begins at `start`. Unfinished
+    /// Creates the handle and a worker that has yet to [run](CheckpointWorker::run). The fold begins at `start`. Unfinished
     /// work for that checkpoint is completed first.
-    pub(crate) fn new(parts: Parts, start: Start) -> (Self, Keeper) {
+    pub(crate) fn new(parts: Parts, start: Start) -> (Self, CheckpointWorker) {
         let bytes = parts.store.archive.checkpoints().first().map_or(0, |kept| kept.bytes);
         let history = Self::with([Arc::new(start)].into(), bytes);
         let shared = Arc::clone(&history.shared);
         let (keep_at, repair_at) = (Instant::now(), Instant::now());
-        (history, Keeper { parts, shared, plan: None, keep_at, repair_at, pause: LOST_PAUSE_MIN })
+        (
+            history,
+            CheckpointWorker {
+                parts,
+                shared,
+                plan: None,
+                keep_at,
+                repair_at,
+                pause: LOST_PAUSE_MIN,
+            },
+        )
     }
 
     fn with(states: VecDeque<Arc<Start>>, checkpoint_bytes: u64) -> Self {
@@ -173,16 +185,16 @@ impl History {
     }
 
     /// Delivers a peer's response. Stale responses are dropped.
-    pub(crate) fn given(&self, given: Given) {
+    pub(crate) fn given(&self, given: TransferResponse) {
         let mut queue = self.shared.queue();
-        if queue.asked.take_if(|want| want.is_answered_by(&given)).is_some() {
+        if queue.asked.take_if(|want| want.accepts_response(&given)).is_some() {
             queue.given = Some(given);
             self.shared.changed.notify_all();
         }
     }
 
     /// Queues a corrupt part for repair. If the queue is full the part is dropped, and the scrub finds it again.
-    pub(crate) fn mend(&self, part: RottenPart) {
+    pub(crate) fn repair(&self, part: RottenPart) {
         let mut queue = self.shared.queue();
         let has_capacity = queue.corrupt.len() + queue.lacking.len() < CORRUPT_PARTS_MAX;
         if has_capacity && !queue.corrupt.contains(&part) && !queue.lacking.contains(&part) {
@@ -213,7 +225,7 @@ impl History {
     }
 }
 
-impl Keeper {
+impl CheckpointWorker {
     /// Runs until stopped, or until a state transfer completes.
     ///
     /// # Errors

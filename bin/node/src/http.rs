@@ -53,7 +53,7 @@ use error::ApiError;
 pub use error::HttpError;
 use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 pub use listener::Listener;
-pub(crate) use not_ready::serve as serve_waiting;
+pub(crate) use not_ready::serve as serve_not_ready;
 pub use tls::{Identity, Reload, Tls};
 use tokio::{
     sync::{mpsc, watch},
@@ -62,7 +62,10 @@ use tokio::{
 
 use crate::{
     config::{ClientUrl, Limits, size},
-    service::{Call, Gateway, GatewayError, Service, budget::Places, shares::InFlight},
+    service::{
+        Gateway, GatewayError, RequestContext, Service, rate_limit::ConcurrencyLimit,
+        shares::InFlight,
+    },
 };
 
 const INDEX: HeaderName = HeaderName::from_static("holdfast-index");
@@ -91,14 +94,14 @@ pub struct Options {
     /// Time allowed at shutdown for in-flight requests to finish.
     pub drain_timeout: Duration,
     /// Client read timeouts.
-    pub patience: Patience,
+    pub timeouts: Timeouts,
     /// WebSocket timeouts.
     pub sockets: WebSocketTimeouts,
 }
 
 /// Client read timeouts.
 #[derive(Clone, Copy, Debug)]
-pub struct Patience {
+pub struct Timeouts {
     /// For the TLS handshake.
     pub handshake: Duration,
     /// For a request's headers, measured from when the connection becomes idle.
@@ -109,7 +112,7 @@ pub struct Patience {
     pub hello: Duration,
 }
 
-impl Default for Patience {
+impl Default for Timeouts {
     fn default() -> Self {
         Self {
             handshake: limits::HANDSHAKE_TIMEOUT,
@@ -154,7 +157,7 @@ impl Options {
             limits: Limits::DEFAULT,
             request_timeout: limits::REQUEST_TIMEOUT,
             drain_timeout: limits::DRAIN_TIMEOUT,
-            patience: Patience::default(),
+            timeouts: Timeouts::default(),
             sockets: WebSocketTimeouts::default(),
         }
     }
@@ -200,12 +203,12 @@ async fn serve(
 #[derive(Clone)]
 struct Api {
     service: Service,
-    websockets: Places,
+    websockets: ConcurrencyLimit,
     limits: Limits,
     names: Arc<origin::Names>,
     metrics_token: Option<TokenHash>,
     request_timeout: Duration,
-    patience: Patience,
+    timeouts: Timeouts,
     sockets: WebSocketTimeouts,
     cluster_status: events::StatusPublisher,
     proxy: events::ProxyDetector,
@@ -227,12 +230,12 @@ impl Api {
             events::StatusPublisher::open(service.clone(), every, shutdown.clone());
         Self {
             service,
-            websockets: Places::new(size(options.limits.websockets)),
+            websockets: ConcurrencyLimit::new(size(options.limits.websockets)),
             limits: options.limits,
             names: Arc::new(origin::Names::new(options)),
             metrics_token: options.metrics_token,
             request_timeout: options.request_timeout,
-            patience: options.patience,
+            timeouts: options.timeouts,
             sockets: options.sockets,
             cluster_status,
             proxy: events::ProxyDetector::default(),
@@ -243,7 +246,7 @@ impl Api {
     }
 
     /// Returns a request context with the default deadline.
-    fn call(&self) -> Call {
+    fn call(&self) -> RequestContext {
         self.service.call(Instant::now() + self.request_timeout)
     }
 }
@@ -330,7 +333,7 @@ struct Admitted {
 fn try_admit(api: &Api, request: &mut Request) -> Result<Admitted, ApiError> {
     request::check_count(request.headers(), size(api.limits.headers))?;
     let bytes = weight(request, size(api.limits.body_bytes));
-    let permits = (api.service.room(bytes)?, charge(api, request, bytes)?);
+    let permits = (api.service.reserve(bytes)?, charge(api, request, bytes)?);
     let timeout = request::client_timeout(request.headers())?;
     if matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS) {
         return Ok(Admitted { permits, key: None, timeout });

@@ -4,7 +4,6 @@
 //! Start with [`args`] (the command line), [`config`] (`node.toml`), [`genesis`] (a cluster's initial state) and
 //! [`run`] (a node's lifecycle). The cores do no I/O; this crate supplies clocks, threads, sockets and files.
 
-mod alive;
 mod allocator;
 pub mod args;
 pub mod backup;
@@ -16,6 +15,7 @@ mod fork_marker;
 pub mod genesis;
 mod init;
 mod install;
+mod liveness_lock;
 mod man;
 mod recover;
 mod restore;
@@ -23,12 +23,12 @@ mod wal_command;
 
 mod clock;
 pub mod driver;
+mod feature_level;
 mod fold;
 mod history;
 pub mod http;
-mod level;
-mod memory;
 mod metrics;
+mod peer_watermarks;
 mod peers;
 mod program_name;
 pub mod run;
@@ -37,19 +37,19 @@ pub mod service;
 
 mod durable_fs;
 mod error;
-mod errors;
+mod file_error;
 mod output;
 mod pem;
 mod program;
-#[cfg(test)]
-mod small_log;
 mod systemd;
 pub mod telemetry;
+#[cfg(test)]
+mod test_log;
 
 pub use self::{
     allocator::Allocator,
     error::NodeError,
-    errors::FileError,
+    file_error::FileError,
     history::StateError,
     program::{main, main_at, main_with},
 };

@@ -20,7 +20,7 @@ use std::{
 
 use bytes::Bytes;
 use election::{Index, NodeId, StoreId, Term, VoterId};
-use replication::{ClusterConfig, Member, Role, Room, Seen};
+use replication::{ClusterConfig, DiskSpace, Member, Role, Watermark};
 use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::ToSchema;
@@ -35,7 +35,7 @@ use self::{
 };
 use crate::{
     clock::{ClockGap, TimesStand},
-    level,
+    feature_level,
 };
 
 /// Number of recent state hashes that a node keeps for comparison with its peers.
@@ -106,7 +106,7 @@ pub(crate) struct VolatileStats {
     /// Leader only: the median of the cluster's clocks, in microseconds since 1970.
     pub(crate) clock_us: Option<u64>,
     /// The sender's durable watermark.
-    pub(crate) disk: Option<Seen>,
+    pub(crate) disk: Option<Watermark>,
     /// The sender's clock, even if it has an unconfirmed gap, in microseconds since 1970.
     pub(crate) own_clock_us: Option<u64>,
 }
@@ -277,15 +277,15 @@ impl Report {
             durable: durable.0,
             hash,
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            level: level::understood(),
+            level: feature_level::understood(),
             draining,
             faulty: 0,
             mark,
             extension: ReportExtension {
-                disk_space: Some(match view.room {
-                    Room::Enough => ReportedDiskSpace::Enough,
-                    Room::Low => ReportedDiskSpace::Low,
-                    Room::None => ReportedDiskSpace::None,
+                disk_space: Some(match view.disk_space {
+                    DiskSpace::Enough => ReportedDiskSpace::Enough,
+                    DiskSpace::Low => ReportedDiskSpace::Low,
+                    DiskSpace::None => ReportedDiskSpace::None,
                 }),
                 ..ReportExtension::default()
             },
@@ -333,7 +333,7 @@ impl Report {
         else {
             return Some((report, VolatileStats::default()));
         };
-        let (disk, rest) = Seen::read_from(rest).unzip();
+        let (disk, rest) = Watermark::read_from(rest).unzip();
         let apart = rest.and_then(|rest| postcard::take_from_bytes(rest).ok());
         let (apart, rest) = apart.unwrap_or_default();
         let (spare, rest) = postcard::take_from_bytes(rest).unwrap_or_default();

@@ -13,10 +13,10 @@ use crate::{
     backup::BACKUP_VERSION,
     certs_command,
     config::Config,
-    dev,
-    errors::chain,
+    dev, feature_level,
+    file_error::chain,
     genesis::GENESIS_VERSION,
-    init, install, level, man,
+    init, install, man,
     output::say,
     program_name, recover, restore,
     run::{self, Gateways},
@@ -53,7 +53,7 @@ pub fn main_with(gateways: Gateways<'_>) -> ExitCode {
 /// Runs the program as a build of the given feature level. Only for upgrade tests.
 #[must_use]
 pub fn main_at(level: u16) -> ExitCode {
-    level::play(level);
+    feature_level::play(level);
     main()
 }
 
@@ -93,6 +93,6 @@ fn version() -> String {
         env!("CARGO_PKG_VERSION"),
         wal::FORMAT_VERSION,
         String::from_utf8_lossy(replication::quic::identity::ALPN),
-        level::understood()
+        feature_level::understood()
     )
 }

@@ -23,7 +23,7 @@ use crate::{
     backup::contents::{Contents, open, refused},
     config::{CLUSTER_NAME_ALLOWED, HostPort, is_cluster_name},
     durable_fs,
-    errors::FileError,
+    file_error::FileError,
     genesis::Genesis,
     init::{self, Layout, Plan, PlannedNode, Restored},
     systemd,

@@ -42,24 +42,26 @@ use self::{
     signals::{SignalAction, Signals},
 };
 use crate::{
-    alive::LivenessLock,
     clock::Clock,
     config::{ClientUrl, Config, size},
     driver::{
         CoreError, Driver, Durability, PEER_EVENTS_MAX, Parts, Request,
+        disk_space::SpaceMonitor,
         fence::Fencer,
+        fencing::Fencing,
         fetch::{Fetched, Fetches},
-        line::Line,
-        memory::Remembered,
-        proof::Proofs,
-        space::Space,
+        wal_queue::WalQueue,
+        watermarks::WatermarkStore,
     },
     error::NodeError,
-    errors::chain,
+    file_error::chain,
     fold::{Fold, Source, Turn},
     fork_marker::{self, Marker},
-    history::{self, History, Keeper, StateError, Store, answers::Answers},
+    history::{
+        self, CheckpointWorker, History, StateError, Store, transfer_server::TransferServer,
+    },
     http,
+    liveness_lock::LivenessLock,
     metrics::{Disk, Metrics},
     peers::{CoreStatus, Reports},
     search::IndexThread,
@@ -297,20 +299,20 @@ impl Core {
         let driver = Driver::new(Parts {
             me: boot.me,
             replica: boot.replica,
-            line: Line::new(writer),
+            wal_queue: WalQueue::new(writer),
             reader: store.reader.clone(),
             fetches,
             fetched,
             durability: durability.clone(),
             space: space(config, &metrics.disk).watch(),
-            answers: start_answers(&store, &transport)?,
+            transfer_server: start_answers(&store, &transport)?,
             transport,
             seeds: join::others(config).collect(),
             genesis: boot.genesis,
             peer_events,
             requests: requests_in,
-            remembered: Remembered::new(boot.peer_memory),
-            proofs: Proofs::new(config, fencer.clone()),
+            watermarks: WatermarkStore::new(boot.peer_memory),
+            fencing: Fencing::new(config, fencer.clone()),
             fold: Arc::clone(&fold),
             turn: Arc::clone(&turn),
             history: history.clone(),
@@ -410,9 +412,9 @@ fn history_parts(
     }
 }
 
-fn space(config: &Config, metrics: &Disk) -> Space {
+fn space(config: &Config, metrics: &Disk) -> SpaceMonitor {
     let directory = config.node.data_dir.clone();
-    Space::of(directory, config.storage.reserve_bytes, metrics.clone())
+    SpaceMonitor::of(directory, config.storage.reserve_bytes, metrics.clone())
 }
 
 fn spawn_writer(
@@ -443,8 +445,8 @@ fn start_fetches(reader: &wal::Reader) -> Result<(Fetches, mpsc::Receiver<Fetche
         .map_err(|source| NodeError::System { action: "start a thread", source })
 }
 
-fn start_answers(store: &Store, transport: &Arc<Transport>) -> Result<Answers, NodeError> {
-    Answers::start(store.clone(), Arc::clone(transport))
+fn start_answers(store: &Store, transport: &Arc<Transport>) -> Result<TransferServer, NodeError> {
+    TransferServer::start(store.clone(), Arc::clone(transport))
         .map_err(|source| NodeError::System { action: "start a thread", source })
 }
 
@@ -460,7 +462,7 @@ impl Work {
         driver: Driver,
         fold: Arc<Fold>,
         turn: Turn,
-        keeper: Keeper,
+        keeper: CheckpointWorker,
     ) -> Result<Self, NodeError> {
         let (ended_in, ended) = mpsc::channel(3);
         let threads = vec![

@@ -16,21 +16,21 @@
 mod account;
 mod avatar_emoji;
 mod backup;
-pub(crate) mod budget;
 mod channel;
 mod context;
 mod error;
 mod failover;
 mod file;
-pub(crate) mod follow;
 mod gateway;
 mod health;
+pub(crate) mod login_throttle;
 mod membership;
 mod mention;
 mod message;
 mod message_actions;
 mod password;
 mod point_in_time;
+pub(crate) mod rate_limit;
 mod read;
 mod retention;
 mod search;
@@ -39,8 +39,8 @@ mod setting;
 pub(crate) mod shares;
 mod staleness;
 mod submit;
+pub(crate) mod subscription;
 mod team;
-pub(crate) mod throttle;
 mod upload;
 mod upload_pacing;
 pub(crate) mod verify;
@@ -54,17 +54,17 @@ use election::NodeId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
 pub use self::{
-    account::{Account, Opened},
+    account::{Account, NewSession},
     channel::ChangeChannel,
-    context::{Call, Freshness},
-    error::{Kind, ServiceError, ServiceError as Refusal},
-    file::{Download, FileStanding},
-    follow::{Following, Happened, Told},
+    context::{Freshness, RequestContext},
+    error::{Kind, ServiceError},
+    file::{Download, FileProgress},
     gateway::{Gateway, GatewayError},
     message::{Conversation, Draft, History as HistoryPage, Sent, channel, user},
-    search::{Found, Search},
+    search::{Search, SearchHit},
     session::Caller,
     setting::{ChangeSettings, Settings},
+    subscription::{ClientEvent, Delivery, Subscription},
     team::{ChangeUser, Link, NewInvite},
     upload::Upload,
 };
@@ -81,7 +81,7 @@ use crate::{
 };
 pub use crate::{
     clock::{ClockGap, TimesStand},
-    fold::{Live, Missed},
+    fold::{BufferedEvent, Lagged},
     peers::{
         ClusterView, ForkView, NodeView,
         certificate::PublicCertificate,
@@ -134,13 +134,13 @@ pub(crate) struct Parts {
 struct Shared {
     age: Staleness,
     passwords: password::Passwords,
-    throttle: throttle::LoginThrottle,
-    in_flight: budget::ByteBudget,
-    rates: budget::RateLimiter,
+    login_throttle: login_throttle::LoginThrottle,
+    in_flight: rate_limit::ByteBudget,
+    rates: rate_limit::RateLimiter,
     shares: shares::AccountShares,
-    backups: budget::Places,
-    uploads: budget::Places,
-    uploaders: budget::Shares<chat::AccountId>,
+    backups: rate_limit::ConcurrencyLimit,
+    uploads: rate_limit::ConcurrencyLimit,
+    uploaders: rate_limit::PerKeyLimit<chat::AccountId>,
     pace: upload_pacing::UploadPacer,
     searches: search::Searches,
     index: TextIndex,
@@ -157,13 +157,16 @@ impl Service {
         let shared = Shared {
             age: Staleness::default(),
             passwords: password::Passwords::new(limits),
-            throttle: throttle::LoginThrottle::new(limits, parts.metrics.clients.clone()),
-            in_flight: budget::ByteBudget::new(size(limits.in_flight_bytes)),
-            rates: budget::RateLimiter::new(limits.requests_per_s),
+            login_throttle: login_throttle::LoginThrottle::new(
+                limits,
+                parts.metrics.clients.clone(),
+            ),
+            in_flight: rate_limit::ByteBudget::new(size(limits.in_flight_bytes)),
+            rates: rate_limit::RateLimiter::new(limits.requests_per_s),
             shares: shares::AccountShares::new(limits),
-            backups: budget::Places::new(BACKUPS_MAX),
-            uploads: budget::Places::new(UPLOADS_MAX),
-            uploaders: budget::Shares::new(UPLOADS_OF_ONE_MAX),
+            backups: rate_limit::ConcurrencyLimit::new(BACKUPS_MAX),
+            uploads: rate_limit::ConcurrencyLimit::new(UPLOADS_MAX),
+            uploaders: rate_limit::PerKeyLimit::new(UPLOADS_OF_ONE_MAX),
             pace: upload_pacing::UploadPacer::default(),
             searches: search::Searches::new(),
             index: TextIndex::default(),
@@ -178,7 +181,7 @@ impl Service {
     ///
     /// # Errors
     /// The node is at its limit of in-flight bytes.
-    pub fn room(&self, bytes: usize) -> Result<OwnedSemaphorePermit, ServiceError> {
+    pub fn reserve(&self, bytes: usize) -> Result<OwnedSemaphorePermit, ServiceError> {
         self.shared.in_flight.take(bytes)
     }
 

@@ -20,7 +20,7 @@ use serde::Serialize;
 use wal::{Inspection, Io, RealIo};
 
 use self::report::{Report, Verdict};
-use crate::{NodeError, args::WalCommand, errors::FileError, output::say};
+use crate::{NodeError, args::WalCommand, file_error::FileError, output::say};
 
 const WANTED: &str = "pass a node's data directory (`data_dir` in its node.toml)";
 

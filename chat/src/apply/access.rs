@@ -10,8 +10,8 @@ use crate::{
     command::{Login, Register},
     hash::{self, Tag},
     id::{AccountId, SessionId, TokenHash},
-    limits::{self, SESSIONS_MAX, TALK_LEVEL, TEAM_LEVEL},
-    outcome::{Answer, Applied, Event},
+    limits::{self, SESSIONS_MAX, TEAM_LEVEL, THREADS_LEVEL},
+    outcome::{Applied, CommandResponse, Event},
     persistent_map::Map,
     rejection::Rejection,
     request::{self, Admission, RequestId, Requests},
@@ -56,12 +56,12 @@ impl State {
         request: RequestId,
         register: &Register,
         body_hash: u64,
-    ) -> Result<Answer, Rejection> {
+    ) -> Result<CommandResponse, Rejection> {
         if !limits::is_name(&register.name) {
             return Err(Rejection::NameInvalid);
         }
         // Accounts that registered a reserved name before this level keep it.
-        if self.level >= TALK_LEVEL && limits::is_everyone(&register.name) {
+        if self.level >= THREADS_LEVEL && limits::is_everyone(&register.name) {
             return Err(Rejection::NameTaken);
         }
         if !limits::is_password_hash(&register.password_hash)
@@ -75,7 +75,8 @@ impl State {
         let (id, session_id) = (AccountId(entry.index), SessionId(entry.index));
         let session = Session::new(entry.time_us, register.token_hash);
         let expires_us = session.expires_us();
-        let answer = Answer::Registered { account: id, role, session: session_id, expires_us };
+        let answer =
+            CommandResponse::Registered { account: id, role, session: session_id, expires_us };
         let (mut requests, mut sessions) = (Requests::default(), Map::new());
         sessions.insert(session_id, session);
         requests.remember(request, body_hash, Ok(answer));
@@ -161,7 +162,7 @@ impl State {
         entry: Entry,
         account: AccountId,
         token: TokenHash,
-    ) -> Result<Answer, Rejection> {
+    ) -> Result<CommandResponse, Rejection> {
         if self.tokens.contains_key(&token) {
             return Err(Rejection::Malformed);
         }
@@ -180,7 +181,7 @@ impl State {
         let expires_us = session.expires_us();
         sessions.insert(id, session);
         self.tokens.insert(token, (account, id));
-        Ok(Answer::LoggedIn { account, session: id, expires_us })
+        Ok(CommandResponse::LoggedIn { account, session: id, expires_us })
     }
 
     /// Adds a retry's new token to the session that the first attempt opened.
@@ -188,12 +189,12 @@ impl State {
         &mut self,
         entry: Entry,
         account: AccountId,
-        result: Result<Answer, Rejection>,
+        result: Result<CommandResponse, Rejection>,
         token: TokenHash,
-    ) -> Result<Answer, Rejection> {
+    ) -> Result<CommandResponse, Rejection> {
         let answer = result?;
-        let (Answer::Registered { session: id, .. } | Answer::LoggedIn { session: id, .. }) =
-            answer
+        let (CommandResponse::Registered { session: id, .. }
+        | CommandResponse::LoggedIn { session: id, .. }) = answer
         else {
             // Hash collision with a different command.
             return Err(Rejection::RequestIdConflict);
@@ -225,7 +226,7 @@ impl State {
         // An expired session counts as missing, whether or not it has been swept.
         self.sweep_sessions(account, entry.time_us);
         if self.end_session(account, id) {
-            Ok((Answer::LoggedOut { session: id }, None))
+            Ok((CommandResponse::LoggedOut { session: id }, None))
         } else {
             Err(Rejection::NoSuchSession)
         }
@@ -261,7 +262,7 @@ impl State {
         if let Some(dropped) = dropped {
             self.tokens.remove(&dropped);
         }
-        Ok((Answer::TokenOpened { session: id, expires_us }, None))
+        Ok((CommandResponse::TokenOpened { session: id, expires_us }, None))
     }
 
     /// Adds a retry's new access token, with the same expiry as the first attempt's.
@@ -269,11 +270,11 @@ impl State {
         &mut self,
         entry: Entry,
         Caller { account, session: caller_session }: Caller,
-        result: Result<Answer, Rejection>,
+        result: Result<CommandResponse, Rejection>,
         token: TokenHash,
-    ) -> Result<Answer, Rejection> {
+    ) -> Result<CommandResponse, Rejection> {
         let answer = result?;
-        let Answer::TokenOpened { session: id, expires_us } = answer else {
+        let CommandResponse::TokenOpened { session: id, expires_us } = answer else {
             // Hash collision with a different command.
             return Err(Rejection::RequestIdConflict);
         };

@@ -10,7 +10,7 @@ use crate::{
     id::{AccountId, SessionId},
     limits,
     message::Authorship,
-    outcome::{Answer, Event},
+    outcome::{CommandResponse, Event},
     rejection::Rejection,
     session::Session,
     state::State,
@@ -38,7 +38,7 @@ impl State {
         changed.password_hash = password_hash.into();
         changed.password_generation = generation.wrapping_add(1);
         self.revoke_reset_for(account);
-        Ok((Answer::PasswordSet, None))
+        Ok((CommandResponse::PasswordSet, None))
     }
 
     /// Deletes the account: ends its sessions, leaves every conversation, and optionally deletes its messages.
@@ -84,7 +84,7 @@ impl State {
         // Even if the messages stay, the password hash must be erased from the log.
         self.erasure.record_deletion(entry.time_us);
         let event = Event::AccountDeleted { index: entry.index, account, erased: erase_messages };
-        Ok((Answer::AccountDeleted { account }, Some(event)))
+        Ok((CommandResponse::AccountDeleted { account }, Some(event)))
     }
 
     fn check_generation(&self, account: AccountId, generation: u32) -> Result<(), Rejection> {

@@ -3,7 +3,7 @@
 use crate::{
     apply::{Entry, ExecResult},
     id::{AccountId, FileId},
-    outcome::{Answer, Event},
+    outcome::{CommandResponse, Event},
     state::State,
 };
 
@@ -21,7 +21,7 @@ impl State {
             self.erasure.record_deletion(entry.time_us);
         }
         let event = Event::Person { index: entry.index, account };
-        Ok((Answer::SettingChanged, (now != file).then_some(event)))
+        Ok((CommandResponse::SettingChanged, (now != file).then_some(event)))
     }
 
     /// Removes a deleted account's avatar. Its custom emoji stay.

@@ -8,7 +8,7 @@ use crate::{
     id::{AccountId, ConversationId},
     limits::{self, CHANNELS_MAX, CONVERSATIONS_PER_ACCOUNT_MAX, MEMBERS_MAX},
     name::Name,
-    outcome::{Answer, Change, Event},
+    outcome::{Change, CommandResponse, Event},
     rejection::Rejection,
     state::State,
 };
@@ -48,13 +48,13 @@ impl State {
         self.charge_channel(id, account);
         self.enter(entry, account, id);
         let event = Event::Channel { index: entry.index, conversation: id };
-        Ok((Answer::ChannelCreated { conversation: id }, Some(event)))
+        Ok((CommandResponse::ChannelCreated { conversation: id }, Some(event)))
     }
 
     pub(super) fn join(&mut self, entry: Entry, account: AccountId, name: &str) -> ExecResult {
         let id = self.channel_seen(account, name)?;
         let event = self.admit_member(entry, account, account, id)?;
-        Ok((Answer::Joined { conversation: id }, event))
+        Ok((CommandResponse::Joined { conversation: id }, event))
     }
 
     pub(super) fn invite(
@@ -69,13 +69,13 @@ impl State {
         let invited = self.accounts.id_of(user).ok_or(Rejection::NoSuchUser)?;
         self.check_not_deleted(invited)?;
         let event = self.admit_member(entry, account, invited, id)?;
-        Ok((Answer::Invited { conversation: id, account: invited }, event))
+        Ok((CommandResponse::Invited { conversation: id, account: invited }, event))
     }
 
     pub(super) fn leave(&mut self, entry: Entry, account: AccountId, name: &str) -> ExecResult {
         let id = self.channel_seen(account, name)?;
         let left = self.leave_channel(entry, account, id);
-        Ok((Answer::Left { conversation: id }, left))
+        Ok((CommandResponse::Left { conversation: id }, left))
     }
 
     /// Removes an account from a channel, if it is a member.

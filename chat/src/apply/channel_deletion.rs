@@ -11,10 +11,10 @@ use crate::{
     id::{AccountId, ConversationId},
     limits::ACCESS_LEVEL,
     name::Name,
-    outcome::{Answer, Event},
+    outcome::{CommandResponse, Event},
     permissions::ChannelPermission,
     state::State,
-    team::Deed,
+    team::AuditAction,
 };
 
 impl State {
@@ -30,10 +30,10 @@ impl State {
         if !private {
             self.tombstones.names.insert(id, Name::new(name));
         }
-        self.audit(entry, by, Deed::ChannelDeleted { conversation: id });
+        self.audit(entry, by, AuditAction::ChannelDeleted { conversation: id });
         self.remove_channel(id);
         let event = Event::ChannelDeleted { index: entry.index, conversation: id, private };
-        Ok((Answer::ChannelDeleted { conversation: id }, Some(event)))
+        Ok((CommandResponse::ChannelDeleted { conversation: id }, Some(event)))
     }
 
     /// Deletes a private channel that has no members. Returns whether it did.

@@ -5,11 +5,11 @@ use crate::{
     id::{AccountId, FileId},
     images::Emoji,
     limits::{self, CUSTOM_EMOJI_MAX},
-    outcome::{Answer, Event},
+    outcome::{CommandResponse, Event},
     permissions::Permission,
     rejection::Rejection,
     state::State,
-    team::Deed,
+    team::AuditAction,
 };
 
 impl State {
@@ -28,7 +28,7 @@ impl State {
             return Err(Rejection::EmojiExists);
         }
         if now.is_some_and(|now| now.image.file == file) {
-            return Ok((Answer::SettingChanged, None));
+            return Ok((CommandResponse::SettingChanged, None));
         }
         if now.is_none() && self.images.emoji_len() >= CUSTOM_EMOJI_MAX {
             return Err(Rejection::TooManyEmoji);
@@ -38,7 +38,7 @@ impl State {
         }
         let image = self.take_image(entry, account, file)?;
         self.images.set_emoji(name, Some(Emoji { image, by: account }));
-        Ok((Answer::SettingChanged, Some(Event::Emoji { index: entry.index })))
+        Ok((CommandResponse::SettingChanged, Some(Event::Emoji { index: entry.index })))
     }
 
     /// An emoji can be removed by the account that added it, or by one with permission to remove any emoji.
@@ -51,10 +51,10 @@ impl State {
         let by = self.images.emoji(name).ok_or(Rejection::NoSuchEmoji)?.by;
         if by != account {
             self.check_permission_on(account, Permission::RemoveEmoji, by)?;
-            self.audit(entry, account, Deed::EmojiRemoved { account: by });
+            self.audit(entry, account, AuditAction::EmojiRemoved { account: by });
         }
         self.images.set_emoji(name, None);
         self.erasure.record_deletion(entry.time_us);
-        Ok((Answer::SettingChanged, Some(Event::Emoji { index: entry.index })))
+        Ok((CommandResponse::SettingChanged, Some(Event::Emoji { index: entry.index })))
     }
 }

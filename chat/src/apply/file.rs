@@ -4,18 +4,18 @@ use alloc::{string::String, vec::Vec};
 
 use crate::{
     apply::{Entry, ExecResult, mentions::Recipients},
-    command::{FileAct, FileTick, NewFile, Piece, Place, Posting, SetFileLimits},
+    command::{FileAction, FileTick, NewFile, Piece, Place, Posting, SetFileLimits},
     files::{File, Preview},
     id::{AccountId, ConversationId, FileId},
     limits::{
         self, FILE_SHARES, FILES_MAX, FILES_PER_MESSAGE_MAX, PIECE_BYTES_MAX, TICK_FILES_MAX,
         UPLOADS_MAX,
     },
-    outcome::{Accepted, Answer, Applied},
+    outcome::{Accepted, Applied, CommandResponse},
     permissions::Permission,
     rejection::Rejection,
     state::State,
-    team::Deed,
+    team::AuditAction,
 };
 
 impl State {
@@ -23,25 +23,25 @@ impl State {
         &mut self,
         entry: Entry,
         account: AccountId,
-        act: &FileAct,
+        act: &FileAction,
     ) -> ExecResult {
         match act {
-            FileAct::Begin(file) => self.begin_file(entry, account, file),
-            FileAct::Drop { file } => {
+            FileAction::Begin(file) => self.begin_file(entry, account, file),
+            FileAction::Drop { file } => {
                 let of = self.files.get(*file).filter(|file| file.by == account);
                 if of.ok_or(Rejection::NoSuchFile)?.place.is_some() {
                     return Err(Rejection::FileSent);
                 }
                 self.remove_file(entry, *file);
-                Ok((Answer::SettingChanged, None))
+                Ok((CommandResponse::SettingChanged, None))
             }
-            FileAct::Post { posting, files } => self.post_files(entry, account, posting, files),
-            FileAct::SetLimits(change) => self.set_file_limits(entry, account, change),
-            FileAct::SetMetadata { file, metadata } => {
+            FileAction::Post { posting, files } => self.post_files(entry, account, posting, files),
+            FileAction::SetLimits(change) => self.set_file_limits(entry, account, change),
+            FileAction::SetMetadata { file, metadata } => {
                 limits::upload_metadata(metadata)?;
                 self.upload(account, *file).ok_or(Rejection::NoSuchFile)?;
                 self.files.change(*file, |file| file.metadata.clone_from(metadata));
-                Ok((Answer::SettingChanged, None))
+                Ok((CommandResponse::SettingChanged, None))
             }
         }
     }
@@ -65,7 +65,7 @@ impl State {
         };
         let is_new = self.files.add(id, file);
         assert!(is_new, "entry indexes are unique");
-        Ok((Answer::FileBegun { file: id }, None))
+        Ok((CommandResponse::FileBegun { file: id }, None))
     }
 
     /// Checks a new file of this size against the team's and the account's limits.
@@ -102,7 +102,7 @@ impl State {
         };
         let outcome = added.map(|is_new| {
             let upto = self.files.get(piece.file).map_or(0, |file| file.received);
-            let answer = Answer::PieceAdded { file: piece.file, upto };
+            let answer = CommandResponse::PieceAdded { file: piece.file, upto };
             Accepted { answer, repeated: !is_new }
         });
         Applied { outcome, event: None }
@@ -181,7 +181,7 @@ impl State {
             }
         }
         let sent = self.post(entry, account, to, *reply_to)?;
-        if let Answer::Sent { conversation, seq, .. } = sent.0 {
+        if let CommandResponse::Sent { conversation, seq, .. } = sent.0 {
             for (at, file) in (0..).zip(files) {
                 self.conversation_known_mut(conversation)
                     .annotations
@@ -210,8 +210,8 @@ impl State {
         limits.all_bytes = change.all_bytes.unwrap_or(limits.all_bytes);
         limits.keep = change.keep.unwrap_or(limits.keep);
         let limits = *limits;
-        self.audit(entry, by, Deed::FileLimitsSet { limits });
-        Ok((Answer::SettingChanged, None))
+        self.audit(entry, by, AuditAction::FileLimitsSet { limits });
+        Ok((CommandResponse::SettingChanged, None))
     }
 
     /// Removes expired files. Their messages stay.
@@ -221,7 +221,7 @@ impl State {
         for file in old {
             self.remove_file(entry, file);
         }
-        Applied::fresh(Ok((Answer::SettingChanged, None)))
+        Applied::fresh(Ok((CommandResponse::SettingChanged, None)))
     }
 
     /// Removes a file and schedules its erasure from the log.

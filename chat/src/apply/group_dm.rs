@@ -8,7 +8,7 @@ use crate::{
     id::{AccountId, ConversationId},
     limits::{CHANNELS_MAX, GROUP_MAX},
     name::Name,
-    outcome::{Answer, Event},
+    outcome::{CommandResponse, Event},
     rejection::Rejection,
     state::State,
 };
@@ -37,7 +37,7 @@ impl State {
             conversation.is_group() && conversation.members.keys().eq(people.iter())
         });
         if let Some(conversation) = known {
-            return Ok((Answer::ChannelCreated { conversation }, None));
+            return Ok((CommandResponse::ChannelCreated { conversation }, None));
         }
         if self.channels.len() >= CHANNELS_MAX {
             return Err(Rejection::TooManyChannels);
@@ -60,6 +60,6 @@ impl State {
             self.charge_membership(by, person, id);
         }
         let event = Event::Channel { index: entry.index, conversation: id };
-        Ok((Answer::ChannelCreated { conversation: id }, Some(event)))
+        Ok((CommandResponse::ChannelCreated { conversation: id }, Some(event)))
     }
 }

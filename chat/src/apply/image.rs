@@ -2,7 +2,7 @@
 
 use crate::{
     apply::{Entry, ExecResult},
-    command::FaceAct,
+    command::ImageAction,
     id::{AccountId, FileId},
     images::Image,
     rejection::Rejection,
@@ -14,12 +14,12 @@ impl State {
         &mut self,
         entry: Entry,
         account: AccountId,
-        act: &FaceAct,
+        act: &ImageAction,
     ) -> ExecResult {
         match act {
-            FaceAct::SetPicture { file } => self.set_avatar(entry, account, *file),
-            FaceAct::SetEmoji { name, file } => self.set_emoji(entry, account, name, *file),
-            FaceAct::RemoveEmoji { name } => self.remove_emoji(entry, account, name),
+            ImageAction::SetPicture { file } => self.set_avatar(entry, account, *file),
+            ImageAction::SetEmoji { name, file } => self.set_emoji(entry, account, name, *file),
+            ImageAction::RemoveEmoji { name } => self.remove_emoji(entry, account, name),
         }
     }
 

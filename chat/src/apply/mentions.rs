@@ -6,7 +6,7 @@ use crate::{
     id::AccountId,
     limits::MENTIONS_MAX,
     mentions::EVERYONE,
-    outcome::{Answer, Event},
+    outcome::{CommandResponse, Event},
     state::State,
 };
 
@@ -25,10 +25,10 @@ impl State {
     pub(super) fn record_mentions(
         &mut self,
         author: AccountId,
-        sent: (Answer, Option<Event>),
+        sent: (CommandResponse, Option<Event>),
         Recipients { is_reply, mentions, everyone }: Recipients<'_>,
-    ) -> (Answer, Option<Event>) {
-        let Answer::Sent { conversation: id, seq, .. } = sent.0 else { return sent };
+    ) -> (CommandResponse, Option<Event>) {
+        let CommandResponse::Sent { conversation: id, seq, .. } = sent.0 else { return sent };
         if !is_reply && mentions.is_empty() && !everyone {
             return sent;
         }

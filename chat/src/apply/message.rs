@@ -4,12 +4,12 @@ use alloc::sync::Arc;
 
 use crate::{
     apply::{Entry, ExecResult, mentions::Recipients, reactions::ReactionChange},
-    command::{Posting, TalkAct, Target},
+    command::{MessageAction, Posting, Target},
     conversation::{Conversation, Kind},
     id::{AccountId, ConversationId, MessageId},
     limits::{self, HIDDEN_MAX},
     message::Post,
-    outcome::{Answer, Event},
+    outcome::{CommandResponse, Event},
     query::access::pair,
     rejection::Rejection,
     request::RequestId,
@@ -90,7 +90,7 @@ impl State {
         };
         let author = self.account_known(account).ordinal;
         let seq = self.conversation_known_mut(id).post(entry, account, author, answers);
-        let answer = Answer::Sent {
+        let answer = CommandResponse::Sent {
             conversation: id,
             seq,
             id: MessageId(entry.index),
@@ -152,7 +152,7 @@ impl State {
         self.erasure.record_deletion(entry.time_us);
         let seq = post.seq;
         let event = Event::Edited { index: entry.index, conversation: id, seq };
-        Ok((Answer::Edited { conversation: id, seq, id: message }, Some(event)))
+        Ok((CommandResponse::Edited { conversation: id, seq, id: message }, Some(event)))
     }
 
     /// Deletes the caller's own message for everyone, or hides someone else's for the caller. Idempotent.
@@ -185,7 +185,7 @@ impl State {
             (hidden.insert((id, seq), ()).is_none(), Some(account))
         };
         let only_for_me = only_for.is_some();
-        let answer = Answer::Deleted { conversation: id, seq, id: message, only_for_me };
+        let answer = CommandResponse::Deleted { conversation: id, seq, id: message, only_for_me };
         let event = Event::Deleted { index, conversation: id, seq, only_for };
         Ok((answer, changed.then_some(event)))
     }
@@ -202,25 +202,25 @@ impl State {
         let marked = self.conversation_known_mut(id).mark(account, ordinal, upto);
         let (upto, moved) = marked.ok_or(Rejection::NotAMember)?;
         let event = Event::Read { index: entry.index, account, conversation: id, upto };
-        Ok((Answer::Marked { conversation: id, upto }, moved.then_some(event)))
+        Ok((CommandResponse::Marked { conversation: id, upto }, moved.then_some(event)))
     }
 
     pub(super) fn apply_message_action(
         &mut self,
         entry: Entry,
         account: AccountId,
-        act: &TalkAct,
+        act: &MessageAction,
     ) -> ExecResult {
         match act {
-            TalkAct::React { message, emoji, given } => self.react(
+            MessageAction::React { message, emoji, given } => self.react(
                 entry,
                 account,
                 ReactionChange { message: *message, emoji, given: *given },
             ),
-            TalkAct::Pin { message, pinned } => self.pin(entry, account, *message, *pinned),
-            TalkAct::Save { message, saved } => self.save(entry, account, *message, *saved),
-            TalkAct::Unread { message } => self.mark_unread(entry, account, *message),
-            TalkAct::Post(posting) => {
+            MessageAction::Pin { message, pinned } => self.pin(entry, account, *message, *pinned),
+            MessageAction::Save { message, saved } => self.save(entry, account, *message, *saved),
+            MessageAction::Unread { message } => self.mark_unread(entry, account, *message),
+            MessageAction::Post(posting) => {
                 let Posting { to, text, reply_to, after_request, mentions, everyone } = posting;
                 self.check_order(entry, account, *after_request)?;
                 let sent = self.send(entry, account, to, Draft { text, reply_to: *reply_to })?;
@@ -236,7 +236,7 @@ impl State {
         let marked = self.conversation_known_mut(id).mark_unread(account, ordinal, post.seq - 1);
         let (upto, moved) = marked.ok_or(Rejection::NotAMember)?;
         let event = Event::Read { index: entry.index, account, conversation: id, upto };
-        Ok((Answer::Marked { conversation: id, upto }, moved.then_some(event)))
+        Ok((CommandResponse::Marked { conversation: id, upto }, moved.then_some(event)))
     }
 
     /// Finds a message that is not deleted, in a conversation that the account can write to.

@@ -7,11 +7,11 @@ use crate::{
     id::{AccountId, ConversationId, MessageId},
     limits::{self, ACCESS_LEVEL, DEFAULT_CHANNELS_MAX},
     name::Name,
-    outcome::{Answer, Event},
+    outcome::{CommandResponse, Event},
     permissions::ChannelPermission,
     rejection::Rejection,
     state::State,
-    team::Deed,
+    team::AuditAction,
 };
 
 /// A request to add or remove a channel moderator.
@@ -61,9 +61,9 @@ impl State {
             self.set_channel_retention(by, id, keep)?;
         }
         self.update_channel(id, change, renamed.map(|name| &**name));
-        self.audit_in(entry, by, id, Deed::ChannelSet { conversation: id });
+        self.audit_in(entry, by, id, AuditAction::ChannelSet { conversation: id });
         let event = Event::Channel { index: entry.index, conversation: id };
-        Ok((Answer::SettingChanged, Some(event)))
+        Ok((CommandResponse::SettingChanged, Some(event)))
     }
 
     fn update_channel(&mut self, id: ConversationId, change: &SetChannel, renamed: Option<&str>) {
@@ -100,9 +100,9 @@ impl State {
         let account = self.existing_user(user)?;
         let left = self.leave_channel(entry, account, id);
         if left.is_some() {
-            self.audit_in(entry, by, id, Deed::MemberRemoved { conversation: id, account });
+            self.audit_in(entry, by, id, AuditAction::MemberRemoved { conversation: id, account });
         }
-        Ok((Answer::Left { conversation: id }, left))
+        Ok((CommandResponse::Left { conversation: id }, left))
     }
 
     /// When the first moderator is named, the implicit one (the longest-standing member) is named too.
@@ -120,7 +120,7 @@ impl State {
             return Err(Rejection::NotAMember);
         }
         if self.is_moderator(conversation, account) == is_added {
-            return Ok((Answer::SettingChanged, None));
+            return Ok((CommandResponse::SettingChanged, None));
         }
         if self.level >= ACCESS_LEVEL {
             return self.set_moderator(entry, id, account, is_added);
@@ -142,7 +142,7 @@ impl State {
             channel.moderators.remove(&account);
         }
         let event = Event::Channel { index: entry.index, conversation: id };
-        Ok((Answer::SettingChanged, Some(event)))
+        Ok((CommandResponse::SettingChanged, Some(event)))
     }
 
     /// Adds or removes a moderator. A member who took over from suspended moderators is named too, so that naming
@@ -169,7 +169,7 @@ impl State {
             channel.moderators.insert(moderator, ());
         }
         let event = Event::Channel { index: entry.index, conversation: id };
-        Ok((Answer::SettingChanged, Some(event)))
+        Ok((CommandResponse::SettingChanged, Some(event)))
     }
 
     /// Deletes someone else's message for everyone. Idempotent.
@@ -186,16 +186,17 @@ impl State {
         let changed = self.conversation_known_mut(id).delete_own(author, post);
         if changed {
             self.erasure.record_deletion(entry.time_us);
-            self.audit_in(entry, by, id, Deed::MessageRemoved { conversation: id, message });
+            self.audit_in(entry, by, id, AuditAction::MessageRemoved { conversation: id, message });
         }
         let seq = post.seq;
-        let answer = Answer::Deleted { conversation: id, seq, id: message, only_for_me: false };
+        let answer =
+            CommandResponse::Deleted { conversation: id, seq, id: message, only_for_me: false };
         let event = Event::Deleted { index: entry.index, conversation: id, seq, only_for: None };
         Ok((answer, changed.then_some(event)))
     }
 
     /// Records an action in the audit log, unless the channel is private.
-    fn audit_in(&mut self, entry: Entry, by: AccountId, id: ConversationId, deed: Deed) {
+    fn audit_in(&mut self, entry: Entry, by: AccountId, id: ConversationId, deed: AuditAction) {
         // A private channel is already deleted here if its last member was removed.
         let kind = self.conversations.get(&id).map(|conversation| &conversation.kind);
         if matches!(kind, Some(Kind::Channel(channel)) if !channel.private) {

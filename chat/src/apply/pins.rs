@@ -4,7 +4,7 @@ use crate::{
     apply::{Entry, ExecResult},
     id::{AccountId, MessageId},
     limits::PINS_MAX,
-    outcome::{Answer, Event},
+    outcome::{CommandResponse, Event},
     rejection::Rejection,
     state::State,
 };
@@ -29,7 +29,7 @@ impl State {
             pins.remove(&post.seq);
         }
         let event = Event::Pins { index: entry.index, conversation: id };
-        let answer = Answer::Changed { conversation: id, seq: post.seq, id: message };
+        let answer = CommandResponse::Changed { conversation: id, seq: post.seq, id: message };
         Ok((answer, is_changed.then_some(event)))
     }
 }

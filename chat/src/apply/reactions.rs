@@ -4,7 +4,7 @@ use crate::{
     apply::{Entry, ExecResult},
     id::{AccountId, MessageId},
     limits::{self, FILES_LEVEL},
-    outcome::{Answer, Event},
+    outcome::{CommandResponse, Event},
     rejection::Rejection,
     state::State,
 };
@@ -38,14 +38,14 @@ impl State {
         };
         let seq = post.seq;
         let event = Event::Reaction { index: entry.index, conversation: id, seq, account };
-        let answer = Answer::Changed { conversation: id, seq, id: message };
+        let answer = CommandResponse::Changed { conversation: id, seq, id: message };
         Ok((answer, is_changed.then_some(event)))
     }
 
     /// Validates a reaction: a Unicode emoji or an existing custom emoji. A reaction can still be removed after its
     /// custom emoji was deleted.
     fn check_reaction(&self, emoji: &str, given: bool) -> Result<(), Rejection> {
-        match limits::team_emoji(emoji) {
+        match limits::custom_emoji_name(emoji) {
             Some(name) if self.images.emoji(name).is_some() => Ok(()),
             Some(_) if self.level >= FILES_LEVEL => {
                 if given {

@@ -13,7 +13,7 @@ use crate::{
     id::{AccountId, ConversationId},
     limits::{self, ACCESS_LEVEL, TICK_MESSAGES_MAX},
     message::Post,
-    outcome::{Answer, Applied, Event},
+    outcome::{Applied, CommandResponse, Event},
     rejection::Rejection,
     state::State,
     team::ChannelRetention,
@@ -97,7 +97,7 @@ impl State {
         }
         let upto = old.last().map_or(0, |last| last.seq);
         let event = Event::Expired { index: entry.index, conversation: id, upto };
-        Applied::fresh(Ok((Answer::SettingChanged, is_changed.then_some(event))))
+        Applied::fresh(Ok((CommandResponse::SettingChanged, is_changed.then_some(event))))
     }
 
     /// Sets a conversation's retention. Deleted messages stay deleted.

@@ -10,11 +10,11 @@ use crate::{
     apply::{Entry, ExecResult},
     id::AccountId,
     limits::{ACCESS_LEVEL, RESET_LIFETIME_US},
-    outcome::Answer,
+    outcome::CommandResponse,
     permissions::Permission,
     rejection::Rejection,
     state::State,
-    team::{Deed, ResetLink},
+    team::{AuditAction, ResetLink},
 };
 
 impl State {
@@ -32,8 +32,8 @@ impl State {
             return Err(Rejection::NoSuchReset);
         }
         self.team.drop_resets(account);
-        self.audit(entry, by, Deed::ResetRevoked { account });
-        Ok((Answer::SettingChanged, None))
+        self.audit(entry, by, AuditAction::ResetRevoked { account });
+        Ok((CommandResponse::SettingChanged, None))
     }
 
     /// Revokes the reset link for an account that was promoted or changed its password.
@@ -65,8 +65,8 @@ impl State {
         // The last index at which each account lost the permission to invite.
         let mut lost_at = BTreeMap::new();
         for (index, audited) in self.team.audit.iter() {
-            if let Deed::RoleSet { account, role: Role::Member }
-            | Deed::Suspended { account, suspended: true } = audited.deed
+            if let AuditAction::RoleSet { account, role: Role::Member }
+            | AuditAction::Suspended { account, suspended: true } = audited.deed
             {
                 lost_at.insert(account, *index);
             }
@@ -90,11 +90,11 @@ impl State {
 
     /// The issuer of an old reset link, if the state proves that nothing has invalidated the link since.
     fn issuer_if_valid(&self, link: &ResetLink) -> Option<AccountId> {
-        let opened = Deed::ResetOpened { account: link.account };
+        let opened = AuditAction::ResetOpened { account: link.account };
         let newest_first = || self.team.audit.values().rev();
         let created = newest_first().find(|audited| audited.deed == opened)?;
         let affects_link = |deed| {
-            matches!(deed, Deed::RoleSet { account, .. } | Deed::Suspended { account, .. }
+            matches!(deed, AuditAction::RoleSet { account, .. } | AuditAction::Suspended { account, .. }
                 if account == created.by || account == link.account)
         };
         let mut since =

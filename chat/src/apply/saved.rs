@@ -6,7 +6,7 @@ use crate::{
     apply::{Entry, ExecResult},
     id::{AccountId, MessageId},
     limits::SAVED_MAX,
-    outcome::{Answer, Event},
+    outcome::{CommandResponse, Event},
     rejection::Rejection,
     state::State,
 };
@@ -34,7 +34,7 @@ impl State {
             self.team.saved.remove(&place).is_some()
         };
         let event = Event::Saved { index: entry.index, account };
-        Ok((Answer::SettingChanged, is_changed.then_some(event)))
+        Ok((CommandResponse::SettingChanged, is_changed.then_some(event)))
     }
 
     /// Frees slots in a saved list by dropping the messages that the account can no longer read.

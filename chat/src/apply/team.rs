@@ -5,18 +5,18 @@ use alloc::{string::String, vec::Vec};
 use crate::{
     account::Role,
     apply::{Entry, ExecResult, moderation::ModeratorChange},
-    command::{Reset, SetProfile, TeamAct},
+    command::{Reset, SetProfile, TeamAction},
     hash::{self, Tag},
     id::{AccountId, ConversationId, InviteId, SessionId, TokenHash},
     limits::{
         self, ACCESS_LEVEL, INVITE_CHANNELS_MAX, INVITES_MAX, PREFERENCES_MAX, RESET_LIFETIME_US,
     },
-    outcome::{Answer, Applied, Event},
+    outcome::{Applied, CommandResponse, Event},
     permissions::Permission,
     rejection::Rejection,
     request::{Admission, RequestId},
     state::State,
-    team::{AuditEntry, Deed, Invite, ResetLink},
+    team::{AuditAction, AuditEntry, Invite, ResetLink},
 };
 
 /// The limits and channels of an invite to create.
@@ -33,42 +33,44 @@ impl State {
         entry: Entry,
         account: AccountId,
         session: SessionId,
-        act: &TeamAct,
+        act: &TeamAction,
     ) -> ExecResult {
         match act {
-            TeamAct::SetRole { user, role } => self.set_role(entry, account, user, *role),
-            TeamAct::Suspend { user, suspended } => self.suspend(entry, account, user, *suspended),
-            TeamAct::OpenReset { user, token_hash } => {
+            TeamAction::SetRole { user, role } => self.set_role(entry, account, user, *role),
+            TeamAction::Suspend { user, suspended } => {
+                self.suspend(entry, account, user, *suspended)
+            }
+            TeamAction::OpenReset { user, token_hash } => {
                 self.open_reset(entry, account, user, *token_hash)
             }
-            TeamAct::MakeInvite { token_hash, uses, lifetime_us, channels } => {
+            TeamAction::MakeInvite { token_hash, uses, lifetime_us, channels } => {
                 let terms = InviteTerms { uses: *uses, lifetime_us: *lifetime_us, channels };
                 self.make_invite(entry, account, *token_hash, terms)
             }
-            TeamAct::RevokeInvite { invite } => self.revoke_invite(entry, account, *invite),
-            TeamAct::SetProfile(profile) => self.set_profile(entry, account, profile),
-            TeamAct::SetChannel(change) => self.set_channel(entry, account, change),
-            TeamAct::RemoveMember { channel, user } => {
+            TeamAction::RevokeInvite { invite } => self.revoke_invite(entry, account, *invite),
+            TeamAction::SetProfile(profile) => self.set_profile(entry, account, profile),
+            TeamAction::SetChannel(change) => self.set_channel(entry, account, change),
+            TeamAction::RemoveMember { channel, user } => {
                 self.remove_member(entry, account, channel, user)
             }
-            TeamAct::SetRunner { channel, user, runs } => self.change_moderator(
+            TeamAction::SetRunner { channel, user, runs } => self.change_moderator(
                 entry,
                 account,
                 ModeratorChange { channel, user, is_added: *runs },
             ),
-            TeamAct::RemoveMessage { message } => self.remove_message(entry, account, *message),
-            TeamAct::SetPreference { key, value } => {
+            TeamAction::RemoveMessage { message } => self.remove_message(entry, account, *message),
+            TeamAction::SetPreference { key, value } => {
                 self.set_preference(entry, account, key, value)
             }
-            TeamAct::Set(setting) => self.set(entry, account, *setting),
-            TeamAct::OpenGroup { users } => self.open_group(entry, account, users),
-            TeamAct::RevokeReset { user } => self.revoke_reset(entry, account, user),
-            TeamAct::DeleteChannel { channel } => self.delete_channel(entry, account, channel),
-            TeamAct::KeepSession => {
+            TeamAction::Set(setting) => self.set(entry, account, *setting),
+            TeamAction::OpenGroup { users } => self.open_group(entry, account, users),
+            TeamAction::RevokeReset { user } => self.revoke_reset(entry, account, user),
+            TeamAction::DeleteChannel { channel } => self.delete_channel(entry, account, channel),
+            TeamAction::KeepSession => {
                 let session = self.account_known_mut(account).sessions.get_mut(&session);
                 let session = session.ok_or(Rejection::SessionEnded)?;
                 session.used_us = entry.time_us;
-                Ok((Answer::SessionKept { expires_us: session.expires_us() }, None))
+                Ok((CommandResponse::SessionKept { expires_us: session.expires_us() }, None))
             }
         }
     }
@@ -76,10 +78,11 @@ impl State {
     /// Handles a retry: its new token replaces the first attempt's.
     pub(super) fn retry_team_action(
         &mut self,
-        act: &TeamAct,
-        answer: Answer,
-    ) -> Result<Answer, Rejection> {
-        let (TeamAct::OpenReset { token_hash, .. } | TeamAct::MakeInvite { token_hash, .. }) = act
+        act: &TeamAction,
+        answer: CommandResponse,
+    ) -> Result<CommandResponse, Rejection> {
+        let (TeamAction::OpenReset { token_hash, .. } | TeamAction::MakeInvite { token_hash, .. }) =
+            act
         else {
             return Ok(answer);
         };
@@ -87,13 +90,13 @@ impl State {
         if team.invites.contains_key(token_hash) || team.resets.contains_key(token_hash) {
             return Ok(answer);
         }
-        if let Answer::InviteMade { invite, .. } = answer
+        if let CommandResponse::InviteMade { invite, .. } = answer
             && let Some(before) = team.token_of_invite(invite)
             && let Some(invite) = team.invites.remove(&before)
         {
             team.invites.insert(*token_hash, invite);
         }
-        if let Answer::ResetOpened { account, expires_us } = answer {
+        if let CommandResponse::ResetOpened { account, expires_us } = answer {
             let is_it = |link: &ResetLink| link.account == account && link.expires_us == expires_us;
             let before = team.resets.iter().find(|(_, link)| is_it(link)).map(|(token, _)| *token);
             if let Some(before) = before
@@ -111,7 +114,7 @@ impl State {
         self.check_permission_on(by, Permission::SetRole, account)?;
         let before = self.account_known(account).role;
         if before == role {
-            return Ok((Answer::SettingChanged, None));
+            return Ok((CommandResponse::SettingChanged, None));
         }
         if role != Role::Owner && self.accounts.is_last_owner(account) {
             return Err(Rejection::LastOwner);
@@ -122,7 +125,7 @@ impl State {
         } else {
             self.revoke_links_by(account);
         }
-        Ok(self.audit_account_change(entry, by, account, Deed::RoleSet { account, role }))
+        Ok(self.audit_account_change(entry, by, account, AuditAction::RoleSet { account, role }))
     }
 
     /// Suspension ends all sessions and revokes any password-reset link.
@@ -134,7 +137,7 @@ impl State {
             return Err(Rejection::OnOneself);
         }
         if self.account_known(account).suspended == suspended {
-            return Ok((Answer::SettingChanged, None));
+            return Ok((CommandResponse::SettingChanged, None));
         }
         if suspended && self.accounts.is_last_owner(account) {
             return Err(Rejection::LastOwner);
@@ -145,7 +148,12 @@ impl State {
         if suspended {
             self.revoke_links_by(account);
         }
-        Ok(self.audit_account_change(entry, by, account, Deed::Suspended { account, suspended }))
+        Ok(self.audit_account_change(
+            entry,
+            by,
+            account,
+            AuditAction::Suspended { account, suspended },
+        ))
     }
 
     fn open_reset(
@@ -165,8 +173,8 @@ impl State {
         let issuer = (self.level >= ACCESS_LEVEL).then_some(by);
         let link = ResetLink { account, expires_us, is_used: false, issuer };
         self.team.open_reset(token, link, entry.time_us);
-        self.audit(entry, by, Deed::ResetOpened { account });
-        Ok((Answer::ResetOpened { account, expires_us }, None))
+        self.audit(entry, by, AuditAction::ResetOpened { account });
+        Ok((CommandResponse::ResetOpened { account, expires_us }, None))
     }
 
     /// Sets a new password through a reset link, ends all sessions, and opens a new one.
@@ -225,16 +233,16 @@ impl State {
         let (id, expires_us) = (InviteId(entry.index), entry.time_us + lifetime_us);
         let invite = Invite { id, by, expires_us, uses, used: 0, channels };
         self.team.invites.insert(token, invite);
-        self.audit(entry, by, Deed::InviteMade { invite: id });
-        Ok((Answer::InviteMade { invite: id, expires_us }, None))
+        self.audit(entry, by, AuditAction::InviteMade { invite: id });
+        Ok((CommandResponse::InviteMade { invite: id, expires_us }, None))
     }
 
     fn revoke_invite(&mut self, entry: Entry, by: AccountId, invite: InviteId) -> ExecResult {
         self.check_permission(by, Permission::Invite)?;
         let token = self.team.token_of_invite(invite).ok_or(Rejection::NoSuchInvite)?;
         self.team.invites.remove(&token);
-        self.audit(entry, by, Deed::InviteRevoked { invite });
-        Ok((Answer::SettingChanged, None))
+        self.audit(entry, by, AuditAction::InviteRevoked { invite });
+        Ok((CommandResponse::SettingChanged, None))
     }
 
     fn set_profile(&mut self, entry: Entry, account: AccountId, change: &SetProfile) -> ExecResult {
@@ -249,14 +257,14 @@ impl State {
             profile.status.clone_from(status);
         }
         if profile == before {
-            return Ok((Answer::SettingChanged, None));
+            return Ok((CommandResponse::SettingChanged, None));
         }
         if profile.is_empty() {
             self.team.profiles.remove(&account);
         } else {
             self.team.profiles.insert(account, profile);
         }
-        Ok((Answer::SettingChanged, Some(Event::Person { index: entry.index, account })))
+        Ok((CommandResponse::SettingChanged, Some(Event::Person { index: entry.index, account })))
     }
 
     fn set_preference(
@@ -271,7 +279,7 @@ impl State {
         let place = (account, String::from(key));
         let before = preferences.get(&place).map_or("", |before| before);
         if before == value {
-            return Ok((Answer::SettingChanged, None));
+            return Ok((CommandResponse::SettingChanged, None));
         }
         if value.is_empty() {
             preferences.remove(&place);
@@ -282,7 +290,10 @@ impl State {
             }
             self.team.preferences.insert(place, value.into());
         }
-        Ok((Answer::SettingChanged, Some(Event::Preference { index: entry.index, account })))
+        Ok((
+            CommandResponse::SettingChanged,
+            Some(Event::Preference { index: entry.index, account }),
+        ))
     }
 
     /// The channels that a new account joins: the default channels, plus those of its invite that the inviter can
@@ -326,20 +337,21 @@ impl State {
         entry: Entry,
         by: AccountId,
         account: AccountId,
-        deed: Deed,
-    ) -> (Answer, Option<Event>) {
+        deed: AuditAction,
+    ) -> (CommandResponse, Option<Event>) {
         self.audit(entry, by, deed);
-        (Answer::SettingChanged, Some(Event::Person { index: entry.index, account }))
+        (CommandResponse::SettingChanged, Some(Event::Person { index: entry.index, account }))
     }
 
-    pub(crate) fn audit(&mut self, entry: Entry, by: AccountId, deed: Deed) {
+    pub(crate) fn audit(&mut self, entry: Entry, by: AccountId, deed: AuditAction) {
         let is_member = self.account_known(by).role == Role::Member;
         if self.level >= ACCESS_LEVEL && is_member && deed.is_moderation() {
             self.team.trim_audit_of(by);
         }
         let evicted =
             self.team.append_audit(entry.index, AuditEntry { by, time_us: entry.time_us, deed });
-        if let Some(AuditEntry { deed: Deed::ChannelDeleted { conversation }, .. }) = evicted {
+        if let Some(AuditEntry { deed: AuditAction::ChannelDeleted { conversation }, .. }) = evicted
+        {
             self.tombstones.names.remove(&conversation);
         }
     }

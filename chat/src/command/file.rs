@@ -16,7 +16,7 @@ use crate::{
 
 /// An action on attachments. New variants are appended.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub enum FileAct {
+pub enum FileAction {
     /// Start an upload. Its chunks follow.
     Begin(NewFile),
     /// Cancel an upload that is not attached to a message.
@@ -126,7 +126,7 @@ pub struct FileTick {
     pub upto: FileId,
 }
 
-impl FileAct {
+impl FileAction {
     /// The feature level that introduced it.
     pub(super) const fn level(&self) -> u16 {
         match self {

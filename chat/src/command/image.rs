@@ -8,7 +8,7 @@ use crate::{id::FileId, limits::FILES_LEVEL};
 
 /// An action on an avatar or a custom emoji. New variants are appended.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub enum FaceAct {
+pub enum ImageAction {
     /// Set or remove the caller's avatar.
     SetPicture {
         /// The uploaded image, or `None` to remove the avatar.
@@ -28,7 +28,7 @@ pub enum FaceAct {
     },
 }
 
-impl FaceAct {
+impl ImageAction {
     /// The feature level that introduced it.
     pub(super) const fn level(&self) -> u16 {
         match self {

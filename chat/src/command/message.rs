@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 use crate::{
     command::Target,
     id::{AccountId, MessageId},
-    limits::TALK_LEVEL,
+    limits::THREADS_LEVEL,
     request::RequestId,
 };
 
 /// An action on a message. New variants are appended.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub enum TalkAct {
+pub enum MessageAction {
     /// Add or remove a reaction. Idempotent.
     React {
         /// The message.
@@ -46,7 +46,7 @@ pub enum TalkAct {
     },
 }
 
-impl TalkAct {
+impl MessageAction {
     /// The feature level that introduced it.
     pub(super) const fn level(&self) -> u16 {
         match self {
@@ -54,7 +54,7 @@ impl TalkAct {
             | Self::Post(_)
             | Self::Unread { .. }
             | Self::Pin { .. }
-            | Self::Save { .. } => TALK_LEVEL,
+            | Self::Save { .. } => THREADS_LEVEL,
         }
     }
 }

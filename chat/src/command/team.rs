@@ -13,7 +13,7 @@ use crate::{
 
 /// An action on the team, a channel or the caller's profile. New variants are appended.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub enum TeamAct {
+pub enum TeamAction {
     /// Give an account another role.
     SetRole {
         /// The username.
@@ -175,7 +175,7 @@ pub struct Reset {
     pub token_hash: TokenHash,
 }
 
-impl TeamAct {
+impl TeamAction {
     /// The feature level that introduced it.
     pub(super) const fn level(&self) -> u16 {
         match self {

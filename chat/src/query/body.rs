@@ -4,13 +4,13 @@
 use core::ops::Bound;
 
 use crate::{
-    command::{Action, Command, FileAct, Posting, TalkAct, Target},
+    command::{Action, Command, FileAction, MessageAction, Posting, Target},
     conversation::{Channel, Kind},
     id::{AccountId, ConversationId},
     limits::AUDIT_MAX,
     query::history::Posted,
     state::State,
-    team::Deed,
+    team::AuditAction,
 };
 
 impl State {
@@ -64,7 +64,7 @@ impl State {
         let audit = &self.team.audit;
         let is_complete =
             audit.len() < AUDIT_MAX || audit.keys().next().is_some_and(|first| *first < index);
-        let change = Deed::ChannelSet { conversation: id };
+        let change = AuditAction::ChannelSet { conversation: id };
         channel.private
             || !is_complete
             || audit.after(Bound::Excluded(&index)).any(|(_, audited)| audited.deed == change)
@@ -74,8 +74,8 @@ impl State {
 /// The conversation to which an action sends a message.
 const fn target(action: &Action) -> Option<&Target> {
     if let Action::Send { to, .. }
-    | Action::Talk(TalkAct::Post(Posting { to, .. }))
-    | Action::File(FileAct::Post { posting: Posting { to, .. }, .. }) = action
+    | Action::Talk(MessageAction::Post(Posting { to, .. }))
+    | Action::File(FileAction::Post { posting: Posting { to, .. }, .. }) = action
     {
         Some(to)
     } else {

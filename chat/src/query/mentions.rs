@@ -25,7 +25,7 @@ impl State {
 
     /// The account of this name, unless it is deleted.
     #[must_use]
-    pub fn living_account(&self, name: &str) -> Option<AccountId> {
+    pub fn undeleted_account(&self, name: &str) -> Option<AccountId> {
         let id = self.accounts.id_of(name)?;
         self.accounts.get(id).filter(|account| !account.deleted).map(|_| id)
     }

@@ -23,7 +23,7 @@ use crate::{
 
 /// A filter for a scan.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Wanted {
+pub struct MessageFilter {
     /// Only this conversation.
     pub to: Option<Target>,
     /// Only messages by this username.
@@ -36,7 +36,7 @@ pub struct Wanted {
 
 /// A message found by a scan.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Passed {
+pub struct ScannedMessage {
     /// The message's id.
     pub id: MessageId,
     /// Its conversation.
@@ -49,7 +49,7 @@ pub struct Passed {
 
 /// A scan over a snapshot of a reader's conversations.
 #[derive(Debug)]
-pub struct Walk {
+pub struct MessageScan {
     /// Conversations whose starting position has not been computed yet.
     unopened: Vec<(ConversationId, Arc<Conversation>)>,
     /// The walk begins before this entry and this log time.
@@ -73,7 +73,7 @@ struct Cursor {
     conversation: Arc<Conversation>,
 }
 
-impl Default for Wanted {
+impl Default for MessageFilter {
     fn default() -> Self {
         Self { to: None, author: None, from_us: 0, until_us: u64::MAX }
     }
@@ -88,11 +88,11 @@ impl State {
     pub fn walk(
         &self,
         reader: AccountId,
-        wanted: &Wanted,
+        wanted: &MessageFilter,
         before: Option<MessageId>,
-    ) -> Result<Walk, Rejection> {
+    ) -> Result<MessageScan, Rejection> {
         let author = match &wanted.author {
-            Some(name) => Some(self.living_account(name).ok_or(Rejection::NoSuchUser)?),
+            Some(name) => Some(self.undeleted_account(name).ok_or(Rejection::NoSuchUser)?),
             None => None,
         };
         let conversations = match &wanted.to {
@@ -100,7 +100,7 @@ impl State {
             None => self.readable_by(reader),
         };
         let held = |id| Some((id, Arc::clone(self.conversations.get(&id)?)));
-        Ok(Walk {
+        Ok(MessageScan {
             unopened: conversations.into_iter().filter_map(held).collect(),
             before: (before.map_or(u64::MAX, |before| before.0), wanted.until_us),
             left: BinaryHeap::new(),
@@ -114,7 +114,7 @@ impl State {
     /// Moves a scan that was started at the earlier `index` to this state: it visits the messages that existed
     /// then, with their current bodies. The scan must not have taken a step.
     #[must_use]
-    pub fn refreshed(&self, mut walk: Walk, reader: AccountId, index: u64) -> Walk {
+    pub fn refreshed(&self, mut walk: MessageScan, reader: AccountId, index: u64) -> MessageScan {
         let readable = walk.unopened.iter().map(|(id, _)| *id).filter(|id| self.reads(reader, *id));
         let current =
             readable.filter_map(|id| Some((id, Arc::clone(self.conversations.get(&id)?))));
@@ -126,7 +126,7 @@ impl State {
 
     /// Looks up a scanned message, if the reader can still read it.
     #[must_use]
-    pub fn place_of(&self, reader: AccountId, passed: &Passed) -> Option<Posted> {
+    pub fn scanned_message(&self, reader: AccountId, passed: &ScannedMessage) -> Option<Posted> {
         self.seen(reader, passed.conversation).ok()?;
         self.posted(reader, passed.conversation, passed.seq).filter(|place| place.body.is_some())
     }
@@ -146,7 +146,7 @@ impl State {
     }
 }
 
-impl Walk {
+impl MessageScan {
     /// Scans the messages in the next `entries` log entries. Returns the readable ones that match the filter and
     /// whose body index `may_hold` accepts, newest first, or `None` when the scan is complete. `may_hold` is called
     /// with ranges, to skip whole chunks, and with single indexes.
@@ -154,7 +154,7 @@ impl Walk {
         &mut self,
         entries: u64,
         mut may_hold: impl FnMut(RangeInclusive<u64>) -> bool,
-    ) -> Option<Vec<Passed>> {
+    ) -> Option<Vec<ScannedMessage>> {
         self.open();
         let first = self.left.peek()?.newest.saturating_sub(entries.max(1));
         let mut found = Vec::new();
@@ -176,7 +176,7 @@ impl Walk {
                         && !self.hidden.contains_key(&(id, post.seq))
                     {
                         let (message, seq) = (MessageId(post.index), post.seq);
-                        found.push(Passed { id: message, conversation: id, seq, body });
+                        found.push(ScannedMessage { id: message, conversation: id, seq, body });
                     }
                 }
             }

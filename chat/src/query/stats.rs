@@ -10,7 +10,7 @@ use crate::{
 
 /// Object counts.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Census {
+pub struct StateStats {
     /// Accounts, deleted ones included: their names stay taken.
     pub accounts: usize,
     /// Session tokens, including expired ones that have not been swept yet.
@@ -47,8 +47,8 @@ impl State {
 
     /// Returns object counts, in constant time.
     #[must_use]
-    pub fn census(&self) -> Census {
-        Census {
+    pub fn census(&self) -> StateStats {
+        StateStats {
             accounts: self.accounts.names().len(),
             sessions: self.tokens.len(),
             conversations: self.conversations.len(),

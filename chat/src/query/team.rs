@@ -10,7 +10,7 @@ use crate::{
     permissions::Permission,
     rejection::Rejection,
     state::State,
-    team::Deed,
+    team::AuditAction,
 };
 
 /// An invite that can still be used.
@@ -40,7 +40,7 @@ pub struct AuditView {
     /// The name of the user who did it.
     pub by: String,
     /// The action.
-    pub deed: Deed,
+    pub deed: AuditAction,
     /// The affected user's name.
     pub user: Option<String>,
     /// The affected channel's name, without `#`.
@@ -149,7 +149,7 @@ impl State {
     }
 }
 
-impl Deed {
+impl AuditAction {
     /// The affected account and channel.
     const fn concerned(self) -> (Option<AccountId>, Option<ConversationId>) {
         match self {

@@ -1,7 +1,7 @@
 //! Helpers for tests of feature level 7.
 
 use crate::{
-    Action, Answer, MessageId, Outcome, State, TeamAct,
+    Action, CommandResponse, MessageId, Outcome, State, TeamAction,
     limits::{ACCESS_LEVEL, FILES_LEVEL},
     tests::{
         checkpoint::{read, written},
@@ -46,12 +46,12 @@ pub(super) fn restore(world: &mut World) {
 
 /// Applies an action that must succeed.
 #[track_caller]
-pub(super) fn must(world: &mut World, who: &str, action: Action) -> Answer {
+pub(super) fn must(world: &mut World, who: &str, action: Action) -> CommandResponse {
     world.act(who, action).outcome.unwrap().answer
 }
 
 pub(super) fn message_id(outcome: Outcome) -> MessageId {
-    let Answer::Sent { id, .. } = outcome.unwrap().answer else { panic!("{outcome:?}") };
+    let CommandResponse::Sent { id, .. } = outcome.unwrap().answer else { panic!("{outcome:?}") };
     id
 }
 
@@ -64,11 +64,11 @@ pub(super) fn leave(channel: &str) -> Action {
 }
 
 pub(super) fn delete_channel(channel: &str) -> Action {
-    Action::Team(TeamAct::DeleteChannel { channel: channel.into() })
+    Action::Team(TeamAction::DeleteChannel { channel: channel.into() })
 }
 
 pub(super) fn open_group(users: [&str; 2]) -> Action {
-    Action::Team(TeamAct::OpenGroup { users: users.map(Into::into).into() })
+    Action::Team(TeamAction::OpenGroup { users: users.map(Into::into).into() })
 }
 
 pub(super) const fn delete_account() -> Action {

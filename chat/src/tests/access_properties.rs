@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use crate::{
     AccountId, Action, Body, Command, Concern, Keep, RequestId, Role, SessionId, SetChannel, State,
-    TeamAct,
+    TeamAction,
     checkpoint::section::SECTIONS,
     limits::{ACCESS_LEVEL, FILES_LEVEL},
     permissions::Permission,
@@ -61,7 +61,7 @@ fn access_command() -> impl Strategy<Value = Command> {
         1 => [user(), user()].prop_map(open_group),
         2 => (24..30_u8, channel()).prop_map(|(token, channel)| invite(token, 1, &[channel])),
         3 => (user(), 24..30_u8).prop_map(|(user, token)| open_reset(user, [token; 32])),
-        1 => user().prop_map(|user| Action::Team(TeamAct::RevokeReset { user: user.into() })),
+        1 => user().prop_map(|user| Action::Team(TeamAction::RevokeReset { user: user.into() })),
         2 => (user(), role).prop_map(|(user, role)| set_role(user, role)),
         1 => (user(), prop::bool::weighted(0.2)).prop_map(|(user, is_out)| suspend(user, is_out)),
     ];

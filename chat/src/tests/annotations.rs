@@ -5,11 +5,11 @@ use std::{format, string::String, vec, vec::Vec};
 use proptest::prelude::*;
 
 use crate::{
-    AccountId, Action, Answer, Details, Event, MessageId, Posting, Rejection, State, TalkAct,
-    Target, Window,
+    AccountId, Action, CommandResponse, Details, Event, MessageAction, MessageId, Posting,
+    Rejection, State, Target, Window,
     limits::{
         EMOJI_BYTES_MAX, MENTIONS_MAX, PINS_MAX, REACTION_KINDS_MAX, REACTIONS_MAX, SAVED_MAX,
-        TALK_LEVEL,
+        THREADS_LEVEL,
     },
     tests::{
         checkpoint::{read, written},
@@ -27,13 +27,13 @@ pub(super) fn acts() -> impl Strategy<Value = Action> {
     let emoji = prop_oneof![Just(THUMB), Just(HEART), Just("no")].prop_map(String::from);
     let acts = prop_oneof![
         4 => (message(), emoji, prop::bool::weighted(0.7))
-            .prop_map(|(message, emoji, given)| TalkAct::React { message, emoji, given }),
-        8 => posting().prop_map(TalkAct::Post),
+            .prop_map(|(message, emoji, given)| MessageAction::React { message, emoji, given }),
+        8 => posting().prop_map(MessageAction::Post),
         2 => (message(), any::<bool>())
-            .prop_map(|(message, saved)| TalkAct::Save { message, saved }),
+            .prop_map(|(message, saved)| MessageAction::Save { message, saved }),
         2 => (message(), any::<bool>())
-            .prop_map(|(message, pinned)| TalkAct::Pin { message, pinned }),
-        1 => message().prop_map(|message| TalkAct::Unread { message }),
+            .prop_map(|(message, pinned)| MessageAction::Pin { message, pinned }),
+        1 => message().prop_map(|message| MessageAction::Unread { message }),
     ];
     acts.prop_map(Action::Talk)
 }
@@ -88,12 +88,12 @@ fn channel_with(people: &[&str]) -> (World, MessageId) {
 
 fn send_to_ops(world: &mut World, who: &str, text: &str) -> MessageId {
     let sent = world.send(who, "#ops", text).unwrap();
-    let Answer::Sent { id, .. } = sent.answer else { panic!("{sent:?}") };
+    let CommandResponse::Sent { id, .. } = sent.answer else { panic!("{sent:?}") };
     id
 }
 
 fn react(message: MessageId, emoji: &str, given: bool) -> Action {
-    Action::Talk(TalkAct::React { message, emoji: emoji.into(), given })
+    Action::Talk(MessageAction::React { message, emoji: emoji.into(), given })
 }
 
 fn details(world: &World, who: &str, message: MessageId) -> Details {
@@ -176,12 +176,19 @@ fn post(to: &str, text: &str, reply_to: Option<MessageId>, mentions: &[AccountId
     // Stands in for the node's mention parser.
     let (to, everyone) = (target(to), text.contains("@all"));
     let (text, mentions, after_request) = (text.into(), mentions.to_vec(), None);
-    Action::Talk(TalkAct::Post(Posting { to, text, reply_to, after_request, mentions, everyone }))
+    Action::Talk(MessageAction::Post(Posting {
+        to,
+        text,
+        reply_to,
+        after_request,
+        mentions,
+        everyone,
+    }))
 }
 
 fn posted(world: &mut World, who: &str, action: Action) -> MessageId {
     let sent = world.act(who, action).outcome.unwrap();
-    let Answer::Sent { id, .. } = sent.answer else { panic!("{sent:?}") };
+    let CommandResponse::Sent { id, .. } = sent.answer else { panic!("{sent:?}") };
     id
 }
 
@@ -267,7 +274,7 @@ fn names_that_mention_everyone_are_reserved() {
     let mut world = World::new();
     world.register("here").outcome.unwrap();
     let next = world.state.applied() + 1;
-    world.state.pass_level(next, TALK_LEVEL);
+    world.state.pass_level(next, THREADS_LEVEL);
     world.clock_us += 1_000_000;
     for name in ["all", "here", "channel", "everyone"] {
         assert_eq!(world.register(name).outcome, Err(Rejection::NameTaken));
@@ -294,7 +301,7 @@ fn old_replies_join_threads_when_the_level_rises() {
     let before = written(&world.state);
     assert_eq!(before[0], 0, "an older build reads it");
     let next = world.state.applied() + 1;
-    world.state.pass_level(next, TALK_LEVEL);
+    world.state.pass_level(next, THREADS_LEVEL);
     let three = answer(&mut world, "alice", two);
     assert_eq!(details(&world, "bob", three).mentions, ["bob"]);
     let threads: Vec<_> = world
@@ -304,7 +311,7 @@ fn old_replies_join_threads_when_the_level_rises() {
         .flat_map(|conversation| conversation.annotations.threads.iter())
         .collect();
     assert_eq!(threads, [(2, 1), (3, 1), (4, 1)]);
-    let again = read(&written(&world.state), 99).unwrap().at_level(TALK_LEVEL);
+    let again = read(&written(&world.state), 99).unwrap().at_level(THREADS_LEVEL);
     assert_eq!(again, world.state);
 }
 
@@ -354,7 +361,7 @@ fn marking_unread_restores_the_counts() {
     assert_eq!(counts(&world, "bob"), (3, 2));
     world.act("bob", Action::Mark { to: target("#ops"), upto: 4 }).outcome.unwrap();
     assert_eq!(counts(&world, "bob"), (0, 0));
-    let back = |message| Action::Talk(TalkAct::Unread { message });
+    let back = |message| Action::Talk(MessageAction::Unread { message });
     let applied = world.act("bob", back(second));
     assert!(matches!(applied.event, Some(Event::Read { upto: 1, .. })), "{applied:?}");
     assert_eq!(counts(&world, "bob"), (2, 2), "own ones never count");
@@ -369,7 +376,7 @@ fn marking_unread_restores_the_counts() {
 #[test]
 fn pins_per_conversation_are_limited() {
     let (mut world, first) = channel_with(&["alice", "bob"]);
-    let pin = |message, pinned| Action::Talk(TalkAct::Pin { message, pinned });
+    let pin = |message, pinned| Action::Talk(MessageAction::Pin { message, pinned });
     let applied = world.act("bob", pin(first, true));
     assert!(matches!(applied.event, Some(Event::Pins { .. })), "{applied:?}");
     assert_eq!(world.act("alice", pin(first, true)).event, None, "it is pinned");
@@ -395,7 +402,7 @@ fn pins_per_conversation_are_limited() {
 #[test]
 fn saved_messages_are_private_and_limited() {
     let (mut world, first) = channel_with(&["alice", "bob"]);
-    let save = |message, saved| Action::Talk(TalkAct::Save { message, saved });
+    let save = |message, saved| Action::Talk(MessageAction::Save { message, saved });
     let applied = world.act("bob", save(first, true));
     let (alice, bob) = (world.id("alice"), world.id("bob"));
     let event = applied.event.unwrap();
@@ -436,8 +443,8 @@ fn level_5_sections_are_frozen() {
         ("bob", react(message, THUMB, true)),
         ("bob", react(message, HEART, true)),
         ("bob", post("#ops", "@alice @all", Some(message), &[AccountId(1)])),
-        ("bob", Action::Talk(TalkAct::Pin { message, pinned: true })),
-        ("bob", Action::Talk(TalkAct::Save { message, saved: true })),
+        ("bob", Action::Talk(MessageAction::Pin { message, pinned: true })),
+        ("bob", Action::Talk(MessageAction::Save { message, saved: true })),
     ] {
         world.act(who, act).outcome.unwrap();
     }

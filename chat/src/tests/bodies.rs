@@ -3,7 +3,7 @@
 use std::{borrow::ToOwned, vec::Vec};
 
 use super::kit::{World, create, join};
-use crate::{Action, Command, Posted, SetChannel, TeamAct};
+use crate::{Action, Command, Posted, SetChannel, TeamAction};
 
 /// Sends a message, and returns it with its log entry.
 fn sent(world: &mut World, who: &str, to: &str) -> (Posted, Command) {
@@ -55,7 +55,7 @@ fn a_renamed_channel_keeps_its_messages() {
             name: Some("new".to_owned()),
             ..SetChannel::default()
         };
-        world.act("ann", Action::Team(TeamAct::SetChannel(rename))).outcome.unwrap();
+        world.act("ann", Action::Team(TeamAction::SetChannel(rename))).outcome.unwrap();
         world.act("ann", create("old"));
         assert_eq!(world.state.body_text(&at, &body), Some("text"));
     }

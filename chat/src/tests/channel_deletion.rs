@@ -3,7 +3,8 @@
 use std::{format, string::String, vec::Vec};
 
 use crate::{
-    AccountId, Action, Event, FileAct, Keep, Posting, Rejection, SetChannel, TalkAct, Wanted,
+    AccountId, Action, Event, FileAction, Keep, MessageAction, MessageFilter, Posting, Rejection,
+    SetChannel,
     limits::{ACCESS_LEVEL, AUDIT_MAX, HIDDEN_MAX, TOMBSTONE_MEMBERS_MAX},
     tests::{
         access_kit::{
@@ -36,11 +37,11 @@ fn populate(world: &mut World, private: bool) {
         everyone: false,
     };
     let message =
-        message_id(world.act("max", Action::File(FileAct::Post { posting, files })).outcome);
+        message_id(world.act("max", Action::File(FileAction::Post { posting, files })).outcome);
     let forever = SetChannel { keep: Some(Keep::Forever), ..SetChannel::default() };
     for (who, action) in [
-        ("mia", Action::Talk(TalkAct::Pin { message, pinned: true })),
-        ("mia", Action::Talk(TalkAct::Save { message, saved: true })),
+        ("mia", Action::Talk(MessageAction::Pin { message, pinned: true })),
+        ("mia", Action::Talk(MessageAction::Save { message, saved: true })),
         ("mia", change("ops", forever)),
         ("adam", Action::Delete { message }),
         ("adam", invite(1, 9, &["ops"])),
@@ -61,7 +62,7 @@ fn assert_gone(world: &mut World) {
     assert_eq!((state.live().count(), state.file_usage().bytes), (0, 0));
     assert!(state.checkpoint_due_us().is_some(), "erasure is scheduled");
     assert_eq!(state.saved(world.id("mia"), None, 9).unwrap(), []);
-    let mut search = state.walk(world.id("mia"), &Wanted::default(), None).unwrap();
+    let mut search = state.walk(world.id("mia"), &MessageFilter::default(), None).unwrap();
     assert_eq!(search.step(u64::MAX, |_| true), None);
     assert_eq!(state.invites(world.id("olga"), 0).unwrap()[0].channels, [""; 0]);
     assert_round_trip(state);

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, vec::Vec};
 use proptest::prelude::*;
 
 use crate::{
-    Accepted, Answer, Rejection, RequestId, State,
+    Accepted, CommandResponse, Rejection, RequestId, State,
     limits::{CLOCKS_LEVEL, DAY_US, SECOND_US, SWEEP_EVERY},
     tests::{
         checkpoint::{read, written},
@@ -41,7 +41,9 @@ fn correct_clocks_are_accepted_after_a_start_in_the_future() {
     for (at, expected) in [(1, 2), (2, 3)] {
         let sent = world.send("alice", "@bob", "from now");
         assert_eq!(seq(sent), Ok((expected, false)));
-        let Ok(Accepted { answer: Answer::Sent { time_us, .. }, .. }) = sent else { panic!() };
+        let Ok(Accepted { answer: CommandResponse::Sent { time_us, .. }, .. }) = sent else {
+            panic!()
+        };
         assert_eq!(time_us, stands_us + at, "log time advances by the minimum step");
     }
     // Earlier requests are still remembered, and ids based on the node's old time are accepted too.

@@ -5,10 +5,10 @@ use std::{format, string::String, vec, vec::Vec};
 use proptest::prelude::*;
 
 use crate::{
-    AccountId, Action, Body, Bytes, Command, CommandV1, ConversationId, DecodeError, FaceAct,
-    FileAct, FileId, FileTick, InviteId, Keep, KeepFiles, Login, MessageId, NewFile, Picture,
-    Piece, Place, Posting, Register, Registration, RequestId, Reset, Role, SessionId, SetChannel,
-    SetFileLimits, SetProfile, Setting, Status, TalkAct, Target, TeamAct, Tick,
+    AccountId, Action, Body, Bytes, Command, CommandV1, ConversationId, DecodeError, FileAction,
+    FileId, FileTick, ImageAction, InviteId, Keep, KeepFiles, Login, MessageAction, MessageId,
+    NewFile, Picture, Piece, Place, Posting, Register, Registration, RequestId, Reset, Role,
+    SessionId, SetChannel, SetFileLimits, SetProfile, Setting, Status, Target, TeamAction, Tick,
     limits::{
         COMMAND_BYTES_MAX, NEWEST_LEVEL, PIECE_BYTES_MAX, PIECE_COMMAND_BYTES_MAX, TEXT_BYTES_MAX,
     },
@@ -120,30 +120,33 @@ fn team_actions() -> impl Iterator<Item = (&'static str, Action)> {
         for_newcomers: Some(false),
         keep: Some(Keep::For { within_us: 3_600_000_000 }),
     };
-    let invite = TeamAct::MakeInvite {
+    let invite = TeamAction::MakeInvite {
         token_hash: [8; 32],
         uses: 300,
         lifetime_us: 3_600_000_000,
         channels: vec![name("ops")],
     };
     let acts = [
-        ("set_role", TeamAct::SetRole { user: name("bob"), role: Role::Admin }),
-        ("suspend", TeamAct::Suspend { user: name("bob"), suspended: true }),
-        ("open_reset", TeamAct::OpenReset { user: name("bob"), token_hash: [7; 32] }),
+        ("set_role", TeamAction::SetRole { user: name("bob"), role: Role::Admin }),
+        ("suspend", TeamAction::Suspend { user: name("bob"), suspended: true }),
+        ("open_reset", TeamAction::OpenReset { user: name("bob"), token_hash: [7; 32] }),
         ("make_invite", invite),
-        ("revoke_invite", TeamAct::RevokeInvite { invite: InviteId(300) }),
+        ("revoke_invite", TeamAction::RevokeInvite { invite: InviteId(300) }),
         (
             "set_profile",
-            TeamAct::SetProfile(SetProfile { display_name: Some(name("Bob")), status }),
+            TeamAction::SetProfile(SetProfile { display_name: Some(name("Bob")), status }),
         ),
-        ("set_channel", TeamAct::SetChannel(change)),
-        ("remove_member", TeamAct::RemoveMember { channel: name("ops"), user: name("bob") }),
-        ("set_runner", TeamAct::SetRunner { channel: name("ops"), user: name("bob"), runs: true }),
-        ("remove_message", TeamAct::RemoveMessage { message: MessageId(70_000) }),
-        ("keep_session", TeamAct::KeepSession),
-        ("set_preference", TeamAct::SetPreference { key: name("dnd"), value: name("22-7") }),
-        ("set_retention", TeamAct::Set(Setting::KeepFor { within_us: 3_600_000_000 })),
-        ("open_group", TeamAct::OpenGroup { users: vec![name("bob"), name("carol")] }),
+        ("set_channel", TeamAction::SetChannel(change)),
+        ("remove_member", TeamAction::RemoveMember { channel: name("ops"), user: name("bob") }),
+        (
+            "set_runner",
+            TeamAction::SetRunner { channel: name("ops"), user: name("bob"), runs: true },
+        ),
+        ("remove_message", TeamAction::RemoveMessage { message: MessageId(70_000) }),
+        ("keep_session", TeamAction::KeepSession),
+        ("set_preference", TeamAction::SetPreference { key: name("dnd"), value: name("22-7") }),
+        ("set_retention", TeamAction::Set(Setting::KeepFor { within_us: 3_600_000_000 })),
+        ("open_group", TeamAction::OpenGroup { users: vec![name("bob"), name("carol")] }),
     ];
     acts.into_iter().map(|(name, act)| (name, Action::Team(act)))
 }
@@ -159,11 +162,11 @@ fn message_actions() -> impl Iterator<Item = (&'static str, Action)> {
         everyone: true,
     };
     let acts = [
-        ("react", TalkAct::React { message, emoji: String::from("\u{1f44d}"), given: true }),
-        ("post", TalkAct::Post(posting)),
-        ("save", TalkAct::Save { message, saved: true }),
-        ("pin", TalkAct::Pin { message, pinned: true }),
-        ("unread", TalkAct::Unread { message }),
+        ("react", MessageAction::React { message, emoji: String::from("\u{1f44d}"), given: true }),
+        ("post", MessageAction::Post(posting)),
+        ("save", MessageAction::Save { message, saved: true }),
+        ("pin", MessageAction::Pin { message, pinned: true }),
+        ("unread", MessageAction::Unread { message }),
     ];
     acts.into_iter().map(|(name, act)| (name, Action::Talk(act)))
 }
@@ -185,13 +188,13 @@ fn file_actions() -> impl Iterator<Item = (&'static str, Action)> {
         keep: Some(KeepFiles::For { within_us: 3_600_000_000 }),
     };
     let acts = [
-        ("begin_file", FileAct::Begin(about)),
-        ("drop_file", FileAct::Drop { file: FileId(300) }),
-        ("post_files", FileAct::Post { posting, files: vec![FileId(300), FileId(301)] }),
-        ("set_file_limits", FileAct::SetLimits(limits)),
+        ("begin_file", FileAction::Begin(about)),
+        ("drop_file", FileAction::Drop { file: FileId(300) }),
+        ("post_files", FileAction::Post { posting, files: vec![FileId(300), FileId(301)] }),
+        ("set_file_limits", FileAction::SetLimits(limits)),
         (
             "set_upload_metadata",
-            FileAct::SetMetadata { file: FileId(300), metadata: "a YQ==".into() },
+            FileAction::SetMetadata { file: FileId(300), metadata: "a YQ==".into() },
         ),
     ];
     acts.into_iter().map(|(name, act)| (name, Action::File(act)))
@@ -200,17 +203,17 @@ fn file_actions() -> impl Iterator<Item = (&'static str, Action)> {
 fn image_actions() -> impl Iterator<Item = (&'static str, Action)> {
     let (name, file) = (String::from("ship"), FileId(300));
     let acts = [
-        ("set_picture", FaceAct::SetPicture { file: Some(file) }),
-        ("set_emoji", FaceAct::SetEmoji { name: name.clone(), file }),
-        ("remove_emoji", FaceAct::RemoveEmoji { name }),
+        ("set_picture", ImageAction::SetPicture { file: Some(file) }),
+        ("set_emoji", ImageAction::SetEmoji { name: name.clone(), file }),
+        ("remove_emoji", ImageAction::RemoveEmoji { name }),
     ];
     acts.into_iter().map(|(name, act)| (name, Action::Face(act)))
 }
 
 fn acts_of_level_7() -> [(&'static str, Action); 2] {
     [
-        ("revoke_reset", Action::Team(TeamAct::RevokeReset { user: "bob".into() })),
-        ("delete_channel", Action::Team(TeamAct::DeleteChannel { channel: "ops".into() })),
+        ("revoke_reset", Action::Team(TeamAction::RevokeReset { user: "bob".into() })),
+        ("delete_channel", Action::Team(TeamAction::DeleteChannel { channel: "ops".into() })),
     ]
 }
 

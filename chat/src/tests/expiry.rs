@@ -1,7 +1,7 @@
 //! Retention while log time is ahead of the clocks.
 
 use crate::{
-    Action, Body, FileAct, FileTick, KeepFiles, SetFileLimits, Setting, TeamAct, Tick,
+    Action, Body, FileAction, FileTick, KeepFiles, SetFileLimits, Setting, TeamAction, Tick,
     limits::{ACCESS_LEVEL, DAY_US},
     tests::{
         files::{attach, upload_file},
@@ -18,8 +18,11 @@ fn survivors(level: u16, days_passed: u64) -> (bool, bool) {
     world.act("owner", create("ops")).outcome.unwrap();
     let within_us = 10 * DAY_US;
     let limits = SetFileLimits { keep: Some(KeepFiles::For { within_us }), ..Default::default() };
-    world.act("owner", Action::File(FileAct::SetLimits(limits))).outcome.unwrap();
-    world.act("owner", Action::Team(TeamAct::Set(Setting::KeepFor { within_us }))).outcome.unwrap();
+    world.act("owner", Action::File(FileAction::SetLimits(limits))).outcome.unwrap();
+    world
+        .act("owner", Action::Team(TeamAction::Set(Setting::KeepFor { within_us })))
+        .outcome
+        .unwrap();
     let file = upload_file(&mut world, "owner", 1);
     world.act("owner", attach("#ops", "text", &[file])).outcome.unwrap();
 

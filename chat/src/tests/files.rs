@@ -5,9 +5,9 @@ use std::{format, string::String, vec, vec::Vec};
 use proptest::prelude::*;
 
 use crate::{
-    AccountId, Action, Answer, Applied, Body, Bytes, Details, FileAct, FileId, FileTick, KeepFiles,
-    MessageId, NewFile, Picture, Piece, Place, Posting, Rejection, SessionId, SetFileLimits, State,
-    Target,
+    AccountId, Action, Applied, Body, Bytes, CommandResponse, Details, FileAction, FileId,
+    FileTick, KeepFiles, MessageId, NewFile, Picture, Piece, Place, Posting, Rejection, SessionId,
+    SetFileLimits, State, Target,
     files::FileLimits,
     limits::{
         DAY_US, FILE_NAME_BYTES_MAX, FILES_PER_ACCOUNT_MAX, FILES_PER_MESSAGE_MAX, PIECE_BYTES_MAX,
@@ -27,12 +27,12 @@ pub(super) fn file_actions() -> impl Strategy<Value = Action> {
     let posts = (any::<bool>(), prop::collection::vec(file(), 0..3));
     let posts = posts.prop_map(|(is_general, files)| {
         let to = Target::channel(if is_general { "general" } else { "ops" });
-        FileAct::Post { posting: posting(to, ""), files }
+        FileAction::Post { posting: posting(to, ""), files }
     });
     let acts = prop_oneof![
-        4 => (0..3_u64).prop_map(|bytes| FileAct::Begin(about("a", bytes))),
-        1 => file().prop_map(|file| FileAct::Drop { file }),
-        1 => file().prop_map(|file| FileAct::SetMetadata { file, metadata: "a YQ==".into() }),
+        4 => (0..3_u64).prop_map(|bytes| FileAction::Begin(about("a", bytes))),
+        1 => file().prop_map(|file| FileAction::Drop { file }),
+        1 => file().prop_map(|file| FileAction::SetMetadata { file, metadata: "a YQ==".into() }),
         6 => posts,
     ];
     acts.prop_map(Action::File)
@@ -96,12 +96,14 @@ fn posting(to: Target, text: &str) -> Posting {
 }
 
 pub(super) fn attach(to: &str, text: &str, files: &[FileId]) -> Action {
-    Action::File(FileAct::Post { posting: posting(target(to), text), files: files.into() })
+    Action::File(FileAction::Post { posting: posting(target(to), text), files: files.into() })
 }
 
 pub(super) fn begin(world: &mut World, who: &str, bytes: u64) -> FileId {
-    let begun = world.act(who, Action::File(FileAct::Begin(about("a.png", bytes))));
-    let Answer::FileBegun { file } = begun.outcome.unwrap().answer else { panic!("{begun:?}") };
+    let begun = world.act(who, Action::File(FileAction::Begin(about("a.png", bytes))));
+    let CommandResponse::FileBegun { file } = begun.outcome.unwrap().answer else {
+        panic!("{begun:?}")
+    };
     file
 }
 
@@ -122,7 +124,7 @@ pub(super) fn add(
 /// The bytes received after a chunk, and whether the chunk was a duplicate.
 fn upto(applied: Applied) -> Result<(u64, bool), Rejection> {
     let accepted = applied.outcome?;
-    let Answer::PieceAdded { upto, .. } = accepted.answer else { panic!("{accepted:?}") };
+    let CommandResponse::PieceAdded { upto, .. } = accepted.answer else { panic!("{accepted:?}") };
     Ok((upto, accepted.repeated))
 }
 
@@ -137,7 +139,9 @@ pub(super) fn upload_file(world: &mut World, who: &str, bytes: u64) -> FileId {
 }
 
 fn sent(applied: Applied) -> MessageId {
-    let Answer::Sent { id, .. } = applied.outcome.unwrap().answer else { panic!("{applied:?}") };
+    let CommandResponse::Sent { id, .. } = applied.outcome.unwrap().answer else {
+        panic!("{applied:?}")
+    };
     id
 }
 
@@ -243,9 +247,9 @@ fn only_complete_own_files_can_be_attached_and_only_once() {
         Err(Rejection::FileSent),
         "it is already attached"
     );
-    let dropped = Action::File(FileAct::Drop { file: one });
+    let dropped = Action::File(FileAction::Drop { file: one });
     assert_eq!(world.act("alice", dropped).outcome, Err(Rejection::FileSent));
-    world.act("alice", Action::File(FileAct::Drop { file: half })).outcome.unwrap();
+    world.act("alice", Action::File(FileAction::Drop { file: half })).outcome.unwrap();
     // An edit may empty the body only if the message has attachments.
     let message = sent(world.act("bob", attach("#ops", "look", &[other])));
     world.act("bob", Action::Edit { message, text: "".into() }).outcome.unwrap();
@@ -262,11 +266,11 @@ fn deleting_a_message_deletes_its_files_and_schedules_a_checkpoint() {
             world.act("bob", Action::Delete { message }).outcome.unwrap();
         }),
         ("removed", false, |world, message| {
-            let act = crate::TeamAct::RemoveMessage { message };
+            let act = crate::TeamAction::RemoveMessage { message };
             world.act("alice", Action::Team(act)).outcome.unwrap();
         }),
         ("expired", false, |world, _| {
-            let keep = crate::TeamAct::Set(crate::Setting::KeepFor { within_us: 5 * SECOND_US });
+            let keep = crate::TeamAction::Set(crate::Setting::KeepFor { within_us: 5 * SECOND_US });
             world.act("owner", Action::Team(keep)).outcome.unwrap();
             world.clock_us += 6 * SECOND_US;
             let (tick, _) = world.state.due(Default::default(), 99, world.clock_us);
@@ -330,7 +334,7 @@ fn uploads_and_old_files_are_removed_in_time() {
     assert!(world.state.files.get(given_up).is_none());
 
     let limits =
-        |keep| Action::File(FileAct::SetLimits(SetFileLimits { keep, ..Default::default() }));
+        |keep| Action::File(FileAction::SetLimits(SetFileLimits { keep, ..Default::default() }));
     let keep = Some(KeepFiles::For { within_us: 2 * DAY_US });
     assert_eq!(world.act("alice", limits(keep)).outcome, Err(Rejection::NotAllowed));
     let (request, token) = (world.request(), world.token());
@@ -368,7 +372,7 @@ fn one_account_cannot_exhaust_the_file_count_with_empty_files() {
 fn files_are_limited() {
     let mut world = people();
     let begin_as = |world: &mut World, about| {
-        world.act("alice", Action::File(FileAct::Begin(about))).outcome.map(|_| ())
+        world.act("alice", Action::File(FileAction::Begin(about))).outcome.map(|_| ())
     };
     let long = "x".repeat(FILE_NAME_BYTES_MAX + 1);
     for name in ["", " a", "a/b", "a\\b", "a\nb", ".", "..", &long] {
@@ -388,10 +392,10 @@ fn files_are_limited() {
     let (request, token) = (world.request(), world.token());
     world.register_as(request, "owner", Some(super::kit::OWNER_TOKEN), token).outcome.unwrap();
     let change = SetFileLimits { all_bytes: Some(400), ..SetFileLimits::default() };
-    world.act("owner", Action::File(FileAct::SetLimits(change))).outcome.unwrap();
+    world.act("owner", Action::File(FileAction::SetLimits(change))).outcome.unwrap();
     let mut begun = |who, bytes| {
         let about = about("a", bytes);
-        world.act(who, Action::File(FileAct::Begin(about))).outcome.map(|_| ())
+        world.act(who, Action::File(FileAction::Begin(about))).outcome.map(|_| ())
     };
     assert_eq!(begun("bob", 101), Err(Rejection::FilesOfOneFull));
     assert_eq!(begun("bob", 100), Ok(()));
@@ -400,7 +404,7 @@ fn files_are_limited() {
     assert_eq!(begun("owner", 100), Ok(()));
     assert!(all_bytes > 400);
     let too_much = SetFileLimits { all_bytes: Some(u64::MAX), ..SetFileLimits::default() };
-    let refused = world.act("owner", Action::File(FileAct::SetLimits(too_much)));
+    let refused = world.act("owner", Action::File(FileAction::SetLimits(too_much)));
     assert_eq!(refused.outcome, Err(Rejection::FileLimitsInvalid));
     let largest = world.state.largest_files(world.id("owner"), 2).unwrap();
     assert_eq!(
@@ -438,7 +442,7 @@ fn upload_metadata_is_private_survives_a_checkpoint_and_ends_with_sending() {
     let mut world = people();
     let (file, alice) = (upload_file(&mut world, "alice", 5), world.id("alice"));
     let set =
-        |metadata: &str| Action::File(FileAct::SetMetadata { file, metadata: metadata.into() });
+        |metadata: &str| Action::File(FileAction::SetMetadata { file, metadata: metadata.into() });
     let longest = "k".repeat(crate::limits::UPLOAD_METADATA_BYTES_MAX);
     for invalid in ["", "a\nb", &format!("{longest}k")] {
         assert_eq!(world.act("alice", set(invalid)).outcome, Err(Rejection::FileInvalid));

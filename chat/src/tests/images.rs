@@ -5,8 +5,8 @@ use std::{format, string::String, vec, vec::Vec};
 use proptest::prelude::*;
 
 use crate::{
-    Action, Event, FaceAct, FileAct, FileId, MessageId, NewFile, Outcome, Picture, Place,
-    Rejection, State, TalkAct,
+    Action, Event, FileAction, FileId, ImageAction, MessageAction, MessageId, NewFile, Outcome,
+    Picture, Place, Rejection, State,
     limits::{CUSTOM_EMOJI_MAX, DAY_US, FILES_LEVEL, PIECE_BYTES_MAX},
     tests::{
         checkpoint::{read, written},
@@ -21,9 +21,9 @@ pub(super) fn image_actions() -> impl Strategy<Value = Action> {
     let file = || (9..60_u64).prop_map(FileId);
     let name = || prop_oneof![Just("party"), Just("ship"), Just(":no")].prop_map(String::from);
     let acts = prop_oneof![
-        4 => prop::option::weighted(0.8, file()).prop_map(|file| FaceAct::SetPicture { file }),
-        4 => (name(), file()).prop_map(|(name, file)| FaceAct::SetEmoji { name, file }),
-        1 => name().prop_map(|name| FaceAct::RemoveEmoji { name }),
+        4 => prop::option::weighted(0.8, file()).prop_map(|file| ImageAction::SetPicture { file }),
+        4 => (name(), file()).prop_map(|(name, file)| ImageAction::SetEmoji { name, file }),
+        1 => name().prop_map(|name| ImageAction::RemoveEmoji { name }),
     ];
     acts.prop_map(Action::Face)
 }
@@ -46,15 +46,15 @@ pub(super) fn check_images(state: &State) {
 }
 
 fn set_avatar(file: Option<FileId>) -> Action {
-    Action::Face(FaceAct::SetPicture { file })
+    Action::Face(ImageAction::SetPicture { file })
 }
 
 pub(super) fn set_emoji(name: &str, file: FileId) -> Action {
-    Action::Face(FaceAct::SetEmoji { name: name.into(), file })
+    Action::Face(ImageAction::SetEmoji { name: name.into(), file })
 }
 
 pub(super) fn remove_emoji(name: &str) -> Action {
-    Action::Face(FaceAct::RemoveEmoji { name: name.into() })
+    Action::Face(ImageAction::RemoveEmoji { name: name.into() })
 }
 
 fn avatar_of(world: &World, who: &str) -> Option<FileId> {
@@ -110,7 +110,7 @@ fn an_image_must_be_small_complete_and_the_callers_own() {
         upload_file(&mut world, "alice", PIECE_BYTES_MAX as u64 + 1),
     );
     let text = NewFile { name: "a.svg".into(), kind: "image/svg+xml".into(), bytes: 1, size: None };
-    world.act("alice", Action::File(FileAct::Begin(text))).outcome.unwrap();
+    world.act("alice", Action::File(FileAction::Begin(text))).outcome.unwrap();
     let text = FileId(world.state.applied());
     add(&mut world, "alice", text, (Place::At(0), 1)).outcome.unwrap();
     let sent = upload_file(&mut world, "alice", 1);
@@ -142,7 +142,7 @@ fn custom_emoji_are_shared_and_usable_as_reactions() {
     world.send("mia", "#ops", "done").unwrap();
     let message = MessageId(world.state.applied());
     let react = |world: &mut World, emoji: &str| -> Outcome {
-        let react = TalkAct::React { message, emoji: emoji.into(), given: true };
+        let react = MessageAction::React { message, emoji: emoji.into(), given: true };
         world.act("max", Action::Talk(react)).outcome
     };
     assert_eq!(react(&mut world, ":ship:"), Err(Rejection::EmojiInvalid), "before");
@@ -167,7 +167,7 @@ fn custom_emoji_are_shared_and_usable_as_reactions() {
     assert_eq!(world.act("max", remove_emoji("ship")).outcome, Err(Rejection::NotAllowed));
     world.act("anna", remove_emoji("ship")).outcome.unwrap();
     let noted = world.state.audit_log(world.id("anna"), None, 1).unwrap();
-    assert!(matches!(noted[0].deed, crate::Deed::EmojiRemoved { .. }));
+    assert!(matches!(noted[0].deed, crate::AuditAction::EmojiRemoved { .. }));
     assert_eq!(world.act("anna", remove_emoji("ship")).outcome, Err(Rejection::NoSuchEmoji));
     assert_eq!(world.state.file(world.id("max"), file).unwrap_err(), Rejection::NoSuchFile);
 }
@@ -180,7 +180,8 @@ fn a_reaction_outlives_its_emoji_and_can_be_removed() {
     world.act("alice", set_emoji("ship", file)).outcome.unwrap();
     world.send("alice", "@bob", "done").unwrap();
     let message = MessageId(world.state.applied());
-    let react = |given| Action::Talk(TalkAct::React { message, emoji: ":ship:".into(), given });
+    let react =
+        |given| Action::Talk(MessageAction::React { message, emoji: ":ship:".into(), given });
     world.act("bob", react(true)).outcome.unwrap();
     world.act("alice", remove_emoji("ship")).outcome.unwrap();
     check_checkpoint(&world);

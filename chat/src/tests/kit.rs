@@ -3,8 +3,8 @@
 use std::{borrow::ToOwned, collections::BTreeMap, format, string::String, vec::Vec};
 
 use crate::{
-    Accepted, AccountId, Action, Answer, Applied, Body, Command, Genesis, Login, Outcome, Register,
-    Rejection, RequestId, SessionId, State, Target, TokenHash,
+    Accepted, AccountId, Action, Applied, Body, Command, CommandResponse, Genesis, Login, Outcome,
+    Register, Rejection, RequestId, SessionId, State, Target, TokenHash,
 };
 
 /// 2026-01-01T00:00:00Z.
@@ -90,8 +90,9 @@ impl World {
         let register =
             Register { name: name.to_owned(), password_hash: PHC.into(), invite, token_hash };
         let applied = self.apply(request, Body::Register(register));
-        if let Ok(Accepted { answer: Answer::Registered { account, session, .. }, .. }) =
-            applied.outcome
+        if let Ok(Accepted {
+            answer: CommandResponse::Registered { account, session, .. }, ..
+        }) = applied.outcome
         {
             self.people.insert(name.to_owned(), (account, session));
         }
@@ -115,7 +116,7 @@ impl World {
         };
         let body = Body::Login(Login { account, password_generation, token_hash });
         let applied = self.apply(request, body);
-        if let Ok(Accepted { answer: Answer::LoggedIn { account, session, .. }, .. }) =
+        if let Ok(Accepted { answer: CommandResponse::LoggedIn { account, session, .. }, .. }) =
             applied.outcome
         {
             self.people.insert(name.to_owned(), (account, session));
@@ -166,7 +167,7 @@ pub(super) fn target(text: &str) -> Target {
 /// The `seq` of a message that was sent by this command or by the one that it repeats.
 pub(super) fn seq(outcome: Outcome) -> Result<(u64, bool), Rejection> {
     match outcome? {
-        Accepted { answer: Answer::Sent { seq, .. }, repeated } => Ok((seq, repeated)),
+        Accepted { answer: CommandResponse::Sent { seq, .. }, repeated } => Ok((seq, repeated)),
         other => panic!("not sent: {other:?}"),
     }
 }

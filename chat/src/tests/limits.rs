@@ -3,7 +3,7 @@
 use std::{format, string::String, vec::Vec};
 
 use crate::{
-    Action, Answer, Kind, MessageId, Rejection,
+    Action, CommandResponse, Kind, MessageId, Rejection,
     limits::{
         self, ACCESS_TOKEN_LIFETIME_US, ACCESS_TOKENS_MAX, CHANNELS_MAX,
         CONVERSATIONS_PER_ACCOUNT_MAX, GLOB_BYTES_MAX, HIDDEN_MAX, MEMBERS_MAX, NAME_BYTES_MAX,
@@ -16,8 +16,8 @@ use crate::{
 
 #[test]
 fn names() {
-    for good in ["a", "0", "a.b_c-d", &"x".repeat(NAME_BYTES_MAX), "ALICE"] {
-        assert_eq!(limits::name(good), Ok(good.to_ascii_lowercase()));
+    for valid in ["a", "0", "a.b_c-d", &"x".repeat(NAME_BYTES_MAX), "ALICE"] {
+        assert_eq!(limits::name(valid), Ok(valid.to_ascii_lowercase()));
     }
     let long = "x".repeat(NAME_BYTES_MAX + 1);
     for bad in ["", ".a", "_a", "-a", "a b", "a\u{301}", "\u{e4}", "a/b", "a\n", &long] {
@@ -34,8 +34,8 @@ fn names() {
 fn texts() {
     let mut world = World::with(&["alice", "bob"]);
     let longest = "x".repeat(TEXT_BYTES_MAX);
-    for good in ["x", "a\n\tb", "\u{202e}\u{200b}", "\u{1f44d}", &longest] {
-        assert!(world.send("alice", "@bob", good).is_ok(), "{good:?}");
+    for valid in ["x", "a\n\tb", "\u{202e}\u{200b}", "\u{1f44d}", &longest] {
+        assert!(world.send("alice", "@bob", valid).is_ok(), "{valid:?}");
     }
     for (bad, why) in [
         ("", Rejection::TextEmpty),
@@ -164,7 +164,9 @@ fn an_access_token_ends_after_its_lifetime_or_with_its_session() {
     let mut world = World::with(&["alice"]);
     let token_hash = world.token();
     let opened = world.act("alice", Action::OpenToken { token_hash }).outcome.unwrap();
-    let Answer::TokenOpened { expires_us, .. } = opened.answer else { panic!("{opened:?}") };
+    let CommandResponse::TokenOpened { expires_us, .. } = opened.answer else {
+        panic!("{opened:?}")
+    };
     assert_eq!(expires_us, world.state.time_us() + ACCESS_TOKEN_LIFETIME_US);
     assert!(world.state.session(&token_hash, expires_us - 1).is_some());
     assert!(world.state.session(&token_hash, expires_us).is_none());
@@ -174,7 +176,9 @@ fn an_access_token_ends_after_its_lifetime_or_with_its_session() {
     world.clock_us = end_us - 60 * limits::SECOND_US;
     let token_hash = world.token();
     let opened = world.act("alice", Action::OpenToken { token_hash }).outcome.unwrap();
-    let Answer::TokenOpened { expires_us, .. } = opened.answer else { panic!("{opened:?}") };
+    let CommandResponse::TokenOpened { expires_us, .. } = opened.answer else {
+        panic!("{opened:?}")
+    };
     assert!(expires_us.abs_diff(end_us) < 10, "{expires_us} {end_us}");
     assert!(world.state.session(&token_hash, expires_us).is_none());
 }
@@ -185,7 +189,7 @@ fn a_session_ends_after_its_lifetime_to_the_microsecond() {
     let mut world = World::new();
     let (request, token) = (world.request(), world.token());
     let accepted = world.register_as(request, "alice", None, token).outcome.unwrap();
-    let Answer::Registered { account, session, expires_us, .. } = accepted.answer else {
+    let CommandResponse::Registered { account, session, expires_us, .. } = accepted.answer else {
         panic!("{accepted:?}")
     };
     assert_eq!(expires_us, world.state.time_us() + SESSION_LIFETIME_US);

@@ -8,9 +8,9 @@ use std::{
 };
 
 use crate::{
-    Accepted, AccountId, Action, Answer, Body, Command, Content, ConversationId, DELETED_USER,
-    FileAct, InboxItem, MessageId, Outcome, Posted, Posting, SessionId, State, TalkAct, Target,
-    TeamAct, TokenHash, Window,
+    Accepted, AccountId, Action, Body, Command, CommandResponse, Content, ConversationId,
+    DELETED_USER, FileAction, InboxItem, MessageAction, MessageId, Outcome, Posted, Posting,
+    SessionId, State, Target, TeamAction, TokenHash, Window,
     limits::{ACCESS_TOKEN_LIFETIME_US, PAGE_MAX},
 };
 
@@ -47,7 +47,7 @@ impl Model {
         let Ok(Accepted { answer, repeated }) = outcome else { return };
         match command.body() {
             Body::Register(register) => {
-                if let Answer::Registered { account, session, .. } = answer {
+                if let CommandResponse::Registered { account, session, .. } = answer {
                     self.tokens.insert(register.token_hash, (account, session));
                     if !repeated {
                         let is_new = self.accounts.values().all(|(name, _)| *name != register.name);
@@ -58,13 +58,13 @@ impl Model {
                 }
             }
             Body::Login(login) => {
-                if let Answer::LoggedIn { account, session, .. } = answer {
+                if let CommandResponse::LoggedIn { account, session, .. } = answer {
                     self.tokens.insert(login.token_hash, (account, session));
                     self.sessions.insert((account, session));
                 }
             }
             Body::Reset(reset) => {
-                if let Answer::LoggedIn { account, session, .. } = answer {
+                if let CommandResponse::LoggedIn { account, session, .. } = answer {
                     self.tokens.insert(reset.token_hash, (account, session));
                     if !repeated {
                         self.sessions.retain(|(who, _)| *who != account);
@@ -75,8 +75,10 @@ impl Model {
             Body::Tick(_) | Body::FileTick(_) => panic!("the model does not support retention"),
             Body::Piece(_) => {}
             Body::Act { account, session, action } => {
-                if let (Action::OpenToken { token_hash }, Answer::TokenOpened { session, .. }) =
-                    (action, answer)
+                if let (
+                    Action::OpenToken { token_hash },
+                    CommandResponse::TokenOpened { session, .. },
+                ) = (action, answer)
                 {
                     self.tokens.insert(*token_hash, (*account, session));
                 }
@@ -94,31 +96,34 @@ impl Model {
         account: AccountId,
         session: SessionId,
         action: &Action,
-        answer: Answer,
+        answer: CommandResponse,
     ) {
         match answer {
-            Answer::LoggedOut { session } => {
+            CommandResponse::LoggedOut { session } => {
                 self.sessions.remove(&(account, session));
             }
-            Answer::ChannelCreated { conversation } | Answer::Joined { conversation } => {
+            CommandResponse::ChannelCreated { conversation }
+            | CommandResponse::Joined { conversation } => {
                 self.join(conversation, account);
             }
-            Answer::Invited { conversation, account } => self.join(conversation, account),
-            Answer::Left { conversation } => {
+            CommandResponse::Invited { conversation, account } => self.join(conversation, account),
+            CommandResponse::Left { conversation } => {
                 self.members.remove(&(conversation, account));
             }
-            Answer::Sent { conversation, id, .. } => self.send(account, conversation, id, action),
-            Answer::Marked { conversation, upto } => {
+            CommandResponse::Sent { conversation, id, .. } => {
+                self.send(account, conversation, id, action);
+            }
+            CommandResponse::Marked { conversation, upto } => {
                 self.members.insert((conversation, account), upto);
             }
-            Answer::Edited { id, .. } => {
+            CommandResponse::Edited { id, .. } => {
                 let Action::Edit { text, .. } = action else { panic!("{action:?}") };
                 let message = self.message(id);
                 assert_eq!(message.author, account, "only the author edits");
                 assert!(message.text.is_some(), "what is deleted is not edited");
                 (message.text, message.edited) = (Some(text.clone()), true);
             }
-            Answer::Deleted { id, only_for_me, .. } => {
+            CommandResponse::Deleted { id, only_for_me, .. } => {
                 let message = self.message(id);
                 if message.author == account {
                     assert!(!only_for_me);
@@ -128,50 +133,53 @@ impl Model {
                     self.hidden.insert((account, id));
                 }
             }
-            Answer::PasswordSet => {
+            CommandResponse::PasswordSet => {
                 self.sessions.retain(|&(who, kept)| who != account || kept == session);
             }
-            Answer::AccountDeleted { account: deleted } => {
+            CommandResponse::AccountDeleted { account: deleted } => {
                 assert_eq!(deleted, account);
                 self.delete_account(account, action);
             }
-            Answer::Registered { .. }
-            | Answer::LoggedIn { .. }
-            | Answer::SettingChanged
-            | Answer::SessionKept { .. }
-            | Answer::InviteMade { .. }
-            | Answer::ResetOpened { .. }
-            | Answer::Changed { .. }
-            | Answer::FileBegun { .. }
-            | Answer::PieceAdded { .. }
-            | Answer::ChannelDeleted { .. }
-            | Answer::TokenOpened { .. } => {}
+            CommandResponse::Registered { .. }
+            | CommandResponse::LoggedIn { .. }
+            | CommandResponse::SettingChanged
+            | CommandResponse::SessionKept { .. }
+            | CommandResponse::InviteMade { .. }
+            | CommandResponse::ResetOpened { .. }
+            | CommandResponse::Changed { .. }
+            | CommandResponse::FileBegun { .. }
+            | CommandResponse::PieceAdded { .. }
+            | CommandResponse::ChannelDeleted { .. }
+            | CommandResponse::TokenOpened { .. } => {}
         }
     }
 
-    fn learn_team(&mut self, by: AccountId, act: &TeamAct, answer: Answer) {
+    fn learn_team(&mut self, by: AccountId, act: &TeamAction, answer: CommandResponse) {
         let named = |name: &String| {
             let found = self.accounts.iter().find(|(_, (known, _))| name == known);
             *found.unwrap().0
         };
         match (act, answer) {
-            (TeamAct::Suspend { user, suspended: true }, _) => {
+            (TeamAction::Suspend { user, suspended: true }, _) => {
                 let out = named(user);
                 self.sessions.retain(|(who, _)| *who != out);
             }
-            (TeamAct::RemoveMember { user, .. }, Answer::Left { conversation }) => {
+            (TeamAction::RemoveMember { user, .. }, CommandResponse::Left { conversation }) => {
                 let out = named(user);
                 self.members.remove(&(conversation, out));
             }
-            (TeamAct::RemoveMessage { .. }, Answer::Deleted { id, .. }) => {
+            (TeamAction::RemoveMessage { .. }, CommandResponse::Deleted { id, .. }) => {
                 self.message(id).text = None;
             }
-            (TeamAct::OpenGroup { users }, Answer::ChannelCreated { conversation }) => {
+            (TeamAction::OpenGroup { users }, CommandResponse::ChannelCreated { conversation }) => {
                 for member in users.iter().map(named).chain([by]).collect::<Vec<_>>() {
                     self.join(conversation, member);
                 }
             }
-            (TeamAct::DeleteChannel { .. }, Answer::ChannelDeleted { conversation }) => {
+            (
+                TeamAction::DeleteChannel { .. },
+                CommandResponse::ChannelDeleted { conversation },
+            ) => {
                 self.members.retain(|(id, _), _| *id != conversation);
                 self.messages.retain(|message| message.conversation != conversation);
             }
@@ -192,8 +200,10 @@ impl Model {
         action: &Action,
     ) {
         let (Action::Send { to, text, reply_to, .. }
-        | Action::Talk(TalkAct::Post(Posting { to, text, reply_to, .. }))
-        | Action::File(FileAct::Post { posting: Posting { to, text, reply_to, .. }, .. })) = action
+        | Action::Talk(MessageAction::Post(Posting { to, text, reply_to, .. }))
+        | Action::File(FileAction::Post {
+            posting: Posting { to, text, reply_to, .. }, ..
+        })) = action
         else {
             panic!("{action:?}")
         };

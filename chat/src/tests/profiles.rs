@@ -3,7 +3,7 @@
 use std::{format, string::String, vec::Vec};
 
 use crate::{
-    Action, Answer, Rejection, SetProfile, Status, TeamAct,
+    Action, CommandResponse, Rejection, SetProfile, Status, TeamAction,
     limits::{DAY_US, DISPLAY_NAME_BYTES_MAX, PREFERENCES_MAX, SESSION_LIFETIME_US, TEAM_LEVEL},
     tests::{
         checkpoint::{read, written},
@@ -13,7 +13,7 @@ use crate::{
 };
 
 pub(super) fn keep(key: &str, value: &str) -> Action {
-    Action::Team(TeamAct::SetPreference { key: key.into(), value: value.into() })
+    Action::Team(TeamAction::SetPreference { key: key.into(), value: value.into() })
 }
 
 #[test]
@@ -21,7 +21,7 @@ fn display_names_and_statuses_can_be_set() {
     let mut world = team();
     let profile = |name: &str, text: &str, until_us| {
         let status = Some(Status { text: text.into(), until_us });
-        Action::Team(TeamAct::SetProfile(SetProfile { display_name: Some(name.into()), status }))
+        Action::Team(TeamAction::SetProfile(SetProfile { display_name: Some(name.into()), status }))
     };
     let until_us = world.clock_us + DAY_US;
     world.act("mia", profile("Mia Gr\u{fc}n", "back on Monday", Some(until_us))).outcome.unwrap();
@@ -44,8 +44,8 @@ fn display_names_and_statuses_can_be_set() {
 fn a_session_ends_a_lifetime_after_its_last_use() {
     let mut world = World::with(&["alice"]);
     world.clock_us += SESSION_LIFETIME_US - 1_000;
-    let kept = world.act("alice", Action::Team(TeamAct::KeepSession)).outcome.unwrap();
-    let Answer::SessionKept { expires_us } = kept.answer else { panic!("{kept:?}") };
+    let kept = world.act("alice", Action::Team(TeamAction::KeepSession)).outcome.unwrap();
+    let CommandResponse::SessionKept { expires_us } = kept.answer else { panic!("{kept:?}") };
     assert_eq!(expires_us, world.state.time_us() + SESSION_LIFETIME_US);
     world.clock_us = expires_us - 1;
     world.register("bob").outcome.unwrap();
@@ -86,7 +86,7 @@ fn a_set_of_people_has_one_group_dm() {
     let mut world = team();
     let group = |users: &[&str]| {
         let users = users.iter().map(|user| String::from(*user)).collect();
-        Action::Team(TeamAct::OpenGroup { users })
+        Action::Team(TeamAction::OpenGroup { users })
     };
     let made = world.act("mia", group(&["max", "anna", "max"]));
     assert!(

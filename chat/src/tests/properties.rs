@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use crate::{
     AccountId, Action, Body, Command, Concern, Event, Genesis, InviteId, Login, MessageId,
     Register, Registration, Rejection, RequestId, Reset, Role, SessionId, SetChannel, SetProfile,
-    State, Status, Target, TeamAct,
+    State, Status, Target, TeamAction,
     limits::DAY_US,
     tests::{
         annotations::{acts, check_annotations},
@@ -168,42 +168,42 @@ fn action() -> impl Strategy<Value = Action> {
 }
 
 /// The account of the owner is the first, if there is one.
-fn team() -> impl Strategy<Value = TeamAct> {
+fn team() -> impl Strategy<Value = TeamAction> {
     let channel = || (0..CHANNELS.len()).prop_map(|at| String::from(CHANNELS[at]));
     let user = || (0..NAMES.len()).prop_map(|at| String::from(NAMES[at]));
     let role = prop_oneof![Just(Role::Member), Just(Role::Admin), Just(Role::Owner)];
     let token = || (24..30_u8).prop_map(|token| [token; 32]);
     let change = (channel(), prop::option::of(channel()), any::<Option<bool>>());
     prop_oneof![
-        3 => (user(), role).prop_map(|(user, role)| TeamAct::SetRole { user, role }),
+        3 => (user(), role).prop_map(|(user, role)| TeamAction::SetRole { user, role }),
         2 => (user(), any::<bool>())
-            .prop_map(|(user, suspended)| TeamAct::Suspend { user, suspended }),
+            .prop_map(|(user, suspended)| TeamAction::Suspend { user, suspended }),
         1 => (user(), token())
-            .prop_map(|(user, token_hash)| TeamAct::OpenReset { user, token_hash }),
-        2 => (token(), 0..3_u32).prop_map(|(token_hash, uses)| TeamAct::MakeInvite {
+            .prop_map(|(user, token_hash)| TeamAction::OpenReset { user, token_hash }),
+        2 => (token(), 0..3_u32).prop_map(|(token_hash, uses)| TeamAction::MakeInvite {
             token_hash,
             uses,
             lifetime_us: DAY_US,
             channels: Vec::new(),
         }),
-        1 => (0..90_u64).prop_map(|at| TeamAct::RevokeInvite { invite: InviteId(at) }),
+        1 => (0..90_u64).prop_map(|at| TeamAction::RevokeInvite { invite: InviteId(at) }),
         1 => ("[a-z ]{0,3}", any::<Option<u64>>()).prop_map(|(text, until_us)| {
             let status = Some(Status { text: text.clone(), until_us });
-            TeamAct::SetProfile(SetProfile { display_name: Some(text), status })
+            TeamAction::SetProfile(SetProfile { display_name: Some(text), status })
         }),
         4 => change.prop_map(|(channel, name, archived)| {
             let topic = name.clone();
             let change = SetChannel { channel, name, topic, archived, for_newcomers: None, keep: None };
-            TeamAct::SetChannel(change)
+            TeamAction::SetChannel(change)
         }),
         2 => (channel(), user())
-            .prop_map(|(channel, user)| TeamAct::RemoveMember { channel, user }),
+            .prop_map(|(channel, user)| TeamAction::RemoveMember { channel, user }),
         2 => (channel(), user(), any::<bool>())
-            .prop_map(|(channel, user, runs)| TeamAct::SetRunner { channel, user, runs }),
-        8 => (10..90_u64).prop_map(|at| TeamAct::RemoveMessage { message: MessageId(at) }),
-        1 => Just(TeamAct::KeepSession),
+            .prop_map(|(channel, user, runs)| TeamAction::SetRunner { channel, user, runs }),
+        8 => (10..90_u64).prop_map(|at| TeamAction::RemoveMessage { message: MessageId(at) }),
+        1 => Just(TeamAction::KeepSession),
         1 => ("[a-c]", "[a-c]{0,2}")
-            .prop_map(|(key, value)| TeamAct::SetPreference { key, value }),
+            .prop_map(|(key, value)| TeamAction::SetPreference { key, value }),
     ]
 }
 

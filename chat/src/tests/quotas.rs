@@ -3,7 +3,7 @@
 use std::{format, vec::Vec};
 
 use crate::{
-    Action, Deed, Rejection, SetChannel, TalkAct, TeamAct,
+    Action, AuditAction, MessageAction, Rejection, SetChannel, TeamAction,
     limits::{
         ACCESS_LEVEL, AUDIT_MAX, AUDIT_PER_MEMBER_MAX, CHANNELS_PER_CREATOR_MAX,
         CONVERSATIONS_PER_ACCOUNT_MAX, DAY_US, DIRECTS_RESERVED, EMOJI_PER_ACCOUNT_MAX,
@@ -102,7 +102,7 @@ fn direct_messages_have_reserved_capacity() {
 fn invitations_of_one_admin() {
     let make = |world: &mut World, who| {
         let (token_hash, channels) = (world.token(), Vec::new());
-        let act = TeamAct::MakeInvite { token_hash, uses: 1, lifetime_us: DAY_US, channels };
+        let act = TeamAction::MakeInvite { token_hash, uses: 1, lifetime_us: DAY_US, channels };
         world.act(who, Action::Team(act)).outcome.map(drop)
     };
     for (who, beyond) in [("adam", Err(Rejection::InviteQuota)), ("olga", Ok(()))] {
@@ -142,7 +142,7 @@ fn reactions_of_one_account_to_a_message() {
     let message = message_id(world.send("mia", "@max", "hi"));
     let react = |at: usize| {
         let emoji = char::from_u32(0x1f600 + u32::try_from(at).unwrap()).unwrap().into();
-        Action::Talk(TalkAct::React { message, emoji, given: true })
+        Action::Talk(MessageAction::React { message, emoji, given: true })
     };
     for at in 0..REACTION_KINDS_PER_ACCOUNT_MAX {
         must(&mut world, "mia", react(at));
@@ -165,5 +165,5 @@ fn a_member_cannot_flush_the_audit_log() {
     }
     let audit = &world.state.team.audit;
     assert_eq!(audit.len(), before + AUDIT_PER_MEMBER_MAX);
-    assert!(audit.values().any(|entry| matches!(entry.deed, Deed::InviteMade { .. })));
+    assert!(audit.values().any(|entry| matches!(entry.deed, AuditAction::InviteMade { .. })));
 }

@@ -3,7 +3,7 @@
 use std::{format, vec::Vec};
 
 use crate::{
-    Accepted, Action, Answer, Rejection, RequestId,
+    Accepted, Action, CommandResponse, Rejection, RequestId,
     limits::{
         DAY_US, REQUEST_AHEAD_US_MAX, REQUESTS_MAX, SECOND_US, SWEEP_EVERY, SWEPT_REQUESTS_MAX,
         TOKENS_PER_SESSION_MAX,
@@ -210,7 +210,9 @@ fn a_repeated_login_opens_the_same_session_with_a_fresh_token() {
     let mut sessions = Vec::new();
     for &token in &tokens {
         let accepted = world.login_as(request, "alice", token).outcome.unwrap();
-        let Answer::LoggedIn { session, .. } = accepted.answer else { panic!("{accepted:?}") };
+        let CommandResponse::LoggedIn { session, .. } = accepted.answer else {
+            panic!("{accepted:?}")
+        };
         assert_eq!(accepted.repeated, !sessions.is_empty());
         sessions.push(session);
         assert_eq!(world.state.session(&token, world.clock_us).unwrap().1, session);

@@ -1,7 +1,7 @@
 //! Message retention.
 
 use crate::{
-    Action, Body, ConversationId, Keep, Rejection, SetChannel, Setting, TeamAct, Tick, Window,
+    Action, Body, ConversationId, Keep, Rejection, SetChannel, Setting, TeamAction, Tick, Window,
     limits::{DAY_US, TICK_MESSAGES_MAX},
     tests::{
         checkpoint::{read, written},
@@ -61,7 +61,7 @@ fn channel_retention_deletes_expired_messages() {
 fn team_retention_applies_unless_a_channel_overrides_it() {
     let (mut world, _) = channel(false);
     world.send("mia", "@max", "hello").unwrap();
-    let for_all = Action::Team(TeamAct::Set(Setting::KeepFor { within_us: DAY_US }));
+    let for_all = Action::Team(TeamAction::Set(Setting::KeepFor { within_us: DAY_US }));
     world.act("olga", for_all).outcome.unwrap();
     world.act("mia", keep(Keep::Forever)).outcome.unwrap();
     world.clock_us += 2 * DAY_US;

@@ -3,7 +3,7 @@
 use std::{vec, vec::Vec};
 
 use crate::{
-    Action, Deed, Keep, Rejection, Role, SetChannel, Setting, TeamAct,
+    Action, AuditAction, Keep, Rejection, Role, SetChannel, Setting, TeamAction,
     limits::{ACCESS_LEVEL, DAY_US},
     tests::{
         access_kit::{
@@ -88,7 +88,7 @@ fn old_levels_replay_with_their_old_rules() {
 
 #[test]
 fn a_reset_link_can_be_revoked() {
-    let revoke = |user: &str| Action::Team(TeamAct::RevokeReset { user: user.into() });
+    let revoke = |user: &str| Action::Team(TeamAction::RevokeReset { user: user.into() });
     let mut world = new_team();
     must(&mut world, "adam", open_reset("mia", [1; 32]));
     must(&mut world, "olga", open_reset("anna", [2; 32]));
@@ -100,7 +100,7 @@ fn a_reset_link_can_be_revoked() {
     assert_eq!(use_link(&mut world, "mia", 1), Err(Rejection::ResetUnknown));
     assert_eq!(world.act("anna", revoke("mia")).outcome, Err(Rejection::NoSuchReset));
     let audit = world.state.audit_log(world.id("olga"), None, 1).unwrap();
-    assert_eq!(audit[0].deed, Deed::ResetRevoked { account: world.id("mia") });
+    assert_eq!(audit[0].deed, AuditAction::ResetRevoked { account: world.id("mia") });
 
     must(&mut world, "adam", open_reset("mia", [3; 32]));
     use_link(&mut world, "mia", 3).unwrap();
@@ -177,7 +177,7 @@ fn only_owners_and_old_settings_exceed_the_team_retention() {
     must(
         &mut world,
         "olga",
-        Action::Team(TeamAct::Set(Setting::KeepFor { within_us: 7 * DAY_US })),
+        Action::Team(TeamAction::Set(Setting::KeepFor { within_us: 7 * DAY_US })),
     );
     must(&mut world, "mia", create("old"));
     must(&mut world, "mia", keep("old", Keep::Forever));
@@ -207,7 +207,7 @@ fn only_owners_and_old_settings_exceed_the_team_retention() {
     assert_eq!(super::retention::tick_all(&mut world), 1);
     assert_eq!(world.state.texts().count(), 0);
     assert_eq!(all(&world), [None, Some(30), Some(7)]);
-    must(&mut world, "olga", Action::Team(TeamAct::Set(Setting::KeepForever)));
+    must(&mut world, "olga", Action::Team(TeamAction::Set(Setting::KeepForever)));
     assert_eq!(all(&world), [None, Some(30), None]);
 }
 

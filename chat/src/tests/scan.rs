@@ -9,7 +9,7 @@ use super::{
     properties::{everyone, fold, history, start},
 };
 use crate::{
-    AccountId, Action, MessageId, Passed, Posted, Rejection, State, Wanted, Window,
+    AccountId, Action, MessageFilter, MessageId, Posted, Rejection, ScannedMessage, State, Window,
     limits::PAGE_MAX,
 };
 
@@ -31,10 +31,10 @@ fn shown(state: &State, reader: AccountId) -> BTreeMap<MessageId, Posted> {
 fn walked(
     state: &State,
     reader: AccountId,
-    wanted: &Wanted,
+    wanted: &MessageFilter,
     entries: u64,
     every: u64,
-) -> Result<Vec<Passed>, Rejection> {
+) -> Result<Vec<ScannedMessage>, Rejection> {
     let (mut found, mut before) = (Vec::new(), None);
     loop {
         let mut walk = state.walk(reader, wanted, before)?;
@@ -69,7 +69,7 @@ proptest! {
             let shown = shown(&state, reader);
             let time = |at: usize, else_us| shown.values().nth(at).map_or(else_us, |post| post.time_us);
             let (from_us, until_us) = (time(first, 0), time(last, u64::MAX));
-            let wanted = Wanted { to: to.clone(), author: author.clone(), from_us, until_us };
+            let wanted = MessageFilter { to: to.clone(), author: author.clone(), from_us, until_us };
             let found = match walked(&state, reader, &wanted, entries, every) {
                 Ok(found) => found,
                 Err(Rejection::NoSuchUser) => continue,
@@ -88,7 +88,7 @@ proptest! {
             let expected = expected.filter_map(|post| {
                 let Posted { id, conversation, seq, .. } = *post;
                 let body = post.body.filter(|body| body % every == 0)?;
-                Some(Passed { id, conversation, seq, body })
+                Some(ScannedMessage { id, conversation, seq, body })
             });
             prop_assert_eq!(found, expected.collect::<Vec<_>>());
         }
@@ -104,7 +104,7 @@ fn scan_cursors_reveal_nothing_about_private_channels() {
     world.act("ann", hush);
     world.act("ann", send("#general", "one"));
     let rests = |state: &State, reader| {
-        let mut walk = state.walk(reader, &Wanted::default(), None).unwrap();
+        let mut walk = state.walk(reader, &MessageFilter::default(), None).unwrap();
         let mut rests = Vec::new();
         while walk.step(2, |_| true).is_some() {
             rests.push((walk.next(), walk.passed()));
@@ -117,7 +117,7 @@ fn scan_cursors_reveal_nothing_about_private_channels() {
     }
     assert_eq!(rests(&world.state, world.id("bob")), before);
     assert!(rests(&world.state, world.id("ann")).len() > before.len());
-    let wanted = Wanted { to: Some(target("#hush")), ..Wanted::default() };
+    let wanted = MessageFilter { to: Some(target("#hush")), ..MessageFilter::default() };
     let refused = world.state.walk(world.id("bob"), &wanted, None).unwrap_err();
     assert_eq!(refused, Rejection::NoSuchChannel);
 }

@@ -3,7 +3,7 @@
 use std::{string::String, vec::Vec};
 
 use crate::{
-    Action, Answer, Rejection, SessionId, TokenHash,
+    Action, CommandResponse, Rejection, SessionId, TokenHash,
     limits::SECOND_US,
     tests::kit::{PHC, World, send},
 };
@@ -56,7 +56,7 @@ fn a_repeated_access_token_is_fresh_and_ends_when_the_first_does() {
     let again = world.act_as(request, "alice", open(second)).outcome.unwrap();
     assert!(again.repeated);
     assert_eq!(again.answer, opened.answer);
-    let Answer::TokenOpened { expires_us, .. } = again.answer else { panic!("{again:?}") };
+    let CommandResponse::TokenOpened { expires_us, .. } = again.answer else { panic!("{again:?}") };
     for token in [first, second] {
         assert!(world.state.session(&token, expires_us - 1).is_some());
         assert!(world.state.session(&token, expires_us).is_none());
@@ -78,7 +78,7 @@ fn a_new_password_leaves_the_acting_session_alone() {
     world.login_as(login, "alice", own).outcome.unwrap();
     world.act("alice", Action::OpenToken { token_hash: short }).outcome.unwrap();
     let changed = world.act("alice", set_password(0, "$new")).outcome.unwrap();
-    assert_eq!(changed.answer, Answer::PasswordSet);
+    assert_eq!(changed.answer, CommandResponse::PasswordSet);
     let (account, acting) = world.people["alice"];
     let left: Vec<SessionId> =
         world.state.sessions(account, 0).iter().map(|session| session.id).collect();

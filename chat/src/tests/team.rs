@@ -3,9 +3,9 @@
 use std::{format, string::String, vec, vec::Vec};
 
 use crate::{
-    Accepted, AccountId, Action, Answer, Body, FileAct, InviteId, Keep, MessageId, Outcome,
-    Registration, Rejection, Reset, Role, SetChannel, SetFileLimits, SetProfile, Setting, Status,
-    TeamAct, TokenHash, Window,
+    Accepted, AccountId, Action, Body, CommandResponse, FileAction, InviteId, Keep, MessageId,
+    Outcome, Registration, Rejection, Reset, Role, SetChannel, SetFileLimits, SetProfile, Setting,
+    Status, TeamAction, TokenHash, Window,
     limits::{
         AUDIT_MAX, DAY_US, DEFAULT_CHANNELS_MAX, INVITE_CHANNELS_MAX, INVITE_USES_MAX, INVITES_MAX,
         RESET_LIFETIME_US,
@@ -39,19 +39,19 @@ pub(super) fn team() -> World {
 }
 
 pub(super) fn set_role(user: &str, role: Role) -> Action {
-    Action::Team(TeamAct::SetRole { user: user.into(), role })
+    Action::Team(TeamAction::SetRole { user: user.into(), role })
 }
 
 pub(super) fn suspend(user: &str, suspended: bool) -> Action {
-    Action::Team(TeamAct::Suspend { user: user.into(), suspended })
+    Action::Team(TeamAction::Suspend { user: user.into(), suspended })
 }
 
 pub(super) fn open_reset(user: &str, token_hash: TokenHash) -> Action {
-    Action::Team(TeamAct::OpenReset { user: user.into(), token_hash })
+    Action::Team(TeamAction::OpenReset { user: user.into(), token_hash })
 }
 
 pub(super) fn invite(token: u8, uses: u32, channels: &[&str]) -> Action {
-    Action::Team(TeamAct::MakeInvite {
+    Action::Team(TeamAction::MakeInvite {
         token_hash: [token; 32],
         uses,
         lifetime_us: DAY_US,
@@ -60,7 +60,7 @@ pub(super) fn invite(token: u8, uses: u32, channels: &[&str]) -> Action {
 }
 
 pub(super) fn change(channel: &str, change: SetChannel) -> Action {
-    Action::Team(TeamAct::SetChannel(SetChannel { channel: channel.into(), ..change }))
+    Action::Team(TeamAction::SetChannel(SetChannel { channel: channel.into(), ..change }))
 }
 
 fn archive(channel: &str) -> Action {
@@ -72,11 +72,11 @@ pub(super) fn for_newcomers(channel: &str) -> Action {
 }
 
 pub(super) fn change_moderator(channel: &str, user: &str, runs: bool) -> Action {
-    Action::Team(TeamAct::SetRunner { channel: channel.into(), user: user.into(), runs })
+    Action::Team(TeamAction::SetRunner { channel: channel.into(), user: user.into(), runs })
 }
 
 pub(super) fn remove_member(channel: &str, user: &str) -> Action {
-    Action::Team(TeamAct::RemoveMember { channel: channel.into(), user: user.into() })
+    Action::Team(TeamAction::RemoveMember { channel: channel.into(), user: user.into() })
 }
 
 pub(super) fn create_private(name: &str) -> Action {
@@ -107,11 +107,11 @@ fn try_permission(
         }
         Permission::SetErasureDeadline => Action::SetEraseWithin { within_us: DAY_US },
         Permission::SetRetention => {
-            Action::Team(TeamAct::Set(Setting::KeepFor { within_us: DAY_US }))
+            Action::Team(TeamAction::Set(Setting::KeepFor { within_us: DAY_US }))
         }
         Permission::SetFileLimits => {
             let change = SetFileLimits { file_bytes: Some(1 << 20), ..SetFileLimits::default() };
-            Action::File(FileAct::SetLimits(change))
+            Action::File(FileAction::SetLimits(change))
         }
         Permission::RemoveEmoji => {
             let file = upload_file(world, other, 1);
@@ -151,7 +151,7 @@ pub(super) fn channel(is_private: bool) -> (World, MessageId) {
         world.act("mia", invite).outcome.unwrap();
     }
     let sent = world.send("max", "#ops", "hunter2").unwrap();
-    let Answer::Sent { id, .. } = sent.answer else { panic!("{sent:?}") };
+    let CommandResponse::Sent { id, .. } = sent.answer else { panic!("{sent:?}") };
     (world, id)
 }
 
@@ -174,9 +174,11 @@ fn try_in_channel(
         ChannelPermission::Change => change("ops", topic),
         ChannelPermission::RemoveMember => remove_member("ops", "max"),
         ChannelPermission::ManageModerators => change_moderator("ops", "max", true),
-        ChannelPermission::RemoveMessage => Action::Team(TeamAct::RemoveMessage { message }),
+        ChannelPermission::RemoveMessage => Action::Team(TeamAction::RemoveMessage { message }),
         ChannelPermission::SetDefaultChannel => for_newcomers("ops"),
-        ChannelPermission::Delete => Action::Team(TeamAct::DeleteChannel { channel: "ops".into() }),
+        ChannelPermission::Delete => {
+            Action::Team(TeamAction::DeleteChannel { channel: "ops".into() })
+        }
     };
     world.act(who, action).outcome.map(drop)
 }
@@ -305,7 +307,7 @@ fn an_invite_fails_if_expired_revoked_or_registration_is_closed() {
         [("adam", 9), ("adam", 9), ("adam", 9)]
     );
     let oldest = views[2].id;
-    let revoke = |invite| Action::Team(TeamAct::RevokeInvite { invite });
+    let revoke = |invite| Action::Team(TeamAction::RevokeInvite { invite });
     world.act("anna", revoke(oldest)).outcome.unwrap();
     assert_eq!(world.act("anna", revoke(oldest)).outcome, Err(Rejection::NoSuchInvite));
     assert_eq!(register_by(&mut world, "ned", 1), Err(Rejection::InviteUnknown));
@@ -349,7 +351,7 @@ fn a_reset_link_works_once_and_ends_all_sessions() {
     world.act("adam", open_reset("mia", [1; 32])).outcome.unwrap();
     let request = world.request();
     let opened = world.apply(request, reset(mia, 1, 7)).outcome.unwrap();
-    assert!(matches!(opened.answer, Answer::LoggedIn { account, .. } if account == mia));
+    assert!(matches!(opened.answer, CommandResponse::LoggedIn { account, .. } if account == mia));
     assert_eq!(world.send("mia", "@max", "hi"), Err(Rejection::SessionEnded));
     assert_eq!(world.state.sessions(mia, 0).len(), 1);
     assert_eq!(world.state.password_hash("mia").unwrap().generation, 1);
@@ -460,7 +462,7 @@ fn a_removed_message_is_erased_for_everyone() {
     let (mut world, message) = channel(false);
     assert!(world.state.live().any(|index| index == message.0));
     let due = world.state.checkpoint_due_us();
-    world.act("mia", Action::Team(TeamAct::RemoveMessage { message })).outcome.unwrap();
+    world.act("mia", Action::Team(TeamAction::RemoveMessage { message })).outcome.unwrap();
     assert!(world.state.live().all(|index| index != message.0));
     assert!(due.is_none() && world.state.checkpoint_due_us().is_some(), "erasure is scheduled");
     assert_eq!(world.state.unread(world.id("anna")), 0);
@@ -473,7 +475,7 @@ fn invites_default_channels_and_the_audit_log_are_limited() {
         let mut token_hash = [0; 32];
         token_hash[..8].copy_from_slice(&at.to_be_bytes());
         let (uses, lifetime_us) = (1, DAY_US);
-        let made = TeamAct::MakeInvite { token_hash, uses, lifetime_us, channels: vec![] };
+        let made = TeamAction::MakeInvite { token_hash, uses, lifetime_us, channels: vec![] };
         let made = world.act("adam", Action::Team(made)).outcome;
         assert_eq!(made.is_ok(), at < INVITES_MAX, "{made:?}");
     }
@@ -501,19 +503,19 @@ fn version_2_is_frozen() {
     let status = Some(Status { text: "away".into(), until_us });
     let profile = SetProfile { display_name: Some("Max M.".into()), status };
     for (who, act) in [
-        ("max", Action::Team(TeamAct::SetProfile(profile))),
+        ("max", Action::Team(TeamAction::SetProfile(profile))),
         ("mia", change_moderator("ops", "anna", true)),
-        ("mia", Action::Team(TeamAct::RemoveMessage { message })),
+        ("mia", Action::Team(TeamAction::RemoveMessage { message })),
         ("adam", invite(1, 5, &["ops"])),
         ("adam", open_reset("max", [2; 32])),
         ("adam", for_newcomers("ops")),
         ("adam", create("old")),
         ("adam", archive("old")),
-        ("max", Action::Team(TeamAct::KeepSession)),
-        ("olga", Action::Team(TeamAct::Set(Setting::KeepFor { within_us: DAY_US }))),
+        ("max", Action::Team(TeamAction::KeepSession)),
+        ("olga", Action::Team(TeamAction::Set(Setting::KeepFor { within_us: DAY_US }))),
         ("anna", change("ops", SetChannel { keep: Some(Keep::Forever), ..SetChannel::default() })),
         ("max", keep("dnd", "22:00-07:00")),
-        ("max", Action::Team(TeamAct::OpenGroup { users: vec!["anna".into(), "olga".into()] })),
+        ("max", Action::Team(TeamAction::OpenGroup { users: vec!["anna".into(), "olga".into()] })),
         ("adam", suspend("mia", true)),
     ] {
         world.clock_us += 1_000_000;

@@ -8,8 +8,8 @@
 use std::{borrow::ToOwned, collections::BTreeMap, format, string::String, vec::Vec};
 
 use crate::{
-    Accepted, Action, Answer, Applied, Change, Event, Posted, Registration, Rejection, RequestId,
-    Window,
+    Accepted, Action, Applied, Change, CommandResponse, Event, Posted, Registration, Rejection,
+    RequestId, Window,
     limits::{DAY_US, SECOND_US},
     tests::kit::{OWNER_TOKEN, World, check_file, target},
 };
@@ -354,39 +354,43 @@ impl Play {
     }
 }
 
-fn format_response(answer: Answer) -> String {
+fn format_response(answer: CommandResponse) -> String {
     match answer {
-        Answer::Registered { account, role, session, .. } => {
+        CommandResponse::Registered { account, role, session, .. } => {
             format!("account {account}, {}, session {session}", role.as_str())
         }
-        Answer::LoggedIn { account, session, .. } => {
+        CommandResponse::LoggedIn { account, session, .. } => {
             format!("account {account}, session {session}")
         }
-        Answer::LoggedOut { session } => format!("session {session} ended"),
-        Answer::ChannelCreated { conversation } => format!("conversation {conversation}"),
-        Answer::Joined { conversation } => format!("member of {conversation}"),
-        Answer::Left { conversation } => format!("no member of {conversation}"),
-        Answer::Invited { conversation, account } => {
+        CommandResponse::LoggedOut { session } => format!("session {session} ended"),
+        CommandResponse::ChannelCreated { conversation } => format!("conversation {conversation}"),
+        CommandResponse::Joined { conversation } => format!("member of {conversation}"),
+        CommandResponse::Left { conversation } => format!("no member of {conversation}"),
+        CommandResponse::Invited { conversation, account } => {
             format!("{account} is member of {conversation}")
         }
-        Answer::Sent { conversation, seq, id, .. } => {
+        CommandResponse::Sent { conversation, seq, id, .. } => {
             format!("sent {id} as {seq} of conversation {conversation}")
         }
-        Answer::Marked { conversation, upto } => format!("{conversation} is read up to {upto}"),
-        Answer::SettingChanged | Answer::PasswordSet => "set".into(),
-        Answer::Edited { id, .. } => format!("{id} edited"),
-        Answer::Deleted { id, only_for_me, .. } => {
+        CommandResponse::Marked { conversation, upto } => {
+            format!("{conversation} is read up to {upto}")
+        }
+        CommandResponse::SettingChanged | CommandResponse::PasswordSet => "set".into(),
+        CommandResponse::Edited { id, .. } => format!("{id} edited"),
+        CommandResponse::Deleted { id, only_for_me, .. } => {
             format!("{id} deleted{}", if only_for_me { " for oneself" } else { "" })
         }
-        Answer::AccountDeleted { account } => format!("account {account} deleted"),
-        Answer::TokenOpened { session, .. } => format!("token of session {session}"),
-        Answer::Changed { id, .. } => format!("{id} changed"),
-        Answer::ChannelDeleted { conversation } => format!("channel {conversation} deleted"),
-        Answer::SessionKept { .. } => "session kept".into(),
-        Answer::InviteMade { invite, .. } => format!("invitation {invite}"),
-        Answer::ResetOpened { account, .. } => format!("link for account {account}"),
-        Answer::FileBegun { file } => format!("file {file}"),
-        Answer::PieceAdded { file, upto } => format!("file {file} up to {upto}"),
+        CommandResponse::AccountDeleted { account } => format!("account {account} deleted"),
+        CommandResponse::TokenOpened { session, .. } => format!("token of session {session}"),
+        CommandResponse::Changed { id, .. } => format!("{id} changed"),
+        CommandResponse::ChannelDeleted { conversation } => {
+            format!("channel {conversation} deleted")
+        }
+        CommandResponse::SessionKept { .. } => "session kept".into(),
+        CommandResponse::InviteMade { invite, .. } => format!("invitation {invite}"),
+        CommandResponse::ResetOpened { account, .. } => format!("link for account {account}"),
+        CommandResponse::FileBegun { file } => format!("file {file}"),
+        CommandResponse::PieceAdded { file, upto } => format!("file {file} up to {upto}"),
     }
 }
 

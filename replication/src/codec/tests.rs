@@ -18,8 +18,8 @@ use super::{
     TooLarge, decode, encode, split,
 };
 use crate::{
-    ADDRESS_BYTES_MAX, CONFIG_BYTES_MAX, Change, DecodeError, Fitness, Given, Member, Message,
-    Refusal, Survival, Want,
+    ADDRESS_BYTES_MAX, CONFIG_BYTES_MAX, Change, DecodeError, Fitness, Member, Message,
+    ProposeError, Survival, TransferRequest, TransferResponse,
 };
 
 const TERM: Term = Term(300);
@@ -45,13 +45,13 @@ fn member(peer: &str, client: &str) -> Member {
 /// Membership messages with their format 1 encoding.
 fn golden_members() -> Vec<(Message, &'static str)> {
     vec![
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::ConfigPending) }, "010a080106"),
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::AlreadyMember) }, "010a080107"),
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::NotMember) }, "010a080108"),
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::LastVoter) }, "010a080109"),
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::Full) }, "010a08010a"),
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::WouldSplit) }, "010a08010b"),
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::NoQuorum) }, "010a08010c"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::ConfigPending) }, "010a080106"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::AlreadyMember) }, "010a080107"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::NotMember) }, "010a080108"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::LastVoter) }, "010a080109"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::Full) }, "010a08010a"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::WouldSplit) }, "010a08010b"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::NoQuorum) }, "010a08010c"),
         (
             Message::Reconfigure { id: 8, change: Change::Add(member("h:1", "https://h:2")) },
             "01110800040003683a310b68747470733a2f2f683a32",
@@ -84,20 +84,32 @@ fn golden_survival() -> Vec<(Message, &'static str)> {
 
 fn recalled(config: Bytes) -> Message {
     let (readable, held, config_index) = (ID, EntryId { index: Index(5), ..ID }, Index(128));
-    Message::Recalled { id: 9, term: TERM, has_leader: true, readable, held, config_index, config }
+    Message::RecoveryResponse {
+        id: 9,
+        term: TERM,
+        has_leader: true,
+        readable,
+        held,
+        config_index,
+        config,
+    }
 }
 
 fn repair_response(entries: Vec<Entry>) -> Packet {
     let (end, first) = (Some(Index(130)), Index(129));
-    Packet::Core(Message::Mended { id: 9, term: TERM, end, holds: true, first, entries })
+    Packet::Core(Message::RepairResponse { id: 9, term: TERM, end, holds: true, first, entries })
 }
 
 fn given_chunk(bytes: Bytes) -> Packet {
-    Packet::Given(Given::Chunk { id: CHECKPOINT, offset: 5, bytes })
+    Packet::TransferResponse(TransferResponse::Chunk { id: CHECKPOINT, offset: 5, bytes })
 }
 
 fn given_history(entries: Vec<Entry>) -> Packet {
-    Packet::Given(Given::History { after: Index(5), upto: Index(256), entries })
+    Packet::TransferResponse(TransferResponse::History {
+        after: Index(5),
+        upto: Index(256),
+        entries,
+    })
 }
 
 fn hello() -> Hello {
@@ -108,11 +120,20 @@ fn hello() -> Hello {
 /// State transfer packets with their format 1 encoding.
 fn golden_transfer() -> Vec<(Packet, &'static str)> {
     vec![
-        (Packet::Want(Want::Checkpoint), "0500"),
-        (Packet::Want(Want::Chunk { id: CHECKPOINT, offset: 300 }), "0501800103ac0204030201ac02"),
-        (Packet::Want(Want::History { after: Index(5), upto: Index(128) }), "0502058001"),
-        (Packet::Given(Given::Checkpoint(None)), "060000"),
-        (Packet::Given(Given::Checkpoint(Some(CHECKPOINT))), "060001800103ac0204030201"),
+        (Packet::TransferRequest(TransferRequest::Checkpoint), "0500"),
+        (
+            Packet::TransferRequest(TransferRequest::Chunk { id: CHECKPOINT, offset: 300 }),
+            "0501800103ac0204030201ac02",
+        ),
+        (
+            Packet::TransferRequest(TransferRequest::History { after: Index(5), upto: Index(128) }),
+            "0502058001",
+        ),
+        (Packet::TransferResponse(TransferResponse::Checkpoint(None)), "060000"),
+        (
+            Packet::TransferResponse(TransferResponse::Checkpoint(Some(CHECKPOINT))),
+            "060001800103ac0204030201",
+        ),
         (given_chunk(Bytes::from_static(b"ok")), "0601800103ac020403020105026f6b"),
         (given_history(vec![entry(129, b"hi")]), "06020580020181010301079aae3e026869"),
     ]
@@ -155,12 +176,12 @@ fn golden() -> Vec<(Packet, &'static str)> {
         ),
         (Message::Forward { id: 8, body: Bytes::from_static(b"body") }, "01090804626f6479"),
         (Message::Forwarded { id: 8, outcome: Ok(ID) }, "010a0800038001"),
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::NoLeader) }, "010a080100"),
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::Busy) }, "010a080101"),
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::NoSpace) }, "010a080102"),
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::Draining) }, "010a080103"),
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::TooLarge) }, "010a080104"),
-        (Message::Forwarded { id: 8, outcome: Err(Refusal::NoSuccessor) }, "010a080105"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::NoLeader) }, "010a080100"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::Busy) }, "010a080101"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::NoSpace) }, "010a080102"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::Draining) }, "010a080103"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::TooLarge) }, "010a080104"),
+        (Message::Forwarded { id: 8, outcome: Err(ProposeError::NoSuccessor) }, "010a080105"),
         (Message::Read { id: 1 }, "010b01"),
         (Message::ReadAnswer { id: 1, index: Some(Index(2)) }, "010c010102"),
         (Message::ReadAnswer { id: 1, index: None }, "010c0100"),
@@ -174,7 +195,7 @@ fn golden() -> Vec<(Packet, &'static str)> {
         (Message::Drain { undo: false }, "011000"),
         (Message::Drain { undo: true }, "011001"),
         (Message::Regressed { term: TERM, matched: Index(7), end: Index(6) }, "0114ac020706"),
-        (Message::Recall { id: 9, term: TERM }, "011709ac02"),
+        (Message::RecoveryRequest { id: 9, term: TERM }, "011709ac02"),
         (recalled(Bytes::from_static(b"ok")), "011809ac020103800103058001026f6b"),
         (Message::Behind { term: TERM, base: ID }, "0119ac02038001"),
     ];
@@ -184,7 +205,7 @@ fn golden() -> Vec<(Packet, &'static str)> {
             "0001ac02000000000000000000000000000000ab040102030405060708090a0b0c0d0e0f108101",
         ),
         (Packet::Report(Bytes::from_static(b"ok")), "02026f6b"),
-        (Packet::GenesisQuestion, "03"),
+        (Packet::GenesisRequest, "03"),
         (Packet::Genesis(Bytes::from_static(b"ok")), "04026f6b"),
         (
             repair_response(vec![entry(129, b"hi")]),
@@ -213,7 +234,13 @@ fn golden_lineage() -> [(Message, &'static str); 4] {
     };
     [
         (
-            Message::Mend { id: 9, first: Index(1), last: Index(2), anchor: ID, epoch: None },
+            Message::RepairRequest {
+                id: 9,
+                first: Index(1),
+                last: Index(2),
+                anchor: ID,
+                epoch: None,
+            },
             "0115090102038001",
         ),
         (Message::Lineage(report), "011d0501000000000000000000000000000000ab03040001010601"),
@@ -222,7 +249,7 @@ fn golden_lineage() -> [(Message, &'static str); 4] {
             "011eac020380010500000000000000000000000000000000ab0304",
         ),
         (
-            Message::Mend { id: 9, first: Index(1), last: Index(2), anchor: ID, epoch },
+            Message::RepairRequest { id: 9, first: Index(1), last: Index(2), anchor: ID, epoch },
             "011f090102038001000000000000000000000000000000ab0304",
         ),
     ]

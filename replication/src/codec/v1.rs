@@ -51,10 +51,10 @@ pub(super) enum Packet<'a> {
     #[serde(borrow)]
     Core(MessageV1<'a>),
     Report(Blob<'a>),
-    GenesisQuestion,
+    GenesisRequest,
     Genesis(Blob<'a>),
-    Want(WantV1),
-    Given(GivenV1<'a>),
+    TransferRequest(WantV1),
+    TransferResponse(GivenV1<'a>),
 }
 
 #[derive(Deserialize, Serialize)]
@@ -170,8 +170,8 @@ pub(super) enum MessageV1<'a> {
         matched: u64,
         end: u64,
     },
-    Mend(RepairRequestV1),
-    Mended {
+    RepairRequest(RepairRequestV1),
+    RepairResponse {
         id: u64,
         term: u64,
         end: Option<u64>,
@@ -180,11 +180,11 @@ pub(super) enum MessageV1<'a> {
         #[serde(borrow)]
         entries: List<EntryV1<'a>>,
     },
-    Recall {
+    RecoveryRequest {
         id: u64,
         term: u64,
     },
-    Recalled {
+    RecoveryResponse {
         id: u64,
         term: u64,
         has_leader: bool,
@@ -197,7 +197,7 @@ pub(super) enum MessageV1<'a> {
         term: u64,
         base: IdV1,
     },
-    Seen(SeenV1),
+    Watermark(SeenV1),
     Lacks(IdV1),
     Survival(SurvivalV1),
     Lineage(LineageReportV1),
@@ -233,7 +233,7 @@ pub(super) struct RepairRequestV1 {
 impl RepairRequestV1 {
     fn take(self, epoch: Option<EpochSpan>) -> Message {
         let (first, last) = (Index(self.first), Index(self.last));
-        Message::Mend { id: self.id, first, last, anchor: self.anchor.into(), epoch }
+        Message::RepairRequest { id: self.id, first, last, anchor: self.anchor.into(), epoch }
     }
 }
 
@@ -250,10 +250,10 @@ impl<'a> From<&'a super::Packet> for Packet<'a> {
             super::Packet::Hello(hello) => Self::Hello(hello.into()),
             super::Packet::Core(message) => Self::Core(message.into()),
             super::Packet::Report(bytes) => Self::Report(Blob(bytes)),
-            super::Packet::GenesisQuestion => Self::GenesisQuestion,
+            super::Packet::GenesisRequest => Self::GenesisRequest,
             super::Packet::Genesis(bytes) => Self::Genesis(Blob(bytes)),
-            super::Packet::Want(want) => Self::Want((*want).into()),
-            super::Packet::Given(given) => Self::Given(given.into()),
+            super::Packet::TransferRequest(want) => Self::TransferRequest((*want).into()),
+            super::Packet::TransferResponse(given) => Self::TransferResponse(given.into()),
         }
     }
 }
@@ -265,10 +265,10 @@ impl Packet<'_> {
             Self::Hello(hello) => super::Packet::Hello(hello.into()),
             Self::Core(message) => super::Packet::Core(message.take(body)?),
             Self::Report(bytes) => super::Packet::Report(body.slice_ref(bytes.0)),
-            Self::GenesisQuestion => super::Packet::GenesisQuestion,
+            Self::GenesisRequest => super::Packet::GenesisRequest,
             Self::Genesis(bytes) => super::Packet::Genesis(body.slice_ref(bytes.0)),
-            Self::Want(want) => super::Packet::Want(want.into()),
-            Self::Given(given) => super::Packet::Given(given.take(body)?),
+            Self::TransferRequest(want) => super::Packet::TransferRequest(want.into()),
+            Self::TransferResponse(given) => super::Packet::TransferResponse(given.take(body)?),
         })
     }
 }
@@ -365,28 +365,28 @@ impl<'a> From<&'a Message> for MessageV1<'a> {
                 Self::Named { store: store.0.to_be_bytes(), at: at.into() }
             }
             Message::Removed { committed } => Self::Removed { committed: committed.into() },
-            Message::Seen(seen) => Self::Seen(seen.into()),
+            Message::Watermark(seen) => Self::Watermark(seen.into()),
             Message::Lacks { held } => Self::Lacks(held.into()),
             Message::Survival(ref inner) => Self::Survival(inner.into()),
             Message::Regressed { term, matched, end } => {
                 Self::Regressed { term: term.0, matched: matched.0, end: end.0 }
             }
             Message::Lineage(report) => Self::Lineage(report.into()),
-            Message::Mend { id, first, last, anchor, epoch } => {
+            Message::RepairRequest { id, first, last, anchor, epoch } => {
                 let repair_request =
                     RepairRequestV1 { id, first: first.0, last: last.0, anchor: anchor.into() };
                 match epoch {
                     Some(epoch) => Self::RepairRequestInEpoch(repair_request, epoch.into()),
-                    None => Self::Mend(repair_request),
+                    None => Self::RepairRequest(repair_request),
                 }
             }
-            Message::Mended { id, term, end, holds, first, ref entries } => {
+            Message::RepairResponse { id, term, end, holds, first, ref entries } => {
                 let entries = List(entries.iter().map(EntryV1::from).collect());
                 let (end, first) = (end.map(|end| end.0), first.0);
-                Self::Mended { id, term: term.0, end, holds, first, entries }
+                Self::RepairResponse { id, term: term.0, end, holds, first, entries }
             }
-            Message::Recall { id, term } => Self::Recall { id, term: term.0 },
-            Message::Recalled {
+            Message::RecoveryRequest { id, term } => Self::RecoveryRequest { id, term: term.0 },
+            Message::RecoveryResponse {
                 id,
                 term,
                 has_leader,
@@ -397,7 +397,15 @@ impl<'a> From<&'a Message> for MessageV1<'a> {
             } => {
                 let (term, config_index) = (term.0, config_index.0);
                 let (readable, held, config) = (readable.into(), held.into(), Blob(config));
-                Self::Recalled { id, term, has_leader, readable, held, config_index, config }
+                Self::RecoveryResponse {
+                    id,
+                    term,
+                    has_leader,
+                    readable,
+                    held,
+                    config_index,
+                    config,
+                }
             }
         }
     }
@@ -408,6 +416,7 @@ const fn store_id(bytes: [u8; 16]) -> StoreId {
 }
 
 impl MessageV1<'_> {
+    #[expect(clippy::too_many_lines, reason = "one arm per message")]
     fn take(self, body: &Bytes) -> Result<Message, DecodeError> {
         Ok(match self {
             Self::PreVote { term, last } => {
@@ -453,28 +462,51 @@ impl MessageV1<'_> {
             Self::Reconfigure { id, change } => Message::Reconfigure { id, change: change.into() },
             Self::Named { store, at } => Message::Named { store: store_id(store), at: at.into() },
             Self::Removed { committed } => Message::Removed { committed: committed.into() },
-            Self::Seen(seen) => Message::Seen(seen.into()),
+            Self::Watermark(seen) => Message::Watermark(seen.into()),
             Self::Lacks(held) => Message::Lacks { held: held.into() },
             Self::Survival(inner) => Message::Survival(inner.into()),
             Self::Regressed { term, matched, end } => {
                 Message::Regressed { term: Term(term), matched: Index(matched), end: Index(end) }
             }
             Self::Lineage(report) => Message::Lineage(report.into()),
-            Self::Mend(repair_request) => repair_request.take(None),
+            Self::RepairRequest(repair_request) => repair_request.take(None),
             Self::RepairRequestInEpoch(repair_request, epoch) => {
                 repair_request.take(Some(epoch.into()))
             }
-            Self::Mended { id, term, end, holds, first, entries } => {
+            Self::RepairResponse { id, term, end, holds, first, entries } => {
                 let before = first.checked_sub(1).map(Index);
                 let before = before.ok_or(DecodeError::Invalid { what: "an index" })?;
                 let (first, entries) = (before.next(), take_entries(entries, before, body)?);
-                Message::Mended { id, term: Term(term), end: end.map(Index), holds, first, entries }
+                Message::RepairResponse {
+                    id,
+                    term: Term(term),
+                    end: end.map(Index),
+                    holds,
+                    first,
+                    entries,
+                }
             }
-            Self::Recall { id, term } => Message::Recall { id, term: Term(term) },
-            Self::Recalled { id, term, has_leader, readable, held, config_index, config } => {
+            Self::RecoveryRequest { id, term } => Message::RecoveryRequest { id, term: Term(term) },
+            Self::RecoveryResponse {
+                id,
+                term,
+                has_leader,
+                readable,
+                held,
+                config_index,
+                config,
+            } => {
                 let (term, config_index, held) = (Term(term), Index(config_index), held.into());
                 let (readable, config) = (readable.into(), body.slice_ref(config.0));
-                Message::Recalled { id, term, has_leader, readable, held, config_index, config }
+                Message::RecoveryResponse {
+                    id,
+                    term,
+                    has_leader,
+                    readable,
+                    held,
+                    config_index,
+                    config,
+                }
             }
             Self::Behind { term, base } => Message::Behind { term: Term(term), base: base.into() },
         })

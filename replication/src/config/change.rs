@@ -5,30 +5,30 @@
 use election::{Index, NodeId, VOTERS_MAX};
 
 use super::{ADDRESS_BYTES_MAX, ClusterConfig, MEMBERS_MAX, Member, usual_mode};
-use crate::{Change, Refusal};
+use crate::{Change, ProposeError};
 
 impl ClusterConfig {
     /// Applies a change to this configuration, which is at `index`.
-    pub(crate) fn changed(&self, index: Index, change: Change) -> Result<Self, Refusal> {
+    pub(crate) fn changed(&self, index: Index, change: Change) -> Result<Self, ProposeError> {
         let mut next = Self { predecessor: index, ..self.clone() };
         match change {
             Change::Add(member) => next.add(member)?,
             Change::Remove(node) => {
-                next.take(node).ok_or(Refusal::NotMember)?;
+                next.take(node).ok_or(ProposeError::NotMember)?;
                 next.target_size = next.target_size.saturating_sub(1).max(1);
             }
             Change::Replace(node, _) => {
-                let member = next.take(node).ok_or(Refusal::NotMember)?;
+                let member = next.take(node).ok_or(ProposeError::NotMember)?;
                 insert(&mut next.learners, Member { store: None, ..member });
             }
             Change::Transfer(_) => {}
             Change::Set(setting) => {
                 next.settings = next.settings.with(setting);
-                next.settings.check().map_err(|_out_of_bounds| Refusal::NotUnderstood)?;
+                next.settings.check().map_err(|_out_of_bounds| ProposeError::NotUnderstood)?;
             }
         }
         if next.voters.is_empty() {
-            return Err(Refusal::LastVoter);
+            return Err(ProposeError::LastVoter);
         }
         next.fit_mode(self);
         Ok(next)
@@ -63,16 +63,16 @@ impl ClusterConfig {
         next
     }
 
-    fn add(&mut self, member: Member) -> Result<(), Refusal> {
+    fn add(&mut self, member: Member) -> Result<(), ProposeError> {
         let members = self.voters.len() + self.learners.len() + self.known.len();
         if self.member(member.node).is_some() {
-            return Err(Refusal::AlreadyMember);
+            return Err(ProposeError::AlreadyMember);
         }
         if members >= MEMBERS_MAX || usize::from(self.target_size) >= VOTERS_MAX {
-            return Err(Refusal::Full);
+            return Err(ProposeError::Full);
         }
         if member.peer.len().max(member.client.len()) > ADDRESS_BYTES_MAX {
-            return Err(Refusal::TooLarge);
+            return Err(ProposeError::TooLarge);
         }
         insert(&mut self.learners, Member { store: None, ..member });
         self.target_size += 1;

@@ -13,7 +13,7 @@
 use election::{EntryId, Micros, Term, Ticket, VoterId};
 
 use super::Core;
-use crate::{Effects, Halt, Message, Now, Seen};
+use crate::{Effects, Halt, Message, Now, Watermark};
 
 /// The time that a sole voter waits at startup for peers to report a rollback. Peers that know it redial at least
 /// this often.
@@ -57,10 +57,10 @@ impl Core {
     }
 
     /// This store's durable watermark, for peers to remember.
-    pub(crate) fn seen(&self) -> Seen {
+    pub(crate) fn seen(&self) -> Watermark {
         let held = self.commit.min(self.log.durable());
         let is_written = self.tickets.hard_state <= self.tickets.durable;
-        Seen {
+        Watermark {
             run: self.rollback.run,
             term: if is_written { self.term } else { Term(0) },
             held: self.log.id_of(held).unwrap_or_default(),
@@ -86,19 +86,25 @@ impl Core {
     }
 
     /// Whether this store holds less than a peer saw it hold.
-    pub(crate) fn is_older_than(&self, seen: Seen) -> bool {
+    pub(crate) fn is_older_than(&self, seen: Watermark) -> bool {
         let is_copy = !self.rollback.was_reported && seen.is_no_earlier_than(self.rollback.run);
         is_copy || seen.term > self.term || self.lacks(seen.held)
     }
 
     /// Handles a peer's report of a rollback. The reported term has already been adopted.
-    pub(crate) fn on_rollback(&mut self, now: Now, by: VoterId, seen: Seen, effects: &mut Effects) {
+    pub(crate) fn on_rollback(
+        &mut self,
+        now: Now,
+        by: VoterId,
+        seen: Watermark,
+        effects: &mut Effects,
+    ) {
         let message = Message::Lacks { held: seen.held };
         // The message waits for no write, and may be the last that this process sends.
         self.send_to(by, message, Ticket(0), effects);
         self.rollback.was_reported = true;
         if self.is_only_voter() {
-            self.halt(Halt::Older { by: by.node, held: seen.held }, effects);
+            self.halt(Halt::RolledBack { by: by.node, held: seen.held }, effects);
         } else {
             self.doubt_end(now, effects);
         }

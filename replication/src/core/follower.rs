@@ -10,7 +10,7 @@ use election::{EntryId, Index, Term, Ticket, VoterId};
 use wal::{Entry, EntryKind};
 
 use super::{Core, electorate, log::id, repair::Fit};
-use crate::{ClusterConfig, Effect, Effects, EpochSpan, Halt, Message, NO_ROUND, Now, Room};
+use crate::{ClusterConfig, DiskSpace, Effect, Effects, EpochSpan, Halt, Message, NO_ROUND, Now};
 
 impl Core {
     pub(crate) fn on_heartbeat(
@@ -79,7 +79,7 @@ impl Core {
         self.verified = self.verified.max(previous.index);
         let (mut end, mut news) = self.repair_from_append(now, previous.index, entries, effects);
         let first_command = news.iter().position(|entry| entry.kind == EntryKind::Command);
-        if let Some(first_command) = first_command.filter(|_| self.disk_space == Room::None) {
+        if let Some(first_command) = first_command.filter(|_| self.disk_space == DiskSpace::None) {
             // A full disk rejects commands, but accepts a new leader's first entry: it is small, occurs once per
             // term, and reads wait for it.
             news.truncate(first_command);
@@ -148,7 +148,7 @@ impl Core {
         mut entries: Vec<Entry>,
         effects: &mut Effects,
     ) -> (Index, Vec<Entry>) {
-        let (verified, has_space) = (self.verified, self.disk_space != Room::None);
+        let (verified, has_space) = (self.verified, self.disk_space != DiskSpace::None);
         let fits: Vec<Fit> =
             entries.iter().map(|entry| self.log.fit(entry, verified, has_space)).collect();
         let is_here = |fit: &&Fit| matches!(fit, Fit::Held | Fit::Repairs);

@@ -205,7 +205,7 @@ impl Core {
             return Some(message);
         }
         // The greeting protects against a restored disk, and is sent only once.
-        let is_greeting = matches!(message, Message::Seen(_));
+        let is_greeting = matches!(message, Message::Watermark(_));
         if peer.fork().is_none() && peer.held.len() < HELD_MAX + usize::from(is_greeting) {
             peer.held.push(message);
         }

@@ -8,8 +8,8 @@ use wal::EntryKind;
 
 use super::{Core, proposal::reply};
 use crate::{
-    ENTRY_OVERHEAD_BYTES, Effects, Message, Mode, Now, Outcome, ProposalId, Refusal, Room,
-    STAMP_BYTES,
+    DiskSpace, ENTRY_OVERHEAD_BYTES, Effects, Message, Mode, Now, Outcome, ProposalId,
+    ProposeError, STAMP_BYTES,
 };
 
 /// The number of request ids remembered per link. A forward that this many later ones have overtaken is dropped
@@ -48,9 +48,9 @@ impl Core {
     /// Handles a proposal from a local client.
     pub(crate) fn propose(&mut self, now: Now, id: ProposalId, body: Bytes, effects: &mut Effects) {
         let refusal = if body.len() + STAMP_BYTES > self.limits.entry_bytes_max {
-            Some(Refusal::TooLarge)
+            Some(ProposeError::TooLarge)
         } else if self.proposals.len() >= self.limits.pending_proposals_max {
-            Some(Refusal::Busy)
+            Some(ProposeError::Busy)
         } else {
             None
         };
@@ -69,7 +69,7 @@ impl Core {
             // A forward promises nothing, so it waits for no fsync, and a slow local disk delays no client.
             self.send(leader, message, self.tickets.hard_state, effects);
         } else {
-            reply(id, Outcome::NotAccepted(Refusal::NoLeader), effects);
+            reply(id, Outcome::NotAccepted(ProposeError::NoLeader), effects);
         }
     }
 
@@ -92,7 +92,7 @@ impl Core {
     pub(crate) fn on_forwarded(
         &mut self,
         name: u64,
-        outcome: Result<EntryId, Refusal>,
+        outcome: Result<EntryId, ProposeError>,
         effects: &mut Effects,
     ) {
         self.proposals.answered(name, outcome, effects);
@@ -100,28 +100,33 @@ impl Core {
     }
 
     /// Timestamps a command and appends it, or returns the reason for rejecting it.
-    fn accept(&mut self, now: Now, body: Bytes, effects: &mut Effects) -> Result<EntryId, Refusal> {
-        let lead = self.lead.as_ref().ok_or(Refusal::NoLeader)?;
+    fn accept(
+        &mut self,
+        now: Now,
+        body: Bytes,
+        effects: &mut Effects,
+    ) -> Result<EntryId, ProposeError> {
+        let lead = self.lead.as_ref().ok_or(ProposeError::NoLeader)?;
         let size_bytes = body.len() + STAMP_BYTES;
         // During a leadership transfer, new proposals go to the successor.
         if lead.leader_transfer.is_some() {
-            return Err(Refusal::Draining);
+            return Err(ProposeError::Draining);
         }
-        if self.disk_space != Room::Enough {
-            return Err(Refusal::NoSpace);
+        if self.disk_space != DiskSpace::Enough {
+            return Err(ProposeError::NoSpace);
         }
         let copies_min = self.log.config().settings.min_copies;
         if self.electorate.mode() == Mode::Solo && copies_min > 1 {
-            return Err(Refusal::NoQuorum);
+            return Err(ProposeError::NoQuorum);
         }
         if size_bytes > self.limits.entry_bytes_max {
-            return Err(Refusal::TooLarge);
+            return Err(ProposeError::TooLarge);
         }
         let waiting = lead.uncommitted_bytes + size_bytes + ENTRY_OVERHEAD_BYTES;
         if waiting > self.limits.uncommitted_bytes_max {
-            return Err(Refusal::Busy);
+            return Err(ProposeError::Busy);
         }
-        let stamp = self.stamp(now).ok_or(Refusal::NoLeader)?;
+        let stamp = self.stamp(now).ok_or(ProposeError::NoLeader)?;
         let mut payload = BytesMut::with_capacity(size_bytes);
         payload.put_u64_le(stamp);
         payload.put_slice(&body);

@@ -14,7 +14,7 @@ use election::{EntryId, Index, Micros, NodeId};
 use wal::EntryKind;
 
 use super::Core;
-use crate::{Effects, Fitness, Message, Mode, Now, Refusal, Room};
+use crate::{DiskSpace, Effects, Fitness, Message, Mode, Now, ProposeError};
 
 /// The minimum time in office before a leader transfers because its disk is full. It keeps leadership from circling
 /// among nodes whose disks fill up in turn.
@@ -117,15 +117,15 @@ impl Core {
         now: Now,
         to: Option<NodeId>,
         effects: &mut Effects,
-    ) -> Result<EntryId, Refusal> {
-        let lead = self.lead.as_ref().ok_or(Refusal::NoLeader)?;
+    ) -> Result<EntryId, ProposeError> {
+        let lead = self.lead.as_ref().ok_or(ProposeError::NoLeader)?;
         if lead.leader_transfer.is_some() {
-            return Err(Refusal::Draining);
+            return Err(ProposeError::Draining);
         }
         // The requested leader may be this node.
         if to != Some(self.me.node) {
             self.best_successor(now, TransferReason::Requested, to, Index(0))
-                .ok_or(Refusal::NoSuccessor)?;
+                .ok_or(ProposeError::NoSuccessor)?;
             self.start_transfer(now, TransferReason::Requested, to);
         }
         Ok(self.append_own(now, EntryKind::NoOp, Bytes::new(), effects))
@@ -148,7 +148,7 @@ impl Core {
     /// This node's fitness to lead, sent with every heartbeat response.
     pub(crate) fn fitness(&self, now: Now) -> Fitness {
         Fitness {
-            has_space: self.disk_space == Room::Enough,
+            has_space: self.disk_space == DiskSpace::Enough,
             stalled: self.is_stalled(now),
             draining: self.leaving || self.draining || self.is_damaged(),
         }
@@ -185,7 +185,7 @@ impl Core {
             self.transfer_if_successor(now, TransferReason::Drain);
         } else if !self.am_voter() && rested {
             self.transfer_if_successor(now, TransferReason::NotVoter);
-        } else if self.disk_space != Room::Enough && rested && cooled_down {
+        } else if self.disk_space != DiskSpace::Enough && rested && cooled_down {
             self.transfer_if_successor(now, TransferReason::Full);
         }
     }

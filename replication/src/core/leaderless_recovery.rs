@@ -53,7 +53,7 @@ use election::{EntryId, Index, Micros, NodeId, Term, VoterId};
 use wal::{FaultyKind, FaultyRange};
 
 use super::{Core, electorate};
-use crate::{ClusterConfig, Effects, Message, Now, Unread};
+use crate::{ClusterConfig, Effects, LostRange, Message, Now};
 
 #[derive(Debug, Default)]
 pub(crate) struct RecoveryState {
@@ -66,7 +66,7 @@ pub(crate) struct RecoveryState {
     given_up: Option<Index>,
 }
 
-/// A voter's response to `Recall`.
+/// A voter's response to `RecoveryRequest`.
 #[derive(Clone, Debug)]
 struct VoterReport {
     from: VoterId,
@@ -111,7 +111,7 @@ impl Core {
         }
         if now.monotonic >= self.recovery.request_at {
             self.recovery.request_at = now.monotonic.plus(self.timing.append_retry);
-            let message = Message::Recall { id: self.next_request_id(), term: self.term };
+            let message = Message::RecoveryRequest { id: self.next_request_id(), term: self.term };
             for voter in self.newest_voters() {
                 self.send_to(voter, message.clone(), self.tickets.hard_state, effects);
             }
@@ -136,8 +136,15 @@ impl Core {
         let (term, readable, held) = (self.term, self.log.readable_last(), self.log.held_last());
         let config_index = self.log.config_index();
         let config = self.log.config().encode().into();
-        let message =
-            Message::Recalled { id, term, has_leader, readable, held, config_index, config };
+        let message = Message::RecoveryResponse {
+            id,
+            term,
+            has_leader,
+            readable,
+            held,
+            config_index,
+            config,
+        };
         self.send_to(from, message, self.tickets.issued, effects);
     }
 
@@ -149,8 +156,15 @@ impl Core {
         message: Message,
         effects: &mut Effects,
     ) {
-        let Message::Recalled { id, term, has_leader, readable, held, config_index, config } =
-            message
+        let Message::RecoveryResponse {
+            id,
+            term,
+            has_leader,
+            readable,
+            held,
+            config_index,
+            config,
+        } = message
         else {
             return;
         };
@@ -271,7 +285,7 @@ impl Core {
     }
 
     /// The lost ranges that no reachable node could supply.
-    pub(crate) fn unread(&self) -> Vec<Unread> {
+    pub(crate) fn unread(&self) -> Vec<LostRange> {
         let voters = self.electorate.voters();
         let is_asked = |node: &NodeId| self.is_only_voter() || voters.contains(node);
         let others: Vec<NodeId> = self.others().filter(is_asked).collect();
@@ -288,9 +302,9 @@ impl Core {
                 }
             }
             let last = (range.kind != FaultyKind::EndUnknown).then_some(Index(range.last));
-            Unread { first: Index(range.first), last, asked: asked.into_iter().collect() }
+            LostRange { first: Index(range.first), last, asked: asked.into_iter().collect() }
         });
-        let is_sure = |unread: &Unread| {
+        let is_sure = |unread: &LostRange| {
             let has_answered = |node: &NodeId| unread.asked.contains(node);
             let connected = others.iter().filter(|node| self.is_connected(**node));
             !unread.asked.is_empty() && connected.into_iter().all(has_answered)

@@ -15,7 +15,7 @@ use wal::EntryKind;
 
 use super::{Core, electorate, proposal::reply};
 use crate::{
-    Change, ClusterConfig, Effects, Message, Mode, Now, Outcome, ProposalId, Refusal,
+    Change, ClusterConfig, Effects, Message, Mode, Now, Outcome, ProposalId, ProposeError,
     SETTINGS_LEVEL,
 };
 
@@ -29,7 +29,7 @@ impl Core {
         effects: &mut Effects,
     ) {
         if self.proposals.len() >= self.limits.pending_proposals_max {
-            return reply(id, Outcome::NotAccepted(Refusal::Busy), effects);
+            return reply(id, Outcome::NotAccepted(ProposeError::Busy), effects);
         }
         if self.lead.is_some() {
             match self.admit(now, change, effects) {
@@ -42,7 +42,7 @@ impl Core {
             let message = Message::Reconfigure { id: name, change };
             self.send(leader, message, self.tickets.hard_state, effects);
         } else {
-            reply(id, Outcome::NotAccepted(Refusal::NoLeader), effects);
+            reply(id, Outcome::NotAccepted(ProposeError::NoLeader), effects);
         }
     }
 
@@ -68,16 +68,16 @@ impl Core {
         now: Now,
         change: Change,
         effects: &mut Effects,
-    ) -> Result<EntryId, Refusal> {
-        let lead = self.lead.as_ref().ok_or(Refusal::NoLeader)?;
+    ) -> Result<EntryId, ProposeError> {
+        let lead = self.lead.as_ref().ok_or(ProposeError::NoLeader)?;
         if self.leaving || lead.leader_transfer.is_some() {
-            return Err(Refusal::Draining);
+            return Err(ProposeError::Draining);
         }
         if let Change::Transfer(to) = change {
             return self.transfer(now, to, effects);
         }
         if matches!(change, Change::Set(_)) && self.level() < SETTINGS_LEVEL {
-            return Err(Refusal::NotUnderstood);
+            return Err(ProposeError::NotUnderstood);
         }
         if self.is_done(&change) {
             // An earlier entry made the change, and this no-op commits after it.
@@ -87,18 +87,18 @@ impl Core {
         if !next.voters.iter().any(|member| member.node == self.me.node) {
             // A leader does not remove itself: its successor makes the change.
             self.transfer(now, None, effects)?;
-            return Err(Refusal::Draining);
+            return Err(ProposeError::Draining);
         }
         if !self.may_append_config() {
-            return Err(Refusal::ConfigPending);
+            return Err(ProposeError::ConfigPending);
         }
-        let next = self.with_stores(next).ok_or(Refusal::ConfigPending)?;
+        let next = self.with_stores(next).ok_or(ProposeError::ConfigPending)?;
         if let Some(pair) = self.to_disarm(&next) {
             // First revoke the right to become sole voter, in a configuration of its own.
             self.stay_plain(now);
             return Err(self.refusal(now.monotonic, &pair).unwrap_or_else(|| {
                 self.append_config(now, &pair, effects);
-                Refusal::ConfigPending
+                ProposeError::ConfigPending
             }));
         }
         match self.refusal(now.monotonic, &next) {
@@ -134,10 +134,10 @@ impl Core {
 
     /// The reason why `next` cannot follow the active configuration, if any. Their quorums must intersect, and a
     /// commit quorum of `next` must be responding.
-    pub(super) fn refusal(&self, now: Micros, next: &ClusterConfig) -> Option<Refusal> {
-        let Ok(next) = electorate(next) else { return Some(Refusal::WouldSplit) };
+    pub(super) fn refusal(&self, now: Micros, next: &ClusterConfig) -> Option<ProposeError> {
+        let Ok(next) = electorate(next) else { return Some(ProposeError::WouldSplit) };
         if !self.electorate.may_become(&next) {
-            return Some(Refusal::WouldSplit);
+            return Some(ProposeError::WouldSplit);
         }
         let peers = &self.lead.as_ref()?.peers;
         let answers = |node: NodeId| {
@@ -145,7 +145,7 @@ impl Core {
             let silence = self.timing.quorum_silence;
             node == self.me.node || heard.is_some_and(|heard| now.since(heard) < silence)
         };
-        (!next.commits(answers)).then_some(Refusal::NoQuorum)
+        (!next.commits(answers)).then_some(ProposeError::NoQuorum)
     }
 
     /// Whether the preconditions of a configuration change hold (trap 20): the active configuration and an entry of

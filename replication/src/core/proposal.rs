@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use election::{EntryId, Index, Micros, Term};
 
 use super::log::Log;
-use crate::{Effect, Effects, Outcome, ProposalId, Refusal};
+use crate::{Effect, Effects, Outcome, ProposalId, ProposeError};
 
 #[derive(Debug, Default)]
 pub(crate) struct Proposals {
@@ -44,7 +44,7 @@ impl Proposals {
     pub(crate) fn answered(
         &mut self,
         name: u64,
-        outcome: Result<EntryId, Refusal>,
+        outcome: Result<EntryId, ProposeError>,
         effects: &mut Effects,
     ) {
         let Some((id, _)) = self.asked.remove(&name) else { return };

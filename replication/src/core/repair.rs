@@ -32,7 +32,7 @@ use super::{
     leader::fitting,
     log::{Log, id},
 };
-use crate::{ClusterConfig, Effect, Effects, FetchId, Halt, Message, Now, Room};
+use crate::{ClusterConfig, DiskSpace, Effect, Effects, FetchId, Halt, Message, Now};
 
 /// The empty range, requested when no lost entry has an anchor. The response only reports the end of the peer's
 /// log.
@@ -134,7 +134,7 @@ impl Core {
             Some(PendingRepair { name, to, since: now.monotonic, anchor, first, last });
         let (first, last) = (Index(first), Index(last));
         let epoch = self.epoch_for(to, anchor.index).map(|span| span.up_to(anchor.index));
-        let message = Message::Mend { id: name, first, last, anchor, epoch };
+        let message = Message::RepairRequest { id: name, first, last, anchor, epoch };
         self.send(to, message, self.tickets.hard_state, effects);
     }
 
@@ -212,7 +212,7 @@ impl Core {
     pub(crate) fn refuse_repair(&self, to: NodeId, name: u64, first: Index, effects: &mut Effects) {
         let end = self.lead.is_some().then(|| self.log.last().index);
         let (term, first, entries) = (self.term, first.max(Index(1)), Vec::new());
-        let message = Message::Mended { id: name, term, end, holds: false, first, entries };
+        let message = Message::RepairResponse { id: name, term, end, holds: false, first, entries };
         self.send(to, message, self.tickets.hard_state, effects);
     }
 
@@ -251,7 +251,8 @@ impl Core {
         let holds = self.log.holds(anchor);
         let end = self.lead.is_some().then(|| self.log.last().index);
         let entries = if holds { entries } else { Vec::new() };
-        let message = Message::Mended { id: name, term: self.term, end, holds, first, entries };
+        let message =
+            Message::RepairResponse { id: name, term: self.term, end, holds, first, entries };
         self.send(to, message, self.tickets.hard_state, effects);
     }
 
@@ -323,7 +324,7 @@ impl Core {
         entries: Vec<Entry>,
         effects: &mut Effects,
     ) {
-        if !self.log.holds(anchor) || self.disk_space == Room::None {
+        if !self.log.holds(anchor) || self.disk_space == DiskSpace::None {
             return;
         }
         for entry in entries {

@@ -157,7 +157,7 @@ impl Core {
     fn set_fence_request(&mut self, whom: Option<(NodeId, Option<Proof>)>, effects: &mut Effects) {
         self.electorate_changed |= self.solo.asked.is_some_and(|asked| asked.is_down);
         self.solo.asked = whom.map(|(node, by)| FenceRequest { node, by, is_down: false });
-        effects.push(Effect::Prove(whom.map(|(node, _)| node)));
+        effects.push(Effect::Fence(whom.map(|(node, _)| node)));
     }
 
     fn fence_target(&self, now: Now) -> Option<(NodeId, Option<Proof>)> {

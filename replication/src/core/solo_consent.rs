@@ -13,7 +13,7 @@
 use election::{Index, Micros, NodeId, Ticket, VoterId};
 
 use super::{Core, solo::FenceRequest};
-use crate::{Effects, Message, Now, Room, Survival};
+use crate::{DiskSpace, Effects, Message, Now, Survival};
 
 #[derive(Debug, Default)]
 pub(crate) struct SoloConsent {
@@ -57,12 +57,12 @@ impl Core {
 
     /// Whether this node could take over from a voter whose disk is stalled or full.
     pub(super) fn may_relieve(&self, now: Now) -> bool {
-        self.is_fit_for_solo(now) && !self.draining && self.disk_space != Room::None
+        self.is_fit_for_solo(now) && !self.draining && self.disk_space != DiskSpace::None
     }
 
     /// Handles a request to give up the sole-voter right. The response depends on no write.
     pub(crate) fn on_give_up(&mut self, now: Now, from: VoterId, at: Index, effects: &mut Effects) {
-        let makes_nothing_durable = self.is_stalled(now) || self.disk_space == Room::None;
+        let makes_nothing_durable = self.is_stalled(now) || self.disk_space == DiskSpace::None;
         let is_in_force = self.is_fenced() && self.log.config_index() == at;
         if makes_nothing_durable && is_in_force && self.other_voter() == Some(from.node) {
             self.solo.consent.given = at;

@@ -97,7 +97,7 @@ pub(super) enum LinkError {
         "another process runs as node {0} with the same disk: one of the two has a copy of the other's data \
          directory"
     )]
-    Twin(NodeId),
+    DuplicateProcess(NodeId),
     #[error("the driver has stopped")]
     NoDriver,
 }
@@ -127,7 +127,7 @@ pub(super) enum CloseCode {
     /// The peer is not a member, and the guest limit is reached.
     GuestLimit = 10,
     /// Another process runs under the peer's identity.
-    Twin = 11,
+    DuplicateProcess = 11,
 }
 
 impl From<CloseCode> for VarInt {
@@ -160,7 +160,7 @@ impl LinkError {
             Self::NotMember(_) => CloseCode::NotMember,
             Self::GuestLimit(_) => CloseCode::GuestLimit,
             Self::Duplicate => CloseCode::Duplicate,
-            Self::Twin(_) => CloseCode::Twin,
+            Self::DuplicateProcess(_) => CloseCode::DuplicateProcess,
             Self::Timeout { .. } => CloseCode::Timeout,
             Self::Resolve { .. }
             | Self::NoAddress { .. }

@@ -201,7 +201,7 @@ async fn serve(node: Arc<Node>, connection: Connection, side: Side) -> Result<()
     let Greeted { peer, link, slot, sender, reader } = greeted;
     let is_guest = slot.is_some();
     if let Err(error) = peer.register(&node, &link, slot).await {
-        if matches!(error, LinkError::Twin(_)) {
+        if matches!(error, LinkError::DuplicateProcess(_)) {
             tracing::error!(remote = %connection.remote_address(), %error, "refused");
         }
         link.close(error.code(), &error.to_string());
@@ -312,7 +312,7 @@ async fn run(
     // Deliver the messages that arrived before the close.
     while readers.join_next().await.is_some() {}
     info!(peer = %link.voter, %reason, "link lost");
-    if is_closed_with(&reason, CloseCode::Twin) {
+    if is_closed_with(&reason, CloseCode::DuplicateProcess) {
         node.report_duplicate_process(link.voter.node).await;
     }
     if is_closed_with(&reason, CloseCode::SteppedDown) {
@@ -350,10 +350,10 @@ async fn read(node: Arc<Node>, peer: Arc<Peer>, link: Arc<Link>, reader: Option<
             let event = match reader.next().await? {
                 Packet::Core(message) => Event::Message { from, message },
                 Packet::Report(bytes) => Event::Report { from, bytes },
-                Packet::GenesisQuestion => Event::GenesisQuestion { from },
+                Packet::GenesisRequest => Event::GenesisRequest { from },
                 Packet::Genesis(bytes) => Event::Genesis { from, bytes },
-                Packet::Want(want) => Event::Want { from, want },
-                Packet::Given(given) => Event::Given { from, given },
+                Packet::TransferRequest(want) => Event::TransferRequest { from, want },
+                Packet::TransferResponse(given) => Event::TransferResponse { from, given },
                 Packet::Hello(_) => return Err(LinkError::Unexpected("a second hello")),
             };
             peer.deliver(&node, &link, event).await?;

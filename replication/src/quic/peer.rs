@@ -29,7 +29,7 @@ use tokio::{
 use tracing::{debug, warn};
 
 use super::{
-    Event, QueueBounds,
+    Event, QueueLimits,
     error::{CloseCode, LinkError},
     identity::Credentials,
     link::{self, HANDSHAKE_TIMEOUT, HELLO_TIMEOUT, Link},
@@ -59,7 +59,7 @@ pub(super) struct Node {
     pub(super) cluster: u128,
     pub(super) epoch: u64,
     pub(super) local: SocketAddr,
-    pub(super) queues: QueueBounds,
+    pub(super) queues: QueueLimits,
     pub(super) endpoint: Endpoint,
     pub(super) runtime: Handle,
     events: mpsc::Sender<Event>,
@@ -223,7 +223,7 @@ impl Node {
 
     /// Reports that a peer rejected this process because another one has its identity.
     pub(super) async fn report_duplicate_process(&self, by: NodeId) {
-        if self.emit(Event::Twin { by }).await.is_err() {
+        if self.emit(Event::DuplicateProcess { by }).await.is_err() {
             debug!(peer = %by, "cannot report a duplicate process: the driver has stopped");
         }
     }
@@ -263,7 +263,7 @@ impl Peer {
         slot: Option<GuestSlot>,
     ) -> Result<(), LinkError> {
         if self.has_twin(link).await {
-            return Err(LinkError::Twin(self.node));
+            return Err(LinkError::DuplicateProcess(self.node));
         }
         let mut gate = self.gate.lock().await;
         let (replaced, guest) = {
@@ -386,7 +386,7 @@ const fn is_service_request(event: &Event) -> bool {
     matches!(
         event,
         Event::Report { .. }
-            | Event::Want { .. }
+            | Event::TransferRequest { .. }
             | Event::Message {
                 message: Message::Forward { .. }
                     | Message::Reconfigure { .. }

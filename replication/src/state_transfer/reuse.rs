@@ -10,7 +10,7 @@
 use election::Index;
 use wal::{Entry, Staging, Store};
 
-use super::{Next, Want, is_fatal};
+use super::{TransferRequest, TransferStep, is_fatal};
 use crate::{CheckpointHead, ClusterConfig, EpochId, EpochSpan, Fork};
 
 /// The committed history of the node that receives a checkpoint. The default describes a node that knows of no
@@ -63,14 +63,19 @@ impl ReuseCheck {
     }
 
     /// The next step; `None` when the check has passed.
-    pub(super) fn next(&self) -> Option<Next> {
+    pub(super) fn next(&self) -> Option<TransferStep> {
         if self.compared < self.upto {
-            return Some(Next::Ask(Want::History { after: self.compared, upto: self.upto }));
+            return Some(TransferStep::Ask(TransferRequest::History {
+                after: self.compared,
+                upto: self.upto,
+            }));
         }
         if let Some(differs_at) = self.differs_at {
-            return Some(Next::Forked(Fork { differs_at, common: self.common }));
+            return Some(TransferStep::Forked(Fork { differs_at, common: self.common }));
         }
-        self.staged.map(|index| Next::Ask(Want::History { after: Index(index.0 - 1), upto: index }))
+        self.staged.map(|index| {
+            TransferStep::Ask(TransferRequest::History { after: Index(index.0 - 1), upto: index })
+        })
     }
 
     /// Compares the response to the request from [`Self::next`], which ends at `upto`. Returns whether the check

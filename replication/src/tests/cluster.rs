@@ -384,7 +384,7 @@ impl Cluster {
                 let (at, life) = (self.now.plus(Micros(5_000)), self.nodes[&node].life);
                 self.schedule(at, Event::Transferred { node, life, from: from.node });
             }
-            Effect::Prove(whom) => self.prove(node, whom),
+            Effect::Fence(whom) => self.prove(node, whom),
             Effect::Spared => self.note(node, "spared"),
             Effect::Halt(why) => {
                 self.note(node, &format!("halt {why:?}"));

@@ -8,7 +8,7 @@ use super::{
     disk::voter,
     single_replica::{Harness, append, at, bound_boot, entry, persist, send},
 };
-use crate::{Boot, Effect, Halt, Input, Message, Role, Seen, core::STARTUP_WAIT};
+use crate::{Boot, Effect, Halt, Input, Message, Role, Watermark, core::STARTUP_WAIT};
 
 const fn start(opened: u64, drawn: u64) -> u64 {
     opened << 32 | drawn
@@ -20,8 +20,8 @@ fn third_start(nodes: u64, last: u64) -> Boot {
     Boot { run: start(3, 7), ..bound_boot(nodes, 4, entries) }
 }
 
-fn seen(run: u64, term: u64, held: EntryId) -> Seen {
-    Seen { run, term: Term(term), held }
+fn seen(run: u64, term: u64, held: EntryId) -> Watermark {
+    Watermark { run, term: Term(term), held }
 }
 
 fn vote(term: u64, last: EntryId) -> Message {
@@ -52,7 +52,7 @@ fn rolled_back_store_is_treated_as_having_lost_its_end() {
         ("a start of another copy", seen(start(3, 8), 4, at(1, 3))),
     ] {
         let mut one = Harness::boot(third_start(3, 3));
-        let effects = one.receive(2, Message::Seen(was));
+        let effects = one.receive(2, Message::Watermark(was));
         let doubts = |effect: &&Effect| matches!(effect, Effect::Persist { op: Op::Doubt, .. });
         assert_eq!(effects.iter().filter(doubts).count(), 1, "{what}: {effects:?}");
         let lacks = |effect: &Effect| matches!(effect, Effect::Send { to, message: Message::Lacks { held }, .. } if *to == voter(2) && *held == was.held);
@@ -65,7 +65,7 @@ fn rolled_back_store_is_treated_as_having_lost_its_end() {
         one.input(Input::Wake);
         assert_eq!(one.replica.status().role, Role::Follower, "{what}: the node does not campaign");
         assert!(
-            one.receive(2, Message::Seen(was)).is_empty(),
+            one.receive(2, Message::Watermark(was)).is_empty(),
             "{what}: a repeated report is ignored"
         );
     }
@@ -82,9 +82,9 @@ fn intact_store_ignores_its_watermarks() {
         // An older build reports no start.
         seen(0, 3, at(1, 1)),
         own,
-        Seen::default(),
+        Watermark::default(),
     ] {
-        assert_eq!(one.receive(2, Message::Seen(was)), [], "{was:?}");
+        assert_eq!(one.receive(2, Message::Watermark(was)), [], "{was:?}");
     }
     assert!(one.replica.status().faulty.is_empty());
 }
@@ -140,8 +140,8 @@ fn sole_voter_waits_for_rollback_reports_before_leading() {
 fn sole_voter_halts_when_a_peer_reports_a_rollback() {
     let mut one = Harness::boot(third_start(1, 3));
     let was = seen(start(2, 1), 9, at(7, 50));
-    let effects = one.receive(3, Message::Seen(was));
-    let halt = Effect::Halt(Halt::Older { by: NodeId(3), held: was.held });
+    let effects = one.receive(3, Message::Watermark(was));
+    let halt = Effect::Halt(Halt::RolledBack { by: NodeId(3), held: was.held });
     assert_eq!(effects.last(), Some(&halt));
     assert!(effects.contains(&send(3, Message::Lacks { held: was.held }, 0)), "{effects:?}");
 }
@@ -168,7 +168,7 @@ fn rolled_back_store_does_not_vote_for_a_shorter_log() {
         cluster.heal();
         cluster.start(forgets);
         let from = cluster.nodes[&late].id;
-        cluster.input(forgets, Input::Message { from, message: Message::Seen(was) });
+        cluster.input(forgets, Input::Message { from, message: Message::Watermark(was) });
         cluster.run_for(Micros::from_millis(3_000));
         assert_eq!(cluster.leader(), None, "seed {seed}");
         cluster.start(leader);

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     Boot, Change, ClusterConfig, Effect, Effects, Fitness, Halt, Input, Message, Mode, Now,
-    Outcome, Refusal, Replica,
+    Outcome, ProposeError, Replica,
 };
 
 fn answer(term: u64, level: u16) -> Message {
@@ -128,7 +128,8 @@ impl Cluster {
             self.run_until("an outcome", |cluster| cluster.outcomes.contains_key(&id));
             match self.outcomes[&id] {
                 Outcome::Committed(_) => return,
-                Outcome::NotAccepted(Refusal::NoLeader | Refusal::Draining) | Outcome::Unknown => {
+                Outcome::NotAccepted(ProposeError::NoLeader | ProposeError::Draining)
+                | Outcome::Unknown => {
                     self.run_for(millis(20));
                 }
                 Outcome::NotAccepted(refusal) => panic!("{refusal:?}"),

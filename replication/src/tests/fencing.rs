@@ -17,7 +17,7 @@ const STEP_MS: u64 = 10;
 fn fenced_pair(seed: u64, timeout_ms: Option<u64>) -> (Cluster, NodeId, NodeId) {
     let mut cluster = Cluster::surviving(2, seed, false);
     for (node, peer) in [(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))] {
-        cluster.input(node, Input::Proves(vec![(peer, Proof::Command)]));
+        cluster.input(node, Input::FenceMethods(vec![(peer, Proof::Command)]));
         if let Some(timeout) = timeout_ms.map(millis) {
             cluster.input(node, Input::FenceTimeout { peer, timeout });
         }
@@ -40,7 +40,7 @@ fn run_failing_commands(cluster: &mut Cluster, takes_ms: u64, total_ms: u64) -> 
             });
             if elapsed_ms - started_ms >= takes_ms {
                 running.remove(&node);
-                cluster.input(node, Input::Unproven(target));
+                cluster.input(node, Input::FenceFailed(target));
             }
         }
     }
@@ -60,7 +60,7 @@ fn pause(cluster: &mut Cluster, node: NodeId, length: Micros) {
 
 /// Takes away a node's means of fencing, so that it does not react to its peer's pause.
 fn disable_fence(cluster: &mut Cluster, node: NodeId) {
-    cluster.input(node, Input::Proves(Vec::new()));
+    cluster.input(node, Input::FenceMethods(Vec::new()));
 }
 
 #[test]

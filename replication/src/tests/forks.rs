@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     Boot, Effect, Effects, EpochId, EpochSpan, Fork, Halt, Input, LINEAGE_LEVEL, LineageReport,
-    LinkEvent, Message, Role, Seen, Timing,
+    LinkEvent, Message, Role, Timing, Watermark,
     core::fork::{GRACE_ELECTIONS, HELD_MAX},
 };
 
@@ -89,7 +89,10 @@ fn messages_wait_for_the_comparison_up_to_the_limit_and_the_greeting_is_never_dr
     for round in 1..=HELD_MAX as u64 + 5 {
         assert_eq!(one.receive(2, heartbeat(9, 0, round)), []);
     }
-    assert_eq!(one.receive(2, Message::Seen(Seen { held: at(9, 50), ..Seen::default() })), []);
+    assert_eq!(
+        one.receive(2, Message::Watermark(Watermark { held: at(9, 50), ..Watermark::default() })),
+        []
+    );
     assert_eq!(one.replica.status().term, Term(2));
     let effects = one.receive(2, report(6, span(OWN, 4, 6), true));
     let answers = |message: &&&Message| matches!(message, Message::HeartbeatAnswer { .. });
@@ -105,7 +108,9 @@ fn forked_peer_is_ignored_and_a_leaderless_node_stops() {
     let forked = report(8, span(OTHER, 4, 8), true);
     let mut effects = one.receive(2, forked.clone());
     effects.extend(one.receive(2, report(8, span(SHARED, 1, 3), true)));
-    effects.extend(one.receive(2, Message::Seen(Seen { term: Term(9), ..Seen::default() })));
+    effects.extend(
+        one.receive(2, Message::Watermark(Watermark { term: Term(9), ..Watermark::default() })),
+    );
     assert_eq!(halt(&effects), None, "an election in its own history may still succeed");
     effects.extend(outlast_grace(&mut one, &forked));
     let fork = Fork { differs_at: Index(4), common: Index(3) };
@@ -170,7 +175,10 @@ fn a_peer_with_an_older_protocol_is_trusted_and_gets_no_epochs() {
     let lost =
         FaultyRange { first: 5, last: 5, term_min: 2, term_max: 2, kind: FaultyKind::Corrupt };
     let effects = one.input(Input::Damaged { ranges: vec![lost] });
-    assert!(matches!(sent(&effects)[..], [Message::Mend { epoch: None, .. }]), "{effects:?}");
+    assert!(
+        matches!(sent(&effects)[..], [Message::RepairRequest { epoch: None, .. }]),
+        "{effects:?}"
+    );
 }
 
 /// The entries above the stored commit index have the leader's indexes and terms, and other contents.
@@ -196,7 +204,7 @@ fn an_uncommitted_tail_of_another_history_is_dropped_and_never_reused() {
 fn a_repair_is_refused_to_a_log_of_another_history() {
     let mut one = linked(boot(3, 3));
     one.receive(2, report(3, span(SHARED, 1, 3), false));
-    let repair_request = |id| Message::Mend {
+    let repair_request = |id| Message::RepairRequest {
         id: 1,
         first: Index(5),
         last: Index(5),
@@ -204,7 +212,10 @@ fn a_repair_is_refused_to_a_log_of_another_history() {
         epoch: span(id, 4, 4),
     };
     let refused = one.receive(2, repair_request(OTHER));
-    assert!(matches!(sent(&refused)[..], [Message::Mended { holds: false, .. }]), "{refused:?}");
+    assert!(
+        matches!(sent(&refused)[..], [Message::RepairResponse { holds: false, .. }]),
+        "{refused:?}"
+    );
     assert!(matches!(one.receive(2, repair_request(OWN))[..], [Effect::Fetch { .. }]));
 }
 

@@ -9,8 +9,9 @@ use super::{
     single_replica::{Harness, at, bound_boot, entry},
 };
 use crate::{
-    Boot, Change, Effect, EpochId, EpochSpan, FetchId, Fitness, Input, LINEAGE_LEVEL, Limits,
-    LineageReport, LinkEvent, Member, Message, ProposalId, ReadId, Refusal, Role, Room, Survival,
+    Boot, Change, DiskSpace, Effect, EpochId, EpochSpan, FetchId, Fitness, Input, LINEAGE_LEVEL,
+    Limits, LineageReport, LinkEvent, Member, Message, ProposalId, ProposeError, ReadId, Role,
+    Survival,
 };
 
 /// Generates messages from a buggy or hostile peer, with numbers that are usually close to the true ones.
@@ -103,6 +104,7 @@ impl MessageFuzzer {
         }
     }
 
+    #[expect(clippy::too_many_lines, reason = "one arm per message")]
     fn message(&mut self) -> Message {
         let (id, term, index) = (self.random.up_to(9), self.term(), self.index());
         let asked = Term(term.0.saturating_add(1));
@@ -131,7 +133,7 @@ impl MessageFuzzer {
             8 => Message::Forward { id, body: Bytes::from_static(b"body") },
             9 => Message::Forwarded {
                 id,
-                outcome: if self.flag() { Ok(self.id()) } else { Err(Refusal::Busy) },
+                outcome: if self.flag() { Ok(self.id()) } else { Err(ProposeError::Busy) },
             },
             10 => Message::Read { id },
             11 => Message::ReadAnswer { id, index: self.flag().then_some(index) },
@@ -143,7 +145,7 @@ impl MessageFuzzer {
             16 if self.random.up_to(99) == 0 => Message::Removed { committed: self.id() },
             17 if self.flag() => Message::Regressed { term, matched: index, end: self.index() },
             17 => self.repair_request(id, index),
-            18 if self.flag() => Message::Recall { id, term },
+            18 if self.flag() => Message::RecoveryRequest { id, term },
             19 if self.flag() => {
                 let (id, has_leader) = (self.asked.unwrap_or(id), self.random.up_to(9) == 0);
                 let (readable, held, config_index) = (self.id(), self.id(), self.index());
@@ -153,7 +155,15 @@ impl MessageFuzzer {
                     let count = [2, 3, 5][self.random.up_to(2) as usize];
                     bound_boot(count, 3, Vec::new()).genesis.encode().into()
                 };
-                Message::Recalled { id, term, has_leader, readable, held, config_index, config }
+                Message::RecoveryResponse {
+                    id,
+                    term,
+                    has_leader,
+                    readable,
+                    held,
+                    config_index,
+                    config,
+                }
             }
             21 => Message::Behind { term, base: self.id() },
             22 => Message::Survival(self.survival()),
@@ -163,7 +173,7 @@ impl MessageFuzzer {
                     .map(|n| self.entry(first.0.saturating_add(n)))
                     .collect();
                 let id = self.asked.unwrap_or(id);
-                Message::Mended { id, term, end, holds: self.flag(), first, entries }
+                Message::RepairResponse { id, term, end, holds: self.flag(), first, entries }
             }
             _ => self.append(term, index),
         }
@@ -178,7 +188,13 @@ impl MessageFuzzer {
     }
 
     fn repair_request(&mut self, id: u64, first: Index) -> Message {
-        Message::Mend { id, first, last: self.index(), anchor: self.id(), epoch: self.epoch() }
+        Message::RepairRequest {
+            id,
+            first,
+            last: self.index(),
+            anchor: self.id(),
+            epoch: self.epoch(),
+        }
     }
 
     fn epoch(&mut self) -> Option<EpochSpan> {
@@ -222,7 +238,7 @@ impl MessageFuzzer {
                 Input::Fetched { fetch, entries: vec![self.entry(first)] }
             }
             5 if self.random.up_to(9) == 0 => {
-                Input::Space(if self.flag() { Room::Enough } else { Room::None })
+                Input::Space(if self.flag() { DiskSpace::Enough } else { DiskSpace::None })
             }
             5 if self.random.up_to(9) == 0 => Input::Damaged { ranges: damage(self.random.next()) },
             5 if self.random.up_to(9) == 0 => Input::Checkpoint,
@@ -278,13 +294,15 @@ fn no_peer_input_panics() {
             }
             let status = one.replica.status();
             (fuzzer.last, fuzzer.term) = (status.last, status.term);
-            fuzzer.asked = effects.iter().rev().find_map(|effect| match effect {
-                Effect::Send {
-                    message: Message::Mend { id, .. } | Message::Recall { id, .. },
-                    ..
-                } => Some(*id),
-                _ => None,
-            });
+            fuzzer.asked =
+                effects.iter().rev().find_map(|effect| match effect {
+                    Effect::Send {
+                        message:
+                            Message::RepairRequest { id, .. } | Message::RecoveryRequest { id, .. },
+                        ..
+                    } => Some(*id),
+                    _ => None,
+                });
             let input = fuzzer.input(&effects);
             effects.extend(one.input(input));
             if fuzzer.flag() {

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     Boot, Change, ClusterConfig, Effect, Fitness, Halt, Input, LinkEvent, MEMBERS_MAX, Message,
-    Mode, Outcome, ProposalId, Refusal, Role,
+    Mode, Outcome, ProposalId, ProposeError, Role,
 };
 
 /// The leader of `nodes` voters in term 2, with its no-op committed and all followers responding.
@@ -36,7 +36,7 @@ fn change(one: &mut Harness, change: Change) -> Vec<Effect> {
     one.input(Input::Reconfigure { id: ProposalId(7), change })
 }
 
-fn refused(one: &mut Harness, what: Change) -> Refusal {
+fn refused(one: &mut Harness, what: Change) -> ProposeError {
     let effects = change(one, what);
     let refusal = effects.iter().find_map(|effect| match effect {
         Effect::Reply { outcome: Outcome::NotAccepted(refusal), .. } => Some(*refusal),
@@ -81,11 +81,11 @@ fn invalid_changes_are_refused_with_a_reason() {
     let mut cases = vec![
         (
             Change::Add(crate::Member { peer: "elsewhere:1".to_owned(), ..member(2) }),
-            Refusal::AlreadyMember,
+            ProposeError::AlreadyMember,
         ),
-        (Change::Add(crate::Member { peer: long, ..member(4) }), Refusal::TooLarge),
-        (Change::Remove(NodeId(4)), Refusal::NotMember),
-        (Change::Replace(NodeId(4), None), Refusal::NotMember),
+        (Change::Add(crate::Member { peer: long, ..member(4) }), ProposeError::TooLarge),
+        (Change::Remove(NodeId(4)), ProposeError::NotMember),
+        (Change::Replace(NodeId(4), None), ProposeError::NotMember),
     ];
     for (what, refusal) in cases.drain(..) {
         assert_eq!(refused(&mut one, what.clone()), refusal, "{what:?}");
@@ -94,17 +94,17 @@ fn invalid_changes_are_refused_with_a_reason() {
     one.receive(3, heartbeat_response(2, 1, EPOCH));
     assert_eq!(
         refused(&mut one, Change::Remove(NodeId(3))),
-        Refusal::NoQuorum,
+        ProposeError::NoQuorum,
         "node 2 is unresponsive"
     );
 
     let mut alone = Harness::elected(bound_boot(1, 1, Vec::new()));
     alone.sync();
-    assert_eq!(refused(&mut alone, Change::Remove(NodeId(1))), Refusal::LastVoter);
-    assert_eq!(refused(&mut alone, Change::Replace(NodeId(1), None)), Refusal::LastVoter);
+    assert_eq!(refused(&mut alone, Change::Remove(NodeId(1))), ProposeError::LastVoter);
+    assert_eq!(refused(&mut alone, Change::Replace(NodeId(1), None)), ProposeError::LastVoter);
 
     let mut follower = Harness::new(1, vec![entry(1, 1)]);
-    assert_eq!(refused(&mut follower, Change::Remove(NodeId(3))), Refusal::NoLeader);
+    assert_eq!(refused(&mut follower, Change::Remove(NodeId(3))), ProposeError::NoLeader);
 }
 
 /// A caller that does not know the outcome of a change retries it.
@@ -143,11 +143,11 @@ fn member_count_is_limited() {
     let seven = config.changed(Index(1), Change::Add(member(7))).unwrap();
     assert_eq!(seven.target_size, 7);
     let eighth = seven.changed(Index(2), Change::Add(member(8)));
-    assert_eq!(eighth, Err(Refusal::Full), "the voter limit is exceeded");
+    assert_eq!(eighth, Err(ProposeError::Full), "the voter limit is exceeded");
     let known = (10..10 + MEMBERS_MAX as u64 - 3).map(member).collect();
     let full = ClusterConfig { known, ..genesis(3) };
     assert_eq!(full.check(), Ok(()));
-    assert_eq!(full.changed(Index(1), Change::Add(member(9))), Err(Refusal::Full));
+    assert_eq!(full.changed(Index(1), Change::Add(member(9))), Err(ProposeError::Full));
     let with_space = full.changed(Index(1), Change::Remove(NodeId(10))).unwrap();
     assert_eq!(with_space.changed(Index(2), Change::Add(member(9))).unwrap().check(), Ok(()));
 }
@@ -157,7 +157,7 @@ fn member_count_is_limited() {
 fn trap_24_a_change_waits_for_the_one_before_it() {
     let mut one = leader(3);
     assert_eq!(written(&change(&mut one, Change::Add(member(4)))).unwrap().predecessor, Index(0));
-    assert_eq!(refused(&mut one, Change::Add(member(5))), Refusal::ConfigPending);
+    assert_eq!(refused(&mut one, Change::Add(member(5))), ProposeError::ConfigPending);
     one.sync();
     let effects = one.receive(3, appended(2, 2));
     assert_eq!(commits(&effects), [2]);
@@ -168,7 +168,7 @@ fn trap_24_a_change_waits_for_the_one_before_it() {
 #[test]
 fn trap_20_a_new_leader_changes_nothing_before_its_own_entry_is_committed() {
     let mut one = Harness::lead(1, vec![entry(1, 1)]);
-    assert_eq!(refused(&mut one, Change::Remove(NodeId(3))), Refusal::ConfigPending);
+    assert_eq!(refused(&mut one, Change::Remove(NodeId(3))), ProposeError::ConfigPending);
     one.sync();
     one.receive(2, appended(2, 2));
     assert!(written(&change(&mut one, Change::Remove(NodeId(3)))).is_some());

@@ -8,8 +8,8 @@ use super::{
     single_replica::{Harness, append, appended, at, entry, heartbeat, send},
 };
 use crate::{
-    Change, Effect, Effects, Fitness, Input, LinkEvent, Message, Outcome, ProposalId, Refusal,
-    Role, Room,
+    Change, DiskSpace, Effect, Effects, Fitness, Input, LinkEvent, Message, Outcome, ProposalId,
+    ProposeError, Role,
     core::{COOL_DOWN, TRANSFER_RETRY_DELAY},
 };
 
@@ -61,7 +61,7 @@ fn drain(one: &mut Harness) -> Effects {
     one.input(Input::Drain { node: NodeId(1), undo: false })
 }
 
-fn refusal(effects: &Effects) -> Option<Refusal> {
+fn refusal(effects: &Effects) -> Option<ProposeError> {
     effects.iter().find_map(|effect| match effect {
         Effect::Reply { outcome: Outcome::NotAccepted(refusal), .. } => Some(*refusal),
         _ => None,
@@ -76,9 +76,9 @@ fn trap_34_proposals_stop_before_timeout_now_is_sent() {
     let log = |one: &Harness| one.replica.status().last;
     assert_eq!(log(&one), at(2, 2));
     assert_eq!(drain(&mut one), [], "no follower has the whole log yet");
-    assert_eq!(refusal(&one.propose(2, b"too late")), Some(Refusal::Draining));
+    assert_eq!(refusal(&one.propose(2, b"too late")), Some(ProposeError::Draining));
     let forward = Message::Forward { id: 7, body: bytes::Bytes::from_static(b"x") };
-    let refused = Message::Forwarded { id: 7, outcome: Err(Refusal::Draining) };
+    let refused = Message::Forwarded { id: 7, outcome: Err(ProposeError::Draining) };
     assert_eq!(one.receive(3, forward), [send(3, refused, 1)]);
     assert_eq!(log(&one), at(2, 2), "nothing was appended");
     // The entry is not durable on the leader yet, but the successor still gets `TimeoutNow`.
@@ -92,7 +92,7 @@ fn trap_34_proposals_stop_before_timeout_now_is_sent() {
 fn trap_34_failed_transfer_times_out() {
     let mut one = leader();
     assert_eq!(told(&drain(&mut one)).len(), 1);
-    assert_eq!(refusal(&one.propose(1, b"held up")), Some(Refusal::Draining));
+    assert_eq!(refusal(&one.propose(1, b"held up")), Some(ProposeError::Draining));
     let effects = pass(&mut one, millis(150), [FIT, FIT]);
     assert_eq!(told(&effects), [], "the successor did not campaign");
     assert_eq!(one.replica.status().role, Role::Leader);
@@ -129,7 +129,7 @@ fn transfer(one: &mut Harness, to: Option<u64>) -> Effects {
 fn transfer_goes_to_the_requested_node() {
     let mut one = leader();
     assert_eq!(told(&transfer(&mut one, Some(3))), [], "the request has its own log entry");
-    assert_eq!(refusal(&transfer(&mut one, None)), Some(Refusal::Draining), "one at a time");
+    assert_eq!(refusal(&transfer(&mut one, None)), Some(ProposeError::Draining), "one at a time");
     assert_eq!(told(&one.receive(2, appended(2, 2))), [], "node 2 is not the target");
     let committed = Effect::Reply { id: ProposalId(9), outcome: Outcome::Committed(Index(2)) };
     let effects = one.sync();
@@ -144,11 +144,11 @@ fn transfer_without_a_successor_is_refused_immediately() {
     let mut one = leader();
     pass(&mut one, millis(100), unfit);
     for to in [None, Some(2), Some(3), Some(4)] {
-        assert_eq!(refusal(&transfer(&mut one, to)), Some(Refusal::NoSuccessor), "{to:?}");
+        assert_eq!(refusal(&transfer(&mut one, to)), Some(ProposeError::NoSuccessor), "{to:?}");
     }
     one.input(Input::Link { peer: NodeId(3), event: LinkEvent::Lost });
     pass(&mut one, millis(100), [FIT, unfit[0]]);
-    assert_eq!(refusal(&transfer(&mut one, Some(3))), Some(Refusal::NoSuccessor));
+    assert_eq!(refusal(&transfer(&mut one, Some(3))), Some(ProposeError::NoSuccessor));
     assert_eq!(
         refusal(&transfer(&mut one, Some(1))),
         None,
@@ -157,7 +157,7 @@ fn transfer_without_a_successor_is_refused_immediately() {
     assert_eq!(refusal(&one.propose(1, b"x")), None);
 
     let mut follower = Harness::new(2, Vec::new());
-    assert_eq!(refusal(&transfer(&mut follower, None)), Some(Refusal::NoLeader));
+    assert_eq!(refusal(&transfer(&mut follower, None)), Some(ProposeError::NoLeader));
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn a_drain_can_be_undone() {
     let mut one = leader();
     one.propose(3, b"the last");
     assert_eq!(drain(&mut one), [], "no follower has the whole log yet");
-    assert_eq!(refusal(&one.propose(1, b"held up")), Some(Refusal::Draining));
+    assert_eq!(refusal(&one.propose(1, b"held up")), Some(ProposeError::Draining));
     let undo = Input::Drain { node: NodeId(1), undo: true };
     assert_eq!(one.input(undo.clone()), []);
     assert_eq!(one.input(undo), [], "undo is idempotent");
@@ -244,10 +244,10 @@ fn drained_leader_waits_for_an_eligible_successor() {
 fn full_leader_transfers_to_a_node_with_space_after_the_cool_down() {
     let mut one = leader();
     let full = Fitness { has_space: false, ..FIT };
-    one.input(Input::Space(Room::Low));
+    one.input(Input::Space(DiskSpace::Low));
     let effects = pass(&mut one, Micros(COOL_DOWN.0 - 60_000), [full, FIT]);
     assert_eq!(told(&effects), [], "the cool-down has not passed");
-    assert_eq!(refusal(&one.propose(1, b"x")), Some(Refusal::NoSpace));
+    assert_eq!(refusal(&one.propose(1, b"x")), Some(ProposeError::NoSpace));
     let effects = pass(&mut one, millis(500), [full, full]);
     assert_eq!(told(&effects), [], "no follower has free space");
     let effects = pass(&mut one, millis(100), [full, FIT]);
@@ -304,7 +304,7 @@ fn drained_leader_transfers_within_milliseconds() {
         cluster.run_for(millis(100));
         for id in asked {
             let outcome = cluster.outcomes[&id];
-            let drained = outcome == Outcome::NotAccepted(Refusal::Draining);
+            let drained = outcome == Outcome::NotAccepted(ProposeError::Draining);
             assert!(drained || matches!(outcome, Outcome::Committed(_)), "{outcome:?}");
         }
         // The drained node does not campaign even when its successor dies.

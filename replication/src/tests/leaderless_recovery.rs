@@ -8,7 +8,7 @@ use super::{
     single_replica::{Harness, append, at, bound_boot, entry, heartbeat, persist, send},
 };
 use crate::{
-    Boot, ClusterConfig, Effect, Effects, Input, LinkEvent, Member, Message, Role, Unread,
+    Boot, ClusterConfig, Effect, Effects, Input, LinkEvent, LostRange, Member, Message, Role,
 };
 
 /// The node's term at startup, and so the newest possible term of a lost entry.
@@ -48,7 +48,7 @@ fn linked(boot: Boot, nodes: u64) -> Harness {
 /// The id, term and receivers of the latest request.
 fn asked(effects: &Effects) -> Option<(u64, u64, Vec<u64>)> {
     let questions = effects.iter().filter_map(|effect| match effect {
-        Effect::Send { to, message: Message::Recall { id, term }, .. } => {
+        Effect::Send { to, message: Message::RecoveryRequest { id, term }, .. } => {
             Some((*id, term.0, to.node.0))
         }
         _ => None,
@@ -94,7 +94,7 @@ fn answer_in(
     (config_index, config): (Index, &ClusterConfig),
 ) -> Message {
     let config = config.encode().into();
-    Message::Recalled {
+    Message::RecoveryResponse {
         id,
         term: Term(term),
         has_leader: false,
@@ -108,7 +108,7 @@ fn answer_in(
 fn hears_a_leader(one: &Harness, id: u64, term: u64) -> Message {
     let (config_index, config) = (Index(0), one.replica.status().config.encode().into());
     let (readable, held) = (at(1, 4), at(1, 4));
-    Message::Recalled {
+    Message::RecoveryResponse {
         id,
         term: Term(term),
         has_leader: true,
@@ -312,8 +312,8 @@ fn trap_28_damaged_node_does_not_depose_a_leader() {
 fn response_waits_for_the_term_and_the_log() {
     let mut one = Harness::new(1, vec![entry(1, 1)]);
     let (readable, config) = (at(1, 1), one.replica.status().config.encode());
-    let recall = |term| Message::Recall { id: 7, term: Term(term) };
-    let recalled = |term, has_leader, readable| Message::Recalled {
+    let recall = |term| Message::RecoveryRequest { id: 7, term: Term(term) };
+    let recalled = |term, has_leader, readable| Message::RecoveryResponse {
         id: 7,
         term: Term(term),
         has_leader,
@@ -343,11 +343,12 @@ fn damaged_voter_reports_what_it_can_read() {
         (vec![corrupt(2, 2)], 4, 4),
     ] {
         let mut one = doubtful(3, faulty.clone());
-        let effects = one.receive(2, Message::Recall { id: 7, term: Term(9) });
+        let effects = one.receive(2, Message::RecoveryRequest { id: 7, term: Term(9) });
         let reported = effects.iter().find_map(|effect| match effect {
-            Effect::Send { message: Message::Recalled { readable, held, term, .. }, .. } => {
-                Some((*readable, *held, *term))
-            }
+            Effect::Send {
+                message: Message::RecoveryResponse { readable, held, term, .. },
+                ..
+            } => Some((*readable, *held, *term)),
             _ => None,
         });
         assert_eq!(reported, Some((at(1, readable), at(1, held), Term(9))));
@@ -397,7 +398,7 @@ fn nothing_is_concluded_without_every_voter() {
     assert_eq!(one.replica.status().term, Term(TERM));
     assert!(!grants(&mut one, 9, at(1, 3)));
     one.input(Input::Link { peer: voter(5).node, event: LinkEvent::Lost });
-    let unread = Unread {
+    let unread = LostRange {
         first: Index(4),
         last: Some(Index(4)),
         asked: [2, 3, 4].map(|node| voter(node).node).to_vec(),

@@ -11,8 +11,8 @@ use super::{
     },
 };
 use crate::{
-    Boot, Effect, Effects, Input, Lane, Limits, Message, Outcome, ProposalId, ReadId, Refusal,
-    Room, STAMP_BYTES,
+    Boot, DiskSpace, Effect, Effects, Input, Lane, Limits, Message, Outcome, ProposalId,
+    ProposeError, ReadId, STAMP_BYTES,
 };
 
 fn limited(limits: Limits) -> Harness {
@@ -24,7 +24,7 @@ fn limited(limits: Limits) -> Harness {
     one
 }
 
-fn refused(id: u64, refusal: Refusal) -> Effects {
+fn refused(id: u64, refusal: ProposeError) -> Effects {
     vec![Effect::Reply { id: ProposalId(id), outcome: Outcome::NotAccepted(refusal) }]
 }
 
@@ -46,11 +46,11 @@ fn appends(effects: &Effects) -> Vec<(u64, usize)> {
 fn entry_size_is_limited() {
     let limits = Limits { entry_bytes_max: 100, ..Limits::default() };
     let mut one = limited(limits);
-    assert_eq!(propose(&mut one, 1, 101 - STAMP_BYTES), refused(1, Refusal::TooLarge));
+    assert_eq!(propose(&mut one, 1, 101 - STAMP_BYTES), refused(1, ProposeError::TooLarge));
     assert_eq!(appends(&propose(&mut one, 2, 100 - STAMP_BYTES)), [(2, 1), (3, 1)]);
     let body = Bytes::from(vec![0; 101 - STAMP_BYTES]);
     let effects = one.receive(2, Message::Forward { id: 1, body });
-    let outcome = Err(Refusal::TooLarge);
+    let outcome = Err(ProposeError::TooLarge);
     assert_eq!(effects, [send(2, Message::Forwarded { id: 1, outcome }, 1)]);
 }
 
@@ -61,11 +61,11 @@ fn uncommitted_bytes_are_limited_and_freed_by_commit() {
     for id in 1..=3 {
         assert!(!appends(&propose(&mut one, id, 60)).is_empty());
     }
-    assert_eq!(propose(&mut one, 4, 0), refused(4, Refusal::Busy));
+    assert_eq!(propose(&mut one, 4, 0), refused(4, ProposeError::Busy));
     one.sync();
     one.receive(2, appended(2, 2));
     assert!(!appends(&propose(&mut one, 5, 60)).is_empty());
-    assert_eq!(propose(&mut one, 6, 60), refused(6, Refusal::Busy));
+    assert_eq!(propose(&mut one, 6, 60), refused(6, ProposeError::Busy));
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn pending_proposals_are_bounded() {
     let mut one = limited(Limits { pending_proposals_max: 2, ..Limits::default() });
     propose(&mut one, 1, 1);
     propose(&mut one, 2, 1);
-    assert_eq!(propose(&mut one, 3, 1), refused(3, Refusal::Busy));
+    assert_eq!(propose(&mut one, 3, 1), refused(3, ProposeError::Busy));
 }
 
 #[test]
@@ -158,18 +158,18 @@ fn append_is_limited_in_entries_and_bytes() {
 #[test]
 fn no_space_refuses_commands_and_nothing_else() {
     let mut one = limited(Limits::default());
-    one.input(Input::Space(Room::None));
-    assert_eq!(propose(&mut one, 1, 1), refused(1, Refusal::NoSpace));
+    one.input(Input::Space(DiskSpace::None));
+    assert_eq!(propose(&mut one, 1, 1), refused(1, ProposeError::NoSpace));
     let wall = super::cluster::EPOCH;
     one.input(Input::Read { id: ReadId(1) });
     let effects = one.receive(2, heartbeat_response(2, 2, wall));
     assert_eq!(effects, [Effect::ReadReady { id: ReadId(1), index: Index(1) }]);
-    one.input(Input::Space(Room::Enough));
+    one.input(Input::Space(DiskSpace::Enough));
     assert!(!appends(&propose(&mut one, 2, 1)).is_empty());
 
     let mut follower = Harness::new(1, Vec::new());
     follower.receive(2, heartbeat(2, 0, 1));
-    follower.input(Input::Space(Room::None));
+    follower.input(Input::Space(DiskSpace::None));
     let message = append(2, at(0, 0), 0, vec![entry(2, 1)]);
     assert_eq!(
         follower.receive(2, message.clone()),
@@ -186,7 +186,7 @@ fn no_space_refuses_commands_and_nothing_else() {
 
     let mut follower = Harness::new(1, Vec::new());
     follower.receive(2, heartbeat(2, 0, 1));
-    follower.input(Input::Space(Room::None));
+    follower.input(Input::Space(DiskSpace::None));
     let no_op = wal::Entry::new(1, 2, wal::EntryKind::NoOp, Bytes::new());
     let both = append(2, at(0, 0), 0, vec![no_op.clone(), entry(2, 2)]);
     let effects = follower.receive(2, both);
@@ -197,9 +197,9 @@ fn no_space_refuses_commands_and_nothing_else() {
 
     let mut follower = Harness::new(1, Vec::new());
     follower.receive(2, heartbeat(2, 0, 1));
-    follower.input(Input::Space(Room::None));
+    follower.input(Input::Space(DiskSpace::None));
     assert_eq!(follower.receive(2, message.clone()), []);
-    follower.input(Input::Space(Room::Enough));
+    follower.input(Input::Space(DiskSpace::Enough));
     let effects = follower.receive(2, message);
     assert!(matches!(effects[0], Effect::Persist { op: Op::Append(_), .. }));
 }

@@ -116,7 +116,7 @@ fn leader_reports_that_requested_entries_are_purged() {
     let mut one = Harness::lead_with(boot);
     let repair_request = |first, last, anchor| {
         let (first, last) = (Index(first), Index(last));
-        Message::Mend { id: 7, first, last, anchor, epoch: None }
+        Message::RepairRequest { id: 7, first, last, anchor, epoch: None }
     };
     let behind = send(2, Message::Behind { term: Term(2), base: at(1, 5) }, 1);
     assert_eq!(one.receive(2, repair_request(3, 4, at(1, 5))), std::slice::from_ref(&behind));

@@ -39,9 +39,11 @@ fn of_term_one(count: u64) -> Vec<Entry> {
 /// The receiver, id, range and anchor of a repair request.
 fn asked(effects: &Effects) -> Option<(u64, u64, (u64, u64), EntryId)> {
     effects.iter().find_map(|effect| match effect {
-        Effect::Send { to, message: Message::Mend { id, first, last, anchor, .. }, .. } => {
-            Some((to.node.0, *id, (first.0, last.0), *anchor))
-        }
+        Effect::Send {
+            to,
+            message: Message::RepairRequest { id, first, last, anchor, .. },
+            ..
+        } => Some((to.node.0, *id, (first.0, last.0), *anchor)),
         _ => None,
     })
 }
@@ -60,7 +62,7 @@ fn next_asked(one: &mut Harness) -> (u64, u64, (u64, u64), EntryId) {
 fn repair_response(id: u64, term: u64, end: Option<u64>, entries: Option<Vec<Entry>>) -> Message {
     let (holds, entries) = (entries.is_some(), entries.unwrap_or_default());
     let first = Index(entries.first().map_or(1, |entry| entry.index));
-    Message::Mended { id, term: Term(term), end: end.map(Index), holds, first, entries }
+    Message::RepairResponse { id, term: Term(term), end: end.map(Index), holds, first, entries }
 }
 
 fn vote(term: u64, last: EntryId) -> Message {
@@ -128,7 +130,8 @@ fn lost_entry_purged_elsewhere_triggers_a_state_transfer() {
         let (to, id, ..) = next_asked(&mut one);
         let (first, entries) = (Index(first), Vec::new());
         let term = Term(1);
-        let repair_response = Message::Mended { id, term, end: None, holds: false, first, entries };
+        let repair_response =
+            Message::RepairResponse { id, term, end: None, holds: false, first, entries };
         let transfer = Effect::Transfer { from: voter(to) };
         assert_eq!(one.receive(to, repair_response).contains(&transfer), is_purged, "{first}");
     }
@@ -294,7 +297,7 @@ fn trap_32_leader_with_a_lost_entry_transfers_leadership() {
 fn repair_request_is_served_from_memory_or_disk() {
     let mut one = Harness::new(1, of_term_one(2));
     one.receive(2, append(2, at(1, 2), 0, vec![entry(2, 3), entry(2, 4)]));
-    let repair_request = |first, last, anchor| Message::Mend {
+    let repair_request = |first, last, anchor| Message::RepairRequest {
         epoch: None,
         id: 9,
         first: Index(first),
@@ -303,10 +306,10 @@ fn repair_request_is_served_from_memory_or_disk() {
     };
     let answer = |first, entries| {
         let (id, term, first) = (9, Term(2), Index(first));
-        send(3, Message::Mended { id, term, end: None, holds: true, first, entries }, 1)
+        send(3, Message::RepairResponse { id, term, end: None, holds: true, first, entries }, 1)
     };
     assert_eq!(one.receive(3, repair_request(3, 3, at(2, 4))), [answer(3, vec![entry(2, 3)])]);
-    let other = Message::Mended {
+    let other = Message::RepairResponse {
         id: 9,
         term: Term(2),
         end: None,

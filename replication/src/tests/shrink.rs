@@ -7,8 +7,8 @@ use super::{
     helpers::{millis, numbers},
 };
 use crate::{
-    Change, Input, LinkEvent, Message, Mode, Outcome, Proof, ProposalId, Room, Setting, Settings,
-    Survival,
+    Change, DiskSpace, Input, LinkEvent, Message, Mode, Outcome, Proof, ProposalId, Setting,
+    Settings, Survival,
 };
 
 /// The interval between attempts to take a lock.
@@ -33,10 +33,10 @@ impl Cluster {
 
     pub(super) fn announce_locks(&mut self, node: NodeId) {
         let peers = self.peers_of(node).into_iter().map(|peer| (peer, Proof::Lock)).collect();
-        self.input(node, Input::Proves(peers));
+        self.input(node, Input::FenceMethods(peers));
     }
 
-    /// Executes [`Effect::Prove`].
+    /// Executes [`Effect::Fence`].
     pub(super) fn prove(&mut self, node: NodeId, whom: Option<NodeId>) {
         self.note(node, &format!("prove {whom:?}"));
         self.proving.remove(&node);
@@ -54,7 +54,7 @@ impl Cluster {
         if self.is_alive(about) {
             self.schedule(self.now.plus(TRIES), Event::Proof { node, life, about });
         } else {
-            self.input(node, Input::Off(about));
+            self.input(node, Input::Fenced(about));
         }
     }
 
@@ -226,7 +226,7 @@ fn message_from_the_peer_cancels_the_fence_proof() {
     let mut cluster = Cluster::surviving(2, 15, false);
     let nodes = [NodeId(1), NodeId(2)];
     for (node, other) in [(nodes[0], nodes[1]), (nodes[1], nodes[0])] {
-        cluster.input(node, Input::Proves(vec![(other, Proof::Command)]));
+        cluster.input(node, Input::FenceMethods(vec![(other, Proof::Command)]));
     }
     cluster.run_until("it is fenced", |cluster| cluster.config().mode == Mode::Fenced);
     cluster.run_for(millis(1_000));
@@ -236,7 +236,7 @@ fn message_from_the_peer_cancels_the_fence_proof() {
     cluster.set_link(leader, other, true, false);
     cluster.run_until("the peer responds", |cluster| !cluster.proving.contains_key(&leader));
     // The peer was briefly down, and the command reports that late.
-    cluster.input(leader, Input::Off(other));
+    cluster.input(leader, Input::Fenced(other));
     cluster.run_for(millis(1_000));
     assert_eq!(cluster.replica(leader).status().config.mode, Mode::Fenced);
 }
@@ -252,7 +252,7 @@ fn pair_survives_a_stalled_or_full_disk() {
         let [leader, follower] = [cluster.leader().unwrap(), cluster.follower()];
         let [bad, good] = if leads { [leader, follower] } else { [follower, leader] };
         if is_full {
-            cluster.input(bad, Input::Space(Room::None));
+            cluster.input(bad, Input::Space(DiskSpace::None));
         } else {
             cluster.nodes.get_mut(&bad).unwrap().stalled = true;
         }
@@ -261,7 +261,7 @@ fn pair_survives_a_stalled_or_full_disk() {
         assert_eq!((cluster.leader(), cluster.config().mode), (Some(good), Mode::Solo));
         cluster.serves_within(millis(500));
         if is_full {
-            cluster.input(bad, Input::Space(Room::Enough));
+            cluster.input(bad, Input::Space(DiskSpace::Enough));
         } else {
             cluster.unstall(bad);
         }
@@ -303,9 +303,9 @@ fn voter_that_consented_regains_its_right_in_the_next_pair() {
     let ask = Input::Message { from, message: Message::Survival(Survival::GiveUp { at }) };
     cluster.input(other, ask.clone());
     assert!(cluster.status(other.0).may_go_alone, "a healthy voter does not consent");
-    cluster.input(other, Input::Space(Room::None));
+    cluster.input(other, Input::Space(DiskSpace::None));
     cluster.input(other, ask);
-    cluster.input(other, Input::Space(Room::Enough));
+    cluster.input(other, Input::Space(DiskSpace::Enough));
     cluster.run_for(millis(100));
     assert_eq!(cluster.config().mode, Mode::Fenced, "the leader was not waiting for consent");
     assert!(!cluster.status(other.0).may_go_alone, "the leader cannot restore the right");

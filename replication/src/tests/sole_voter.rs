@@ -10,7 +10,7 @@ use super::{
     helpers::millis,
     single_replica::{Harness, at, bound_boot, entry},
 };
-use crate::{Boot, Effect, Input, LinkEvent, Message, Role, Unread};
+use crate::{Boot, Effect, Input, LinkEvent, LostRange, Message, Role};
 
 /// Shrinks three nodes to one by killing successive leaders, with writes in between. Returns the last node, which
 /// is also down, and the last index that another node has.
@@ -75,7 +75,7 @@ fn entries_only_the_sole_voter_had_are_reported_and_never_replaced() {
     cluster.run_for(millis(5_000));
     assert_eq!((cluster.leader(), cluster.committed.len()), (None, committed));
     let (first, asked) = (Index(lost), cluster.peers_of(last));
-    let unread = Unread { first, last: Some(first), asked };
+    let unread = LostRange { first, last: Some(first), asked };
     assert_eq!(cluster.status(last.0).unread, [unread]);
 }
 
@@ -126,13 +126,14 @@ fn entries_possibly_committed_as_sole_voter_are_not_discarded() {
         for _ in 0..30 {
             one.now = one.now.max(one.replica.deadline());
             for effect in one.input(Input::Wake) {
-                let Effect::Send { message: Message::Recall { id, term }, .. } = effect else {
+                let Effect::Send { message: Message::RecoveryRequest { id, term }, .. } = effect
+                else {
                     continue;
                 };
                 let (has_leader, end) = (false, at(1, 2));
                 let config = one.replica.status().config.encode().into();
                 let (readable, held, config_index) = (end, end, Index(0));
-                let told = Message::Recalled {
+                let told = Message::RecoveryResponse {
                     id,
                     term,
                     has_leader,

@@ -10,7 +10,10 @@ use wal::{
     Sieve, Store,
 };
 
-use crate::{CheckpointHead, Committed, EpochId, Fork, Given, Next, Transfer, Want, answer};
+use crate::{
+    CheckpointHead, Committed, EpochId, Fork, Transfer, TransferRequest, TransferResponse,
+    TransferStep, answer,
+};
 
 const LAST: u64 = 3_000;
 const STATE_BYTES: usize = 3 << 20;
@@ -110,18 +113,18 @@ fn transfer_completes_over_a_lossy_link() {
         let mut transfer = begin();
         let (mut asked, mut given_entries) = (0, 0);
         loop {
-            match transfer.go_on().unwrap() {
-                Next::Done => break,
-                Next::Forked(fork) => panic!("{fork:?}"),
-                Next::Sift => {
+            match transfer.next_step().unwrap() {
+                TransferStep::Done => break,
+                TransferStep::Forked(fork) => panic!("{fork:?}"),
+                TransferStep::ScanState => {
                     assert_eq!(transfer.checkpoint(id.bytes - 3, 9).unwrap()[..], [7; 3]);
-                    transfer.sifted(&head(EPOCH), live());
+                    transfer.scanned(&head(EPOCH), live());
                 }
-                Next::Ask(want) => {
+                TransferStep::Ask(want) => {
                     asked += 1;
                     assert!(asked < 200, "the transfer does not finish");
                     let given = answer(&source.archive, &source.log.reader(), want).unwrap();
-                    if let Given::History { entries, .. } = &given {
+                    if let TransferResponse::History { entries, .. } = &given {
                         given_entries += entries.len();
                     }
                     match random.up_to(9) {
@@ -155,11 +158,11 @@ fn transfer_completes_over_a_lossy_link() {
 fn node_without_a_checkpoint_offers_none() {
     let (there, here) = (disk(1, 5), disk(2, 0));
     let mut transfer = here.transfer(0, EPOCH);
-    let Next::Ask(want) = transfer.go_on().unwrap() else { panic!() };
+    let TransferStep::Ask(want) = transfer.next_step().unwrap() else { panic!() };
     let given = answer(&there.archive, &there.log.reader(), want).unwrap();
-    assert_eq!((want, &given), (Want::Checkpoint, &Given::Checkpoint(None)));
+    assert_eq!((want, &given), (TransferRequest::Checkpoint, &TransferResponse::Checkpoint(None)));
     assert!(!transfer.take(given).unwrap());
-    assert_eq!(transfer.go_on().unwrap(), Next::Ask(Want::Checkpoint));
+    assert_eq!(transfer.next_step().unwrap(), TransferStep::Ask(TransferRequest::Checkpoint));
 }
 
 /// Trap 38: a checkpoint older than the local commit index replaces nothing.
@@ -168,11 +171,11 @@ fn checkpoint_below_the_local_commit_index_is_ignored() {
     let (there, id) = source();
     let here = disk(2, id.index + 10);
     let mut transfer = here.transfer(id.index + 10, EPOCH);
-    let Next::Ask(want) = transfer.go_on().unwrap() else { panic!() };
+    let TransferStep::Ask(want) = transfer.next_step().unwrap() else { panic!() };
     let given = answer(&there.archive, &there.log.reader(), want).unwrap();
-    assert!(matches!(given, Given::Checkpoint(Some(_))), "{given:?}");
+    assert!(matches!(given, TransferResponse::Checkpoint(Some(_))), "{given:?}");
     assert!(!transfer.take(given).unwrap());
-    assert_eq!(transfer.go_on().unwrap(), Next::Ask(Want::Checkpoint));
+    assert_eq!(transfer.next_step().unwrap(), TransferStep::Ask(TransferRequest::Checkpoint));
 }
 
 /// The staged files are deleted when the node writes an equally new checkpoint, and must not be read afterwards.
@@ -181,12 +184,12 @@ fn transfer_is_abandoned_when_a_local_checkpoint_overtakes_it() {
     let (there, id) = source();
     let here = disk(2, LAST);
     let mut transfer = here.transfer(LAST - 200, EPOCH);
-    while let Next::Ask(want) = transfer.go_on().unwrap() {
+    while let TransferStep::Ask(want) = transfer.next_step().unwrap() {
         assert!(transfer.take(answer(&there.archive, &there.log.reader(), want).unwrap()).unwrap());
     }
-    assert_eq!(transfer.go_on().unwrap(), Next::Sift);
+    assert_eq!(transfer.next_step().unwrap(), TransferStep::ScanState);
     let own = here.archive.begin_checkpoint(id.index, 1).unwrap().finish().unwrap();
-    assert_eq!(transfer.go_on().unwrap(), Next::Ask(Want::Checkpoint));
+    assert_eq!(transfer.next_step().unwrap(), TransferStep::Ask(TransferRequest::Checkpoint));
     assert_eq!(here.archive.checkpoints(), vec![own]);
 }
 
@@ -200,15 +203,22 @@ fn forked_entry(common: u64, index: u64) -> Entry {
 }
 
 /// Runs the transfer to its end, or until `stop` holds for a request.
-fn run(transfer: &mut Transfer, from: &Disk, epoch: EpochId, stop: impl Fn(Want) -> bool) -> Next {
+fn run(
+    transfer: &mut Transfer,
+    from: &Disk,
+    epoch: EpochId,
+    stop: impl Fn(TransferRequest) -> bool,
+) -> TransferStep {
     loop {
-        match transfer.go_on().unwrap() {
-            Next::Sift => transfer.sifted(&head(epoch), live()),
-            Next::Ask(want) if !stop(want) => {
+        match transfer.next_step().unwrap() {
+            TransferStep::ScanState => transfer.scanned(&head(epoch), live()),
+            TransferStep::Ask(want) if !stop(want) => {
                 let given = answer(&from.archive, &from.log.reader(), want).unwrap();
                 assert!(transfer.take(given).unwrap(), "{want:?}");
             }
-            end @ (Next::Ask(_) | Next::Forked(_) | Next::Done) => return end,
+            end @ (TransferStep::Ask(_) | TransferStep::Forked(_) | TransferStep::Done) => {
+                return end;
+            }
         }
     }
 }
@@ -218,12 +228,12 @@ fn without_a_lineage_local_entries_are_compared_before_they_are_reused() {
     let (there, id) = source();
     let same = disk(2, 400);
     let end = run(&mut same.transfer(400, EpochId::GENESIS), &there, EpochId::GENESIS, |_| false);
-    assert_eq!((end, same.archive.checkpoints()), (Next::Done, vec![id]));
+    assert_eq!((end, same.archive.checkpoints()), (TransferStep::Done, vec![id]));
 
     let forked = disk_with(2, (1..=400).map(|index| forked_entry(302, index)).collect());
     let end = run(&mut forked.transfer(400, EpochId::GENESIS), &there, EpochId::GENESIS, |_| false);
     // The source has erased entry 303, and a missing entry is not a difference.
-    assert_eq!(end, Next::Forked(Fork { differs_at: Index(304), common: Index(302) }));
+    assert_eq!(end, TransferStep::Forked(Fork { differs_at: Index(304), common: Index(302) }));
     assert_eq!((forked.archive.checkpoints(), forked.archive.upto()), (vec![], 0));
 }
 
@@ -231,7 +241,7 @@ fn without_a_lineage_local_entries_are_compared_before_they_are_reused() {
 fn a_checkpoint_of_another_epoch_is_never_adopted() {
     let ((there, _), here) = (source(), disk(2, 400));
     let end = run(&mut here.transfer(400, EpochId(8)), &there, EPOCH, |_| false);
-    assert!(matches!(end, Next::Forked(Fork { differs_at: Index(1), .. })), "{end:?}");
+    assert!(matches!(end, TransferStep::Forked(Fork { differs_at: Index(1), .. })), "{end:?}");
     assert_eq!(here.archive.checkpoints(), vec![]);
 }
 
@@ -244,10 +254,11 @@ fn history_staged_from_another_history_is_discarded() {
     writer.finish().unwrap();
     let ((there, id), here) = (source(), disk(2, 0));
     let mut transfer = here.transfer(0, EpochId::GENESIS);
-    let is_halfway = |want| matches!(want, Want::History { after, .. } if after > Index(0));
-    assert!(matches!(run(&mut transfer, &other, EpochId(8), is_halfway), Next::Ask(_)));
+    let is_halfway =
+        |want| matches!(want, TransferRequest::History { after, .. } if after > Index(0));
+    assert!(matches!(run(&mut transfer, &other, EpochId(8), is_halfway), TransferStep::Ask(_)));
     transfer.leave().unwrap();
-    assert_eq!(run(&mut transfer, &there, EPOCH, |_| false), Next::Done);
+    assert_eq!(run(&mut transfer, &there, EPOCH, |_| false), TransferStep::Done);
     for index in 1..=id.index {
         let wanted = live().contains(index).then(|| entry(index));
         assert_eq!(here.archive.entry(index).unwrap(), wanted);

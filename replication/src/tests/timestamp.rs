@@ -8,7 +8,7 @@ use super::{
     helpers::millis,
     single_replica::{Harness, bound_boot, heartbeat_response},
 };
-use crate::{Effect, Outcome, ProposalId, Refusal, split_stamp};
+use crate::{Effect, Outcome, ProposalId, ProposeError, split_stamp};
 
 #[test]
 fn log_time_is_the_median_of_the_voters_clocks() {
@@ -20,7 +20,7 @@ fn log_time_is_the_median_of_the_voters_clocks() {
         other => panic!("{other:?}"),
     };
     let hour = millis(3_600_000);
-    let refused = Outcome::NotAccepted(Refusal::NoLeader);
+    let refused = Outcome::NotAccepted(ProposeError::NoLeader);
     assert_eq!(
         one.propose(1, b"x"),
         [Effect::Reply { id: ProposalId(1), outcome: refused }],

@@ -14,8 +14,8 @@ use super::{
     },
 };
 use crate::{
-    ClusterConfig, Effect, Halt, Input, LinkEvent, Message, Outcome, ProposalId, ReadId, Refusal,
-    Role,
+    ClusterConfig, Effect, Halt, Input, LinkEvent, Message, Outcome, ProposalId, ProposeError,
+    ReadId, Role,
 };
 
 fn conflict(term: u64, refused: election::EntryId, hint: election::EntryId) -> Message {
@@ -276,7 +276,7 @@ fn trap_34_stopping_leader_transfers_without_losing_proposals() {
         cluster.input(leaving, Input::Leave);
         let since = cluster.now;
         let late = cluster.propose(leaving, "too late");
-        assert_eq!(cluster.outcomes[&late], Outcome::NotAccepted(Refusal::Draining));
+        assert_eq!(cluster.outcomes[&late], Outcome::NotAccepted(ProposeError::Draining));
         cluster.run_until("a successor", |cluster| {
             cluster.leader().is_some_and(|leader| leader != leaving)
         });
@@ -284,7 +284,7 @@ fn trap_34_stopping_leader_transfers_without_losing_proposals() {
         cluster.run_for(millis(100));
         for id in asked {
             let outcome = cluster.outcomes[&id];
-            let drained = outcome == Outcome::NotAccepted(Refusal::Draining);
+            let drained = outcome == Outcome::NotAccepted(ProposeError::Draining);
             assert!(drained || matches!(outcome, Outcome::Committed(_)), "{outcome:?}");
         }
         let status = cluster.replica(leaving).status();
@@ -366,7 +366,10 @@ fn trap_43_an_outcome_that_cannot_be_known_is_unknown() {
     let mut one = Harness::new(1, Vec::new());
     assert_eq!(
         one.propose(1, b"x"),
-        [Effect::Reply { id: ProposalId(1), outcome: Outcome::NotAccepted(Refusal::NoLeader) }]
+        [Effect::Reply {
+            id: ProposalId(1),
+            outcome: Outcome::NotAccepted(ProposeError::NoLeader)
+        }]
     );
     let unknown = |id| Effect::Reply { id: ProposalId(id), outcome: Outcome::Unknown };
     // The link to the leader breaks before its response arrives.

@@ -14,7 +14,7 @@ use reqwest::tls::TlsInfo;
 use serde_json::Value;
 use tests::{
     cluster::{Cluster, Programs, eventually},
-    needs,
+    prerequisites,
 };
 
 use super::held;
@@ -229,9 +229,9 @@ async fn a_reload_that_failed_on_permissions_is_retried() {
     let dir = tempfile::tempdir().unwrap();
     let mut programs = PROGRAMS;
     if rustix::process::geteuid().is_root() {
-        let setpriv = match needs::program("setpriv", "util-linux") {
+        let setpriv = match prerequisites::program("setpriv", "util-linux") {
             Ok(setpriv) => setpriv,
-            Err(missing) => return needs::leave_out("unreadable certificates", &missing),
+            Err(missing) => return prerequisites::report_skip("unreadable certificates", &missing),
         };
         let drop = "-dac_override,-dac_read_search";
         let script = format!(

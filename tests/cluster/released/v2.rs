@@ -10,14 +10,14 @@ use std::{
     sync::Arc,
 };
 
-use chat::{Action, Body, TeamAct};
+use chat::{Action, Body, TeamAction};
 use node::config::Config;
 use reqwest::Method;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use tests::{
     cluster::{Cluster, PASSWORD, eventually},
-    courier::{Courier, noise},
+    uploader::{Uploader, noise},
 };
 use wal::{EntryKind, RealIo};
 
@@ -186,10 +186,10 @@ async fn continue_and_restart(cluster: &mut Cluster, api: &Api) {
     let reply = api.post("bob", "/v1/messages", body).await;
     let reaction = format!("/v1/messages/{}/reactions/:ship1:", text(&reply["id"]));
     api.request("ann", Method::PUT, &reaction, Value::Null).await;
-    let courier = Courier::new(cluster, &[1], &api.tokens["ann"]);
+    let uploader = Uploader::new(cluster, &[1], &api.tokens["ann"]);
     let bytes = noise("a later file", 100_000);
-    let file = courier.send(&bytes).await;
-    courier.post("#project1", "", &[&file]).await;
+    let file = uploader.send(&bytes).await;
+    uploader.post("#project1", "", &[&file]).await;
 
     assert_eq!(cluster.terminate(1).await, Some(0));
     cluster.spawn_all().await;
@@ -199,8 +199,8 @@ async fn continue_and_restart(cluster: &mut Cluster, api: &Api) {
     let last = thread["items"].as_array().unwrap().last().unwrap();
     assert_eq!(last["id"], reply["id"]);
     assert_eq!(last["reactions"], json!({":ship1:": ["ann"]}));
-    let courier = Courier::new(cluster, &[1], &api.tokens["bob"]);
-    assert!(courier.get(&file).await == bytes, "the new file is complete");
+    let uploader = Uploader::new(cluster, &[1], &api.tokens["bob"]);
+    assert!(uploader.get(&file).await == bytes, "the new file is complete");
     api.assert_downloads().await;
 }
 
@@ -254,7 +254,7 @@ async fn sessions_links_and_uploads_survive_the_upgrade() {
     let mut tar = Command::new("tar");
     tar.arg("-xzf").arg(&archive).arg("-C").arg(cluster.dir().parent().unwrap());
     assert!(tar.arg("team/node-1/node.pem").status().unwrap().success());
-    cluster.serve_in_clear();
+    cluster.serve_plaintext();
     let state = json_lines("state.json").remove(0);
     let offset_s = state["time"].as_i64().unwrap() + 60 - jiff::Timestamp::now().as_second();
     cluster.set_clocks(&format!("{offset_s:+}"));
@@ -315,7 +315,7 @@ fn name_of(body: &Body) -> String {
         debug.split([' ', '(', ')']).take(depth).collect::<Vec<_>>().join("::")
     };
     if let Some((_, action)) = body.act() {
-        let depth = if matches!(action, Action::Team(TeamAct::Set(_))) { 3 } else { 2 };
+        let depth = if matches!(action, Action::Team(TeamAction::Set(_))) { 3 } else { 2 };
         variants(format!("{action:?}"), depth)
     } else if let Body::Piece(piece) = body {
         variants(format!("Piece({:?})", piece.place), 2)

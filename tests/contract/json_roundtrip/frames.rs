@@ -23,7 +23,7 @@ const MESSAGES: usize = 300;
 async fn every_frame_round_trips() {
     let mut cluster = Cluster::init(PROGRAMS, 1);
     cluster.configure(SMALL);
-    cluster.serve_in_clear();
+    cluster.serve_plaintext();
     cluster.spawn_all().await;
     let owner = cluster.owner().await;
     let general: Target = "#general".parse().unwrap();

@@ -16,7 +16,7 @@ use tests::{
     chaos::{self, Options, Outcome},
     cluster::Programs,
     kill_on_exit,
-    needs::leave_out,
+    prerequisites::report_skip,
 };
 use tokio::{
     signal::unix::{SignalKind, signal},
@@ -81,7 +81,7 @@ fn fence(words: &[String]) -> ExitCode {
 
 fn run(asked: Args) -> ExitCode {
     if let Err(missing) = chaos::enter() {
-        leave_out("a separate network namespace per node", &missing);
+        report_skip("a separate network namespace per node", &missing);
     }
     let Args { minutes, nodes, seed } = asked;
     let again = format!("cargo chaos --minutes {minutes} --nodes {nodes} --seed {seed}");

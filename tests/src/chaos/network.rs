@@ -20,7 +20,7 @@ use std::{
 
 use crate::{
     cluster::Host,
-    needs::{Missing, program},
+    prerequisites::{Missing, program},
 };
 
 /// Environment variable that is set once the process runs in its own namespaces.

@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use super::Cluster;
-use crate::needs::{Missing, leave_out};
+use crate::prerequisites::{Missing, report_skip};
 
 /// The file in a node's directory that holds its clock offset.
 const FILE: &str = "clock";
@@ -19,7 +19,7 @@ impl Cluster {
     pub fn has_clocks() -> bool {
         let has_them = library().is_some();
         if !has_them {
-            leave_out("clock skew", &Missing::program("libfaketime", "libfaketime"));
+            report_skip("clock skew", &Missing::program("libfaketime", "libfaketime"));
         }
         has_them
     }

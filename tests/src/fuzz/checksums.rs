@@ -15,7 +15,7 @@ const FRAME_HEADER: usize = 32;
 
 /// Recomputes every checksum in the part of a file that begins at `offset`, a multiple of the sector size. For a
 /// segment, `header` is its first 128 bytes.
-pub fn put_right(name: &str, header: &[u8], offset: u64, bytes: &mut [u8]) {
+pub fn fix_checksums(name: &str, header: &[u8], offset: u64, bytes: &mut [u8]) {
     match name {
         "MANIFEST" | "ARCHIVE" => slot(bytes, offset / (64 * 1024)),
         "VOTE" => slot(bytes, offset / 4096),

@@ -8,7 +8,7 @@ use node::{
     backup::{Head, Reader, Writer},
     config::Config,
     genesis::{ClusterId, Genesis, GenesisNode},
-    http::parsers::{PARSERS, Place},
+    http::parsers::{PARSERS, RequestPart},
 };
 use sha2::{Digest, Sha256};
 use wal::{Entry, EntryKind};
@@ -165,7 +165,7 @@ fn backup(entries: u64) -> Vec<u8> {
 /// Bodies and frames.
 pub(super) const CLIENT_JSON: Target = Target {
     name: "client_json",
-    run: |bytes| client(&[Place::Body, Place::Frame], bytes),
+    run: |bytes| client(&[RequestPart::Body, RequestPart::Frame], bytes),
     seeds: json_seeds,
     allocation_max: |len| 64 * len + 65_536,
     rounds: 20_000,
@@ -194,7 +194,7 @@ fn json_seeds() -> Vec<Vec<u8>> {
 /// URL paths and query strings.
 pub(super) const CLIENT_QUERIES: Target = Target {
     name: "client_queries",
-    run: |bytes| client(&[Place::Path, Place::Query], bytes),
+    run: |bytes| client(&[RequestPart::Path, RequestPart::Query], bytes),
     seeds: || {
         [
             "match=a%2Ab%5Ba-c%5D&after=al&limit=50&consistency=stale",
@@ -215,7 +215,7 @@ pub(super) const CLIENT_QUERIES: Target = Target {
 /// Tokens, cookies, keys, hosts and origins.
 pub(super) const CLIENT_HEADERS: Target = Target {
     name: "client_headers",
-    run: |bytes| client(&[Place::Header], bytes),
+    run: |bytes| client(&[RequestPart::Header], bytes),
     seeds: || {
         let key = RequestId::new(0x0190_0000_0000, 7).to_string();
         [
@@ -236,7 +236,7 @@ pub(super) const CLIENT_HEADERS: Target = Target {
 
 /// Parses the bytes as these parts of a request. An error must have a message not much longer than the input, and
 /// an accepted command must round-trip through the log encoding.
-fn client(places: &[Place], bytes: &[u8]) -> bool {
+fn client(places: &[RequestPart], bytes: &[u8]) -> bool {
     let mut is_taken = false;
     for parser in PARSERS.iter().filter(|parser| places.contains(&parser.place)) {
         match parser.parse(bytes) {

@@ -19,7 +19,7 @@ use wal::{
 
 use super::{
     Target,
-    checksums::{SECTOR, put_right},
+    checksums::{SECTOR, fix_checksums},
 };
 use crate::{
     crash::{IDENTITY, small},
@@ -185,7 +185,7 @@ fn right(file: &dyn File, name: &str, offset: u64) -> io::Result<()> {
     let left = usize::try_from(file.len()?.saturating_sub(offset)).unwrap_or(usize::MAX);
     let mut bytes = vec![0; left.min(BATCH_BYTES_MAX)];
     file.read_at(&mut bytes, offset)?;
-    put_right(name, &header, offset, &mut bytes);
+    fix_checksums(name, &header, offset, &mut bytes);
     file.write_at(&bytes, offset)
 }
 

@@ -96,7 +96,7 @@ impl Watch {
     ///
     /// # Errors
     /// When a guarantee is violated.
-    pub fn judge(self, found: &RecoveredLog) -> Result<u64, String> {
+    pub fn verify(self, found: &RecoveredLog) -> Result<u64, String> {
         if self.phase == Phase::Closed && found.tail != "Stopped" {
             return Err(format!("it was closed in order, and {} was found", found.tail));
         }

@@ -211,7 +211,7 @@ mod tests {
             );
         }
         assert!(hint(ConnectError::Authority.description()).contains("--ca"));
-        assert!(hint("https://a:1: the leader's disk is full").contains("space"));
+        assert!(hint("https://a:1: the leader's disk has no room for writes").contains("space"));
         assert_eq!(ConnectError::from_reason(&describe_tls(TlsError::DecryptError)), None);
     }
 

@@ -12,7 +12,7 @@ use replication::{CheckpointHead, Settings, TERM_MAX};
 use wal::{CheckpointId, IndexSet};
 
 use super::{BackupError, Head, Reader};
-use crate::errors::FileError;
+use crate::file_error::FileError;
 
 /// Bytes of the file that are read at once.
 const READ_BYTES: usize = 1 << 20;

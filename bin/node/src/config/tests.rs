@@ -71,7 +71,7 @@ fn bom_crlf_and_extra_spaces_are_accepted() {
 #[test]
 fn lookalike_characters_are_reported() {
     let quotes = MINIMAL.replace("\"team\"", "\u{201c}team\u{201d}");
-    let told = "character 8 is \u{201c} (U+201C): write a plain \" there";
+    let told = "character 8 is \u{201c}: write a plain \" there";
     assert_eq!(message(&quotes), format!("node.toml:5: cluster.name: {told}"));
     let space = MINIMAL.replacen("id =", "id\u{a0}=", 1);
     assert!(message(&space).starts_with("node.toml:2: "), "{}", message(&space));

@@ -3,7 +3,7 @@
 use election::NodeId;
 use replication::{Fork, Halt};
 
-use crate::{history::StateError, level};
+use crate::{feature_level, history::StateError};
 
 /// A fatal error of the node's core.
 #[derive(Debug, thiserror::Error)]
@@ -20,7 +20,7 @@ pub enum CoreError {
          and replayed at the next start. If this happens again, keep a copy of its data directory and \
          re-admit it with `chatctl cluster replace N`"
     )]
-    OddState {
+    DivergedState {
         /// The index at which the states differ.
         index: u64,
     },
@@ -69,7 +69,7 @@ fn describe(node: NodeId, halt: &Halt) -> String {
         Halt::TooOld { level } => format!(
             "the cluster is at feature level {level}, but this version supports only {}: nothing was \
              changed; run the version that the other nodes run",
-            level::understood()
+            feature_level::understood()
         ),
         Halt::Diverged { by, at } | Halt::Forked { by, fork: Fork { differs_at: at, .. } } => {
             format!(
@@ -81,13 +81,13 @@ fn describe(node: NodeId, halt: &Halt) -> String {
              `node clear-fork --help`"
             )
         }
-        Halt::Twin { by } => format!(
+        Halt::DuplicateProcess { by } => format!(
             "node {by} is connected to another process that runs as node {node} with the same disk: one data \
              directory is a copy of the other. This process stops so that acknowledgements are not counted \
              twice. To move a node, stop it before copying its data directory. To add a node, use `node certs \
              issue`"
         ),
-        Halt::Older { by, held } => format!(
+        Halt::RolledBack { by, held } => format!(
             "node {by} saw entry {} on this disk, but it is missing: the data directory was restored from a \
              copy made while this node was the sole voter, and the other nodes have moved on. Nothing was \
              changed. Run `chatctl cluster replace {node}` against one of them, then start this node with an \

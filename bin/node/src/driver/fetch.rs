@@ -64,7 +64,7 @@ mod tests {
     use wal::{EntryKind, Op};
 
     use super::*;
-    use crate::small_log;
+    use crate::test_log;
 
     fn fetch(name: u64, first: u64, last: u64) -> Fetch {
         let (first, last) = (Index(first), Index(last));
@@ -74,7 +74,7 @@ mod tests {
     #[tokio::test]
     async fn reads_complete_in_order_and_the_queue_is_bounded() {
         let dir = tempfile::tempdir().unwrap();
-        let mut log = small_log::create(dir.path(), small_log::options());
+        let mut log = test_log::create(dir.path(), test_log::options());
         let entry = |index| Entry::new(index, 1, EntryKind::Command, Bytes::from_static(b"x"));
         log.stage(1, Op::Append((1..=9).map(entry).collect()));
         log.write().unwrap();

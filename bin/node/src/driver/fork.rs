@@ -22,7 +22,7 @@ impl Driver {
 
     /// Whether this disk was found to hold another history.
     pub(super) fn is_forked(&self, peer: VoterId) -> bool {
-        self.parts.remembered.forks().any(|(disk, _)| disk == peer)
+        self.parts.watermarks.forks().any(|(disk, _)| disk == peer)
     }
 
     /// Stores the forks that the core has found, so that the status names them after a restart too, and forgets
@@ -35,7 +35,7 @@ impl Driver {
             // The peer's reports describe another history, and it must not be asked for repairs.
             self.parts.reports.lost(disk.node);
             let is_known = self.is_forked(disk);
-            if self.parts.remembered.set_fork(disk, Some(fork.differs_at)) && !is_known {
+            if self.parts.watermarks.set_fork(disk, Some(fork.differs_at)) && !is_known {
                 tracing::error!(
                     peer = %disk.node,
                     index = %fork.differs_at,
@@ -43,10 +43,10 @@ impl Driver {
                 );
             }
         }
-        let forked = self.parts.remembered.forks().map(|(disk, _)| disk);
+        let forked = self.parts.watermarks.forks().map(|(disk, _)| disk);
         let healed: Vec<VoterId> = forked.filter(|disk| self.trusts(*disk)).collect();
         for disk in healed {
-            self.parts.remembered.set_fork(disk, None);
+            self.parts.watermarks.set_fork(disk, None);
             self.parts.reports.connected(disk);
         }
         self.parts.metrics.health.forks.set(self.parts.reports.fork_count(&self.view.config));

@@ -6,7 +6,7 @@ use election::{Index, Micros, VoterId};
 use replication::{Input, Lane, Status, codec::Packet};
 use tokio::time::Instant;
 
-use super::{Driver, damage};
+use super::{Driver, corruption};
 use crate::{
     metrics::QueueLengths,
     peers::{Report, VolatileStats, Votes},
@@ -23,7 +23,7 @@ impl Driver {
         let Some(volatile) = self.parts.reports.heard(from.node, bytes) else { return };
         let VolatileStats { clock_us, disk, own_clock_us } = volatile;
         let timeout_ms = self.parts.reports.fence_timeout_ms(from.node);
-        if let Some(input) = self.parts.proofs.peer_timeout(from.node, timeout_ms) {
+        if let Some(input) = self.parts.fencing.peer_timeout(from.node, timeout_ms) {
             self.push_input(input);
         }
         if let Some(peer_us) = own_clock_us {
@@ -33,7 +33,7 @@ impl Driver {
             self.parts.clock.heard_median(clock_us);
         }
         if let Some(disk) = disk {
-            self.parts.remembered.hear(from, disk);
+            self.parts.watermarks.hear(from, disk);
         }
     }
 
@@ -49,13 +49,13 @@ impl Driver {
         let votes = self.votes(&status);
         let apart = self.parts.reports.apart(&votes, &status);
         let report = Report::of(&self.view, (status.durable, status.draining), folded, mark)
-            .lacking(damage::count(&status.faulty))
+            .lacking(corruption::count(&status.faulty))
             .with_spare_bytes(
                 self.parts.metrics.disk.free.get().saturating_sub(self.parts.reserve_bytes),
             )
-            .with_forks(self.parts.remembered.forks())
+            .with_forks(self.parts.watermarks.forks())
             .with_votes(votes, apart)
-            .with_failover(self.parts.proofs.report(), self.parts.clock.gap());
+            .with_failover(self.parts.fencing.report(), self.parts.clock.gap());
         self.unreported += 1;
         if self.unreported >= KEEPALIVE_INTERVALS || self.parts.reports.has_changed(&report) {
             self.unreported = 0;
@@ -124,7 +124,7 @@ impl Driver {
     }
 
     pub(super) fn sample(&self, status: &Status) {
-        let (queue_bytes, queue_ops) = self.parts.line.queued();
+        let (queue_bytes, queue_ops) = self.parts.wal_queue.queued();
         let waiting = QueueLengths { queue_bytes, queue_ops, proposals: self.proposals.len() };
         self.parts.metrics.core.sample(status, waiting, |peer| self.parts.transport.rtt(peer));
     }

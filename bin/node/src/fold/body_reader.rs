@@ -62,14 +62,14 @@ pub(crate) fn bodies_at(
         if matches!(error, wal::Error::Rotten { .. }) {
             let damaged = |index: &&u64| store.pick(&[**index]).is_err();
             for &index in indexes.iter().filter(damaged) {
-                history.mend(RottenPart::Entries { first: index, last: index });
+                history.repair(RottenPart::Entries { first: index, last: index });
             }
         }
     })?;
     for &index in &indexes {
         // This body was live, so it is lost unless it was just deleted.
         if entries.binary_search_by_key(&index, |entry| entry.index).is_err() {
-            history.mend(RottenPart::Entries { first: index, last: index });
+            history.repair(RottenPart::Entries { first: index, last: index });
         }
     }
     let commands = entries.iter().filter(|entry| entry.kind == wal::EntryKind::Command);
@@ -167,7 +167,7 @@ mod tests {
     use wal::{EntryKind, Log, Op, Sieve};
 
     use super::*;
-    use crate::{clock::Clock, fold::fold_into, history::Start, metrics::Metrics, small_log};
+    use crate::{clock::Clock, fold::fold_into, history::Start, metrics::Metrics, test_log};
 
     const CHECKPOINT: u64 = 7;
 
@@ -175,8 +175,8 @@ mod tests {
     /// history holds the entries in `kept`.
     fn chat(kept: &[u64]) -> (Fold, Store, Log, TempDir) {
         let dir = tempfile::tempdir().unwrap();
-        let mut log = small_log::create(dir.path(), small_log::options());
-        let store = small_log::store(dir.path(), &log);
+        let mut log = test_log::create(dir.path(), test_log::options());
+        let store = test_log::store(dir.path(), &log);
         let clock = Arc::new(Clock::start());
         let register = Register {
             name: "ann".to_owned(),

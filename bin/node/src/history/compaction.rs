@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use wal::{IndexSet, Sieve};
 
-use super::{Keeper, LOST_PAUSE_MIN, StateError, Store};
+use super::{CheckpointWorker, LOST_PAUSE_MIN, StateError, Store};
 
 /// Bytes that are read and written in one step.
 const STEP_BYTES: usize = 1 << 20;
@@ -24,7 +24,7 @@ impl CompactionPlan {
     }
 }
 
-impl Keeper {
+impl CheckpointWorker {
     /// Compacts according to `state`, which is that of the newest readable checkpoint.
     pub(super) fn follow(&mut self, state: &chat::State) -> Result<(), StateError> {
         let live = || state.live().collect();

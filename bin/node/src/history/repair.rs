@@ -3,15 +3,15 @@
 //! Invariant: live entries are never abandoned. An entry that no node can provide blocks compaction until a node
 //! that has it returns or the message is deleted. It is requested again with exponential backoff.
 
-use replication::Given;
+use replication::TransferResponse;
 use wal::{IndexSet, RottenPart};
 
-use super::{Keeper, StateError};
+use super::{CheckpointWorker, StateError};
 
 /// Largest corrupt range that is fetched immediately. Larger ranges are fetched when their file is rewritten.
 const IMMEDIATE_REPAIR_MAX: u64 = 4096;
 
-impl Keeper {
+impl CheckpointWorker {
     /// Repairs a part from a connected node, or schedules a retry.
     pub(super) fn repair(&mut self, part: RottenPart) -> Result<(), StateError> {
         let archive = &self.parts.store.archive;
@@ -44,7 +44,7 @@ impl Keeper {
     /// Fetches live entries that compaction could not read. Returns whether any were repaired.
     pub(super) fn repair_lost(&self, lost: &IndexSet) -> Result<bool, StateError> {
         let mut has_come = false;
-        for (first, last) in replication::stretches(lost) {
+        for (first, last) in replication::repair_ranges(lost) {
             if self.fetch(RottenPart::Entries { first, last }, lost)? {
                 has_come = true;
             } else {
@@ -65,12 +65,12 @@ impl Keeper {
         for peer in self.parts.reports.connected_peers() {
             let ask = |want| {
                 let mut given = self.ask(peer, want)?;
-                if let Given::History { entries, .. } = &mut given {
+                if let TransferResponse::History { entries, .. } = &mut given {
                     entries.retain(|entry| lost.contains(entry.index));
                 }
                 Some(given)
             };
-            if replication::mend(&self.parts.store.archive, part, ask)? > 0 {
+            if replication::repair_archive(&self.parts.store.archive, part, ask)? > 0 {
                 tracing::info!(?part, %peer, "repaired corrupt data");
                 return Ok(true);
             }

@@ -3,9 +3,11 @@
 use std::time::{Duration, Instant};
 
 use election::VoterId;
-use replication::{Committed, Given, Lane, Next, Transfer, Want, codec::Packet};
+use replication::{
+    Committed, Lane, Transfer, TransferRequest, TransferResponse, TransferStep, codec::Packet,
+};
 
-use super::{Keeper, StateError, load::read_state};
+use super::{CheckpointWorker, StateError, load::read_state};
 
 /// Response timeout, after which another node is tried.
 pub(crate) const ANSWER_MAX: Duration = Duration::from_secs(10);
@@ -17,11 +19,11 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Passes the live entries of the downloaded checkpoint to the transfer.
 pub(crate) fn sift(transfer: &mut Transfer) -> Result<(), StateError> {
     let (head, state) = read_state(|offset, bytes_max| transfer.checkpoint(offset, bytes_max))?;
-    transfer.sifted(&head, state.live().collect());
+    transfer.scanned(&head, state.live().collect());
     Ok(())
 }
 
-impl Keeper {
+impl CheckpointWorker {
     /// Downloads a newer checkpoint. Returns false if stopped or if no connected node provides one. The core
     /// repeats its request while one is needed.
     pub(super) fn download_checkpoint(
@@ -34,21 +36,21 @@ impl Keeper {
         let mut transfer = Transfer::new(self.parts.store.clone(), committed);
         let (mut peer, mut refusals) = (from, 0);
         while !self.stops() {
-            match transfer.go_on()? {
-                Next::Done => {
+            match transfer.next_step()? {
+                TransferStep::Done => {
                     let index = self.parts.store.archive.upto();
                     tracing::info!(index, took = ?begun.elapsed(), "state transfer complete");
                     return Ok(true);
                 }
-                Next::Sift => sift(&mut transfer)?,
-                Next::Forked(fork) => {
+                TransferStep::ScanState => sift(&mut transfer)?,
+                TransferStep::Forked(fork) => {
                     self.shared.queue().fork = Some((peer, fork));
                     break;
                 }
-                Next::Ask(want) => {
+                TransferStep::Ask(want) => {
                     if self.ask(peer, want).map_or(Ok(false), |given| transfer.take(given))? {
                         // Only data counts as progress: a node may offer a checkpoint that it cannot read in full.
-                        refusals = if want == Want::Checkpoint { refusals } else { 0 };
+                        refusals = if want == TransferRequest::Checkpoint { refusals } else { 0 };
                         continue;
                     }
                     refusals += 1;
@@ -66,10 +68,10 @@ impl Keeper {
     }
 
     /// Sends a request and waits for the response. Returns `None` on timeout.
-    pub(super) fn ask(&self, peer: VoterId, want: Want) -> Option<Given> {
+    pub(super) fn ask(&self, peer: VoterId, want: TransferRequest) -> Option<TransferResponse> {
         let mut queue = self.shared.queue();
         (queue.asked, queue.given) = (Some(want), None);
-        self.parts.transport.send(peer, Lane::Bulk, Packet::Want(want));
+        self.parts.transport.send(peer, Lane::Bulk, Packet::TransferRequest(want));
         let until = Instant::now() + ANSWER_MAX;
         let is_up = || self.parts.reports.connected_peers().contains(&peer);
         while queue.given.is_none() && !queue.stops && Instant::now() < until && is_up() {

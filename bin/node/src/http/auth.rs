@@ -9,7 +9,7 @@ use chat::TokenHash;
 use super::{Api, error::ApiError, request::fresh};
 use crate::{
     genesis::token_hash,
-    service::{Call, Caller},
+    service::{Caller, RequestContext},
 };
 
 /// Returns the hash of the request's bearer token, if it has one.
@@ -30,7 +30,7 @@ pub(super) fn bearer(headers: &HeaderMap) -> Result<Option<TokenHash>, ApiError>
 }
 
 /// Extracts the request context that the middleware created before routing.
-impl FromRequestParts<Api> for Call {
+impl FromRequestParts<Api> for RequestContext {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
@@ -44,21 +44,21 @@ impl FromRequestParts<Api> for Caller {
 
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
         let token = bearer(&parts.headers)?.ok_or_else(no_token)?;
-        Ok(Call::from_request_parts(parts, api).await?.counted(token).await?)
+        Ok(RequestContext::from_request_parts(parts, api).await?.counted(token).await?)
     }
 }
 
 /// The authenticated caller of a write, with its request context.
 pub(super) struct Writer {
     pub(super) caller: Caller,
-    pub(super) call: Call,
+    pub(super) call: RequestContext,
 }
 
 impl FromRequestParts<Api> for Writer {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
-        let call = Call::from_request_parts(parts, api).await?;
+        let call = RequestContext::from_request_parts(parts, api).await?;
         Ok(Self { caller: Caller::from_request_parts(parts, api).await?, call })
     }
 }
@@ -67,7 +67,7 @@ impl FromRequestParts<Api> for Writer {
 pub(super) struct Reader {
     pub(super) caller: Caller,
     /// The request context, bound to a state of the requested freshness.
-    pub(super) call: Call,
+    pub(super) call: RequestContext,
 }
 
 impl FromRequestParts<Api> for Reader {
@@ -76,7 +76,7 @@ impl FromRequestParts<Api> for Reader {
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
         let token = bearer(&parts.headers)?.ok_or_else(no_token)?;
         let freshness = fresh(parts)?;
-        let call = Call::from_request_parts(parts, api).await?;
+        let call = RequestContext::from_request_parts(parts, api).await?;
         let (caller, call) = call.reader(token, freshness).await?;
         Ok(Self { caller, call })
     }

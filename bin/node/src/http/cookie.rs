@@ -18,7 +18,7 @@ use axum::{
 use super::{Api, error::ApiError, origin};
 use crate::{
     genesis::token_hash,
-    service::{Call, Caller},
+    service::{Caller, RequestContext},
 };
 
 /// The `__Host-` prefix makes the browser restrict the cookie to this host, path `/` and TLS.
@@ -98,7 +98,7 @@ impl FromRequestParts<Api> for TokenCaller {
             // A bearer token takes precedence over the cookie, which may belong to another session.
             Some(token) if !parts.headers.contains_key(header::AUTHORIZATION) => {
                 let token = token.to_owned();
-                let call = Call::from_request_parts(parts, api).await?;
+                let call = RequestContext::from_request_parts(parts, api).await?;
                 let caller = call.counted(token_hash(&token)).await?;
                 Ok(Self { caller, cookie: Some(token) })
             }

@@ -203,7 +203,7 @@ impl ApiError {
     }
 
     pub(super) fn malformed(message: impl Into<String>) -> Self {
-        service::Refusal::malformed(message).into()
+        service::ServiceError::malformed(message).into()
     }
 
     pub(super) fn too_large(bytes_max: u64) -> Self {
@@ -261,11 +261,11 @@ impl ApiError {
     }
 
     pub(super) fn not_found(message: impl Into<String>, hint: impl Into<String>) -> Self {
-        service::Refusal::not_found(message, hint).into()
+        service::ServiceError::not_found(message, hint).into()
     }
 
     pub(super) fn unavailable(code: &'static str, message: impl Into<String>) -> Self {
-        service::Refusal::unavailable(code, message).into()
+        service::ServiceError::unavailable(code, message).into()
     }
 
     pub(super) fn object(&self) -> ErrorObject {
@@ -273,10 +273,10 @@ impl ApiError {
     }
 }
 
-impl From<service::Refusal> for ApiError {
-    fn from(error: service::Refusal) -> Self {
+impl From<service::ServiceError> for ApiError {
+    fn from(error: service::ServiceError) -> Self {
         let may_retry = error.may_retry();
-        let service::Refusal { kind, code, message, hint, retry_after } = error;
+        let service::ServiceError { kind, code, message, hint, retry_after } = error;
         let status = match kind {
             Kind::Malformed => StatusCode::BAD_REQUEST,
             Kind::Unauthenticated => StatusCode::UNAUTHORIZED,
@@ -295,7 +295,7 @@ impl From<service::Refusal> for ApiError {
 
 impl From<Rejection> for ApiError {
     fn from(rejection: Rejection) -> Self {
-        service::Refusal::from(rejection).into()
+        service::ServiceError::from(rejection).into()
     }
 }
 

@@ -51,7 +51,10 @@ use super::{
 use crate::{
     config::size,
     genesis::token_hash,
-    service::{Call, Caller, Draft, Following, Live, Missed, Told, budget::Share},
+    service::{
+        BufferedEvent, Caller, Delivery, Draft, Lagged, RequestContext, Subscription,
+        rate_limit::KeyPermit,
+    },
 };
 
 /// An authenticated client and the start of its subscription.
@@ -60,7 +63,7 @@ struct Subscriber {
     after: Option<u64>,
     /// Whether the client requested cluster status frames.
     cluster: bool,
-    slot: Share<AccountId>,
+    slot: KeyPermit<AccountId>,
 }
 
 /// The frame schemas for the OpenAPI document.
@@ -169,7 +172,7 @@ async fn begin<'a>(
 }
 
 async fn read_hello(api: &Api, socket: &mut Socket) -> Result<Subscriber, CloseReason> {
-    let hello = timeout(api.patience.hello, async {
+    let hello = timeout(api.timeouts.hello, async {
         loop {
             if let Some(text) = text_of(api, socket.receive().await)? {
                 return Ok::<_, CloseReason>(parse::<Hello>(text.as_bytes())?);
@@ -188,12 +191,12 @@ async fn read_hello(api: &Api, socket: &mut Socket) -> Result<Subscriber, CloseR
 /// An established WebSocket connection.
 struct Connection<'a> {
     api: &'a Api,
-    call: Call,
+    call: RequestContext,
     caller: Caller,
-    following: Following,
+    following: Subscription,
     echoes: PendingEchoes,
     /// Counts the socket against the account's WebSocket limit.
-    _slot: Share<AccountId>,
+    _slot: KeyPermit<AccountId>,
 }
 
 impl Connection<'_> {
@@ -299,7 +302,7 @@ impl Connection<'_> {
     /// Writes events, advancing the cursor only after each one is written.
     async fn write_events(
         &mut self,
-        events: Vec<Live>,
+        events: Vec<BufferedEvent>,
         socket: &mut Socket,
     ) -> Result<(), CloseReason> {
         let (frame_cache, echoes) = (&self.api.frame_cache, &self.echoes);
@@ -307,9 +310,9 @@ impl Connection<'_> {
         let told = self.following.told(&events, known).await;
         for (index, told) in told.map_err(ApiError::from)? {
             let text = match told {
-                Told::Nothing => None,
-                Told::Known(text) => Some(text),
-                Told::Happened { what, is_for_all } => {
+                Delivery::Nothing => None,
+                Delivery::Known(text) => Some(text),
+                Delivery::ClientEvent { what, is_for_all } => {
                     let text = ServerFrame::of(index, what).json()?.into();
                     if is_for_all {
                         frame_cache.insert(index, &text);
@@ -336,7 +339,7 @@ impl Connection<'_> {
         let ClientFrame::Send(params) = parse(text)?;
         let bytes = text.len().max(limits::REQUEST_BYTES_MIN);
         let share = self.api.service.charge_account(self.caller.account, bytes)?;
-        let permit = self.api.service.room(bytes)?;
+        let permit = self.api.service.reserve(bytes)?;
         self.api.service.count(self.caller)?;
         let Send { request_id, message } = params.split();
         let request = RequestId::parse(&request_id)?;
@@ -369,6 +372,6 @@ fn failed(send: &[u8], api_error: ApiError) -> Result<Utf8Bytes, CloseReason> {
     Ok(ServerFrame::failed(request_id, &api_error).json()?.into())
 }
 
-fn too_slow(_missed: Missed) -> CloseReason {
+fn too_slow(_missed: Lagged) -> CloseReason {
     CloseReason::Slow
 }

@@ -23,7 +23,7 @@ use tokio::{
 };
 
 use super::{
-    Options, Patience,
+    Options, Timeouts,
     error::HttpError,
     limits,
     timeouts::TimeoutAcceptor,
@@ -33,8 +33,8 @@ use crate::{
     config::{Limits, size},
     metrics::{Clients, Open},
     service::{
-        budget::{self, Share, Shares},
-        throttle::neighbourhood,
+        login_throttle::address_key,
+        rate_limit::{self, KeyPermit, PerKeyLimit},
     },
 };
 
@@ -92,7 +92,7 @@ impl Listener {
     ) -> Result<(), HttpError> {
         let address = self.address;
         let drain = self.options.drain_timeout;
-        let patience = self.options.patience;
+        let timeouts = self.options.timeouts;
         let handle = Handle::new();
         let stop = handle.clone();
         let metrics = self.metrics.map(|socket| {
@@ -109,13 +109,13 @@ impl Listener {
             .boxed(),
         );
         let bounds = self.options.limits;
-        let acceptor = Acceptor::new(&bounds, clients, self.reload.config(), patience);
+        let acceptor = Acceptor::new(&bounds, clients, self.reload.config(), timeouts);
         let served = serve(
             self.socket,
             acceptor,
             handle,
             router,
-            ServeLimits { head_timeout: patience.head, bounds },
+            ServeLimits { head_timeout: timeouts.head, bounds },
         );
         let result = served.await.map_err(|source| HttpError::Serve { address, source });
         stopper.abort();
@@ -160,14 +160,14 @@ async fn serve(
 async fn serve_metrics(socket: TcpListener, router: Router, clients: Clients) {
     let few = limits::METRICS_CONNECTIONS_MAX;
     let bounds = Limits { connections: few, connections_per_address: few, ..Limits::DEFAULT };
-    let patience = Patience::default();
-    let acceptor = Acceptor::new(&bounds, clients, None, patience);
+    let timeouts = Timeouts::default();
+    let acceptor = Acceptor::new(&bounds, clients, None, timeouts);
     if let Err(error) = serve(
         socket,
         acceptor,
         Handle::new(),
         router,
-        ServeLimits { head_timeout: patience.head, bounds },
+        ServeLimits { head_timeout: timeouts.head, bounds },
     )
     .await
     {
@@ -192,13 +192,13 @@ impl Acceptor {
         bounds: &Limits,
         clients: Clients,
         tls: Option<RustlsConfig>,
-        patience: Patience,
+        timeouts: Timeouts,
     ) -> Self {
         let connection_limits = ConnectionLimits::new(bounds, clients);
         let Some(config) = tls else { return Self::Plain(connection_limits) };
         Self::Tls(
             RustlsAcceptor::new(config)
-                .handshake_timeout(patience.handshake)
+                .handshake_timeout(timeouts.handshake)
                 .acceptor(connection_limits),
         )
     }
@@ -226,23 +226,23 @@ impl<S: Send + 'static> Accept<TcpStream, S> for Acceptor {
 /// The total and per-address connection limits.
 #[derive(Clone, Debug)]
 struct ConnectionLimits {
-    all: budget::Places,
-    addresses: Shares<IpAddr>,
+    all: rate_limit::ConcurrencyLimit,
+    addresses: PerKeyLimit<IpAddr>,
     metrics: Clients,
 }
 
 impl ConnectionLimits {
     fn new(bounds: &Limits, metrics: Clients) -> Self {
         Self {
-            all: budget::Places::new(size(bounds.connections)),
-            addresses: Shares::new(size(bounds.connections_per_address)),
+            all: rate_limit::ConcurrencyLimit::new(size(bounds.connections)),
+            addresses: PerKeyLimit::new(size(bounds.connections_per_address)),
             metrics,
         }
     }
 
     /// Acquires a permit for a connection from this address. The error is the config key of the exceeded limit.
     fn take(&self, from: IpAddr) -> Result<ConnectionPermit, &'static str> {
-        let share = self.addresses.take(neighbourhood(from));
+        let share = self.addresses.take(address_key(from));
         Ok(ConnectionPermit {
             _share: share.ok_or("limits.connections_per_address")?,
             _permit: self.all.take().ok_or("limits.connections")?,
@@ -254,7 +254,7 @@ impl ConnectionLimits {
 /// The permits that a connection holds until it closes.
 #[derive(Debug)]
 struct ConnectionPermit {
-    _share: Share<IpAddr>,
+    _share: KeyPermit<IpAddr>,
     _permit: OwnedSemaphorePermit,
     _open: Open,
 }

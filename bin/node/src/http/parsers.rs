@@ -26,7 +26,7 @@ use crate::service::{Draft, Search};
 #[derive(Clone, Copy, Debug)]
 pub struct Parser {
     /// The part of a request that it parses.
-    pub place: Place,
+    pub place: RequestPart,
     /// The name of the OpenAPI schema or header that it parses.
     pub name: &'static str,
     read: fn(&[u8]) -> Result<Option<Action>, ApiError>,
@@ -34,7 +34,7 @@ pub struct Parser {
 
 /// A part of a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Place {
+pub enum RequestPart {
     /// The body.
     Body,
     /// A WebSocket text frame.
@@ -71,18 +71,18 @@ pub const PARSERS: &[Parser] = &[
     body::<wire::OpenGroup>("OpenGroup"),
     body::<wire::ChangeFiles>("ChangeFiles"),
     body::<wire::SetImage>("SetFace"),
-    parser(Place::Body, "SendMessage", |bytes| {
+    parser(RequestPart::Body, "SendMessage", |bytes| {
         to_action(Draft::from(request::parse::<wire::SendMessage>(bytes)?))
     }),
-    parser(Place::Frame, "Hello", |bytes| no_action(request::parse::<Hello>(bytes))),
-    parser(Place::Frame, "ClientFrame", |bytes| {
+    parser(RequestPart::Frame, "Hello", |bytes| no_action(request::parse::<Hello>(bytes))),
+    parser(RequestPart::Frame, "ClientFrame", |bytes| {
         let ClientFrame::Send(params) = request::parse(bytes)?;
         to_action(Draft::from(params.split().message))
     }),
-    parser(Place::Frame, "Named", |bytes| no_action(request::parse::<SendRequestId>(bytes))),
-    parser(Place::Path, "id", |bytes| found(wire::parse_id(text(bytes)?))),
-    parser(Place::Path, "name", |bytes| no_action(chat::limits::name(text(bytes)?))),
-    parser(Place::Path, "emoji", |bytes| {
+    parser(RequestPart::Frame, "Named", |bytes| no_action(request::parse::<SendRequestId>(bytes))),
+    parser(RequestPart::Path, "id", |bytes| found(wire::parse_id(text(bytes)?))),
+    parser(RequestPart::Path, "name", |bytes| no_action(chat::limits::name(text(bytes)?))),
+    parser(RequestPart::Path, "emoji", |bytes| {
         found(Some(text(bytes)?).filter(|text| chat::plain::emoji(text)))
     }),
     query::<wire::Listing>("Listing"),
@@ -92,43 +92,45 @@ pub const PARSERS: &[Parser] = &[
     query::<wire::HashQuery>("HashQuery"),
     query::<wire::BodiesQuery>("BodiesQuery"),
     query::<wire::AuditQuery>("AuditQuery"),
-    parser(Place::Query, "SearchQuery", |bytes| {
+    parser(RequestPart::Query, "SearchQuery", |bytes| {
         no_action(Search::from(read_query::<wire::SearchQuery>(bytes)?).check())
     }),
     query::<wire::FilesQuery>("FilesQuery"),
     query::<wire::BackupQuery>("BackupQuery"),
-    parser(Place::Query, "HistoryQuery", |bytes| no_action(message::window(&read_query(bytes)?))),
-    parser(Place::Query, "Freshness", |bytes| {
+    parser(RequestPart::Query, "HistoryQuery", |bytes| {
+        no_action(message::window(&read_query(bytes)?))
+    }),
+    parser(RequestPart::Query, "Freshness", |bytes| {
         no_action(Fresh::of(&read_query(bytes)?, &HeaderMap::new()))
     }),
-    parser(Place::Header, "Authorization", |bytes| {
+    parser(RequestPart::Header, "Authorization", |bytes| {
         found(auth::bearer(&headers(header::AUTHORIZATION, bytes)?)?)
     }),
-    parser(Place::Header, "Cookie", |bytes| {
+    parser(RequestPart::Header, "Cookie", |bytes| {
         found(cookie::cookie(&headers(header::COOKIE, bytes)?))
     }),
-    parser(Place::Header, "Host", |bytes| found(origin::host(text(bytes)?))),
-    parser(Place::Header, "Origin", |bytes| found(origin::parse(&value(bytes)?))),
-    parser(Place::Header, "Idempotency-Key", |bytes| no_action(Key::parse(&value(bytes)?))),
-    parser(Place::Header, "Holdfast-Min-Index", |bytes| {
+    parser(RequestPart::Header, "Host", |bytes| found(origin::host(text(bytes)?))),
+    parser(RequestPart::Header, "Origin", |bytes| found(origin::parse(&value(bytes)?))),
+    parser(RequestPart::Header, "Idempotency-Key", |bytes| no_action(Key::parse(&value(bytes)?))),
+    parser(RequestPart::Header, "Holdfast-Min-Index", |bytes| {
         let headers = headers(request::MIN_INDEX, bytes)?;
         no_action(Fresh::of(&Consistency::default(), &headers))
     }),
-    parser(Place::Header, "Holdfast-At-Index", |bytes| {
+    parser(RequestPart::Header, "Holdfast-At-Index", |bytes| {
         let headers = headers(request::AT_INDEX, bytes)?;
         no_action(Fresh::of(&Consistency::default(), &headers))
     }),
-    parser(Place::Header, "Upload-Metadata", |bytes| {
+    parser(RequestPart::Header, "Upload-Metadata", |bytes| {
         no_action(tus::describe(&headers(tus::METADATA, bytes)?, 0))
     }),
-    parser(Place::Header, "Range", |bytes| {
+    parser(RequestPart::Header, "Range", |bytes| {
         let headers = headers(header::RANGE, bytes)?;
         found(
             Some(range::requested(&headers, "", 1_000))
                 .filter(|params| *params != RequestedRange::Whole),
         )
     }),
-    parser(Place::Header, "Holdfast-Timeout-Ms", |bytes| {
+    parser(RequestPart::Header, "Holdfast-Timeout-Ms", |bytes| {
         found(request::client_timeout(&headers(request::TIMEOUT_MS, bytes)?)?)
     }),
 ];
@@ -145,16 +147,16 @@ impl Parser {
 
 type Read = Result<Option<Action>, ApiError>;
 
-const fn parser(place: Place, name: &'static str, read: fn(&[u8]) -> Read) -> Parser {
+const fn parser(place: RequestPart, name: &'static str, read: fn(&[u8]) -> Read) -> Parser {
     Parser { place, name, read }
 }
 
 const fn body<T: DeserializeOwned>(name: &'static str) -> Parser {
-    parser(Place::Body, name, |bytes| no_action(request::parse::<T>(bytes)))
+    parser(RequestPart::Body, name, |bytes| no_action(request::parse::<T>(bytes)))
 }
 
 const fn query<T: DeserializeOwned>(name: &'static str) -> Parser {
-    parser(Place::Query, name, |bytes| no_action(read_query::<T>(bytes)))
+    parser(RequestPart::Query, name, |bytes| no_action(read_query::<T>(bytes)))
 }
 
 fn read_query<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ApiError> {

@@ -77,7 +77,7 @@ pub(super) async fn whole(
     bytes_max: u64,
 ) -> Result<Vec<u8>, ApiError> {
     let is_encoded = is_encoded(request.headers());
-    let bytes = timeout(api.patience.body, read(request.into_body(), size(bytes_max)))
+    let bytes = timeout(api.timeouts.body, read(request.into_body(), size(bytes_max)))
         .await
         .map_err(|_elapsed| ApiError::body_late())?
         .map_err(|_unreadable| ApiError::malformed("cannot read the request body"))?

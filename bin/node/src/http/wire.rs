@@ -451,8 +451,8 @@ const fn is_false(value: &bool) -> bool {
 
 impl LoginResponse {
     /// Builds the response. Registration omits the unread count, because a new account has nothing to read.
-    pub(super) fn of(opened: service::Opened, include_unread: bool) -> Self {
-        let service::Opened { account, token, expires_us, .. } = opened;
+    pub(super) fn of(opened: service::NewSession, include_unread: bool) -> Self {
+        let service::NewSession { account, token, expires_us, .. } = opened;
         let unread = include_unread.then_some(account.unread);
         Self { user: account.into(), token, expires: rfc3339(expires_us), unread }
     }

@@ -12,7 +12,7 @@ use prometheus_client::{
     metrics::{counter::Counter, family::Family},
     registry::{Registry, Unit},
 };
-use replication::{Lane, Outcome, PeerStatus, Refusal, Role, Status};
+use replication::{Lane, Outcome, PeerStatus, ProposeError, Role, Status};
 
 use super::{Level, Seconds, bytes, count, counter, level};
 
@@ -167,21 +167,21 @@ impl Core {
     pub(crate) fn outcome(&self, outcome: Outcome) {
         let outcome = match outcome {
             Outcome::Committed(_) => "committed",
-            Outcome::NotAccepted(Refusal::NoLeader) => "no_leader",
-            Outcome::NotAccepted(Refusal::Busy) => "busy",
-            Outcome::NotAccepted(Refusal::NoSpace) => "disk_full",
-            Outcome::NotAccepted(Refusal::Draining) => "draining",
-            Outcome::NotAccepted(Refusal::TooLarge) => "too_large",
-            Outcome::NotAccepted(Refusal::NoSuccessor) => "no_successor",
+            Outcome::NotAccepted(ProposeError::NoLeader) => "no_leader",
+            Outcome::NotAccepted(ProposeError::Busy) => "busy",
+            Outcome::NotAccepted(ProposeError::NoSpace) => "disk_full",
+            Outcome::NotAccepted(ProposeError::Draining) => "draining",
+            Outcome::NotAccepted(ProposeError::TooLarge) => "too_large",
+            Outcome::NotAccepted(ProposeError::NoSuccessor) => "no_successor",
             Outcome::NotAccepted(
-                Refusal::ConfigPending
-                | Refusal::AlreadyMember
-                | Refusal::NotMember
-                | Refusal::LastVoter
-                | Refusal::Full
-                | Refusal::WouldSplit
-                | Refusal::NoQuorum
-                | Refusal::NotUnderstood,
+                ProposeError::ConfigPending
+                | ProposeError::AlreadyMember
+                | ProposeError::NotMember
+                | ProposeError::LastVoter
+                | ProposeError::Full
+                | ProposeError::WouldSplit
+                | ProposeError::NoQuorum
+                | ProposeError::NotUnderstood,
             ) => "config_refused",
             Outcome::Unknown => "unknown",
         };

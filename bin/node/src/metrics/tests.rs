@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use election::{EntryId, Index, Micros, NodeId, StoreId, Term, VoterId};
-use replication::{ClusterConfig, Mode, Outcome, PeerStatus, Refusal, Role, Status};
+use replication::{ClusterConfig, Mode, Outcome, PeerStatus, ProposeError, Role, Status};
 use wal::{Entry, EntryKind, Io, Log, Op, Options, RealIo};
 
 use super::{Metrics, QueueLengths, TimedIo};
@@ -82,7 +82,7 @@ fn each_election_and_each_leader_counts_once() {
     for pair in steps.windows(2) {
         metrics.core.role(state(pair[0]), state(pair[1]));
     }
-    metrics.core.outcome(Outcome::NotAccepted(Refusal::NoSpace));
+    metrics.core.outcome(Outcome::NotAccepted(ProposeError::NoSpace));
     let text = metrics.text();
     for (name, value) in [
         ("holdfast_elections_started_total", 2.0),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use election::{Index, NodeId, Term};
-use replication::{ClusterConfig, Replica, Role, Room};
+use replication::{ClusterConfig, DiskSpace, Replica, Role};
 
 /// The core's status, published whenever it changes.
 #[derive(Clone, Debug, PartialEq)]
@@ -18,8 +18,8 @@ pub(crate) struct CoreStatus {
     /// The cluster's feature level: commands that need a higher one must not be proposed.
     pub(crate) level: u16,
     /// Once this is applied, the node has caught up with the others.
-    pub(crate) goal: Option<Index>,
-    pub(crate) room: Room,
+    pub(crate) ready_index: Option<Index>,
+    pub(crate) disk_space: DiskSpace,
     /// The node is shutting down, and the others can continue without it.
     pub(crate) is_spared: bool,
     /// Set while chat is down, with instructions for restoring it.
@@ -38,8 +38,8 @@ impl CoreStatus {
             config: Arc::new(status.config),
             is_guest: status.role == Role::Learner && !replica.is_named(),
             level: status.level,
-            goal: None,
-            room: Room::Enough,
+            ready_index: None,
+            disk_space: DiskSpace::Enough,
             is_spared: false,
             down: None,
         }

@@ -30,7 +30,7 @@ fn reports_are_compatible_across_versions() {
         ..report()
     };
     let volatile =
-        VolatileStats { clock_us: Some(7), disk: Some(Seen::default()), own_clock_us: None };
+        VolatileStats { clock_us: Some(7), disk: Some(Watermark::default()), own_clock_us: None };
     let low = low.with_spare_bytes(40 * SPARE_BYTES + 7);
     let newer = [&low.encode(volatile)[..], &[1, 2, 3]].concat();
     assert_eq!(Report::decode(&low.encode(volatile)), Some((low.clone(), volatile)));

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, io::Write, path::Path, sync::Arc};
 
 use chat::{AccountId, Action, Body, Command, RequestId, SessionId, Target};
 use election::{EntryId, Index, Term};
-use replication::{ClusterConfig, Memory};
+use replication::{ClusterConfig, Watermarks};
 use wal::{
     Archive, Damage, Entry, EntryKind, FaultyKind, IndexSet, Io, Log, Options, Overlay, RealIo,
     Recovery, Store,
@@ -45,7 +45,7 @@ pub(super) struct Findings {
     /// The members of the cluster at that entry.
     pub(super) members: ClusterConfig,
     /// This node's watermarks of its peers.
-    pub(super) memory: Memory,
+    pub(super) memory: Watermarks,
     /// Log time at the last entry.
     pub(super) time_us: u64,
     pub(super) accounts: usize,
@@ -97,7 +97,7 @@ impl Survey {
         let found = Findings {
             last: EntryId { term: Term(term), index: Index(index) },
             members,
-            memory: crate::memory::read_stopped(dir),
+            memory: crate::peer_watermarks::read_stopped(dir),
             time_us: state.time_us(),
             accounts: state.census().accounts,
             lost,

@@ -1,7 +1,7 @@
 //! Tests for the confirmation prompt and the accuracy of the report.
 
 use election::{EntryId, Index, Mode, NodeId, StoreId, Term, VoterId};
-use replication::{ClusterConfig, Member, Memory, Seen, Settings};
+use replication::{ClusterConfig, Member, Settings, Watermark, Watermarks};
 use wal::IndexSet;
 
 use super::{survey::Findings, *};
@@ -57,7 +57,7 @@ fn found(mode: Mode, voters: &[u64], known: &[u64]) -> Findings {
             target_size: 3,
             ..ClusterConfig::genesis(members(voters), Settings::default())
         },
-        memory: Memory::default(),
+        memory: Watermarks::default(),
         time_us: 1_767_225_600_000_000,
         accounts: 2,
         lost: Vec::new(),
@@ -133,7 +133,7 @@ fn longer_peer_logs_and_unreadable_entries_are_reported() {
     for (node, index) in [(1, 22), (2, 31), (3, 90)] {
         let held = EntryId { term: Term(4), index: Index(index) };
         let disk = VoterId { node: NodeId(node), store: StoreId(7) };
-        assert!(found.memory.hear(disk, Seen { run: 1, term: Term(4), held }));
+        assert!(found.memory.hear(disk, Watermark { run: 1, term: Term(4), held }));
     }
     let said = told(&found);
     assert!(said.contains("node 2 had 11 more entries, up to 31"), "{said}");

@@ -12,24 +12,24 @@ use std::{
 use bytes::Bytes;
 use election::{EntryId, HardState, Index, Micros, NodeId, StoreId, Term, Ticket, VoterId};
 use replication::{
-    Boot as ReplicaBoot, ClusterConfig, Limits, Lineage, Memory, Replica, Timing,
-    quic::{self, QueueBounds, TlsOptions},
+    Boot as ReplicaBoot, ClusterConfig, Limits, Lineage, Replica, Timing, Watermarks,
+    quic::{self, QueueLimits, TlsOptions},
 };
 use tokio::sync::mpsc;
 use wal::{Archive, Io, Log, RealIo, Recovery};
 
 use crate::{
-    alive::LivenessLock,
     certs,
     clock::Clock,
     config::Config,
     error::NodeError,
-    errors::FileError,
+    feature_level,
+    file_error::FileError,
     genesis::{Genesis, random_u128},
     history::{Start, StateError},
-    level,
-    memory::MemoryFile,
+    liveness_lock::LivenessLock,
     metrics::{Disk, TimedIo},
+    peer_watermarks::WatermarkFile,
     restore,
     run::fsync_check,
 };
@@ -51,13 +51,13 @@ pub(super) struct Boot {
     cluster: u128,
     run: u64,
     /// The watermarks of the peers' stores.
-    pub(super) peer_memory: (Option<MemoryFile>, Memory),
+    pub(super) peer_memory: (Option<WatermarkFile>, Watermarks),
     tls: TlsOptions,
 }
 
 /// Queue limits per peer: several maximum-size appends, and a few control messages.
-pub(super) const QUEUES: QueueBounds =
-    QueueBounds { control_bytes: 1 << 20, log_bytes: 16 << 20, bulk_bytes: 4 << 20 };
+pub(super) const QUEUES: QueueLimits =
+    QueueLimits { control_bytes: 1 << 20, log_bytes: 16 << 20, bulk_bytes: 4 << 20 };
 
 impl Boot {
     pub(super) fn transport_options(
@@ -232,12 +232,12 @@ fn claim(data_dir: &Path, disk: StoreId) -> Result<Option<LivenessLock>, NodeErr
 }
 
 /// Opens the watermark file. The node still starts if a full disk prevents creating it.
-fn remembered(data_dir: &Path) -> (Option<MemoryFile>, Memory) {
-    match MemoryFile::open(data_dir) {
+fn remembered(data_dir: &Path) -> (Option<WatermarkFile>, Watermarks) {
+    match WatermarkFile::open(data_dir) {
         Ok((file, memory)) => (Some(file), memory),
         Err(error) => {
             tracing::warn!(%error, "cannot open the watermark file: peer watermarks are not saved until the next start");
-            (None, Memory::default())
+            (None, Watermarks::default())
         }
     }
 }
@@ -333,7 +333,7 @@ fn replica_boot(
         faulty: recovery.faulty.clone(),
         ticket: Ticket(0),
         seed: random_u64()?,
-        level: level::understood(),
+        level: feature_level::understood(),
         timing: timing(config.timing.heartbeat_ms, config.timing.election_ms),
         limits: Limits::default(),
     })
@@ -368,7 +368,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (file, memory) = remembered(&dir.path().join("no-such-dir"));
         assert!(file.is_none());
-        assert_eq!(memory, Memory::default());
+        assert_eq!(memory, Watermarks::default());
     }
 
     #[test]

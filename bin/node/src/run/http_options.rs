@@ -42,7 +42,7 @@ pub(super) fn build(config: &Config) -> Result<http::Options, NodeError> {
         limits: config.limits,
         request_timeout: millis(timing.request_ms),
         drain_timeout: millis(timing.drain_ms),
-        patience: http::Patience {
+        timeouts: http::Timeouts {
             handshake: millis(timing.handshake_ms),
             head: millis(timing.head_ms),
             body: millis(timing.body_ms),

@@ -61,7 +61,9 @@ pub(super) async fn fetch(config: &Config, signals: &mut Signals) -> Result<bool
     )
     .into();
     let answered = request_genesis(config, &certificate, &waiting, signals);
-    let Some(genesis) = serve_waiting(config, &waiting, answered).await? else { return Ok(false) };
+    let Some(genesis) = serve_not_ready(config, &waiting, answered).await? else {
+        return Ok(false);
+    };
     let path = Genesis::path(data_dir);
     durable_fs::replace_file(&path, &genesis.encode(), Access::Private)?;
     tracing::info!(cluster = %genesis.cluster, "the genesis of the cluster is stored");
@@ -69,7 +71,7 @@ pub(super) async fn fetch(config: &Config, signals: &mut Signals) -> Result<bool
 }
 
 /// Serves the not-ready message to clients until `wait` completes.
-pub(super) async fn serve_waiting<T>(
+pub(super) async fn serve_not_ready<T>(
     config: &Config,
     waiting: &Arc<str>,
     wait: impl Future<Output = Result<T, NodeError>>,
@@ -77,7 +79,8 @@ pub(super) async fn serve_waiting<T>(
     let (close, closed) = watch::channel(false);
     let clients = Metrics::new().clients;
     let listener = http::bind(&http_options::build(config)?)?;
-    let gateway = tokio::spawn(http::serve_waiting(listener, clients, Arc::clone(waiting), closed));
+    let gateway =
+        tokio::spawn(http::serve_not_ready(listener, clients, Arc::clone(waiting), closed));
     systemd::notify(systemd::READY);
     let result = wait.await;
     close.send_replace(true);
@@ -123,7 +126,7 @@ async fn request_genesis(
                     Some(event) = peer_events.recv() => match event {
                         Event::Link { peer: _, event: LinkEvent::Up(voter) } => {
                             up.insert(voter.node, voter);
-                            transport.send(voter, Lane::Bulk, Packet::GenesisQuestion);
+                            transport.send(voter, Lane::Bulk, Packet::GenesisRequest);
                         }
                         Event::Link { peer, event: LinkEvent::Lost | LinkEvent::SteppedDown } => {
                             up.remove(&peer);
@@ -136,16 +139,16 @@ async fn request_genesis(
                         },
                         Event::Message { .. }
                         | Event::Report { .. }
-                        | Event::GenesisQuestion { .. }
-                        | Event::Want { .. }
+                        | Event::GenesisRequest { .. }
+                        | Event::TransferRequest { .. }
                         | Event::OldProtocol { .. }
-        | Event::Twin { .. }
-                        | Event::Given { .. } => {}
+        | Event::DuplicateProcess { .. }
+                        | Event::TransferResponse { .. } => {}
                     },
                     _ = reminder.tick() => {
                         tracing::warn!("{waiting}");
                         for voter in up.values() {
-                            transport.send(*voter, Lane::Bulk, Packet::GenesisQuestion);
+                            transport.send(*voter, Lane::Bulk, Packet::GenesisRequest);
                         }
                     }
                     action = signals.next() => match action {

@@ -19,7 +19,7 @@ use crate::{
     certs,
     config::{Config, LogLevel, TlsClient},
     error::NodeError,
-    errors::chain,
+    file_error::chain,
     genesis::Genesis,
     http,
     metrics::ChainSummary,

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, ops::Bound, sync::Arc, time::Duration};
 
 use election::{NodeId, VoterId};
 use replication::{
-    Committed, Given, Halt, Lane, LinkEvent, Next, Transfer, Want,
+    Committed, Halt, Lane, LinkEvent, Transfer, TransferRequest, TransferResponse, TransferStep,
     codec::Packet,
     quic::{Event, Transport},
 };
@@ -22,7 +22,7 @@ use crate::{
     config::Config,
     driver::CoreError,
     error::NodeError,
-    errors::chain,
+    file_error::chain,
     history::{self, StateError},
     metrics::Metrics,
 };
@@ -57,7 +57,7 @@ pub(super) async fn fetch(
             () = signals.stop() => Ok(false),
         }
     };
-    join::serve_waiting(config, &waiting, take).await
+    join::serve_not_ready(config, &waiting, take).await
 }
 
 async fn take(config: &Config) -> Result<(), NodeError> {
@@ -67,8 +67,8 @@ async fn take(config: &Config) -> Result<(), NodeError> {
     let mut others = PeerClient { transport, peer_events, up: BTreeMap::new(), current: NodeId(0) };
     let first = reader.bounds().0;
     while !matches!(
-        others.request(Want::Checkpoint).await,
-        Some(Given::Checkpoint(Some(id))) if id.index.saturating_add(1) >= first
+        others.request(TransferRequest::Checkpoint).await,
+        Some(TransferResponse::Checkpoint(Some(id))) if id.index.saturating_add(1) >= first
     ) {
         others.turn().await;
     }
@@ -82,14 +82,14 @@ async fn take(config: &Config) -> Result<(), NodeError> {
     archive.drop_checkpoints()?;
     let mut transfer = Transfer::new(Store { archive, reader }, Committed::default());
     loop {
-        match transfer.go_on()? {
-            Next::Done => return Ok(()),
-            Next::Sift => history::sift(&mut transfer)?,
-            Next::Forked(fork) => {
+        match transfer.next_step()? {
+            TransferStep::Done => return Ok(()),
+            TransferStep::ScanState => history::sift(&mut transfer)?,
+            TransferStep::Forked(fork) => {
                 let halt = Halt::Forked { by: others.current, fork };
                 return Err(CoreError::Halted { node: config.node.id, halt }.into());
             }
-            Next::Ask(want) => {
+            TransferStep::Ask(want) => {
                 let given = others.request(want).await;
                 if !given.map_or(Ok(false), |given| transfer.take(given))? {
                     transfer.leave()?;
@@ -112,16 +112,18 @@ struct PeerClient {
 
 impl PeerClient {
     /// Sends a request and returns the response, or `None` on timeout or disconnection.
-    async fn request(&mut self, want: Want) -> Option<Given> {
+    async fn request(&mut self, want: TransferRequest) -> Option<TransferResponse> {
         let until = Instant::now() + history::ANSWER_MAX;
         let mut is_sent = false;
         loop {
             if let Some(voter) = self.up.get(&self.current).filter(|_| !is_sent) {
-                self.transport.send(*voter, Lane::Bulk, Packet::Want(want));
+                self.transport.send(*voter, Lane::Bulk, Packet::TransferRequest(want));
                 is_sent = true;
             }
             match timeout_at(until, self.peer_events.recv()).await.ok()?? {
-                Event::Given { given, .. } if want.is_answered_by(&given) => return Some(given),
+                Event::TransferResponse { given, .. } if want.accepts_response(&given) => {
+                    return Some(given);
+                }
                 Event::Link { event: LinkEvent::Up(voter), .. } => {
                     self.up.insert(voter.node, voter);
                     if !self.up.contains_key(&self.current) {
@@ -134,14 +136,14 @@ impl PeerClient {
                         return None;
                     }
                 }
-                Event::Given { .. }
+                Event::TransferResponse { .. }
                 | Event::Message { .. }
                 | Event::Report { .. }
-                | Event::GenesisQuestion { .. }
+                | Event::GenesisRequest { .. }
                 | Event::Genesis { .. }
-                | Event::Want { .. }
+                | Event::TransferRequest { .. }
                 | Event::OldProtocol { .. }
-                | Event::Twin { .. } => {}
+                | Event::DuplicateProcess { .. } => {}
             }
         }
     }

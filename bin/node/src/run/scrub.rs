@@ -123,7 +123,7 @@ impl ScrubPass {
         self.has_read |= read_bytes > 0;
         let is_pass_over = read_bytes == 0 && std::mem::take(&mut self.has_read);
         let findings = found.into_iter().filter_map(|rot| {
-            self.history.mend(rot.part);
+            self.history.repair(rot.part);
             let wal::Error::Rotten { path, offset, damage } = rot.error else { return None };
             let entries = match rot.part {
                 RottenPart::Entries { first, last } => Some((first, last)),

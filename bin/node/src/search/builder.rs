@@ -139,7 +139,7 @@ impl Builder {
             tracing::debug!(%error, "cannot lower the search indexer's priority");
         }
         if let Err(error) = self.open() {
-            tracing::warn!(%error, folder = %self.directory.display(), "no search index: every search reads all messages");
+            tracing::warn!(%error, "folder" = %self.directory.display(), "no search index: every search reads all messages");
             return;
         }
         // Visiting all messages would slow the fold while it catches up, and make it copy what it modifies.

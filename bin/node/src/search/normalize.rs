@@ -9,7 +9,7 @@
 //! - runs of characters from scripts without word spacing stay together, separated from letters;
 //! - composed, decomposed and full-width forms normalize identically.
 
-use chat::plain::is_picture;
+use chat::plain::is_pictographic;
 use unicode_normalization::char::{compose, decompose_canonical, decompose_compatible};
 
 /// A normalized text.
@@ -77,7 +77,7 @@ pub(super) fn class(c: char) -> Class {
         | '\u{20000}'..='\u{3ffff}' => Class::Free,
         // These follow names in running text, and must not split a phrase.
         '©' | '®' => Class::Gap,
-        _ if is_picture(c) => Class::Free,
+        _ if is_pictographic(c) => Class::Free,
         _ if c.is_alphanumeric() || unicode_normalization::char::is_combining_mark(c) => {
             Class::Letter
         }

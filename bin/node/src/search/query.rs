@@ -11,7 +11,7 @@
 
 use std::ops::Range;
 
-use chat::{Target, Wanted, limits};
+use chat::{MessageFilter, Target, limits};
 
 use super::normalize::{Class, Normalized, Origin, class, normalize};
 use crate::clock::utc::from_rfc3339;
@@ -28,7 +28,7 @@ const INSIDE_CHARS_MIN: usize = 4;
 pub(crate) struct Query {
     pub(crate) words: Words,
     /// Filters on conversation, author and time.
-    pub(crate) wanted: Wanted,
+    pub(crate) wanted: MessageFilter,
 }
 
 /// The words and phrases that a message must contain. An empty list matches every message.
@@ -150,7 +150,7 @@ impl Query {
             }
         }
         let wanted = filters.wanted()?;
-        has_filter |= wanted != Wanted::default();
+        has_filter |= wanted != MessageFilter::default();
         match (words.0.is_empty(), has_part, has_filter) {
             (true, true, _) => Err(QueryError::NoLetter(text.trim().to_owned())),
             (true, false, false) => Err(QueryError::Empty),
@@ -177,7 +177,7 @@ impl<'a> Filters<'a> {
         if place.replace(value).is_some() { Err(QueryError::Twice(name)) } else { Ok(()) }
     }
 
-    fn wanted(self) -> Result<Wanted, QueryError> {
+    fn wanted(self) -> Result<MessageFilter, QueryError> {
         let given = |name, value: Option<&'a str>| match value.map(str::trim) {
             Some("") => Err(QueryError::Missing(name)),
             value => Ok(value),
@@ -192,7 +192,7 @@ impl<'a> Filters<'a> {
             target.map_err(|_invalid| QueryError::Place(to.to_owned()))
         });
         let date = |name, value| given(name, value)?.map(|value| date(name, value)).transpose();
-        Ok(Wanted {
+        Ok(MessageFilter {
             to: to.transpose()?,
             author: author.transpose()?,
             from_us: date("after", self.after)?.unwrap_or(0),
@@ -313,7 +313,7 @@ mod tests {
         assert!(finds("\"acme widget\"", "Acme® Widget") && finds("Acme©", "acme"));
         // These are in emoji ranges but count as punctuation.
         let all = ('\0'..=char::MAX).filter(|c| !matches!(c, '©' | '®' | '\u{2329}' | '\u{232a}'));
-        for picture in all.filter(|c| chat::plain::is_picture(*c)) {
+        for picture in all.filter(|c| chat::plain::is_pictographic(*c)) {
             assert!(finds(&picture.to_string(), &format!("so {picture} it is")), "{picture}");
         }
     }
@@ -371,7 +371,7 @@ mod tests {
         let parameters = Filters { to: Some("@bob"), ..Filters::default() };
         assert_eq!(Query::parse("", parameters).unwrap().wanted.to, Some(Target::user("bob")));
         // An unknown prefix is not a filter.
-        assert_eq!(parse("https://example.org").unwrap().wanted, Wanted::default());
+        assert_eq!(parse("https://example.org").unwrap().wanted, MessageFilter::default());
     }
 
     #[test]

@@ -3,12 +3,12 @@
 use std::{fmt, net::IpAddr};
 
 use chat::{
-    AccountPage, Action, Answer, Body, Command, FileId, Rejection, RequestId, Role, SessionId,
-    SessionView, Status, limits, plain,
+    AccountPage, Action, Body, Command, CommandResponse, FileId, Rejection, RequestId, Role,
+    SessionId, SessionView, Status, limits, plain,
 };
 
 use super::{
-    Call, Caller, ServiceError,
+    Caller, RequestContext, ServiceError,
     context::{page, unexpected_result},
     password,
     session::fresh_token,
@@ -35,7 +35,7 @@ pub struct Account {
 
 /// A new session, or a short-lived token tied to one.
 #[derive(Clone, Eq, PartialEq)]
-pub struct Opened {
+pub struct NewSession {
     /// The session's account.
     pub account: Account,
     /// The bearer token. It cannot be retrieved again.
@@ -47,13 +47,13 @@ pub struct Opened {
 }
 
 /// Omits the token, so that it is never logged.
-impl fmt::Debug for Opened {
+impl fmt::Debug for NewSession {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(to, "a session of {:?} until {}", self.account, self.expires_us)
     }
 }
 
-impl Call {
+impl RequestContext {
     /// Creates an account and its first session. `from` is the client's address.
     ///
     /// # Errors
@@ -63,11 +63,11 @@ impl Call {
         request: RequestId,
         from: IpAddr,
         (name, password, invite): (&str, String, Option<&str>),
-    ) -> Result<Opened, ServiceError> {
+    ) -> Result<NewSession, ServiceError> {
         let name = new_name(name)?;
         let password = password::NewPassword::of(password)?;
         let shared = &self.service.shared;
-        let attempt = shared.throttle.registration(from)?;
+        let attempt = shared.login_throttle.registration(from)?;
         let invite = invite.map(|invite| token_hash(token_in(invite)));
         // Do not hash a password for a registration that would be rejected anyway.
         self.barrier().await?;
@@ -87,7 +87,7 @@ impl Call {
             other => other?,
         };
         drop(attempt);
-        let Answer::Registered { role, expires_us, .. } = accepted.answer else {
+        let CommandResponse::Registered { role, expires_us, .. } = accepted.answer else {
             return Err(unexpected_result(&accepted));
         };
         let (display_name, status, picture) = (None, None, None);
@@ -104,10 +104,10 @@ impl Call {
         request: RequestId,
         from: IpAddr,
         (name, password): (&str, &str),
-    ) -> Result<Opened, ServiceError> {
+    ) -> Result<NewSession, ServiceError> {
         let name = plain::name(name, '@');
         let shared = &self.service.shared;
-        let attempt = shared.throttle.attempt(name, from)?;
+        let attempt = shared.login_throttle.attempt(name, from)?;
         self.barrier().await?;
         let known = limits::name(name).ok().and_then(|name| {
             self.read_untracked(|state| {
@@ -125,7 +125,7 @@ impl Call {
         let (token, token_hash) = fresh_token()?;
         let body = chat::Login { account, password_generation, token_hash };
         let accepted = self.submit(&Command::new(request, Body::Login(body))).await?;
-        let Answer::LoggedIn { expires_us, .. } = accepted.answer else {
+        let CommandResponse::LoggedIn { expires_us, .. } = accepted.answer else {
             return Err(unexpected_result(&accepted));
         };
         Ok(self.opened(self.account(account)?, token, expires_us))
@@ -139,10 +139,10 @@ impl Call {
         &self,
         caller: Caller,
         request: RequestId,
-    ) -> Result<Opened, ServiceError> {
+    ) -> Result<NewSession, ServiceError> {
         let (token, token_hash) = fresh_token()?;
         let accepted = self.execute(caller, request, Action::OpenToken { token_hash }).await?;
-        let Answer::TokenOpened { expires_us, .. } = accepted.answer else {
+        let CommandResponse::TokenOpened { expires_us, .. } = accepted.answer else {
             return Err(unexpected_result(&accepted));
         };
         Ok(self.opened(self.account(caller.account)?, token, expires_us))
@@ -224,9 +224,9 @@ impl Call {
         Ok(self.read_state(|state| state.accounts(glob, after, limit))?)
     }
 
-    pub(super) fn opened(&self, account: Account, token: String, expires_us: u64) -> Opened {
+    pub(super) fn opened(&self, account: Account, token: String, expires_us: u64) -> NewSession {
         let lasts_us = expires_us.saturating_sub(self.service.clock_us());
-        Opened { account, token, expires_us, lasts_us }
+        NewSession { account, token, expires_us, lasts_us }
     }
 
     pub(super) fn account(&self, id: chat::AccountId) -> Result<Account, ServiceError> {
@@ -255,7 +255,7 @@ impl Call {
         });
         let (name, phc, generation) = known.ok_or(Rejection::SessionEnded)?;
         let shared = &self.service.shared;
-        let attempt = shared.throttle.attempt_again(&name)?;
+        let attempt = shared.login_throttle.attempt_again(&name)?;
         let is_right = shared.passwords.verify(password, Some(phc.clone())).await?;
         // A retried password change carries the old password. It gets the original outcome and has no effect.
         if is_right || self.read_untracked(|state| state.remembers(caller.account, request)) {
@@ -270,5 +270,5 @@ impl Call {
 /// Validates and lowercases a new name. The error identifies the offending character, which may be invisible.
 pub(super) fn new_name(name: &str) -> Result<String, ServiceError> {
     limits::name(name)
-        .map_err(|rejection| ServiceError::from(rejection).at(plain::not_of_name(name)))
+        .map_err(|rejection| ServiceError::from(rejection).at(plain::invalid_name_character(name)))
 }

@@ -1,10 +1,10 @@
 //! Avatars and custom emoji.
 
-use chat::{Action, EmojiView, FaceAct, FileId, Rejection, RequestId, limits, plain};
+use chat::{Action, EmojiView, FileId, ImageAction, Rejection, RequestId, limits, plain};
 
-use super::{Account, Call, Caller, ServiceError, account::new_name};
+use super::{Account, Caller, RequestContext, ServiceError, account::new_name};
 
-impl Call {
+impl RequestContext {
     /// Sets the caller's avatar to one of their files, or removes it.
     ///
     /// # Errors
@@ -15,7 +15,7 @@ impl Call {
         request: RequestId,
         file: Option<FileId>,
     ) -> Result<Account, ServiceError> {
-        self.execute_avatar_action(caller, request, FaceAct::SetPicture { file }).await?;
+        self.execute_avatar_action(caller, request, ImageAction::SetPicture { file }).await?;
         self.me(caller)
     }
 
@@ -36,7 +36,7 @@ impl Call {
         (name, file): (&str, FileId),
     ) -> Result<EmojiView, ServiceError> {
         let name = new_name(bare(name))?;
-        let act = FaceAct::SetEmoji { name: name.clone(), file };
+        let act = ImageAction::SetEmoji { name: name.clone(), file };
         self.execute_avatar_action(caller, request, act).await?;
         let added = self.read_state(|state| state.emoji_named(&name));
         Ok(added.ok_or(Rejection::NoSuchEmoji)?)
@@ -53,14 +53,14 @@ impl Call {
         name: &str,
     ) -> Result<(), ServiceError> {
         let name = limits::name(bare(name)).map_err(|_no_name| Rejection::NoSuchEmoji)?;
-        self.execute_avatar_action(caller, request, FaceAct::RemoveEmoji { name }).await
+        self.execute_avatar_action(caller, request, ImageAction::RemoveEmoji { name }).await
     }
 
     async fn execute_avatar_action(
         &self,
         caller: Caller,
         request: RequestId,
-        act: FaceAct,
+        act: ImageAction,
     ) -> Result<(), ServiceError> {
         self.execute(caller, request, Action::Face(act)).await.map(drop)
     }

@@ -4,10 +4,10 @@ use bytes::Bytes;
 use chat::{Role, limits::ACCESS_LEVEL};
 use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking};
 
-use super::{Call, Caller, ReadError, Service, ServiceError};
+use super::{Caller, ReadError, RequestContext, Service, ServiceError};
 use crate::{
     backup::{Head, Writer},
-    errors::chain,
+    file_error::chain,
     fold::{BodyError, BodyReader, BodySelection},
 };
 
@@ -35,7 +35,7 @@ pub(crate) enum BackupFailed<E> {
     BodyReader(#[from] BodyError),
 }
 
-impl Call {
+impl RequestContext {
     /// Starts a backup that includes every write acknowledged so far. Owners only. A node runs one backup at a
     /// time, until it is dropped. Without files, attachments are shown as removed.
     ///

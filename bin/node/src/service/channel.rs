@@ -1,11 +1,13 @@
 //! Channels: creation, listing, membership and moderation.
 
 use chat::{
-    Action, ChannelPage, ChannelView, Keep, MemberPage, Rejection, RequestId, SetChannel, TeamAct,
-    limits, plain,
+    Action, ChannelPage, ChannelView, Keep, MemberPage, Rejection, RequestId, SetChannel,
+    TeamAction, limits, plain,
 };
 
-use super::{Call, Caller, ServiceError, account::new_name, context::page, team::known_user};
+use super::{
+    Caller, RequestContext, ServiceError, account::new_name, context::page, team::known_user,
+};
 
 /// Changes to a channel. `None` leaves a field unchanged.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -22,7 +24,7 @@ pub struct ChangeChannel {
     pub keep: Option<Keep>,
 }
 
-impl Call {
+impl RequestContext {
     /// Changes a channel atomically.
     ///
     /// # Errors
@@ -39,7 +41,7 @@ impl Call {
         let topic = topic.map(|topic| topic.trim_end_matches(['\r', '\n']).to_owned());
         let now = name.clone().unwrap_or_else(|| channel.clone());
         let change = SetChannel { channel, name, topic, archived, for_newcomers, keep };
-        self.execute_team_action(caller, request, TeamAct::SetChannel(change)).await?;
+        self.execute_team_action(caller, request, TeamAction::SetChannel(change)).await?;
         self.channel(caller, &now)
     }
 
@@ -54,7 +56,7 @@ impl Call {
         (channel, user): (&str, &str),
     ) -> Result<(), ServiceError> {
         let (channel, user) = (named(channel)?, known_user(user)?);
-        let act = TeamAct::RemoveMember { channel, user };
+        let act = TeamAction::RemoveMember { channel, user };
         self.execute_team_action(caller, request, act).await.map(drop)
     }
 
@@ -69,7 +71,7 @@ impl Call {
         (channel, user, runs): (&str, &str, bool),
     ) -> Result<(), ServiceError> {
         let (channel, user) = (named(channel)?, known_user(user)?);
-        let act = TeamAct::SetRunner { channel, user, runs };
+        let act = TeamAction::SetRunner { channel, user, runs };
         self.execute_team_action(caller, request, act).await.map(drop)
     }
 
@@ -129,7 +131,7 @@ impl Call {
         request: RequestId,
         channel: &str,
     ) -> Result<(), ServiceError> {
-        let act = TeamAct::DeleteChannel { channel: named(channel)? };
+        let act = TeamAction::DeleteChannel { channel: named(channel)? };
         self.execute_team_action(caller, request, act).await.map(drop)
     }
 

@@ -19,7 +19,7 @@ const NONE: u64 = u64::MAX;
 
 /// The context of one client request.
 #[derive(Clone, Debug)]
-pub struct Call {
+pub struct RequestContext {
     pub(super) service: Service,
     pub(super) deadline: Instant,
     /// The log index to report with the response, or [`NONE`] until it is known.
@@ -45,13 +45,13 @@ impl Service {
     /// Creates a request context. The client gets a response by `deadline`, even if it is that the outcome is
     /// unknown.
     #[must_use]
-    pub fn call(&self, deadline: Instant) -> Call {
+    pub fn call(&self, deadline: Instant) -> RequestContext {
         let shown = Arc::new(AtomicU64::new(NONE));
-        Call { service: self.clone(), deadline, shown, past: None }
+        RequestContext { service: self.clone(), deadline, shown, past: None }
     }
 }
 
-impl Call {
+impl RequestContext {
     /// Returns a copy of this context with another deadline.
     #[must_use]
     pub fn until(&self, deadline: Instant) -> Self {

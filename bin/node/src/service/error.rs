@@ -3,7 +3,7 @@
 use std::{fmt, time::Duration};
 
 use chat::Rejection;
-use replication::Refusal as ChangeRefusal;
+use replication::ProposeError as ChangeRefusal;
 
 use super::{ChangeError, ReadError, SubmitError};
 
@@ -207,7 +207,8 @@ fn of_change(refusal: ChangeRefusal) -> ServiceError {
             ServiceError::unavailable("busy", "too many commands are waiting to be committed")
         }
         ChangeRefusal::NoSpace => {
-            ServiceError::unavailable("disk_full", "the leader's disk is full")
+            // chatctl 0.2.0 chooses its hint by the words "disk has no room".
+            ServiceError::unavailable("disk_full", "the leader's disk has no room for writes")
         }
         ChangeRefusal::NoSuccessor => ServiceError::unavailable(
             "no_successor",

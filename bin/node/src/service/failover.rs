@@ -6,7 +6,7 @@ use chat::{RequestId, Role};
 use election::{Micros, NodeId};
 use replication::{Setting, Settings, Timing};
 
-use super::{Call, Caller, ChangeError, Kind, Service, ServiceError};
+use super::{Caller, ChangeError, Kind, RequestContext, Service, ServiceError};
 use crate::driver::fence::DrillRunning;
 
 impl Service {
@@ -40,7 +40,7 @@ impl Service {
     }
 }
 
-impl Call {
+impl RequestContext {
     /// Returns the cluster settings and the smallest allowed delay in milliseconds. Owners and admins only.
     ///
     /// # Errors
@@ -67,7 +67,7 @@ impl Call {
         let parts = &self.service.inner;
         let me = parts.me;
         if parts.core.borrow().config.member(node).is_none() {
-            return Err(ChangeError::Refused(replication::Refusal::NotMember).into());
+            return Err(ChangeError::Refused(replication::ProposeError::NotMember).into());
         }
         if node == me {
             let message = format!("node {me} cannot fence itself");

@@ -3,16 +3,17 @@
 use std::{ops::Range, sync::Arc, vec};
 
 use chat::{
-    AccountId, Action, Answer, Body, Command, FileAct, FileId, FileSource, FileUsage, FileView,
-    LargeFile, NewFile, Picture, Place, Rejection, RequestId, SetFileLimits, State, UploadView,
+    AccountId, Action, Body, Command, CommandResponse, FileAction, FileId, FileSource, FileUsage,
+    FileView, LargeFile, NewFile, Picture, Place, Rejection, RequestId, SetFileLimits, State,
+    UploadView,
     limits::{self, PIECE_BYTES_MAX},
 };
 
 use super::{
-    Call, Caller, ServiceError,
-    budget::Share,
+    Caller, RequestContext, ServiceError,
     context::{command_of, page, unexpected_result},
     error::Kind,
+    rate_limit::KeyPermit,
     upload::piece_of,
 };
 
@@ -21,7 +22,7 @@ const READ_PIECES: usize = 4;
 
 /// A file and its upload progress.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct FileStanding {
+pub struct FileProgress {
     /// The file's metadata.
     pub about: FileView,
     /// The number of bytes received.
@@ -31,7 +32,7 @@ pub struct FileStanding {
 /// A download in progress.
 #[derive(Debug)]
 pub struct Download {
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     file: FileId,
     /// The log indexes of the remaining chunks.
@@ -39,10 +40,10 @@ pub struct Download {
     /// Bytes to skip in the next chunk. `left` counts the bytes to send after that.
     skip: usize,
     left: u64,
-    _slot: Share<AccountId>,
+    _slot: KeyPermit<AccountId>,
 }
 
-impl Call {
+impl RequestContext {
     /// Creates a file whose content follows through [`upload`](Self::upload). A retry with the same request id
     /// returns the same file.
     ///
@@ -53,14 +54,14 @@ impl Call {
         caller: Caller,
         request: RequestId,
         about: NewFile,
-    ) -> Result<FileStanding, ServiceError> {
+    ) -> Result<FileProgress, ServiceError> {
         limits::file(&about)?;
         let bytes = about.bytes;
         self.read_untracked(|state| state.may_begin_file(caller.account, request))?;
         self.check_disks(bytes)?;
-        let begun = self.execute(caller, request, Action::File(FileAct::Begin(about))).await;
+        let begun = self.execute(caller, request, Action::File(FileAction::Begin(about))).await;
         let accepted = begun.map_err(|refusal| self.with_size_limit(refusal, bytes))?;
-        let Answer::FileBegun { file } = accepted.answer else {
+        let CommandResponse::FileBegun { file } = accepted.answer else {
             return Err(unexpected_result(&accepted));
         };
         self.file(caller, file)
@@ -93,9 +94,9 @@ impl Call {
     ///
     /// # Errors
     /// It does not exist or is not visible to the caller.
-    pub fn file(&self, caller: Caller, file: FileId) -> Result<FileStanding, ServiceError> {
+    pub fn file(&self, caller: Caller, file: FileId) -> Result<FileProgress, ServiceError> {
         let FileSource { view, received, .. } = self.source(caller, file)?;
-        Ok(FileStanding { about: view, received })
+        Ok(FileProgress { about: view, received })
     }
 
     /// Looks up a file under the current permissions. A point-in-time read also requires that the caller could read
@@ -143,7 +144,7 @@ impl Call {
         if !is_missing || self.service.inner.core.borrow().level < limits::ACCESS_LEVEL {
             return Ok(());
         }
-        let action = Action::File(FileAct::SetMetadata { file, metadata });
+        let action = Action::File(FileAction::SetMetadata { file, metadata });
         self.execute(caller, self.service.request_id()?, action).await.map(drop)
     }
 
@@ -231,7 +232,7 @@ impl Call {
         request: RequestId,
         file: FileId,
     ) -> Result<(), ServiceError> {
-        self.submit(&command_of(caller, request, Action::File(FileAct::Drop { file })))
+        self.submit(&command_of(caller, request, Action::File(FileAction::Drop { file })))
             .await
             .map(drop)
     }
@@ -262,7 +263,7 @@ impl Call {
         request: RequestId,
         change: SetFileLimits,
     ) -> Result<(), ServiceError> {
-        self.execute(caller, request, Action::File(FileAct::SetLimits(change))).await.map(drop)
+        self.execute(caller, request, Action::File(FileAction::SetLimits(change))).await.map(drop)
     }
 
     /// Reads the file chunk in entry `index`.

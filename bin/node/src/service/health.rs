@@ -4,9 +4,9 @@ use std::sync::{MutexGuard, PoisonError};
 
 use election::Index;
 
-use super::{Call, Parts, Service, ServiceError, error::Kind};
+use super::{Parts, RequestContext, Service, ServiceError, error::Kind};
 use crate::{
-    driver::damage,
+    driver::corruption,
     peers::{ClusterView, certificate::PublicCertificate},
 };
 
@@ -64,14 +64,14 @@ impl Service {
 
     /// Whether the node knows a leader, has caught up since startup, and has applied an entry of the leader's term.
     fn is_ready(&self) -> bool {
-        let (commit, term, led, goal) = {
+        let (commit, term, led, ready_index) = {
             let core = self.inner.core.borrow();
-            (core.commit, core.term, core.leader.is_some(), core.goal)
+            (core.commit, core.term, core.leader.is_some(), core.ready_index)
         };
         let applied = self.inner.fold.applied();
         led && commit > Index(0)
             && applied >= commit.0
-            && goal.is_some_and(|goal| applied >= goal.0)
+            && ready_index.is_some_and(|ready_index| applied >= ready_index.0)
             && self.inner.store.reader.term_of(commit.0) == Some(term.0)
             && !*self.inner.draining.borrow()
             && !self.inner.history.is_transferring()
@@ -80,7 +80,7 @@ impl Service {
 
     /// Returns the reason for not being ready while part of the log is unreadable.
     fn repairs(&self) -> Option<String> {
-        let entries = damage::count(&self.inner.store.reader.faulty());
+        let entries = corruption::count(&self.inner.store.reader.faulty());
         let plural = if entries == 1 { "y" } else { "ies" };
         (entries > 0).then(|| {
             format!("repairing: fetching {entries} unreadable log entr{plural} from other nodes")
@@ -111,7 +111,7 @@ impl Service {
     }
 }
 
-impl Call {
+impl RequestContext {
     /// Returns this node's state hash as of `index`, for comparing nodes at the same index.
     ///
     /// # Errors

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use chat::Role;
 use election::NodeId;
-use replication::{Change, Outcome, Refusal as ChangeRefusal, Setting, Settings};
+use replication::{Change, Outcome, ProposeError as ChangeRefusal, Setting, Settings};
 use tokio::{
     sync::{mpsc::error::TrySendError, oneshot},
     time::{Instant, timeout_at},
 };
 
-use super::{Call, Caller, RETRY_PAUSE, Service, ServiceError};
+use super::{Caller, RETRY_PAUSE, RequestContext, Service, ServiceError};
 use crate::driver::Request;
 
 /// No attempt starts with less time left than this, because its outcome would be unknown.
@@ -127,7 +127,7 @@ impl Service {
     }
 }
 
-impl Call {
+impl RequestContext {
     /// Changes the cluster and returns an index at which the change is in effect. Owners and admins only. Changes
     /// are idempotent, so retry after an unknown outcome.
     ///

@@ -3,13 +3,13 @@
 use std::future::Future;
 
 use chat::{
-    Accepted, AccountId, Action, Answer, Command, ConversationId, FileAct, FileId, MessageId,
-    MessageView, Posted, Posting, Rejection, RequestId, State, TalkAct, Target, Window, limits,
-    plain,
+    Accepted, AccountId, Action, Command, CommandResponse, ConversationId, FileAction, FileId,
+    MessageAction, MessageId, MessageView, Posted, Posting, Rejection, RequestId, State, Target,
+    Window, limits, plain,
 };
 
 use super::{
-    Call, Caller, ServiceError,
+    Caller, RequestContext, ServiceError,
     channel::named,
     context::{command_of, page, unexpected_result},
     mention::{self, Mentioned},
@@ -104,7 +104,7 @@ impl Draft {
     }
 }
 
-impl Call {
+impl RequestContext {
     /// Sends a message. It is queued before this returns, so later messages are ordered after it.
     ///
     /// # Errors
@@ -141,20 +141,20 @@ impl Call {
     /// Adds the attachments and, once every node supports them, the resolved mentions.
     fn resolve_mentions(&self, send: Action, files: &[FileId]) -> Action {
         let Action::Send { to, text, reply_to, after_request } = send else { return send };
-        if files.is_empty() && self.service.inner.core.borrow().level < limits::TALK_LEVEL {
+        if files.is_empty() && self.service.inner.core.borrow().level < limits::THREADS_LEVEL {
             return Action::Send { to, text, reply_to, after_request };
         }
         let words = mention::words(&text);
-        let find = |state: &State| mention::found(&words, |name| state.living_account(name));
+        let find = |state: &State| mention::found(&words, |name| state.undeleted_account(name));
         let found = if words.is_empty() { Mentioned::default() } else { self.read_untracked(find) };
         let Mentioned { people: mentions, everyone } = found;
         let posting = Posting { to, text, reply_to, after_request, mentions, everyone };
         if files.is_empty() {
-            Action::Talk(TalkAct::Post(posting))
+            Action::Talk(MessageAction::Post(posting))
         } else {
             // One over the limit is enough to be rejected.
             let files = files.iter().take(limits::FILES_PER_MESSAGE_MAX + 1).copied().collect();
-            Action::File(FileAct::Post { posting, files })
+            Action::File(FileAction::Post { posting, files })
         }
     }
 
@@ -165,7 +165,7 @@ impl Call {
         accepted: Result<Accepted, ServiceError>,
     ) -> Result<Sent, ServiceError> {
         let accepted = accepted.map_err(|refusal| explained(refusal, command.text()))?;
-        let Answer::Sent { conversation, seq, id, time_us } = accepted.answer else {
+        let CommandResponse::Sent { conversation, seq, id, time_us } = accepted.answer else {
             return Err(unexpected_result(&accepted));
         };
         // On a retry the message may be at another log index, and may have been edited or deleted.
@@ -225,9 +225,9 @@ impl Call {
         action: Action,
     ) -> Result<MessageView, ServiceError> {
         let accepted = self.execute(caller, request, action).await?;
-        let (Answer::Edited { conversation, seq, .. }
-        | Answer::Deleted { conversation, seq, .. }
-        | Answer::Changed { conversation, seq, .. }) = accepted.answer
+        let (CommandResponse::Edited { conversation, seq, .. }
+        | CommandResponse::Deleted { conversation, seq, .. }
+        | CommandResponse::Changed { conversation, seq, .. }) = accepted.answer
         else {
             return Err(unexpected_result(&accepted));
         };
@@ -375,8 +375,8 @@ fn deleted_message(
     let (
         author,
         Action::Send { to, .. }
-        | Action::Talk(TalkAct::Post(Posting { to, .. }))
-        | Action::File(FileAct::Post { posting: Posting { to, .. }, .. }),
+        | Action::Talk(MessageAction::Post(Posting { to, .. }))
+        | Action::File(FileAction::Post { posting: Posting { to, .. }, .. }),
     ) = command.body().act()?
     else {
         return None;

@@ -1,10 +1,12 @@
 //! Actions on messages: reactions, pins, saved messages and marking as unread.
 
-use chat::{Action, MessageId, MessageView, Rejection, RequestId, TalkAct, Target, limits, plain};
+use chat::{
+    Action, MessageAction, MessageId, MessageView, Rejection, RequestId, Target, limits, plain,
+};
 
-use super::{Call, Caller, ServiceError, context::page};
+use super::{Caller, RequestContext, ServiceError, context::page};
 
-impl Call {
+impl RequestContext {
     /// Pins or unpins a message and returns it. Idempotent.
     ///
     /// # Errors
@@ -15,7 +17,7 @@ impl Call {
         request: RequestId,
         (message, pinned): (MessageId, bool),
     ) -> Result<MessageView, ServiceError> {
-        self.change(caller, request, Action::Talk(TalkAct::Pin { message, pinned })).await
+        self.change(caller, request, Action::Talk(MessageAction::Pin { message, pinned })).await
     }
 
     /// Lists a conversation's pinned messages by ascending `seq`.
@@ -41,7 +43,7 @@ impl Call {
         request: RequestId,
         (message, saved): (MessageId, bool),
     ) -> Result<(), ServiceError> {
-        self.execute(caller, request, Action::Talk(TalkAct::Save { message, saved }))
+        self.execute(caller, request, Action::Talk(MessageAction::Save { message, saved }))
             .await
             .map(drop)
     }
@@ -72,7 +74,9 @@ impl Call {
         request: RequestId,
         message: MessageId,
     ) -> Result<(), ServiceError> {
-        self.execute(caller, request, Action::Talk(TalkAct::Unread { message })).await.map(drop)
+        self.execute(caller, request, Action::Talk(MessageAction::Unread { message }))
+            .await
+            .map(drop)
     }
 
     /// Adds or removes a reaction and returns the message. Idempotent.
@@ -87,10 +91,10 @@ impl Call {
     ) -> Result<MessageView, ServiceError> {
         let emoji = plain::word(emoji).to_owned();
         limits::reaction(&emoji)?;
-        if !plain::emoji(&emoji) && limits::team_emoji(&emoji).is_none() {
+        if !plain::emoji(&emoji) && limits::custom_emoji_name(&emoji).is_none() {
             return Err(Rejection::EmojiInvalid.into());
         }
-        let act = TalkAct::React { message, emoji, given };
+        let act = MessageAction::React { message, emoji, given };
         self.change(caller, request, Action::Talk(act)).await
     }
 }

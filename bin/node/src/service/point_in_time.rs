@@ -2,10 +2,10 @@
 
 use std::{borrow::Cow, sync::Arc};
 
-use chat::{AccountId, MessageId, Posted, Rejection, State, Walk, Wanted};
+use chat::{AccountId, MessageFilter, MessageId, MessageScan, Posted, Rejection, State};
 use tokio::time::timeout_at;
 
-use super::{Call, ReadError, Service, shares::FairGuard};
+use super::{ReadError, RequestContext, Service, shares::FairGuard};
 use crate::{
     fold::fold_into,
     history::{Start, StateError, Store},
@@ -22,7 +22,7 @@ pub(super) struct EarlierState {
 /// Bytes of entries read from the log at once.
 const READ_BYTES: usize = 1 << 20;
 
-impl Call {
+impl RequestContext {
     /// Returns this context with the state as of `index`, restricted to what `reader` may still see. Fails if both
     /// checkpoints are newer, if the lock or the index is not reached in time, or if the log is unreadable.
     pub(super) async fn at(&self, reader: AccountId, index: u64) -> Result<Self, ReadError> {
@@ -68,9 +68,9 @@ impl Call {
     pub(super) fn scan(
         &self,
         reader: AccountId,
-        wanted: &Wanted,
+        wanted: &MessageFilter,
         before: Option<MessageId>,
-    ) -> Result<Walk, Rejection> {
+    ) -> Result<MessageScan, Rejection> {
         let walk = self.read_state(|state| state.walk(reader, wanted, before))?;
         let Some(past) = &self.past else { return Ok(walk) };
         Ok(self.service.inner.fold.state().refreshed(walk, reader, past.state.applied()))

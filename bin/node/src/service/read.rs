@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
 
 use chat::Command;
 use futures_util::FutureExt as _;
-use replication::Room;
+use replication::DiskSpace;
 use tokio::{
     sync::oneshot,
     task::spawn_blocking,
@@ -12,7 +12,7 @@ use tokio::{
 };
 
 use super::{RETRY_PAUSE, Service};
-use crate::{driver::Request, errors::chain, fold::bodies_at};
+use crate::{driver::Request, file_error::chain, fold::bodies_at};
 
 /// Time allowed for in-flight entries to reach a node whose disk is full.
 const IN_FLIGHT_GRACE: Duration = Duration::from_millis(100);
@@ -97,7 +97,7 @@ impl Service {
         sleep(IN_FLIGHT_GRACE).await;
         let lacks = || self.inner.store.reader.bounds().1 < index;
         let mut core = self.inner.core.clone();
-        if core.wait_for(|core| core.room == Room::None && lacks()).await.is_err() {
+        if core.wait_for(|core| core.disk_space == DiskSpace::None && lacks()).await.is_err() {
             // The node is going down.
             pending::<()>().await;
         }

@@ -8,22 +8,22 @@
 
 use std::{collections::VecDeque, io, path::PathBuf, sync::Arc};
 
-use chat::{MessageId, MessageView, Passed, Walk};
-use replication::Room;
+use chat::{MessageId, MessageScan, MessageView, ScannedMessage};
+use replication::DiskSpace;
 use tokio::{
     task::spawn_blocking,
     time::{Instant, timeout_at},
 };
 
 use super::{
-    Call, Caller, ReadError, Service, ServiceError,
-    budget::Places,
+    Caller, ReadError, RequestContext, Service, ServiceError,
     context::page,
     error::Kind,
+    rate_limit::ConcurrencyLimit,
     shares::{FairGuard, FairLock},
 };
 use crate::{
-    errors::chain,
+    file_error::chain,
     fold::bodies_at,
     history::{History, Store},
     search::{CandidateFilter, Filters, IndexThread, Query, QueryError, Sources, Words, excerpt},
@@ -63,7 +63,7 @@ pub struct Search {
 
 /// A search result.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Found {
+pub struct SearchHit {
     /// The message as its reader sees it.
     pub message: MessageView,
     /// An excerpt, as strings that alternate between context and match.
@@ -73,14 +73,14 @@ pub struct Found {
 /// Concurrency limits for searches.
 #[derive(Debug)]
 pub(super) struct Searches {
-    queue: Places,
+    queue: ConcurrencyLimit,
     /// Only one search reads at a time, which leaves a two-core machine one core for other requests.
     turns: FairLock,
 }
 
 impl Searches {
     pub(super) fn new() -> Self {
-        Self { queue: Places::new(WAITING_MAX), turns: FairLock::default() }
+        Self { queue: ConcurrencyLimit::new(WAITING_MAX), turns: FairLock::default() }
     }
 }
 
@@ -109,16 +109,16 @@ impl Search {
 /// The state of a running search.
 #[derive(Debug)]
 struct SearchCursor {
-    walk: Walk,
+    walk: MessageScan,
     words: Words,
     hints: CandidateFilter,
     limit: usize,
     /// Entries of the next step.
     entries: u64,
     /// Candidate messages whose bodies have yet to be read, newest first.
-    ahead: VecDeque<Passed>,
+    ahead: VecDeque<ScannedMessage>,
     texts: usize,
-    found: Vec<Passed>,
+    found: Vec<ScannedMessage>,
     store: Store,
     history: History,
 }
@@ -137,7 +137,7 @@ impl SearchCursor {
             self.ahead = passed.into();
         }
         let count = self.ahead.len().min(self.texts);
-        let next: Vec<Passed> = self.ahead.drain(..count).collect();
+        let next: Vec<ScannedMessage> = self.ahead.drain(..count).collect();
         self.texts = TEXTS_MAX.min(self.texts * 4);
         let has_words = self.with_words(&next)?;
         let remaining = self.limit - self.found.len();
@@ -147,7 +147,7 @@ impl SearchCursor {
     }
 
     /// Returns the indexes of the bodies that contain all words, ascending.
-    fn with_words(&self, passed: &[Passed]) -> Result<Vec<u64>, ReadError> {
+    fn with_words(&self, passed: &[ScannedMessage]) -> Result<Vec<u64>, ReadError> {
         let mut indexes: Vec<u64> = passed.iter().map(|passed| passed.body).collect();
         if self.words.is_empty() {
             indexes.sort_unstable();
@@ -187,16 +187,19 @@ impl Service {
             log,
             fold: Arc::clone(&self.inner.fold),
             store: self.inner.store.clone(),
-            has_space: Box::new(move || core.borrow().room == Room::Enough),
+            has_space: Box::new(move || core.borrow().disk_space == DiskSpace::Enough),
             is_ready: Box::new(move || {
-                status.borrow().goal.is_some_and(|goal| fold.applied() >= goal.0)
+                status
+                    .borrow()
+                    .ready_index
+                    .is_some_and(|ready_index| fold.applied() >= ready_index.0)
             }),
         };
         IndexThread::start(sources, self.shared.index.clone())
     }
 }
 
-impl Call {
+impl RequestContext {
     /// Returns matching messages, newest first, and the cursor of the next page. A page may be short or empty even
     /// if more follow.
     ///
@@ -207,7 +210,7 @@ impl Call {
         &self,
         caller: Caller,
         asked: &Search,
-    ) -> Result<(Vec<Found>, Option<MessageId>), ServiceError> {
+    ) -> Result<(Vec<SearchHit>, Option<MessageId>), ServiceError> {
         let limit = page(asked.limit)?;
         let Query { words, wanted } = asked.query()?;
         let _slot = self.service.search_slot(caller)?;
@@ -252,7 +255,7 @@ impl Call {
         let hint = "narrow the search to one conversation (`in:`) or a shorter period (`after:`)";
         turn.ok_or_else(|| ServiceError {
             hint: hint.to_owned(),
-            ..ServiceError::unavailable("too_slow", "the search timed out")
+            ..ServiceError::unavailable("too_slow", "the search took too long")
         })
     }
 
@@ -262,16 +265,19 @@ impl Call {
         &self,
         caller: Caller,
         words: &Words,
-        found: &[Passed],
-    ) -> Result<Vec<Found>, ServiceError> {
+        found: &[ScannedMessage],
+    ) -> Result<Vec<SearchHit>, ServiceError> {
         let places: Vec<_> = self.read_untracked(|state| {
-            found.iter().filter_map(|passed| state.place_of(caller.account, passed)).collect()
+            found
+                .iter()
+                .filter_map(|passed| state.scanned_message(caller.account, passed))
+                .collect()
         });
         let messages = self.messages(caller.account, &places).await?;
         let found = messages.into_iter().filter_map(|message| {
             let text = &message.content.as_ref()?.text;
-            let text = chat::plain::without_mark(text.clone());
-            words.are_in(&text).then(|| Found { excerpt: excerpt(words, &text), message })
+            let text = chat::plain::strip_bom(text.clone());
+            words.are_in(&text).then(|| SearchHit { excerpt: excerpt(words, &text), message })
         });
         Ok(found.collect())
     }

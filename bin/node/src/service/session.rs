@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use chat::{
-    AccountId, Action, Rejection, RequestId, Role, SessionId, TeamAct, TokenHash,
+    AccountId, Action, Rejection, RequestId, Role, SessionId, TeamAction, TokenHash,
     limits::{DAY_US, SESSION_LIFETIME_US, TEAM_LEVEL},
 };
 use futures_util::FutureExt as _;
 
-use super::{Call, Service, ServiceError, context::command_of};
+use super::{RequestContext, Service, ServiceError, context::command_of};
 use crate::genesis::token_hash;
 
 const TOKEN_BYTES: usize = 32;
@@ -33,7 +33,7 @@ impl Service {
     }
 }
 
-impl Call {
+impl RequestContext {
     /// Authenticates a token. An unknown token is looked up again after this node has caught up.
     ///
     /// # Errors
@@ -72,7 +72,7 @@ impl Call {
         ) else {
             return;
         };
-        let kept = self.submit(&command_of(caller, request, Action::Team(TeamAct::KeepSession)));
+        let kept = self.submit(&command_of(caller, request, Action::Team(TeamAction::KeepSession)));
         tokio::spawn(
             async move {
                 if let Err(refusal) = kept.await {

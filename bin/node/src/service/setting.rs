@@ -1,8 +1,8 @@
 //! Team settings: the registration policy, the erasure period for deleted messages, and retention.
 
-use chat::{Action, Keep, Registration, RequestId, Role, Setting, TeamAct, limits::SECOND_US};
+use chat::{Action, Keep, Registration, RequestId, Role, Setting, TeamAction, limits::SECOND_US};
 
-use super::{Call, Caller, ServiceError, SubmitError, error::Kind};
+use super::{Caller, RequestContext, ServiceError, SubmitError, error::Kind};
 
 /// Warning for open registration on an address that strangers can reach.
 const OPEN_TO_ALL: &str = "anyone who can reach this address can register and read all public channels: use `registration invite` to \
@@ -32,7 +32,7 @@ pub struct ChangeSettings {
     pub keep: Option<Keep>,
 }
 
-impl Call {
+impl RequestContext {
     /// The settings, for owners and admins.
     ///
     /// # Errors
@@ -63,7 +63,7 @@ impl Call {
             Keep::For { within_us } => Setting::KeepFor { within_us },
             Keep::Forever | Keep::AsAll => Setting::KeepForever,
         });
-        let later = retain.into_iter().map(|setting| Action::Team(TeamAct::Set(setting)));
+        let later = retain.into_iter().map(|setting| Action::Team(TeamAction::Set(setting)));
         for (number, action) in (0..).zip(erase.into_iter().chain(later).chain(register)) {
             let done = self.execute(caller, sibling(request, number)?, action).await;
             done.map_err(|refusal| {

@@ -14,8 +14,8 @@ use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
 use super::{
     Caller, Kind, Service, ServiceError,
-    budget::{Share, Shares},
-    throttle::neighbourhood,
+    login_throttle::address_key,
+    rate_limit::{KeyPermit, PerKeyLimit},
 };
 use crate::config::{Limits, size};
 
@@ -29,23 +29,23 @@ pub(crate) const DOWNLOADS_PER_ACCOUNT_MAX: usize = 256;
 pub(super) struct AccountShares {
     accounts: InFlightLimit<AccountId>,
     addresses: InFlightLimit<IpAddr>,
-    websockets: Shares<AccountId>,
-    searches: Shares<AccountId>,
-    downloads: Shares<AccountId>,
+    websockets: PerKeyLimit<AccountId>,
+    searches: PerKeyLimit<AccountId>,
+    downloads: PerKeyLimit<AccountId>,
 }
 
 /// Limits the number and size of each key's in-flight requests.
 #[derive(Debug)]
 struct InFlightLimit<K: Ord> {
-    requests: Shares<K>,
-    bytes: Shares<K>,
+    requests: PerKeyLimit<K>,
+    bytes: PerKeyLimit<K>,
 }
 
 /// A request's charge against its client's share. Dropping it releases the charge.
 #[derive(Debug)]
 pub(crate) enum InFlight {
-    Account { _held: [Share<AccountId>; 2] },
-    Address { _held: [Share<IpAddr>; 2] },
+    Account { _held: [KeyPermit<AccountId>; 2] },
+    Address { _held: [KeyPermit<IpAddr>; 2] },
 }
 
 impl AccountShares {
@@ -56,19 +56,19 @@ impl AccountShares {
         Self {
             accounts: InFlightLimit::new((queue / 2).max(pipeline), bytes / 2),
             addresses: InFlightLimit::new((queue / 4).max(pipeline / 2), bytes / 4),
-            websockets: Shares::new(size(limits.websockets).div_ceil(3)),
-            searches: Shares::new(SEARCHES_PER_ACCOUNT_MAX),
-            downloads: Shares::new(DOWNLOADS_PER_ACCOUNT_MAX),
+            websockets: PerKeyLimit::new(size(limits.websockets).div_ceil(3)),
+            searches: PerKeyLimit::new(SEARCHES_PER_ACCOUNT_MAX),
+            downloads: PerKeyLimit::new(DOWNLOADS_PER_ACCOUNT_MAX),
         }
     }
 }
 
 impl<K: Ord + Copy> InFlightLimit<K> {
     fn new(requests: usize, bytes: usize) -> Self {
-        Self { requests: Shares::new(requests), bytes: Shares::new(bytes) }
+        Self { requests: PerKeyLimit::new(requests), bytes: PerKeyLimit::new(bytes) }
     }
 
-    fn take(&self, key: K, bytes: usize, client: &str) -> Result<[Share<K>; 2], ServiceError> {
+    fn take(&self, key: K, bytes: usize, client: &str) -> Result<[KeyPermit<K>; 2], ServiceError> {
         let request = self.requests.take(key).ok_or_else(|| {
             exceeded(client, &format!("{} unanswered requests", self.requests.limit()))
         })?;
@@ -95,7 +95,7 @@ impl Service {
             return self.charge_account(account, bytes);
         }
         let addresses = &self.shared.shares.addresses;
-        let held = addresses.take(neighbourhood(from), bytes, "an address without a session")?;
+        let held = addresses.take(address_key(from), bytes, "an address without a session")?;
         Ok(InFlight::Address { _held: held })
     }
 
@@ -109,15 +109,21 @@ impl Service {
         Ok(InFlight::Account { _held: held })
     }
 
-    pub(crate) fn websocket_slot(&self, caller: Caller) -> Result<Share<AccountId>, ServiceError> {
+    pub(crate) fn websocket_slot(
+        &self,
+        caller: Caller,
+    ) -> Result<KeyPermit<AccountId>, ServiceError> {
         slot(&self.shared.shares.websockets, caller, "open WebSockets")
     }
 
-    pub(super) fn search_slot(&self, caller: Caller) -> Result<Share<AccountId>, ServiceError> {
+    pub(super) fn search_slot(&self, caller: Caller) -> Result<KeyPermit<AccountId>, ServiceError> {
         slot(&self.shared.shares.searches, caller, "parallel searches")
     }
 
-    pub(super) fn download_slot(&self, caller: Caller) -> Result<Share<AccountId>, ServiceError> {
+    pub(super) fn download_slot(
+        &self,
+        caller: Caller,
+    ) -> Result<KeyPermit<AccountId>, ServiceError> {
         slot(&self.shared.shares.downloads, caller, "parallel downloads")
     }
 }
@@ -125,10 +131,10 @@ impl Service {
 const ACCOUNT: &str = "an account";
 
 fn slot(
-    shares: &Shares<AccountId>,
+    shares: &PerKeyLimit<AccountId>,
     caller: Caller,
     resource: &str,
-) -> Result<Share<AccountId>, ServiceError> {
+) -> Result<KeyPermit<AccountId>, ServiceError> {
     let share = shares.take(caller.account);
     share.ok_or_else(|| exceeded(ACCOUNT, &format!("{} {resource}", shares.limit())))
 }

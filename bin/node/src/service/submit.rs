@@ -4,7 +4,7 @@ use std::{future::Future, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use chat::Command;
-use replication::Refusal;
+use replication::ProposeError;
 use tokio::{
     sync::{mpsc::error::TrySendError, oneshot, watch},
     time::{Instant, timeout, timeout_at},
@@ -13,7 +13,7 @@ use tokio::{
 use super::{RETRY_PAUSE, Service};
 use crate::{
     driver::Request,
-    fold::{Refused, Submitted},
+    fold::{SubmitFailure, Submitted},
     peers::CoreStatus,
 };
 
@@ -32,8 +32,8 @@ pub(crate) enum SubmitError {
     /// Nothing was done: too many commands are uncommitted.
     #[error("too many commands are waiting to be committed")]
     Busy,
-    /// Nothing was done: the leader's disk is full.
-    #[error("the leader's disk is full")]
+    /// Nothing was done: the leader's disk has no room for writes.
+    #[error("the leader's disk has no room for writes")]
     NoSpace,
     /// Nothing was done: a sole voter cannot satisfy `min_copies`.
     #[error(
@@ -62,7 +62,7 @@ enum Attempt {
 struct QueuedProposal {
     /// Signals status changes since the command was queued.
     core: watch::Receiver<CoreStatus>,
-    receiver: Result<oneshot::Receiver<Result<Submitted, Refused>>, Attempt>,
+    receiver: Result<oneshot::Receiver<Result<Submitted, SubmitFailure>>, Attempt>,
 }
 
 impl Service {
@@ -139,7 +139,7 @@ impl Service {
 }
 
 async fn outcome(
-    receiver: Result<oneshot::Receiver<Result<Submitted, Refused>>, Attempt>,
+    receiver: Result<oneshot::Receiver<Result<Submitted, SubmitFailure>>, Attempt>,
 ) -> Attempt {
     let answered = match receiver {
         Ok(answered) => answered,
@@ -147,30 +147,32 @@ async fn outcome(
     };
     match answered.await {
         Ok(Ok(submitted)) => Attempt::Done(submitted),
-        Ok(Err(Refused::NotAccepted(refusal))) => on_refusal(refusal),
+        Ok(Err(SubmitFailure::NotAccepted(refusal))) => on_refusal(refusal),
         // The driver dropped the proposal, perhaps because the node is shutting down.
-        Ok(Err(Refused::Unknown)) | Err(_) => {
+        Ok(Err(SubmitFailure::Unknown)) | Err(_) => {
             Attempt::Retry { unknown: true, error: SubmitError::OutcomeUnknown }
         }
     }
 }
 
-fn on_refusal(refusal: Refusal) -> Attempt {
+fn on_refusal(refusal: ProposeError) -> Attempt {
     let error = match refusal {
-        Refusal::TooLarge => return Attempt::Final(SubmitError::TooLarge),
+        ProposeError::TooLarge => return Attempt::Final(SubmitError::TooLarge),
         // Space will not be freed while a client waits.
-        Refusal::NoSpace => return Attempt::Final(SubmitError::NoSpace),
-        Refusal::NoQuorum => return Attempt::Final(SubmitError::TooFewCopies),
-        Refusal::NoLeader | Refusal::Draining | Refusal::NoSuccessor => SubmitError::Unavailable,
-        Refusal::Busy => SubmitError::Busy,
+        ProposeError::NoSpace => return Attempt::Final(SubmitError::NoSpace),
+        ProposeError::NoQuorum => return Attempt::Final(SubmitError::TooFewCopies),
+        ProposeError::NoLeader | ProposeError::Draining | ProposeError::NoSuccessor => {
+            SubmitError::Unavailable
+        }
+        ProposeError::Busy => SubmitError::Busy,
         // These apply only to configuration changes, which are not submitted here.
-        Refusal::ConfigPending
-        | Refusal::AlreadyMember
-        | Refusal::NotMember
-        | Refusal::LastVoter
-        | Refusal::Full
-        | Refusal::WouldSplit
-        | Refusal::NotUnderstood => SubmitError::Unavailable,
+        ProposeError::ConfigPending
+        | ProposeError::AlreadyMember
+        | ProposeError::NotMember
+        | ProposeError::LastVoter
+        | ProposeError::Full
+        | ProposeError::WouldSplit
+        | ProposeError::NotUnderstood => SubmitError::Unavailable,
     };
     Attempt::Retry { unknown: false, error }
 }

@@ -4,13 +4,13 @@
 use std::{collections::BTreeMap, fmt, net::IpAddr};
 
 use chat::{
-    AccountView, Answer, AuditView, Body, ChannelView, Command, InviteId, InviteView, MessageId,
-    MessageView, Rejection, RequestId, Role, SetProfile, Status, TeamAct, Usage, limits,
-    limits::SECOND_US, plain,
+    AccountView, AuditView, Body, ChannelView, Command, CommandResponse, InviteId, InviteView,
+    MessageId, MessageView, Rejection, RequestId, Role, SetProfile, Status, TeamAction, Usage,
+    limits, limits::SECOND_US, plain,
 };
 
 use super::{
-    Call, Caller, Opened, ServiceError,
+    Caller, NewSession, RequestContext, ServiceError,
     account::Account,
     channel::named,
     context::{page, unexpected_result},
@@ -61,7 +61,7 @@ pub struct ChangeUser {
     pub suspended: Option<bool>,
 }
 
-impl Call {
+impl RequestContext {
     /// Creates an invite. Owners and admins only.
     ///
     /// # Errors
@@ -76,14 +76,14 @@ impl Call {
         let channels = asked.channels.iter().map(|name| named(name));
         let channels = channels.collect::<Result<Vec<_>, _>>()?;
         let (token, token_hash) = fresh_token()?;
-        let act = TeamAct::MakeInvite {
+        let act = TeamAction::MakeInvite {
             token_hash,
             uses: asked.uses.unwrap_or(1),
             lifetime_us: lifetime_s.saturating_mul(SECOND_US),
             channels,
         };
         let accepted = self.execute_team_action(caller, request, act).await?;
-        let Answer::InviteMade { invite, expires_us } = accepted.answer else {
+        let CommandResponse::InviteMade { invite, expires_us } = accepted.answer else {
             return Err(unexpected_result(&accepted));
         };
         let made = self.read_state(|state| state.invites(caller.account, 0))?;
@@ -113,7 +113,9 @@ impl Call {
         request: RequestId,
         invite: InviteId,
     ) -> Result<(), ServiceError> {
-        self.execute_team_action(caller, request, TeamAct::RevokeInvite { invite }).await.map(drop)
+        self.execute_team_action(caller, request, TeamAction::RevokeInvite { invite })
+            .await
+            .map(drop)
     }
 
     /// Changes an account's role, or suspends or unsuspends it.
@@ -127,8 +129,8 @@ impl Call {
         (name, change): (&str, ChangeUser),
     ) -> Result<AccountView, ServiceError> {
         let user = known_user(name)?;
-        let role = change.role.map(|role| TeamAct::SetRole { user: user.clone(), role });
-        let suspend = |suspended| TeamAct::Suspend { user: user.clone(), suspended };
+        let role = change.role.map(|role| TeamAction::SetRole { user: user.clone(), role });
+        let suspend = |suspended| TeamAction::Suspend { user: user.clone(), suspended };
         let acts = role.into_iter().chain(change.suspended.map(suspend));
         let mut is_asked = false;
         for (act, request) in acts.zip([request, sibling(request, 1)?]) {
@@ -154,9 +156,9 @@ impl Call {
         name: &str,
     ) -> Result<Link, ServiceError> {
         let (token, token_hash) = fresh_token()?;
-        let act = TeamAct::OpenReset { user: known_user(name)?, token_hash };
+        let act = TeamAction::OpenReset { user: known_user(name)?, token_hash };
         let accepted = self.execute_team_action(caller, request, act).await?;
-        let Answer::ResetOpened { expires_us, .. } = accepted.answer else {
+        let CommandResponse::ResetOpened { expires_us, .. } = accepted.answer else {
             return Err(unexpected_result(&accepted));
         };
         // A retry gets its first outcome even if the link has been revoked since. Do not return a dead link.
@@ -175,7 +177,7 @@ impl Call {
         request: RequestId,
         name: &str,
     ) -> Result<(), ServiceError> {
-        let act = TeamAct::RevokeReset { user: known_user(name)? };
+        let act = TeamAction::RevokeReset { user: known_user(name)? };
         self.execute_team_action(caller, request, act).await.map(drop)
     }
 
@@ -188,10 +190,10 @@ impl Call {
         request: RequestId,
         from: IpAddr,
         (link, password): (&str, String),
-    ) -> Result<Opened, ServiceError> {
+    ) -> Result<NewSession, ServiceError> {
         let password = password::NewPassword::of(password)?;
         let shared = &self.service.shared;
-        let attempt = shared.throttle.registration(from)?;
+        let attempt = shared.login_throttle.registration(from)?;
         let link = token_hash(token_in(link));
         self.barrier().await?;
         let now_us = self.service.clock_us();
@@ -209,7 +211,7 @@ impl Call {
         let reset = chat::Reset { account, link, password_hash, token_hash };
         let accepted = self.submit(&Command::new(request, Body::Reset(reset))).await?;
         drop(attempt);
-        let Answer::LoggedIn { expires_us, .. } = accepted.answer else {
+        let CommandResponse::LoggedIn { expires_us, .. } = accepted.answer else {
             return Err(unexpected_result(&accepted));
         };
         Ok(self.opened(self.account(account)?, token, expires_us))
@@ -254,7 +256,7 @@ impl Call {
         let display_name = display_name.map(|name| name.trim().to_owned());
         let status = status.map(|status| Status { text: status.text.trim().to_owned(), ..status });
         let profile = SetProfile { display_name, status };
-        self.execute_team_action(caller, request, TeamAct::SetProfile(profile)).await?;
+        self.execute_team_action(caller, request, TeamAction::SetProfile(profile)).await?;
         self.me(caller)
     }
 
@@ -277,7 +279,7 @@ impl Call {
         request: RequestId,
         (key, value): (String, String),
     ) -> Result<(), ServiceError> {
-        let act = TeamAct::SetPreference { key, value };
+        let act = TeamAction::SetPreference { key, value };
         self.execute_team_action(caller, request, act).await.map(drop)
     }
 
@@ -293,8 +295,8 @@ impl Call {
     ) -> Result<ChannelView, ServiceError> {
         let users = users.iter().map(|user| known_user(user)).collect::<Result<_, _>>()?;
         let accepted =
-            self.execute_team_action(caller, request, TeamAct::OpenGroup { users }).await?;
-        let Answer::ChannelCreated { conversation } = accepted.answer else {
+            self.execute_team_action(caller, request, TeamAction::OpenGroup { users }).await?;
+        let CommandResponse::ChannelCreated { conversation } = accepted.answer else {
             return Err(unexpected_result(&accepted));
         };
         let label = self.read_untracked(|state| state.label(caller.account, conversation));
@@ -311,7 +313,7 @@ impl Call {
         request: RequestId,
         message: MessageId,
     ) -> Result<MessageView, ServiceError> {
-        self.execute_team_action(caller, request, TeamAct::RemoveMessage { message }).await?;
+        self.execute_team_action(caller, request, TeamAction::RemoveMessage { message }).await?;
         self.message(caller, message).await
     }
 
@@ -319,7 +321,7 @@ impl Call {
         &self,
         caller: Caller,
         request: RequestId,
-        act: TeamAct,
+        act: TeamAction,
     ) -> Result<chat::Accepted, ServiceError> {
         self.execute(caller, request, chat::Action::Team(act)).await
     }

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use election::{Index, NodeId, Term};
-use replication::{ClusterConfig, Role, Room};
+use replication::{ClusterConfig, DiskSpace, Role};
 use tempfile::TempDir;
 use tokio::time::Instant;
 
 use super::*;
-use crate::{fold::Refused, history::Start, level::FEATURE_LEVEL, small_log};
+use crate::{feature_level::FEATURE_LEVEL, fold::SubmitFailure, history::Start, test_log};
 
 /// Returns a service whose driver requests go to the test.
 fn service() -> (Service, mpsc::Receiver<Request>, TempDir) {
@@ -18,12 +18,13 @@ fn service() -> (Service, mpsc::Receiver<Request>, TempDir) {
 /// The service of a node in a cluster of this feature level.
 fn service_of(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
     let dir = tempfile::tempdir().unwrap();
-    let log = small_log::create(dir.path(), small_log::options());
+    let log = test_log::create(dir.path(), test_log::options());
     let config = ClusterConfig::genesis(Vec::new(), replication::Settings::default());
     let config = ClusterConfig { target_size: 3, ..config };
     let (commit, term, config) = (Index(0), Term(1), Arc::new(config));
-    let (role, leader, goal, is_guest) = (Role::Follower, Some(NodeId(2)), Some(commit), false);
-    let room = Room::Enough;
+    let (role, leader, ready_index, is_guest) =
+        (Role::Follower, Some(NodeId(2)), Some(commit), false);
+    let disk_space = DiskSpace::Enough;
     let (is_spared, down) = (false, None);
     let view = CoreStatus {
         role,
@@ -33,8 +34,8 @@ fn service_of(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
         config,
         is_guest,
         level,
-        goal,
-        room,
+        ready_index,
+        disk_space,
         is_spared,
         down,
     };
@@ -48,7 +49,7 @@ fn service_of(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
             Arc::clone(&clock),
             metrics.fold.clone(),
         )),
-        store: small_log::store(dir.path(), &log),
+        store: test_log::store(dir.path(), &log),
         history: History::ended(),
         core: watch::channel(view).1,
         reports: Arc::new(Reports::new(NodeId(1))),
@@ -116,7 +117,10 @@ async fn command_above_the_feature_level_is_not_proposed() {
 async fn unknown_outcome_is_never_reported_as_refused() {
     let (service, mut inbox, _dir) = service();
     let core = async {
-        for refusal in [Refused::Unknown, Refused::NotAccepted(replication::Refusal::TooLarge)] {
+        for refusal in [
+            SubmitFailure::Unknown,
+            SubmitFailure::NotAccepted(replication::ProposeError::TooLarge),
+        ] {
             let Request::Propose { answer, .. } = inbox.recv().await.unwrap() else { return };
             answer.send(Err(refusal)).unwrap();
         }

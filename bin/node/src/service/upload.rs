@@ -6,18 +6,21 @@
 use std::time::Duration;
 
 use chat::{
-    Accepted, AccountId, Answer, Body, Bytes, Command, FileId, Piece, Place, Rejection,
+    Accepted, AccountId, Body, Bytes, Command, CommandResponse, FileId, Piece, Place, Rejection,
     limits::PIECE_BYTES_MAX,
 };
 use futures_util::future::join_all;
 use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 
-use super::{Call, Caller, ServiceError, budget::Share, error::Kind, upload_pacing::PIECES_MAX};
+use super::{
+    Caller, RequestContext, ServiceError, error::Kind, rate_limit::KeyPermit,
+    upload_pacing::PIECES_MAX,
+};
 
 /// An upload in progress.
 #[derive(Debug)]
 pub struct Upload {
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     file: FileId,
     /// The declared file size.
@@ -29,10 +32,10 @@ pub struct Upload {
     held: Vec<u8>,
     /// Timeout for one batch.
     timeout: Duration,
-    _places: (OwnedSemaphorePermit, Share<AccountId>),
+    _places: (OwnedSemaphorePermit, KeyPermit<AccountId>),
 }
 
-impl Call {
+impl RequestContext {
     /// Starts or resumes uploading one of the caller's files.
     ///
     /// # Errors
@@ -148,7 +151,7 @@ impl Upload {
         let mut refused = None;
         for result in results {
             match result {
-                Ok(Accepted { answer: Answer::PieceAdded { upto, .. }, .. }) => {
+                Ok(Accepted { answer: CommandResponse::PieceAdded { upto, .. }, .. }) => {
                     self.received = self.received.max(upto);
                 }
                 Ok(other) => return Err(super::context::unexpected_result(&other)),

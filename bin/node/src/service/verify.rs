@@ -10,9 +10,9 @@ use sha2::{Digest, Sha256};
 use tokio::task::spawn_blocking;
 use wal::Entry;
 
-use super::{Call, Caller, ReadError, Service, ServiceError};
+use super::{Caller, ReadError, RequestContext, Service, ServiceError};
 use crate::{
-    errors::chain,
+    file_error::chain,
     fold::{BodyError, BodySelection, command_of},
 };
 
@@ -36,7 +36,7 @@ pub(crate) struct BodyDigest {
     pub(crate) corrupt: Option<u64>,
 }
 
-impl Call {
+impl RequestContext {
     /// Digests the live entries after `after`, up to `upto` or the end of a page.
     ///
     /// # Errors

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::IdV1;
 use crate::{
-    Change, Refusal,
+    Change, ProposeError,
     config::{MemberV1, SettingV1},
 };
 
@@ -71,8 +71,8 @@ impl From<ChangeV1> for Change {
     }
 }
 
-impl From<Result<EntryId, Refusal>> for ForwardedV1 {
-    fn from(outcome: Result<EntryId, Refusal>) -> Self {
+impl From<Result<EntryId, ProposeError>> for ForwardedV1 {
+    fn from(outcome: Result<EntryId, ProposeError>) -> Self {
         match outcome {
             Ok(id) => Self::At(id.into()),
             Err(refusal) => Self::Refused(refusal.into()),
@@ -80,7 +80,7 @@ impl From<Result<EntryId, Refusal>> for ForwardedV1 {
     }
 }
 
-impl From<ForwardedV1> for Result<EntryId, Refusal> {
+impl From<ForwardedV1> for Result<EntryId, ProposeError> {
     fn from(outcome: ForwardedV1) -> Self {
         match outcome {
             ForwardedV1::At(id) => Ok(id.into()),
@@ -89,28 +89,28 @@ impl From<ForwardedV1> for Result<EntryId, Refusal> {
     }
 }
 
-impl From<Refusal> for RefusalV1 {
-    fn from(refusal: Refusal) -> Self {
+impl From<ProposeError> for RefusalV1 {
+    fn from(refusal: ProposeError) -> Self {
         match refusal {
-            Refusal::NoLeader => Self::NoLeader,
-            Refusal::Busy => Self::Busy,
-            Refusal::NoSpace => Self::NoSpace,
-            Refusal::Draining => Self::Draining,
-            Refusal::TooLarge => Self::TooLarge,
-            Refusal::NoSuccessor => Self::NoSuccessor,
-            Refusal::ConfigPending => Self::ConfigPending,
-            Refusal::AlreadyMember => Self::AlreadyMember,
-            Refusal::NotMember => Self::NotMember,
-            Refusal::LastVoter => Self::LastVoter,
-            Refusal::Full => Self::Full,
-            Refusal::WouldSplit => Self::WouldSplit,
-            Refusal::NoQuorum => Self::NoQuorum,
-            Refusal::NotUnderstood => Self::NotUnderstood,
+            ProposeError::NoLeader => Self::NoLeader,
+            ProposeError::Busy => Self::Busy,
+            ProposeError::NoSpace => Self::NoSpace,
+            ProposeError::Draining => Self::Draining,
+            ProposeError::TooLarge => Self::TooLarge,
+            ProposeError::NoSuccessor => Self::NoSuccessor,
+            ProposeError::ConfigPending => Self::ConfigPending,
+            ProposeError::AlreadyMember => Self::AlreadyMember,
+            ProposeError::NotMember => Self::NotMember,
+            ProposeError::LastVoter => Self::LastVoter,
+            ProposeError::Full => Self::Full,
+            ProposeError::WouldSplit => Self::WouldSplit,
+            ProposeError::NoQuorum => Self::NoQuorum,
+            ProposeError::NotUnderstood => Self::NotUnderstood,
         }
     }
 }
 
-impl From<RefusalV1> for Refusal {
+impl From<RefusalV1> for ProposeError {
     fn from(refusal: RefusalV1) -> Self {
         match refusal {
             RefusalV1::NoLeader => Self::NoLeader,

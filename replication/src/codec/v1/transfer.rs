@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use wal::CheckpointId;
 
 use super::{Blob, EntryV1, List, take_entry};
-use crate::{DecodeError, Given, Want};
+use crate::{DecodeError, TransferRequest, TransferResponse};
 
 #[derive(Clone, Copy, Deserialize, Serialize)]
 pub(in super::super) struct CheckpointV1 {
@@ -39,17 +39,19 @@ pub(in super::super) enum GivenV1<'a> {
     },
 }
 
-impl From<Want> for WantV1 {
-    fn from(want: Want) -> Self {
+impl From<TransferRequest> for WantV1 {
+    fn from(want: TransferRequest) -> Self {
         match want {
-            Want::Checkpoint => Self::Checkpoint,
-            Want::Chunk { id, offset } => Self::Chunk { id: id.into(), offset },
-            Want::History { after, upto } => Self::History { after: after.0, upto: upto.0 },
+            TransferRequest::Checkpoint => Self::Checkpoint,
+            TransferRequest::Chunk { id, offset } => Self::Chunk { id: id.into(), offset },
+            TransferRequest::History { after, upto } => {
+                Self::History { after: after.0, upto: upto.0 }
+            }
         }
     }
 }
 
-impl From<WantV1> for Want {
+impl From<WantV1> for TransferRequest {
     fn from(want: WantV1) -> Self {
         match want {
             WantV1::Checkpoint => Self::Checkpoint,
@@ -61,14 +63,14 @@ impl From<WantV1> for Want {
     }
 }
 
-impl<'a> From<&'a Given> for GivenV1<'a> {
-    fn from(given: &'a Given) -> Self {
+impl<'a> From<&'a TransferResponse> for GivenV1<'a> {
+    fn from(given: &'a TransferResponse) -> Self {
         match given {
-            Given::Checkpoint(id) => Self::Checkpoint(id.map(CheckpointV1::from)),
-            Given::Chunk { id, offset, bytes } => {
+            TransferResponse::Checkpoint(id) => Self::Checkpoint(id.map(CheckpointV1::from)),
+            TransferResponse::Chunk { id, offset, bytes } => {
                 Self::Chunk { id: (*id).into(), offset: *offset, bytes: Blob(bytes) }
             }
-            Given::History { after, upto, entries } => {
+            TransferResponse::History { after, upto, entries } => {
                 let entries = List(entries.iter().map(EntryV1::from).collect());
                 Self::History { after: after.0, upto: upto.0, entries }
             }
@@ -77,11 +79,11 @@ impl<'a> From<&'a Given> for GivenV1<'a> {
 }
 
 impl GivenV1<'_> {
-    pub(super) fn take(self, body: &Bytes) -> Result<Given, DecodeError> {
+    pub(super) fn take(self, body: &Bytes) -> Result<TransferResponse, DecodeError> {
         Ok(match self {
-            Self::Checkpoint(id) => Given::Checkpoint(id.map(CheckpointId::from)),
+            Self::Checkpoint(id) => TransferResponse::Checkpoint(id.map(CheckpointId::from)),
             Self::Chunk { id, offset, bytes } => {
-                Given::Chunk { id: id.into(), offset, bytes: body.slice_ref(bytes.0) }
+                TransferResponse::Chunk { id: id.into(), offset, bytes: body.slice_ref(bytes.0) }
             }
             Self::History { after, upto, entries } => {
                 let mut before = after;
@@ -93,7 +95,7 @@ impl GivenV1<'_> {
                     take_entry(entry, body)
                 };
                 let entries = entries.0.into_iter().map(take).collect::<Result<_, _>>()?;
-                Given::History { after: Index(after), upto: Index(upto), entries }
+                TransferResponse::History { after: Index(after), upto: Index(upto), entries }
             }
         })
     }

@@ -43,7 +43,7 @@ async fn guest_exchanges_messages_but_gets_no_service() {
     send(Packet::Report(Bytes::from_static(b"dropped")));
     send(Packet::Core(Message::Forward { id: 1, body: Bytes::from_static(b"dropped") }));
     send(Packet::Core(Message::Read { id: 1 }));
-    send(Packet::GenesisQuestion);
+    send(Packet::GenesisRequest);
     // The guest may be a leader that this node does not know yet.
     let heartbeat = Message::Heartbeat {
         term: Term(7),
@@ -52,7 +52,7 @@ async fn guest_exchanges_messages_but_gets_no_service() {
         matched: election::Index(0),
     };
     send(Packet::Core(heartbeat.clone()));
-    assert_eq!(one.event().await, Event::GenesisQuestion { from: them });
+    assert_eq!(one.event().await, Event::GenesisRequest { from: them });
     assert_eq!(one.event().await, Event::Message { from: them, message: heartbeat });
     let bytes = Bytes::from_static(b"genesis");
     one.transport.send(them, Lane::Bulk, Packet::Genesis(bytes.clone()));

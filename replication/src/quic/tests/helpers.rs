@@ -15,7 +15,7 @@ use crate::{
     Lane, LinkEvent,
     codec::{self, Hello, Packet},
     quic::{
-        EVENTS_MAX, Event, Options, QueueBounds, TlsOptions, Transport,
+        EVENTS_MAX, Event, Options, QueueLimits, TlsOptions, Transport,
         endpoint::client_config,
         error::CloseCode,
         identity::{Credentials, san_uri, server_name},
@@ -23,8 +23,8 @@ use crate::{
 };
 
 pub(super) const CLUSTER: u128 = 0xc1;
-pub(super) const QUEUES: QueueBounds =
-    QueueBounds { control_bytes: 64 * 1024, log_bytes: 2 * 1024 * 1024, bulk_bytes: 64 * 1024 };
+pub(super) const QUEUES: QueueLimits =
+    QueueLimits { control_bytes: 64 * 1024, log_bytes: 2 * 1024 * 1024, bulk_bytes: 64 * 1024 };
 
 const DEADLINE: Duration = Duration::from_secs(10);
 
@@ -159,12 +159,12 @@ impl Node {
                 Event::Link { .. }
                 | Event::Message { .. }
                 | Event::Report { .. }
-                | Event::GenesisQuestion { .. }
+                | Event::GenesisRequest { .. }
                 | Event::Genesis { .. }
-                | Event::Want { .. }
-                | Event::Given { .. }
+                | Event::TransferRequest { .. }
+                | Event::TransferResponse { .. }
                 | Event::OldProtocol { .. }
-                | Event::Twin { .. } => {}
+                | Event::DuplicateProcess { .. } => {}
             }
         }
     }

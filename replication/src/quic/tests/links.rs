@@ -231,7 +231,7 @@ async fn a_second_process_with_the_same_identity_is_refused() {
     let mut copy = doomed(ca.node(2), 2 << 32 | 9, 0);
     copy.1.meet(&[(1, one.address())]);
     copy.1.up(1).await;
-    assert_eq!(copy.1.event().await, Event::Twin { by: NodeId(1) });
+    assert_eq!(copy.1.event().await, Event::DuplicateProcess { by: NodeId(1) });
     still_talking(&mut one, &mut two.1).await;
     kill(copy).await;
     kill(two).await;

@@ -66,7 +66,7 @@ pub(super) fn strike(disk: &SimDisk, draw: u64) -> InjectedFault {
             format!("{place}: went to sector {to} of {other} too")
         }
         _ => {
-            disk.spoil_sector(name, sector);
+            disk.make_sector_unreadable(name, sector);
             format!("{place}: cannot be read")
         }
     };

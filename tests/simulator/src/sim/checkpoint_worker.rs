@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use chat::State;
 use election::{EntryId, Index, NodeId, Term};
-use replication::{CheckpointHead, Committed, Input, Role, Transfer, stretches};
+use replication::{CheckpointHead, Committed, Input, Role, Transfer, repair_ranges};
 use wal::{ArchiveScrub, Compaction, Entry, RottenPart, Sieve, Store};
 
 use super::{
@@ -253,7 +253,7 @@ impl World {
         let keeper = &mut self.up(id).keeper;
         keeper.failures += u32::from(!lost.is_empty());
         keeper.corrupt_parts.retain(|part| matches!(part, RottenPart::Chunk { .. }));
-        let parts = stretches(sifting.compaction.lost()).into_iter();
+        let parts = repair_ranges(sifting.compaction.lost()).into_iter();
         keeper.corrupt_parts.extend(parts.map(|(first, last)| RottenPart::Entries { first, last }));
         let sieve = Sieve { erases: true, ..sifting.sieve };
         if erases || !lost.is_empty() {

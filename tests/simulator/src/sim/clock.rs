@@ -157,8 +157,8 @@ impl Clocks {
         let elapsed = at.since(self.booted_at).0 * self.rate / 1_000_000;
         let monotonic = self.monotonic_at_boot.plus(Micros(elapsed));
         let wall_us = self.wall_us(at);
-        let leapt_us = if self.leaps(at) { LEAP_US } else { 0 };
-        let wall = self.steady.read(monotonic, Micros(wall_us + leapt_us));
+        let jump_us = if self.leaps(at) { LEAP_US } else { 0 };
+        let wall = self.steady.read(monotonic, Micros(wall_us + jump_us));
         let median = self.median_ahead_us.filter(|_| self.is_shrunk);
         let median = median.map(|ahead_us| Micros(wall_us.saturating_add_signed(ahead_us)));
         Now { monotonic, wall: median.unwrap_or(wall) }

@@ -191,7 +191,7 @@ impl World {
                 let (other, to) = self.rng.pick(&used).clone();
                 disk.misdirect_write((&name, sector), (&other, to));
             }
-            _ => disk.spoil_sector(&name, sector),
+            _ => disk.make_sector_unreadable(&name, sector),
         }
         true
     }

@@ -163,7 +163,7 @@ impl SimDisk {
     }
 
     /// Sets the total capacity, unlimited by default. Writes beyond it fail with `ENOSPC`.
-    pub fn set_room(&self, bytes: Option<u64>) {
+    pub fn set_capacity(&self, bytes: Option<u64>) {
         self.lock().capacity = bytes;
     }
 
@@ -272,7 +272,7 @@ impl SimDisk {
     }
 
     /// The sector `number` can no more be read (`EIO`), until it is written.
-    pub fn spoil_sector(&self, name: &str, number: u64) {
+    pub fn make_sector_unreadable(&self, name: &str, number: u64) {
         self.with(name, |file| file.make_unreadable(number));
     }
 

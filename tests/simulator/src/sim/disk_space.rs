@@ -4,7 +4,7 @@
 //! which ends the process.
 
 use election::NodeId;
-use replication::{Input, Room};
+use replication::{DiskSpace, Input};
 
 use super::{
     invariants::Checked,
@@ -36,31 +36,31 @@ impl World {
 
     /// Frees the disk space again.
     pub(super) fn free_disk(&mut self, id: NodeId) {
-        self.node_mut(id).disk.set_room(None);
+        self.node_mut(id).disk.set_capacity(None);
         self.note("emptied", id, 0, 0);
     }
 
     /// Reports a change in free space to the core.
     pub(super) fn report_disk_space(&mut self, id: NodeId) -> Checked {
         let disk_space = match self.nodes[&id].disk.free_bytes() {
-            Some(free) if free < RESERVE_BYTES / 2 => Room::None,
-            Some(free) if free < RESERVE_BYTES => Room::Low,
-            Some(_) | None => Room::Enough,
+            Some(free) if free < RESERVE_BYTES / 2 => DiskSpace::None,
+            Some(free) if free < RESERVE_BYTES => DiskSpace::Low,
+            Some(_) | None => DiskSpace::Enough,
         };
         let told = std::mem::replace(&mut self.up(id).disk_space, disk_space);
         if told == disk_space {
             return Ok(());
         }
         self.trace.count(match disk_space {
-            Room::None => "a disk was full",
-            Room::Low => "a disk was low on space",
-            Room::Enough => "a disk had free space again",
+            DiskSpace::None => "a disk was full",
+            DiskSpace::Low => "a disk was low on space",
+            DiskSpace::Enough => "a disk had free space again",
         });
         self.note(
             "space",
             id,
-            u64::from(disk_space == Room::Enough),
-            u64::from(disk_space == Room::None),
+            u64::from(disk_space == DiskSpace::Enough),
+            u64::from(disk_space == DiskSpace::None),
         );
         self.input(id, Input::Space(disk_space))
     }

@@ -263,7 +263,7 @@ impl World {
                 process.keeper.begin_transfer(|| process.replica.committed());
                 self.schedule_checkpoint_worker(id);
             }
-            Effect::Prove(about) => self.prove(id, about),
+            Effect::Fence(about) => self.prove(id, about),
             Effect::Spared => self.spared(id),
             Effect::Halt(why) => self.halted(id, why)?,
         }
@@ -481,9 +481,9 @@ fn promised_term(message: &Message) -> Option<u64> {
         | Message::Conflict { term, .. }
         | Message::Behind { term, .. }
         | Message::Regressed { term, .. }
-        | Message::Recall { term, .. }
-        | Message::Recalled { term, .. }
-        | Message::Mended { term, .. } => Some(term.0),
+        | Message::RecoveryRequest { term, .. }
+        | Message::RecoveryResponse { term, .. }
+        | Message::RepairResponse { term, .. } => Some(term.0),
         // A pre-vote names a term that no node has yet, and a candidate is still persisting its own vote
         // (`check_own_vote`). The other messages do not depend on the sender's term.
         Message::Election(election::Message::PreVote { .. })
@@ -495,13 +495,13 @@ fn promised_term(message: &Message) -> Option<u64> {
         | Message::ReadAnswer { .. }
         | Message::TimeoutNow { .. }
         | Message::Drain { .. }
-        | Message::Mend { .. }
+        | Message::RepairRequest { .. }
         | Message::Bind { .. }
         | Message::Bound { .. }
         | Message::Reconfigure { .. }
         | Message::Named { .. }
         | Message::Removed { .. }
-        | Message::Seen(_)
+        | Message::Watermark(_)
         | Message::Lacks { .. }
         | Message::Lineage(_)
         | Message::Survival(_) => None,

@@ -122,7 +122,7 @@ impl World {
         self.set_mix(Mix::CALM);
         for node in self.nodes.values_mut() {
             node.disk.clear_faults();
-            node.disk.set_room(None);
+            node.disk.set_capacity(None);
         }
         let partitions: Vec<u64> = self.partitions.keys().copied().collect();
         for partition in partitions {

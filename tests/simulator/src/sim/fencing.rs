@@ -147,7 +147,7 @@ impl World {
             met.remove(&peer.node);
         }
         let proves = met.keys().map(|node| (*node, by)).collect();
-        self.input(id, Input::Proves(proves))?;
+        self.input(id, Input::FenceMethods(proves))?;
         // Every second process has a fence timeout, so pairs with both schedules occur.
         let node = &self.nodes[&id];
         if by == Proof::Command && node.is_up() && node.life.is_multiple_of(2) {
@@ -187,7 +187,7 @@ impl World {
                 if is_off && self.proving(question).is_some() {
                     self.trace.count("a fence command proved that a node is down");
                 }
-                let input = if is_off { Input::Off } else { Input::Unproven };
+                let input = if is_off { Input::Fenced } else { Input::FenceFailed };
                 self.answer_proof(question, input(question.about))
             }
         }
@@ -221,7 +221,7 @@ impl World {
             proving.holds = Some(other);
         }
         self.trace.count("a lock proved that a node is down");
-        self.answer_proof(question, Input::Off(about))
+        self.answer_proof(question, Input::Fenced(about))
     }
 
     /// Whether a process is running on that disk, even a paused one.

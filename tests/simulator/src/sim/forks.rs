@@ -15,7 +15,7 @@ mod storage;
 use std::collections::BTreeMap;
 
 use election::{Micros, NodeId};
-use replication::{ClusterConfig, Input, LINEAGE_LEVEL, LinkEvent, Memory, Settings, codec};
+use replication::{ClusterConfig, Input, LINEAGE_LEVEL, LinkEvent, Settings, Watermarks, codec};
 
 use self::{driver::Process, histories::Histories};
 use super::{
@@ -63,7 +63,7 @@ impl From<NetEvent> for Event {
 struct DataDir {
     disk: SimDisk,
     /// The file `SEEN`.
-    memory: Memory,
+    memory: Watermarks,
     has_fork_marker: bool,
 }
 
@@ -130,7 +130,7 @@ impl ForkWorld {
         let genesis = ClusterConfig { level: LINEAGE_LEVEL, ..genesis(&ids, settings) };
         let mut machine = |id: &NodeId| {
             let disk = SimDisk::new(rng.next_u64());
-            let data = DataDir { disk, memory: Memory::default(), has_fork_marker: false };
+            let data = DataDir { disk, memory: Watermarks::default(), has_fork_marker: false };
             (*id, Machine { data, snapshot: None, life: 0, off_until: Micros(0), process: None })
         };
         let machines = ids.iter().map(&mut machine).collect();

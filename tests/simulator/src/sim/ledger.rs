@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
 use chat::{
-    Accepted, AccountId, Action, Answer, Body, Command, ConversationId, MessageId, Outcome,
-    Rejection, RequestId,
+    Accepted, AccountId, Action, Body, Command, CommandResponse, ConversationId, MessageId,
+    Outcome, Rejection, RequestId,
 };
 
 use super::invariants::{Checked, Violation, violated};
@@ -14,11 +14,11 @@ use super::invariants::{Checked, Violation, violated};
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     /// The first accepted entry of each request, and its answer.
-    effects: BTreeMap<RequestId, (u64, Answer)>,
+    effects: BTreeMap<RequestId, (u64, CommandResponse)>,
     /// Requests that were permanently rejected.
     refused: BTreeMap<RequestId, Rejection>,
     /// The outcomes reported to clients.
-    acknowledged: BTreeMap<RequestId, Result<Answer, Rejection>>,
+    acknowledged: BTreeMap<RequestId, Result<CommandResponse, Rejection>>,
     /// Per request: entries that its proposals may have made by now, and entries that there are.
     entries: BTreeMap<RequestId, (u64, u64)>,
     /// The sends of each client, by number.
@@ -164,21 +164,21 @@ impl Ledger {
     /// The sends that took effect: (conversation, seq, index, request), for the last comparison.
     pub(crate) fn sent(&self) -> impl Iterator<Item = (ConversationId, u64, u64, RequestId)> {
         self.effects.iter().filter_map(|(&request, &(index, answer))| {
-            let Answer::Sent { conversation, seq, .. } = answer else { return None };
+            let CommandResponse::Sent { conversation, seq, .. } = answer else { return None };
             Some((conversation, seq, index, request))
         })
     }
 
-    fn note_deletion(&mut self, command: &Command, answer: Answer) {
+    fn note_deletion(&mut self, command: &Command, answer: CommandResponse) {
         let Body::Act { account, action, .. } = command.body() else { return };
-        if let Answer::Sent { id, .. } = answer {
+        if let CommandResponse::Sent { id, .. } = answer {
             self.authors.insert(id, *account);
             self.sends.insert(id, command.request());
         }
-        if let Answer::Deleted { id, only_for_me: false, .. } = answer {
+        if let CommandResponse::Deleted { id, only_for_me: false, .. } = answer {
             self.gone.insert(id);
         }
-        if let Answer::ChannelDeleted { conversation } = answer {
+        if let CommandResponse::ChannelDeleted { conversation } = answer {
             let sent = self.sent().filter(|(id, ..)| *id == conversation);
             let messages: Vec<_> = sent.map(|(_, _, index, _)| MessageId(index)).collect();
             self.gone.extend(messages);
@@ -232,8 +232,8 @@ impl Ledger {
         Ok(())
     }
 
-    fn check_seq(&mut self, index: u64, answer: Answer) -> Checked {
-        let Answer::Sent { conversation, seq, id, time_us } = answer else {
+    fn check_seq(&mut self, index: u64, answer: CommandResponse) -> Checked {
+        let CommandResponse::Sent { conversation, seq, id, time_us } = answer else {
             return Ok(());
         };
         let (last, last_us) = self.conversations.entry(conversation).or_insert((0, 0));
@@ -247,7 +247,10 @@ impl Ledger {
     }
 }
 
-fn is_same_outcome(one: Result<Answer, Rejection>, other: Result<Answer, Rejection>) -> bool {
+fn is_same_outcome(
+    one: Result<CommandResponse, Rejection>,
+    other: Result<CommandResponse, Rejection>,
+) -> bool {
     match (one, other) {
         (Ok(one), Ok(other)) => is_same(one, other),
         (Err(one), Err(other)) => one == other,
@@ -256,11 +259,12 @@ fn is_same_outcome(one: Result<Answer, Rejection>, other: Result<Answer, Rejecti
 }
 
 /// Whether two results are equal. A retried login returns the same session; an upload may have advanced since.
-fn is_same(one: Answer, other: Answer) -> bool {
+fn is_same(one: CommandResponse, other: CommandResponse) -> bool {
     match (one, other) {
-        (Answer::PieceAdded { file: one, .. }, Answer::PieceAdded { file: other, .. }) => {
-            one == other
-        }
+        (
+            CommandResponse::PieceAdded { file: one, .. },
+            CommandResponse::PieceAdded { file: other, .. },
+        ) => one == other,
         (one, other) => one == other,
     }
 }

@@ -4,7 +4,7 @@
 //! make progress is replaced, and whether one that can is left alone.
 
 use election::{Micros, NodeId, Term};
-use replication::{Change, Room};
+use replication::{Change, DiskSpace};
 
 use super::{
     invariants::{Checked, Violation, violated},
@@ -249,7 +249,7 @@ impl World {
                     && status.term == term
                     && status.bound
                     && !status.draining
-                    && process.disk_space == Room::Enough
+                    && process.disk_space == DiskSpace::Enough
                     && status.faulty.is_empty()
                     && status.config == *config
             })

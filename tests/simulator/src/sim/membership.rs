@@ -6,7 +6,7 @@
 //! - a removed node returns, if at all, with an empty disk and thus a new identity.
 
 use election::{NodeId, VoterId};
-use replication::{Change, ClusterConfig, Halt, Input, Mode, Outcome, ProposalId, Refusal};
+use replication::{Change, ClusterConfig, Halt, Input, Mode, Outcome, ProposalId, ProposeError};
 
 use super::{
     invariants::{Checked, Violation, quorums, violated},
@@ -127,10 +127,10 @@ impl World {
         }
         self.trace.count(match outcome {
             Outcome::Committed(_) => "a change was committed",
-            Outcome::NotAccepted(Refusal::ConfigPending) => "a change waited for another",
-            Outcome::NotAccepted(Refusal::WouldSplit) => "a change would split",
-            Outcome::NotAccepted(Refusal::NoQuorum) => "a change would leave no quorum",
-            Outcome::NotAccepted(Refusal::LastVoter) => "the last voter stayed",
+            Outcome::NotAccepted(ProposeError::ConfigPending) => "a change waited for another",
+            Outcome::NotAccepted(ProposeError::WouldSplit) => "a change would split",
+            Outcome::NotAccepted(ProposeError::NoQuorum) => "a change would leave no quorum",
+            Outcome::NotAccepted(ProposeError::LastVoter) => "the last voter stayed",
             Outcome::NotAccepted(_) => "a change was rejected",
             Outcome::Unknown => "a change had an unknown outcome",
         });
@@ -150,8 +150,8 @@ impl World {
             | Halt::BoundElsewhere { .. }
             | Halt::Diverged { .. }
             | Halt::Forked { .. }
-            | Halt::Twin { .. }
-            | Halt::Older { .. } => {
+            | Halt::DuplicateProcess { .. }
+            | Halt::RolledBack { .. } => {
                 return violated(format!("node {id} halts: {why:?}"));
             }
         }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use chat::{AccountId, RequestId, State};
 use election::{Micros, NodeId, StoreId, Term, Ticket, VoterId};
 use replication::{
-    ClusterConfig, Lane, Limits, Member, Message, ProposalId, ReadId, Replica, Role, Room,
+    ClusterConfig, DiskSpace, Lane, Limits, Member, Message, ProposalId, ReadId, Replica, Role,
     SETTINGS_LEVEL, Settings, Timing,
 };
 use wal::{Archive, FaultyRange, Log, Options, Reader, Scrub, TailVerdict};
@@ -98,7 +98,7 @@ pub(crate) struct Process {
     /// The faulty ranges last reported to the core.
     pub(super) known: Vec<FaultyRange>,
     /// The disk space last reported to the core.
-    pub(super) disk_space: Room,
+    pub(super) disk_space: DiskSpace,
     /// The checkpoint worker.
     pub(super) keeper: CheckpointWorker,
     pub(super) state: State,

@@ -2,9 +2,11 @@
 //!
 //! A write is answered only when its own entry has been folded on this node.
 
-use chat::{Accepted, AccountId, Answer, Command, RequestId, Target, Window};
+use chat::{Accepted, AccountId, Command, CommandResponse, RequestId, Target, Window};
 use election::NodeId;
-use replication::{ClusterConfig, Input, Outcome, ProposalId, ReadId, Refusal, Role, split_stamp};
+use replication::{
+    ClusterConfig, Input, Outcome, ProposalId, ProposeError, ReadId, Role, split_stamp,
+};
 use wal::{Entry, EntryKind};
 
 use super::{
@@ -97,7 +99,7 @@ impl World {
             }
             Outcome::NotAccepted(refusal) => {
                 self.trace.count("a write was rejected");
-                if refusal == Refusal::NoSpace {
+                if refusal == ProposeError::NoSpace {
                     self.trace.count("a write was rejected for lack of space");
                 }
                 self.workload.ledger.turned_away(call.request)?;
@@ -268,24 +270,24 @@ impl World {
             return;
         }
         let travel_us = self.rng.within(50, 2_000);
-        self.queue.after(travel_us, Event::Client(ClientEvent::Answer { key, reply }));
+        self.queue.after(travel_us, Event::Client(ClientEvent::CommandResponse { key, reply }));
     }
 }
 
 /// Returns the coverage counter for an edit or deletion.
 fn change(accepted: Accepted) -> Option<&'static str> {
     let answer = accepted.answer;
-    if let Answer::Deleted { only_for_me, .. } = answer {
+    if let CommandResponse::Deleted { only_for_me, .. } = answer {
         let whom = ["a message was deleted for everyone", "a message was deleted for one"];
         return Some(whom[usize::from(only_for_me)]);
     }
-    if let Answer::Edited { .. } = answer {
+    if let CommandResponse::Edited { .. } = answer {
         return Some("a message was edited");
     }
-    if let Answer::ChannelDeleted { .. } = answer {
+    if let CommandResponse::ChannelDeleted { .. } = answer {
         return Some("a channel was deleted");
     }
-    matches!(answer, Answer::AccountDeleted { .. }).then_some("an account was deleted")
+    matches!(answer, CommandResponse::AccountDeleted { .. }).then_some("an account was deleted")
 }
 
 /// The feature level from a configuration on.

@@ -2,7 +2,10 @@
 
 use chat::State;
 use election::NodeId;
-use replication::{CheckpointHead, Given, Next, Transfer, Want, answer, codec, mend, pieces};
+use replication::{
+    CheckpointHead, Transfer, TransferRequest, TransferResponse, TransferStep, answer, codec,
+    pieces, repair_archive,
+};
 use wal::{IndexSet, RottenPart};
 
 use super::{
@@ -19,13 +22,14 @@ impl World {
     /// Performs one step of a state transfer.
     pub(super) fn pull(&mut self, id: NodeId) -> Checked {
         let transfer = self.up(id).keeper.transfer.as_mut().expect("it is under way");
-        let next = match transfer.go_on() {
+        let next = match transfer.next_step() {
             Ok(next) => next,
             Err(error) => return self.disk_failed(id, &error),
         };
         match next {
-            Next::Ask(want) => {
-                let source = self.up(id).keeper.source.filter(|_| want != Want::Checkpoint);
+            TransferStep::Ask(want) => {
+                let source =
+                    self.up(id).keeper.source.filter(|_| want != TransferRequest::Checkpoint);
                 let Some((peer, given)) = self.ask_peer(id, source, want)? else {
                     let transfer = self.up(id).keeper.transfer.as_mut();
                     let left = transfer.map_or(Ok(()), Transfer::leave);
@@ -37,18 +41,19 @@ impl World {
                     Ok(is_news) => {
                         keeper.refusals = if is_news { 0 } else { keeper.refusals + 1 };
                         // The core requests another transfer if it still needs one.
-                        let is_vain = want == Want::Checkpoint && keeper.refusals > REFUSALS_MAX;
+                        let is_vain =
+                            want == TransferRequest::Checkpoint && keeper.refusals > REFUSALS_MAX;
                         keeper.transfer.take_if(|_| is_vain);
                         Ok(())
                     }
                     Err(error) => self.disk_failed(id, &error),
                 }
             }
-            Next::Sift => self.learn_live(id),
-            Next::Forked(fork) => {
+            TransferStep::ScanState => self.learn_live(id),
+            TransferStep::Forked(fork) => {
                 violated(format!("node {id} takes a checkpoint for forked: {fork:?}"))
             }
-            Next::Done => self.renewed(id),
+            TransferStep::Done => self.renewed(id),
         }
     }
 
@@ -56,7 +61,7 @@ impl World {
     pub(super) fn repair_part(&mut self, id: NodeId, part: RottenPart) -> Checked {
         let archive = self.up(id).keeper.store.archive.clone();
         let mut broken = Ok(());
-        let repaired = mend(&archive, part, |want| match self.ask_peer(id, None, want) {
+        let repaired = repair_archive(&archive, part, |want| match self.ask_peer(id, None, want) {
             Ok(given) => given.map(|(_, given)| given),
             Err(violation) => {
                 broken = Err(violation);
@@ -89,7 +94,7 @@ impl World {
             }
             Ok(Err(error)) => return violated(format!("node {id} takes a state that is {error}")),
         };
-        transfer.sifted(&head, live);
+        transfer.scanned(&head, live);
         Ok(())
     }
 
@@ -114,8 +119,8 @@ impl World {
         &mut self,
         id: NodeId,
         source: Option<NodeId>,
-        want: Want,
-    ) -> Result<Option<(NodeId, Given)>, Violation> {
+        want: TransferRequest,
+    ) -> Result<Option<(NodeId, TransferResponse)>, Violation> {
         let now = self.queue.now();
         let is_cut = |peer: NodeId| {
             let mut blocked = self.partitions.values().flatten();
@@ -132,7 +137,8 @@ impl World {
         }
         let peer = *self.rng.pick(&others);
         self.note("want", id, peer.0, 0);
-        let codec::Packet::Want(want) = carried(codec::Packet::Want(want))? else {
+        let codec::Packet::TransferRequest(want) = carried(codec::Packet::TransferRequest(want))?
+        else {
             return violated("a request changed in encoding".to_owned());
         };
         self.trace.detail(&want);
@@ -141,7 +147,9 @@ impl World {
             Ok(given) => given,
             Err(error) => return self.disk_failed(peer, &error).map(|()| None),
         };
-        let codec::Packet::Given(given) = carried(codec::Packet::Given(given))? else {
+        let codec::Packet::TransferResponse(given) =
+            carried(codec::Packet::TransferResponse(given))?
+        else {
             return violated("a response changed in encoding".to_owned());
         };
         Ok(Some((peer, given)))

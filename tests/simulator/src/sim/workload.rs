@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use chat::{
-    Accepted, AccountId, Action, Answer, Body, Command, Login, MessageId, Outcome, Register,
-    Rejection, RequestId, SessionId, Target,
+    Accepted, AccountId, Action, Body, Command, CommandResponse, Login, MessageId, Outcome,
+    Register, Rejection, RequestId, SessionId, Target,
 };
 use election::{Micros, NodeId};
 
@@ -44,7 +44,7 @@ pub(crate) enum ClientEvent {
     /// A request reaches a node.
     Ask { key: Key, node: NodeId },
     /// A response reaches the client.
-    Answer { key: Key, reply: Reply },
+    CommandResponse { key: Key, reply: Reply },
     /// The attempt times out.
     Timeout { key: Key },
 }
@@ -154,7 +154,7 @@ impl ClientEvent {
     pub(crate) const fn node(&self) -> Option<NodeId> {
         match self {
             Self::Ask { node, .. } => Some(*node),
-            Self::Begin { .. } | Self::Answer { .. } | Self::Timeout { .. } => None,
+            Self::Begin { .. } | Self::CommandResponse { .. } | Self::Timeout { .. } => None,
         }
     }
 }
@@ -357,7 +357,8 @@ impl Workload {
                         operation.known_at_begin
                     ));
                 }
-                if let Ok(Accepted { answer: Answer::Sent { id, seq, .. }, .. }) = outcome {
+                if let Ok(Accepted { answer: CommandResponse::Sent { id, seq, .. }, .. }) = outcome
+                {
                     self.messages.push(id);
                     if *rank == (Rank::Send { to_lobby: true }) {
                         self.lobby.send_returns(*request, seq);
@@ -523,20 +524,22 @@ impl Client {
         let Ok(Accepted { answer, .. }) = outcome else {
             return;
         };
-        if let Answer::Registered { account, session, .. } = answer {
+        if let CommandResponse::Registered { account, session, .. } = answer {
             self.session = Some((account, session));
-        } else if let Answer::LoggedIn { session, .. } = answer {
+        } else if let CommandResponse::LoggedIn { session, .. } = answer {
             self.spare_session = Some(session);
-        } else if let Answer::AccountDeleted { .. } = answer {
+        } else if let CommandResponse::AccountDeleted { .. } = answer {
             // The client registers again as a new account.
             self.deleted += 1;
             (self.session, self.spare_session, self.last_send) = (None, None, None);
             self.upload = None;
-        } else if let Answer::FileBegun { file } = answer {
+        } else if let CommandResponse::FileBegun { file } = answer {
             self.upload = Some((file, 0));
-        } else if let Answer::PieceAdded { file, upto } = answer {
+        } else if let CommandResponse::PieceAdded { file, upto } = answer {
             self.upload = Some((file, upto));
-        } else if let Answer::Joined { .. } | Answer::ChannelCreated { .. } = answer {
+        } else if let CommandResponse::Joined { .. } | CommandResponse::ChannelCreated { .. } =
+            answer
+        {
             self.is_in_lobby = true;
         }
     }

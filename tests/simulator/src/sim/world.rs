@@ -375,7 +375,7 @@ impl World {
                 Some(demand) => self.ask(node, key, demand),
                 None => Ok(()),
             },
-            ClientEvent::Answer { key, reply } => {
+            ClientEvent::CommandResponse { key, reply } => {
                 let client = u64::try_from(key.client).expect("a handful");
                 self.note("answer", NodeId(0), client, key.operation);
                 self.workload.answered(key, reply, &mut self.queue)

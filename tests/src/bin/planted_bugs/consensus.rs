@@ -499,7 +499,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         changes: &[(
             "replication",
             "std::mem::take(&mut self.asked).into_values() { reply(id, «Outcome::Unknown», effects); }",
-            "Outcome::NotAccepted(Refusal::NoLeader)",
+            "Outcome::NotAccepted(ProposeError::NoLeader)",
         )],
     },
     Mutant {

@@ -20,7 +20,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(600);
 /// The test binary with all mutants compiled in and disabled.
 pub(super) struct Crashes {
     pub(super) program: PathBuf,
-    pub(super) folder: PathBuf,
+    pub(super) dir: PathBuf,
 }
 
 impl Crashes {
@@ -40,7 +40,7 @@ impl Crashes {
     pub(super) fn run(&self, mutant: &str, filter: &str) -> Verdict {
         let mut tests = Command::new(&self.program)
             .arg(filter)
-            .current_dir(&self.folder)
+            .current_dir(&self.dir)
             .env(SWITCH, mutant)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())

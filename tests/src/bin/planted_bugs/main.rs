@@ -128,7 +128,7 @@ fn run(chosen: &[&Mutant]) -> Result<usize, String> {
     let made = copy.build(&[&words, &["crash_recovery"][..], profile].concat())?;
     let simulator = Simulator { program: made.program("sim")? };
     let crashes =
-        Crashes { program: made.program("crash_recovery")?, folder: copy.root.join("tests") };
+        Crashes { program: made.program("crash_recovery")?, dir: copy.root.join("tests") };
     let has_scenarios = chosen.iter().any(|mutant| matches!(mutant.caught, By::Scenario(_)));
     let scenarios = has_scenarios.then(|| Scenarios::build(&copy, profile)).transpose()?;
     simulator.check()?;

@@ -12,7 +12,7 @@ use super::super::{
 };
 #[cfg(test)]
 use super::super::{request::Fresh, schema};
-use crate::service::{Call, Caller, Opened};
+use crate::service::{Caller, NewSession, RequestContext};
 
 super::table! {
     post "/v1/register" => register,
@@ -39,7 +39,7 @@ super::table! {
     responses((status = 201, description = "The new account and its session token", body = wire::LoginResponse)),
 ))]
 async fn register(
-    call: Call,
+    call: RequestContext,
     key: Key,
     cookies: CookiePolicy,
     Remote(address): Remote,
@@ -60,7 +60,7 @@ async fn register(
     responses((status = 200, description = "The account and its session token", body = wire::LoginResponse)),
 ))]
 async fn login(
-    call: Call,
+    call: RequestContext,
     key: Key,
     cookies: CookiePolicy,
     Remote(address): Remote,
@@ -77,7 +77,7 @@ async fn login(
     responses((status = 204, description = "The session has ended")),
 ))]
 async fn logout(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     cookies: CookiePolicy,
@@ -96,12 +96,12 @@ async fn logout(
     responses((status = 200, description = "The token", body = wire::ShortToken)),
 ))]
 async fn token(
-    call: Call,
+    call: RequestContext,
     TokenCaller { caller, cookie }: TokenCaller,
     cookies: CookiePolicy,
     key: Key,
 ) -> Result<(SetCookie, Json<wire::ShortToken>), ApiError> {
-    let Opened { account, token, expires_us, .. } = call.open_token(caller, key.id).await?;
+    let NewSession { account, token, expires_us, .. } = call.open_token(caller, key.id).await?;
     let cookie = cookie.map_or_else(CookiePolicy::unchanged, |cookie| {
         cookies.set_cookie(&cookie, call.session_lasts_us(caller))
     });
@@ -127,7 +127,7 @@ async fn me(
     responses((status = 200, description = "The updated account", body = wire::Me)),
 ))]
 async fn set_profile(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Body(mut params): Body<wire::SetProfile>,
@@ -146,7 +146,7 @@ async fn set_profile(
     responses((status = 204, description = "The account was deleted")),
 ))]
 async fn delete(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     cookies: CookiePolicy,
@@ -164,7 +164,7 @@ async fn delete(
     responses((status = 204, description = "The password was changed")),
 ))]
 async fn set_password(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Body(params): Body<wire::SetPassword>,
@@ -196,7 +196,7 @@ async fn preferences(
     responses((status = 204, description = "The preference was saved")),
 ))]
 async fn set_preference(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
@@ -231,7 +231,7 @@ async fn sessions(
     responses((status = 204, description = "The session has ended")),
 ))]
 async fn end_session(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(id): Segment,

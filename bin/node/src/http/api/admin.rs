@@ -11,7 +11,7 @@ use super::super::{
     request::{Body, Key, Params, Remote, Segment},
     wire,
 };
-use crate::service::{Call, Caller};
+use crate::service::{Caller, RequestContext};
 
 super::table! {
     post "/v1/admin/invites" => invite,
@@ -32,7 +32,7 @@ super::table! {
     responses((status = 201, description = "The invite and its link", body = wire::Invitation)),
 ))]
 async fn invite(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Body(params): Body<wire::NewInvite>,
@@ -47,7 +47,7 @@ async fn invite(
     responses((status = 200, description = "All active invites", body = wire::Page<wire::Invitation>)),
 ))]
 async fn invites(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     _: Params<wire::EmptyQuery>,
 ) -> Result<Json<wire::Page<wire::Invitation>>, ApiError> {
@@ -63,7 +63,7 @@ async fn invites(
     responses((status = 204, description = "The invite was revoked")),
 ))]
 async fn revoke(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(id): Segment,
@@ -80,7 +80,7 @@ async fn revoke(
     responses((status = 200, description = "The updated user", body = wire::UserItem)),
 ))]
 async fn change_user(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
@@ -96,7 +96,7 @@ async fn change_user(
     responses((status = 201, description = "The link", body = wire::Link)),
 ))]
 async fn open_reset(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
@@ -111,7 +111,7 @@ async fn open_reset(
     responses((status = 204, description = "The link was revoked")),
 ))]
 async fn revoke_reset(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
@@ -126,7 +126,7 @@ async fn revoke_reset(
     responses((status = 200, description = "The account and its session token", body = wire::LoginResponse)),
 ))]
 async fn reset(
-    call: Call,
+    call: RequestContext,
     key: Key,
     cookies: CookiePolicy,
     Remote(address): Remote,
@@ -144,7 +144,7 @@ async fn reset(
     responses((status = 200, description = "The usage of all quotas", body = wire::Page<wire::Usage>)),
 ))]
 async fn usage(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     _: Params<wire::EmptyQuery>,
 ) -> Result<Json<wire::Page<wire::Usage>>, ApiError> {
@@ -158,7 +158,7 @@ async fn usage(
     responses((status = 200, description = "A page of audit log entries", body = wire::Page<wire::AuditEntry>)),
 ))]
 async fn audit(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     Params(params): Params<wire::AuditQuery>,
 ) -> Result<Json<wire::Page<wire::AuditEntry>>, ApiError> {

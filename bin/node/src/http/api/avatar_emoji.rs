@@ -10,7 +10,7 @@ use super::super::{
 };
 #[cfg(test)]
 use super::super::{request::Fresh, schema};
-use crate::service::{Call, Caller};
+use crate::service::{Caller, RequestContext};
 
 super::table! {
     put "/v1/me/picture" => set_avatar,
@@ -29,7 +29,7 @@ super::table! {
     responses((status = 200, description = "The updated account", body = wire::Me)),
 ))]
 async fn set_avatar(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Body(params): Body<wire::SetImage>,
@@ -42,7 +42,11 @@ async fn set_avatar(
     delete, path = "/v1/me/picture", tag = "account", operation_id = "remove_picture",
     responses((status = 200, description = "The updated account", body = wire::Me)),
 ))]
-async fn remove_avatar(call: Call, caller: Caller, key: Key) -> Result<Json<wire::Me>, ApiError> {
+async fn remove_avatar(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+) -> Result<Json<wire::Me>, ApiError> {
     Ok(Json(call.set_picture(caller, key.id, None).await?.into()))
 }
 
@@ -67,7 +71,7 @@ async fn list_emoji(
     responses((status = 200, description = "The custom emoji", body = wire::TeamEmoji)),
 ))]
 async fn add(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
@@ -85,7 +89,7 @@ async fn add(
     responses((status = 204, description = "The emoji was removed")),
 ))]
 async fn remove(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,

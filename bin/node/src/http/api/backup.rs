@@ -18,8 +18,8 @@ use tokio::{
 
 use super::super::{error::ApiError, limits, request::Params, wire};
 use crate::{
-    errors::chain,
-    service::{Call, Caller},
+    file_error::chain,
+    service::{Caller, RequestContext},
 };
 
 super::table! {
@@ -43,7 +43,7 @@ type ChunkSender = mpsc::Sender<Result<Bytes, io::Error>>;
     )),
 ))]
 async fn download(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     Params(query): Params<wire::BackupQuery>,
 ) -> Result<Response, ApiError> {

@@ -10,7 +10,7 @@ use super::super::{
 };
 #[cfg(test)]
 use super::super::{request::Fresh, schema};
-use crate::service::{Call, Caller};
+use crate::service::{Caller, RequestContext};
 
 super::table! {
     post "/v1/groups" => open_group,
@@ -35,7 +35,7 @@ super::table! {
     responses((status = 201, description = "The new channel", body = wire::Channel)),
 ))]
 async fn create(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Body(params): Body<wire::CreateChannel>,
@@ -83,7 +83,7 @@ async fn get_channel(
     responses((status = 200, description = "The channel", body = wire::Channel)),
 ))]
 async fn join(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
@@ -98,7 +98,7 @@ async fn join(
     responses((status = 204, description = "You left the channel")),
 ))]
 async fn leave(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
@@ -129,7 +129,7 @@ async fn members(
     responses((status = 204, description = "The user is a member")),
 ))]
 async fn invite(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
@@ -147,7 +147,7 @@ async fn invite(
     responses((status = 200, description = "The updated channel", body = wire::Channel)),
 ))]
 async fn change(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
@@ -165,7 +165,7 @@ async fn change(
     responses((status = 204, description = "The channel was deleted and its name can be reused")),
 ))]
 async fn delete_channel(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
@@ -181,7 +181,7 @@ async fn delete_channel(
     responses((status = 204, description = "The user is no longer a member")),
 ))]
 async fn remove_member(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segments(name, user): Segments,
@@ -197,7 +197,7 @@ async fn remove_member(
     responses((status = 204, description = "The user is a moderator")),
 ))]
 async fn add_moderator(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segments(name, user): Segments,
@@ -213,7 +213,7 @@ async fn add_moderator(
     responses((status = 204, description = "The user is a regular member")),
 ))]
 async fn remove_moderator(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segments(name, user): Segments,
@@ -230,7 +230,7 @@ async fn remove_moderator(
     responses((status = 200, description = "The group DM", body = wire::Channel)),
 ))]
 async fn open_group(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Body(params): Body<wire::OpenGroup>,

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     clock,
-    service::{Call, Caller, ClusterView},
+    service::{Caller, ClusterView, RequestContext},
 };
 
 super::table! {
@@ -67,7 +67,7 @@ async fn status(
     ),
 ))]
 async fn hash(
-    call: Call,
+    call: RequestContext,
     _caller: Caller,
     Params(query): Params<wire::HashQuery>,
 ) -> Result<Json<wire::StateHash>, ApiError> {
@@ -84,7 +84,7 @@ async fn hash(
     responses((status = 200, description = "The digest", body = wire::BodyDigest)),
 ))]
 async fn bodies(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     Params(range): Params<wire::BodiesQuery>,
 ) -> Result<Json<wire::BodyDigest>, ApiError> {

@@ -34,7 +34,7 @@ use super::super::{request::Fresh, schema};
 use crate::{
     clock::utc::http_date,
     config::size,
-    service::{Call, Caller, Download, FileStanding, Upload},
+    service::{Caller, Download, FileProgress, RequestContext, Upload},
 };
 
 super::table! {
@@ -74,14 +74,14 @@ const SANDBOX: &str = "sandbox; default-src 'none'; img-src 'self'; style-src 'u
 ))]
 async fn create_upload(
     State(api): State<Api>,
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     request: Request,
 ) -> Result<Response, ApiError> {
     let (Parts { headers, .. }, body) = request.into_parts();
     let (is_tus, body_bytes) = (tus::is_declared(&headers), body.size_hint().exact());
-    let FileStanding { about, mut received } =
+    let FileProgress { about, mut received } =
         match create(&call, caller, key, &headers, body_bytes).await {
             Ok(created) => created,
             Err(api_error) => return Err(drain_body(&api, &headers, body, api_error).await),
@@ -101,12 +101,12 @@ async fn create_upload(
 
 /// Validates the headers of a `POST`, and creates the file that they describe.
 async fn create(
-    call: &Call,
+    call: &RequestContext,
     caller: Caller,
     key: Key,
     headers: &HeaderMap,
     body_bytes: Option<u64>,
-) -> Result<FileStanding, ApiError> {
+) -> Result<FileProgress, ApiError> {
     tus::check_upload(headers)?;
     let bytes = tus::file_size(headers, body_bytes)?;
     if headers.contains_key(tus::LENGTH) && body_bytes.is_some_and(|bytes| bytes > 0) {
@@ -135,7 +135,7 @@ async fn drain_body(api: &Api, headers: &HeaderMap, body: Body, api_error: ApiEr
     if api_error.status.is_client_error() && is_sending && is_bounded {
         let discard = body.into_data_stream().try_for_each(async |_bytes| Ok(()));
         // The error is returned whether or not the body arrives.
-        drop(timeout(api.patience.body, discard).await);
+        drop(timeout(api.timeouts.body, discard).await);
     }
     api_error
 }
@@ -145,7 +145,7 @@ async fn drain_body(api: &Api, headers: &HeaderMap, body: Body, api_error: ApiEr
     options, path = "/v1/files", tag = "file", operation_id = "upload_options", security(()),
     responses((status = 204, description = "See `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
 ))]
-async fn capabilities(call: Call, _: Params<wire::EmptyQuery>) -> Response {
+async fn capabilities(call: RequestContext, _: Params<wire::EmptyQuery>) -> Response {
     tus::capabilities(call.file_bytes_max())
 }
 
@@ -155,7 +155,7 @@ async fn capabilities(call: Call, _: Params<wire::EmptyQuery>) -> Response {
     params(("id" = schema::DecimalId, Path)),
     responses((status = 204, description = "See `Tus-Version`, `Tus-Extension` and `Tus-Max-Size`")),
 ))]
-async fn file_capabilities(call: Call, query: Params<wire::EmptyQuery>) -> Response {
+async fn file_capabilities(call: RequestContext, query: Params<wire::EmptyQuery>) -> Response {
     capabilities(call, query).await
 }
 
@@ -191,7 +191,7 @@ async fn upload_chunk(
 
 /// Validates the headers of a `PATCH`, and opens the upload at their offset.
 async fn resume(
-    call: &Call,
+    call: &RequestContext,
     caller: Caller,
     id: &str,
     headers: &HeaderMap,
@@ -216,7 +216,7 @@ async fn receive(api: &Api, mut upload: Upload, body: Body, from: u64) -> Result
     let mut broken = None;
     let mut known = upload.received() - from;
     loop {
-        let bytes = match timeout(api.patience.body, stream.try_next()).await {
+        let bytes = match timeout(api.timeouts.body, stream.try_next()).await {
             Ok(Ok(Some(bytes))) => bytes,
             Ok(Ok(None)) => break,
             Ok(Err(_unreadable)) => {
@@ -266,7 +266,7 @@ async fn download(
     _: Params<wire::ReadQuery>,
 ) -> Result<Response, ApiError> {
     tus::check_version(&headers)?;
-    let FileStanding { about, received } = call.file(caller, file_id(&id)?)?;
+    let FileProgress { about, received } = call.file(caller, file_id(&id)?)?;
     let mut response = match (received == about.bytes, method == Method::HEAD) {
         (true, _) => contents(&call, caller, &about, &headers).await?,
         (false, true) => StatusCode::OK.into_response(),
@@ -287,7 +287,7 @@ async fn download(
 
 /// The response with a complete file, or with the part of it that the request's headers select.
 async fn contents(
-    call: &Call,
+    call: &RequestContext,
     caller: Caller,
     about: &FileView,
     request: &HeaderMap,
@@ -387,7 +387,7 @@ fn put(headers: &mut HeaderMap, name: HeaderName, value: String) {
     ),
 ))]
 async fn delete_upload(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     headers: HeaderMap,
@@ -445,7 +445,7 @@ async fn add_thumbnail(
     responses((status = 200, description = "Usage, limits and the largest files", body = wire::Files)),
 ))]
 async fn file_usage(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     Params(params): Params<wire::FilesQuery>,
 ) -> Result<Json<wire::Files>, ApiError> {
@@ -460,7 +460,7 @@ async fn file_usage(
     responses((status = 200, description = "Usage and the updated limits", body = wire::Files)),
 ))]
 async fn change(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     request::Body(params): request::Body<wire::ChangeFiles>,

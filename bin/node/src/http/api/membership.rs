@@ -14,7 +14,7 @@ use super::super::{
 };
 use crate::{
     config::{ClientUrl, HostPort, NODE_ID_MAX},
-    service::{Call, Caller},
+    service::{Caller, RequestContext},
 };
 
 super::table! {
@@ -38,7 +38,7 @@ super::table! {
     responses((status = 201, description = "The node was added as a learner", body = wire::ClusterChanged)),
 ))]
 async fn add(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     _: Key,
     Body(params): Body<wire::AddNode>,
@@ -68,7 +68,7 @@ async fn add(
     responses((status = 200, description = "The node is no longer a member", body = wire::ClusterChanged)),
 ))]
 async fn remove(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     _: Key,
     Segment(node): Segment,
@@ -87,7 +87,7 @@ async fn remove(
     responses((status = 200, description = "The node rejoins as a learner", body = wire::ClusterChanged)),
 ))]
 async fn replace(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     _: Key,
     Segment(node): Segment,
@@ -103,7 +103,7 @@ async fn replace(
     responses((status = 200, description = "The leader is transferring leadership", body = wire::ClusterChanged)),
 ))]
 async fn transfer(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     _: Key,
     Body(params): Body<wire::Transfer>,
@@ -117,7 +117,7 @@ async fn transfer(
     responses((status = 200, description = "The settings", body = wire::ClusterSettings)),
 ))]
 async fn cluster_settings(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     _: Params<wire::EmptyQuery>,
 ) -> Result<Json<wire::ClusterSettings>, ApiError> {
@@ -141,7 +141,7 @@ async fn cluster_settings(
     responses((status = 202, description = "The fence command was started", body = wire::DrillStarted)),
 ))]
 async fn fence(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(node): Segment,
@@ -158,7 +158,7 @@ async fn fence(
     responses((status = 200, description = "The node trusts its clock", body = wire::TimeConfirmed)),
 ))]
 async fn confirm_time(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     _: Key,
 ) -> Result<Json<wire::TimeConfirmed>, ApiError> {
@@ -172,7 +172,7 @@ async fn confirm_time(
     responses((status = 200, description = "The settings apply to all nodes", body = wire::ClusterChanged)),
 ))]
 async fn set(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     _: Key,
     Body(params): Body<wire::SetCluster>,
@@ -200,7 +200,7 @@ async fn set(
     responses((status = 204, description = "The node is drained")),
 ))]
 async fn drain(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     _: Key,
     Segment(node): Segment,
@@ -215,7 +215,7 @@ async fn drain(
     responses((status = 204, description = "The node is no longer drained")),
 ))]
 async fn undrain(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     _: Key,
     Segment(node): Segment,
@@ -224,7 +224,7 @@ async fn undrain(
 }
 
 async fn drain_or_undo(
-    call: &Call,
+    call: &RequestContext,
     caller: Caller,
     node: &str,
     undo: bool,
@@ -234,7 +234,7 @@ async fn drain_or_undo(
 }
 
 async fn change(
-    call: &Call,
+    call: &RequestContext,
     caller: Caller,
     change: Change,
 ) -> Result<Json<wire::ClusterChanged>, ApiError> {

@@ -11,7 +11,7 @@ use super::super::{
 };
 #[cfg(test)]
 use super::super::{request::Fresh, schema};
-use crate::service::{self, Call, Caller};
+use crate::service::{self, Caller, RequestContext};
 
 super::table! {
     get "/v1/channels/{name}/messages" => channel_history,
@@ -36,7 +36,7 @@ super::table! {
     ),
 ))]
 async fn send(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Body(params): Body<wire::SendMessage>,
@@ -84,7 +84,7 @@ async fn direct_history(
     responses((status = 204, description = "The read marker was updated")),
 ))]
 async fn mark_channel(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
@@ -102,7 +102,7 @@ async fn mark_channel(
     responses((status = 204, description = "The read marker was updated")),
 ))]
 async fn mark_direct(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(name): Segment,
@@ -148,7 +148,7 @@ async fn get_message(
     responses((status = 200, description = "The updated message", body = wire::Message)),
 ))]
 async fn edit(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(id): Segment,
@@ -168,7 +168,7 @@ async fn edit(
     responses((status = 200, description = "The deleted message", body = wire::Message)),
 ))]
 async fn delete(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(id): Segment,
@@ -185,7 +185,7 @@ async fn delete(
     responses((status = 200, description = "The deleted message", body = wire::Message)),
 ))]
 async fn remove(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(id): Segment,
@@ -198,7 +198,7 @@ pub(super) fn message_id(text: &str) -> Result<MessageId, Rejection> {
 }
 
 async fn history(
-    call: &Call,
+    call: &RequestContext,
     caller: Caller,
     to: &Target,
     params: &wire::HistoryQuery,

@@ -14,7 +14,7 @@ use super::{
     },
     message::message_id,
 };
-use crate::service::{self, Call, Caller};
+use crate::service::{self, Caller, RequestContext};
 
 super::table! {
     get "/v1/me/saved" => saved,
@@ -38,7 +38,7 @@ super::table! {
     responses((status = 200, description = "The updated message", body = wire::Message)),
 ))]
 async fn react(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segments(id, emoji): Segments,
@@ -53,7 +53,7 @@ async fn react(
     responses((status = 200, description = "The updated message", body = wire::Message)),
 ))]
 async fn remove_reaction(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segments(id, emoji): Segments,
@@ -68,7 +68,7 @@ async fn remove_reaction(
     responses((status = 204, description = "The messages are marked as unread")),
 ))]
 async fn unread(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(id): Segment,
@@ -84,7 +84,7 @@ async fn unread(
     responses((status = 200, description = "The updated message", body = wire::Message)),
 ))]
 async fn pin(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(id): Segment,
@@ -99,7 +99,7 @@ async fn pin(
     responses((status = 200, description = "The updated message", body = wire::Message)),
 ))]
 async fn unpin(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(id): Segment,
@@ -136,7 +136,7 @@ async fn direct_pins(
 }
 
 async fn pins(
-    call: &Call,
+    call: &RequestContext,
     caller: Caller,
     to: &Target,
 ) -> Result<Json<wire::Page<wire::Message>>, ApiError> {
@@ -151,7 +151,7 @@ async fn pins(
     responses((status = 204, description = "The message is saved")),
 ))]
 async fn save(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(id): Segment,
@@ -167,7 +167,7 @@ async fn save(
     responses((status = 204, description = "The message is not saved")),
 ))]
 async fn unsave(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Segment(id): Segment,

@@ -7,7 +7,7 @@ use super::super::{
     request::{Body, Key, Params},
     wire,
 };
-use crate::service::{Call, Caller};
+use crate::service::{Caller, RequestContext};
 
 super::table! {
     get "/v1/admin/settings" => show,
@@ -20,7 +20,7 @@ super::table! {
     responses((status = 200, description = "The settings", body = wire::Settings)),
 ))]
 async fn show(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     _: Params<wire::EmptyQuery>,
 ) -> Result<Json<wire::Settings>, ApiError> {
@@ -37,7 +37,7 @@ async fn show(
     responses((status = 200, description = "The updated settings", body = wire::Settings)),
 ))]
 async fn change(
-    call: Call,
+    call: RequestContext,
     caller: Caller,
     key: Key,
     Body(params): Body<wire::ChangeSettings>,

@@ -13,7 +13,7 @@ use crate::{
         error::{ApiError, ErrorObject},
         wire::{Channel, Id, Message, SendMessage, UserItem},
     },
-    service::{ClusterView, Happened},
+    service::{ClientEvent, ClusterView},
 };
 
 /// Initial buffer capacity, enough for most frames.
@@ -188,46 +188,46 @@ pub(super) enum ServerFrame {
 
 impl ServerFrame {
     /// Returns the frame for the event at this index.
-    pub(super) fn of(index: u64, what: Happened) -> Self {
+    pub(super) fn of(index: u64, what: ClientEvent) -> Self {
         let cursor = index.to_string();
         match what {
-            Happened::Message(message) => Self::Message { cursor, message: message.into() },
-            Happened::Edited(message) => Self::Edited { cursor, message: message.into() },
-            Happened::Deleted(message) => Self::Deleted { cursor, message: message.into() },
-            Happened::AccountDeleted { user, erased } => {
+            ClientEvent::Message(message) => Self::Message { cursor, message: message.into() },
+            ClientEvent::Edited(message) => Self::Edited { cursor, message: message.into() },
+            ClientEvent::Deleted(message) => Self::Deleted { cursor, message: message.into() },
+            ClientEvent::AccountDeleted { user, erased } => {
                 Self::Account { cursor, user, deleted: true, erased }
             }
-            Happened::Read { conversation, upto, unread, mentions } => {
+            ClientEvent::Read { conversation, upto, unread, mentions } => {
                 Self::Read { cursor, conversation, upto, unread, mentions }
             }
-            Happened::Member { conversation, user, change } => {
+            ClientEvent::Member { conversation, user, change } => {
                 let change = match change {
                     Change::Joined => "joined",
                     Change::Left => "left",
                 };
                 Self::Member { cursor, conversation, user, change }
             }
-            Happened::Channel(channel) => Self::Channel { cursor, channel: channel.into() },
-            Happened::ChannelDeleted { conversation, id } => {
+            ClientEvent::Channel(channel) => Self::Channel { cursor, channel: channel.into() },
+            ClientEvent::ChannelDeleted { conversation, id } => {
                 Self::ChannelDeleted { cursor, conversation, id: id.to_string() }
             }
-            Happened::Expired { conversation, upto } => {
+            ClientEvent::Expired { conversation, upto } => {
                 Self::Expired { cursor, conversation, upto }
             }
-            Happened::Preference { key, value } => Self::Preference { cursor, key, value },
-            Happened::Reaction { conversation, id, seq, user, emoji, given } => {
+            ClientEvent::Preference { key, value } => Self::Preference { cursor, key, value },
+            ClientEvent::Reaction { conversation, id, seq, user, emoji, given } => {
                 let id = id.to_string();
                 Self::Reaction { cursor, conversation, id, seq, user, emoji, given }
             }
-            Happened::Pins { conversation, pins } => {
+            ClientEvent::Pins { conversation, pins } => {
                 let pins = pins.iter().map(ToString::to_string).collect();
                 Self::Pins { cursor, conversation, pins }
             }
-            Happened::Saved { id, saved } => Self::Saved { cursor, id: id.to_string(), saved },
-            Happened::Emoji { name, file, by } => {
+            ClientEvent::Saved { id, saved } => Self::Saved { cursor, id: id.to_string(), saved },
+            ClientEvent::Emoji { name, file, by } => {
                 Self::Emoji { cursor, name, file: file.map(|file| file.to_string()), by }
             }
-            Happened::Person(person) => Self::Person { cursor, person: person.into() },
+            ClientEvent::Person(person) => Self::Person { cursor, person: person.into() },
         }
     }
 

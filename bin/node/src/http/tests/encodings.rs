@@ -6,7 +6,7 @@ use reqwest::{Method, StatusCode, header};
 use serde_json::{Value, json};
 
 use super::{
-    super::parsers::{PARSERS, Place},
+    super::parsers::{PARSERS, RequestPart},
     fresh_key,
     harness::{Node, PASSWORD, TestResponse, recv_until_close, send_frame, two_users},
 };
@@ -120,7 +120,8 @@ fn array_is_not_accepted_as_an_object() {
         assert!(refused.contains("an object with named fields"), "{name}: {refused}");
         tried.insert(name);
     }
-    let of_json = PARSERS.iter().filter(|one| matches!(one.place, Place::Body | Place::Frame));
+    let of_json =
+        PARSERS.iter().filter(|one| matches!(one.place, RequestPart::Body | RequestPart::Frame));
     assert_eq!(of_json.map(|one| one.name).collect::<BTreeSet<_>>(), tried);
 }
 

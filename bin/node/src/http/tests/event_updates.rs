@@ -14,7 +14,10 @@ use super::{
         two_users,
     },
 };
-use crate::{fold::kept::EVENTS_KEPT_MAX, genesis::token_hash, service::follow::REPLAY_PAGE};
+use crate::{
+    fold::event_buffer::BUFFERED_EVENTS_MAX, genesis::token_hash,
+    service::subscription::REPLAY_PAGE,
+};
 
 fn id(text: &str) -> MessageId {
     MessageId(text.parse().unwrap())
@@ -163,7 +166,7 @@ async fn log_replay_shows_current_message_contents() {
     let node = Node::start();
     let (ann, bob, _) = general(&node).await;
     let [edited, deleted] = changed(&node, &ann).await;
-    let count = EVENTS_KEPT_MAX + REPLAY_PAGE;
+    let count = BUFFERED_EVENTS_MAX + REPLAY_PAGE;
     node.send_many(&ann, "@bob", (0..count).map(|n| n.to_string())).await;
     let (mut socket, _) = node.follow(&bob, Some("0")).await;
     // `resync` comes first: a client that disconnects during the replay resumes after the missed events.

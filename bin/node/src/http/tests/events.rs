@@ -11,7 +11,9 @@ use super::{
         Node, numbers, recv_frame, recv_until_close, send_frame, texts, texts_and_others, two_users,
     },
 };
-use crate::{config::Limits, fold::kept::EVENTS_KEPT_MAX, service::follow::REPLAY_PAGE};
+use crate::{
+    config::Limits, fold::event_buffer::BUFFERED_EVENTS_MAX, service::subscription::REPLAY_PAGE,
+};
 
 #[tokio::test]
 async fn subscriber_receives_a_message() {
@@ -75,7 +77,7 @@ async fn cursor_older_than_the_event_buffer_is_replayed_from_the_log() {
     let (_, before) = node.follow(&bob, None).await;
     node.post("/v1/channels", &ann, json!({"name": "general"})).await;
     let (_, behind) = node.follow(&bob, None).await;
-    let count = EVENTS_KEPT_MAX + REPLAY_PAGE + 7;
+    let count = BUFFERED_EVENTS_MAX + REPLAY_PAGE + 7;
     node.send_many(&ann, "@bob", (0..count).map(|n| n.to_string())).await;
 
     let (mut socket, _) = node.follow(&bob, behind["cursor"].as_str()).await;
@@ -99,7 +101,7 @@ async fn slow_subscriber_is_closed_with_a_resume_cursor() {
     let (ann, bob) = two_users(&node).await;
     let (mut slow, _) = node.follow(&bob, None).await;
     // More than the socket buffers and the event buffer hold together.
-    let count = EVENTS_KEPT_MAX + 2_048;
+    let count = BUFFERED_EVENTS_MAX + 2_048;
     node.send_many(&ann, "@bob", (0..count).map(|n| format!("{n:04000}"))).await;
     let (frames, close) = recv_until_close(&mut slow).await;
     let (error, messages) = frames.split_last().unwrap();

@@ -11,7 +11,9 @@ use std::{
 
 use bytes::Bytes;
 use election::{Index, NodeId, StoreId, Term};
-use replication::{Change, CheckpointHead, ClusterConfig, Member, Outcome, Refusal, Role, Room};
+use replication::{
+    Change, CheckpointHead, ClusterConfig, DiskSpace, Member, Outcome, ProposeError, Role,
+};
 use tempfile::TempDir;
 use tokio::sync::{mpsc, watch};
 use wal::{Entry, EntryKind, Log, Op};
@@ -20,13 +22,13 @@ use crate::{
     clock::Clock,
     config::Limits,
     driver::Request,
-    fold::{Fold, Refused, Source, Turn},
+    fold::{Fold, Source, SubmitFailure, Turn},
     genesis::token_hash,
     history::{History, Start},
     metrics::Metrics,
     peers::{CoreStatus, Report, Reports},
     service::{Parts, Service},
-    small_log,
+    test_log,
 };
 
 const TERM: u64 = 1;
@@ -48,7 +50,7 @@ pub(super) struct FakeCore {
 pub(super) fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
     let dir = tempfile::tempdir().unwrap();
     let log = open(&dir, has_level);
-    let store = small_log::store(dir.path(), &log);
+    let store = test_log::store(dir.path(), &log);
     let clock = Arc::new(Clock::start());
     let metrics = Metrics::new();
     let owner_token_hash = Some(token_hash(super::harness::OWNER_TOKEN));
@@ -128,7 +130,7 @@ impl FakeCore {
 
     /// Simulates a full disk.
     pub(super) fn fill_disk(&self) {
-        self.view.send_modify(|view| view.room = Room::None);
+        self.view.send_modify(|view| view.disk_space = DiskSpace::None);
     }
 
     /// Sets the highest feature level that all nodes support.
@@ -152,7 +154,7 @@ impl Drop for FakeCore {
 }
 
 fn open(dir: &TempDir, has_level: bool) -> Log {
-    let mut log = small_log::create(dir.path(), small_log::options());
+    let mut log = test_log::create(dir.path(), test_log::options());
     let first = if has_level {
         Entry::new(1, TERM, EntryKind::Config, leading().config.encode().into())
     } else {
@@ -170,7 +172,7 @@ fn leading() -> CoreStatus {
         client: "http://127.0.0.1:7411".to_owned(),
     };
     let config = ClusterConfig::genesis(vec![me], replication::Settings::default());
-    let config = ClusterConfig { level: crate::level::FEATURE_LEVEL, ..config };
+    let config = ClusterConfig { level: crate::feature_level::FEATURE_LEVEL, ..config };
     CoreStatus {
         is_spared: false,
         down: None,
@@ -180,9 +182,9 @@ fn leading() -> CoreStatus {
         commit: Index(1),
         config: Arc::new(config),
         is_guest: false,
-        level: crate::level::FEATURE_LEVEL,
-        goal: Some(Index(0)),
-        room: Room::Enough,
+        level: crate::feature_level::FEATURE_LEVEL,
+        ready_index: Some(Index(0)),
+        disk_space: DiskSpace::Enough,
     }
 }
 
@@ -205,7 +207,7 @@ async fn lead(
     while let Some(request) = next(&mut inbox, &mut paused).await {
         match request {
             Request::Propose { answer, .. } if leaderless.load(Ordering::Relaxed) => {
-                answer.send(Err(Refused::NotAccepted(Refusal::NoLeader))).ok();
+                answer.send(Err(SubmitFailure::NotAccepted(ProposeError::NoLeader))).ok();
             }
             Request::Read { answer } if leaderless.load(Ordering::Relaxed) => {
                 answer.send(None).ok();
@@ -225,11 +227,13 @@ async fn lead(
                         if member.node == NodeId(1)
                             && member.peer != leading().config.voters[0].peer =>
                     {
-                        Refusal::AlreadyMember
+                        ProposeError::AlreadyMember
                     }
-                    Change::Remove(NodeId(1)) | Change::Replace(NodeId(1), _) => Refusal::LastVoter,
-                    Change::Remove(_) | Change::Replace(..) => Refusal::NotMember,
-                    Change::Transfer(_) => Refusal::NoSuccessor,
+                    Change::Remove(NodeId(1)) | Change::Replace(NodeId(1), _) => {
+                        ProposeError::LastVoter
+                    }
+                    Change::Remove(_) | Change::Replace(..) => ProposeError::NotMember,
+                    Change::Transfer(_) => ProposeError::NoSuccessor,
                     Change::Add(_) | Change::Set(_) => {
                         last += 1;
                         put(&mut log, Entry::new(last, TERM, EntryKind::NoOp, Bytes::new()));

@@ -85,9 +85,9 @@ async fn names_are_trimmed_for_lookup_and_errors_name_the_invalid_character() {
     let node = Node::start();
     let ann = node.register("ann").await;
     for (path, name, place) in [
-        ("/v1/register", "@carl", "character 1 is '@' (U+0040)"),
-        ("/v1/register", "car\u{200b}l", "character 4 is '\\u{200b}' (U+200B)"),
-        ("/v1/channels", "general\n", "character 8 is '\\n' (U+000A)"),
+        ("/v1/register", "@carl", "'@' is not allowed"),
+        ("/v1/register", "car\u{200b}l", "the invisible character U+200B at position 4"),
+        ("/v1/channels", "general\n", "line breaks are not allowed"),
     ] {
         let body = json!({"name": name, "password": PASSWORD});
         let body = if path == "/v1/channels" { json!({"name": name}) } else { body };

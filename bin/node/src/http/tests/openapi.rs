@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::{
     super::{
         api, error, openapi,
-        parsers::{PARSERS, Place},
+        parsers::{PARSERS, RequestPart},
     },
     harness::Node,
 };
@@ -62,7 +62,8 @@ fn every_body_and_frame_has_a_listed_parser() {
     }
     // `SendRequestId` only recovers the id from a malformed frame, and is not documented.
     let is_documented = |name: &&str| *name != "Named";
-    let of_json = PARSERS.iter().filter(|one| matches!(one.place, Place::Body | Place::Frame));
+    let of_json =
+        PARSERS.iter().filter(|one| matches!(one.place, RequestPart::Body | RequestPart::Frame));
     assert_eq!(
         of_json.map(|one| one.name).filter(is_documented).collect::<BTreeSet<_>>(),
         described

@@ -28,7 +28,7 @@ use crate::{
     config::Limits,
     genesis::token_hash,
     service::{
-        Call, Caller, Freshness, Search,
+        Caller, Freshness, RequestContext, Search,
         shares::{DOWNLOADS_PER_ACCOUNT_MAX, SEARCHES_PER_ACCOUNT_MAX},
     },
 };
@@ -37,11 +37,11 @@ const LONG: Duration = Duration::from_secs(60);
 
 fn limited(limits: Limits) -> Node {
     let mut options = Options { limits, request_timeout: LONG, ..options() };
-    options.patience.body = LONG;
+    options.timeouts.body = LONG;
     Node::with(&options)
 }
 
-async fn session(node: &Node, token: &str) -> (Call, Caller) {
+async fn session(node: &Node, token: &str) -> (RequestContext, Caller) {
     let call = node.service.call(Instant::now() + LONG);
     let caller = call.caller(token_hash(token)).await.unwrap();
     (call, caller)

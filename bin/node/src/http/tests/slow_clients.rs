@@ -13,7 +13,7 @@ use tokio::{
 use tokio_tungstenite::{client_async, tungstenite::Message};
 
 use super::{
-    super::{Options, Patience, WebSocketTimeouts},
+    super::{Options, Timeouts, WebSocketTimeouts},
     harness::{
         Node, Socket, hello, options, recv_frame, recv_until_close, send_frame, texts, two_users,
     },
@@ -124,8 +124,8 @@ async fn only_clients_that_ignore_pings_are_disconnected() {
 
 #[tokio::test]
 async fn hello_timeout_closes_the_socket_with_an_error() {
-    let patience = Patience { hello: Duration::from_millis(50), ..Patience::default() };
-    let node = Node::with(&Options { patience, ..options() });
+    let timeouts = Timeouts { hello: Duration::from_millis(50), ..Timeouts::default() };
+    let node = Node::with(&Options { timeouts, ..options() });
     let mut socket = node.connect().await;
     let (frames, close) = recv_until_close(&mut socket).await;
     assert_eq!(frames[0]["error"]["code"], "unauthenticated");

@@ -143,7 +143,7 @@ impl From<MessageView> for Message {
                 author,
                 author_name,
                 time,
-                text: chat::plain::without_mark(content.text),
+                text: chat::plain::strip_bom(content.text),
                 edited: content.edited,
                 reply_to: content.reply_to.map(|id| id.to_string()),
                 reactions: details.reactions.into_iter().collect(),

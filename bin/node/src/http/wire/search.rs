@@ -62,8 +62,8 @@ impl From<SearchQuery> for service::Search {
     }
 }
 
-impl From<service::Found> for SearchResult {
-    fn from(found: service::Found) -> Self {
+impl From<service::SearchHit> for SearchResult {
+    fn from(found: service::SearchHit) -> Self {
         Self { message: found.message.into(), excerpt: found.excerpt }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use chat::{AuditView, Deed, FileId, InviteView, Setting};
+use chat::{AuditAction, AuditView, FileId, InviteView, Setting};
 use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
@@ -361,35 +361,37 @@ impl From<AuditView> for AuditEntry {
             ..Self::default()
         };
         match view.deed {
-            Deed::RoleSet { role, .. } => Self { act: "role", role: Some(role.as_str()), ..entry },
-            Deed::Suspended { suspended: true, .. } => Self { act: "suspend", ..entry },
-            Deed::Suspended { suspended: false, .. } => Self { act: "readmit", ..entry },
-            Deed::ResetOpened { .. } => Self { act: "reset", ..entry },
-            Deed::ResetRevoked { .. } => Self { act: "revoke_reset", ..entry },
-            Deed::ChannelDeleted { .. } => Self { act: "delete_channel", ..entry },
-            Deed::InviteMade { invite } => {
+            AuditAction::RoleSet { role, .. } => {
+                Self { act: "role", role: Some(role.as_str()), ..entry }
+            }
+            AuditAction::Suspended { suspended: true, .. } => Self { act: "suspend", ..entry },
+            AuditAction::Suspended { suspended: false, .. } => Self { act: "readmit", ..entry },
+            AuditAction::ResetOpened { .. } => Self { act: "reset", ..entry },
+            AuditAction::ResetRevoked { .. } => Self { act: "revoke_reset", ..entry },
+            AuditAction::ChannelDeleted { .. } => Self { act: "delete_channel", ..entry },
+            AuditAction::InviteMade { invite } => {
                 Self { act: "invite", invite: Some(invite.to_string()), ..entry }
             }
-            Deed::InviteRevoked { invite } => {
+            AuditAction::InviteRevoked { invite } => {
                 Self { act: "revoke_invite", invite: Some(invite.to_string()), ..entry }
             }
-            Deed::RegistrationSet { registration } => {
+            AuditAction::RegistrationSet { registration } => {
                 Self { act: "registration", registration: Some(registration.into()), ..entry }
             }
-            Deed::EraseWithinSet { within_us } => {
+            AuditAction::EraseWithinSet { within_us } => {
                 let seconds = within_us / chat::limits::SECOND_US;
                 Self { act: "erase_within", erase_within: Some(seconds), ..entry }
             }
-            Deed::Set(Setting::KeepForever) => Self { act: "retention", ..entry },
-            Deed::Set(Setting::KeepFor { within_us }) => {
+            AuditAction::Set(Setting::KeepForever) => Self { act: "retention", ..entry },
+            AuditAction::Set(Setting::KeepFor { within_us }) => {
                 let seconds = within_us / chat::limits::SECOND_US;
                 Self { act: "retention", retention: Some(seconds), ..entry }
             }
-            Deed::FileLimitsSet { .. } => Self { act: "file_limits", ..entry },
-            Deed::EmojiRemoved { .. } => Self { act: "remove_emoji", ..entry },
-            Deed::ChannelSet { .. } => Self { act: "channel", ..entry },
-            Deed::MemberRemoved { .. } => Self { act: "remove_member", ..entry },
-            Deed::MessageRemoved { message, .. } => {
+            AuditAction::FileLimitsSet { .. } => Self { act: "file_limits", ..entry },
+            AuditAction::EmojiRemoved { .. } => Self { act: "remove_emoji", ..entry },
+            AuditAction::ChannelSet { .. } => Self { act: "channel", ..entry },
+            AuditAction::MemberRemoved { .. } => Self { act: "remove_member", ..entry },
+            AuditAction::MessageRemoved { message, .. } => {
                 Self { act: "remove_message", message: Some(message.to_string()), ..entry }
             }
         }

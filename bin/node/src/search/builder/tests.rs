@@ -1,8 +1,8 @@
 //! Tests that the index rules out the right messages and keeps no deleted words.
 
 use chat::{
-    AccountId, Action, Body, Command, FaceAct, FileAct, FileId, MessageId, NewFile, Piece, Place,
-    Register, RequestId, SessionId, State, Target,
+    AccountId, Action, Body, Command, FileAction, FileId, ImageAction, MessageId, NewFile, Piece,
+    Place, Register, RequestId, SessionId, State, Target,
 };
 use election::{EntryId, Index, Term};
 use proptest::prelude::*;
@@ -17,7 +17,7 @@ use crate::{
     history::Start,
     metrics::Metrics,
     search::{Filters, Query, Words},
-    small_log,
+    test_log,
 };
 
 const SECRET: &str = "xylophone";
@@ -46,8 +46,8 @@ fn sources(dir: &TempDir, texts: &[String], gone: &[u64]) -> (Sources, wal::Log)
 /// Builds a chat in which Ann runs these commands, starting at entry 3.
 fn sources_of(dir: &TempDir, done: impl Iterator<Item = Body>) -> (Sources, wal::Log) {
     let log_dir = tempfile::tempdir_in(dir.path()).unwrap().keep();
-    let mut log = small_log::create(&log_dir, small_log::options());
-    let store = small_log::store(&log_dir, &log);
+    let mut log = test_log::create(&log_dir, test_log::options());
+    let store = test_log::store(&log_dir, &log);
     let mut state = State::new(chat::Genesis::default());
     let register = Register {
         name: "ann".to_owned(),
@@ -169,7 +169,7 @@ fn no_segment_keeps_a_deleted_word() {
 #[test]
 fn new_avatar_does_not_mask_a_deleted_message() {
     let (name, kind) = ("ann.png".to_owned(), "image/png".to_owned());
-    let begin = act(Action::File(FileAct::Begin(NewFile { name, kind, bytes: 1, size: None })));
+    let begin = act(Action::File(FileAction::Begin(NewFile { name, kind, bytes: 1, size: None })));
     let ((account, session), file, bytes) = (ANN, FileId(3), chat::Bytes(vec![7]));
     let piece = Body::Piece(Piece { account, session, file, place: Place::At(0), bytes });
     let mut done = vec![begin, piece];
@@ -178,7 +178,7 @@ fn new_avatar_does_not_mask_a_deleted_message() {
     let (before, _log) = sources_of(&dir, done.iter().cloned());
     built(before);
     assert!(has_secret(&dir));
-    done.extend([act(Action::Face(FaceAct::SetPicture { file: Some(file) })), deleted(705)]);
+    done.extend([act(Action::Face(ImageAction::SetPicture { file: Some(file) })), deleted(705)]);
     let (after, _log) = sources_of(&dir, done.into_iter());
     assert_eq!(after.fold.state().live().count(), 2_000, "one message fewer, one avatar more");
     built(after);

@@ -205,7 +205,7 @@ fn after_a_failed_sync_the_cache_shows_what_is_not_on_the_disk() {
 #[test]
 fn full_disk_rejects_only_writes_that_allocate() {
     let disk = with_file();
-    disk.set_room(Some(5 * SECTOR));
+    disk.set_capacity(Some(5 * SECTOR));
     let io = disk.io();
     let file = io.open("f").unwrap();
     let full = |result: std::io::Result<()>| {
@@ -218,7 +218,7 @@ fn full_disk_rejects_only_writes_that_allocate() {
     file.sync_data().unwrap();
     disk.strike(Call::Write, 0, Fault::Full);
     full(file.write_at(&[4], 0));
-    disk.set_room(None);
+    disk.set_capacity(None);
     io.create("g").unwrap();
     assert_eq!(firsts(&disk), [3; 5], "what was refused left nothing");
 }
@@ -235,7 +235,7 @@ fn corruption_flips_a_bit_or_zeroes_a_sector() {
 #[test]
 fn a_spoiled_sector_cannot_be_read_until_it_is_written() {
     let disk = with_file();
-    disk.spoil_sector("f", 1);
+    disk.make_sector_unreadable("f", 1);
     let file = disk.io().open("f").unwrap();
     let mut bytes = [0; SECTOR_BYTES];
     let read = |bytes: &mut [u8]| file.read_at(bytes, SECTOR);

@@ -149,11 +149,11 @@ impl ForkWorld {
             return Ok(());
         }
         if let Some(seen) = self.machines[&node].data.memory.of(peer) {
-            self.transmit(node, peer, Message::Seen(seen));
+            self.transmit(node, peer, Message::Watermark(seen));
         }
         if self.fence_lies {
             let proves = self.ids().into_iter().map(|other| (other, Proof::Command));
-            self.input(node, Input::Proves(proves.collect()))?;
+            self.input(node, Input::FenceMethods(proves.collect()))?;
         }
         self.input(node, Input::Link { peer: peer.node, event: LinkEvent::Up(peer) })
     }
@@ -179,7 +179,7 @@ impl ForkWorld {
                 if self.machines[&other].process.is_some() {
                     self.trace.count("a fence command lied");
                 }
-                self.input(node, Input::Off(other))
+                self.input(node, Input::Fenced(other))
             }
         }
     }
@@ -280,12 +280,12 @@ impl ForkWorld {
                 return Ok(Some(Input::Fetched { fetch, entries: read.unwrap_or_default() }));
             }
             Effect::Transfer { from } => self.begin_pull(node, from.node),
-            Effect::Prove(Some(other)) => {
+            Effect::Fence(Some(other)) => {
                 self.schedule(node, 100_000, ProcessEvent::FenceReports(other));
             }
             Effect::Halt(halt) => self.halted(node, &halt)?,
             Effect::Config(config) => self.trace.detail(&config),
-            Effect::Prove(None)
+            Effect::Fence(None)
             | Effect::Spared
             | Effect::Reply { .. }
             | Effect::ReadReady { .. }

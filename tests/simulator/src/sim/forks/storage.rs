@@ -2,7 +2,7 @@
 
 use bytes::{Buf, Bytes};
 use election::{EntryId, Index, NodeId, Term};
-use replication::{CheckpointHead, Input, Next, Transfer, Want, answer, pieces};
+use replication::{CheckpointHead, Input, Transfer, TransferRequest, TransferStep, answer, pieces};
 use wal::{Archive, Entry, EntryKind, IndexSet, Sieve};
 
 use super::{ForkWorld, driver::Process, histories::Tip};
@@ -118,25 +118,25 @@ impl ForkWorld {
     /// One step of a state transfer.
     pub(super) fn pull(&mut self, node: NodeId) -> Checked {
         let Some(mut pull) = self.up(node).pull.take() else { return Ok(()) };
-        match pull.transfer.go_on()? {
-            Next::Ask(want) => {
+        match pull.transfer.next_step()? {
+            TransferStep::Ask(want) => {
                 let given = self.ask(node, pull.source, want)?;
                 if !given.map_or(Ok(false), |given| pull.transfer.take(given))? {
                     // The core requests another transfer, perhaps from a leader of another history.
                     return Ok(pull.transfer.leave()?);
                 }
             }
-            Next::Sift => {
+            TransferStep::ScanState => {
                 let state =
                     State::read(|offset, bytes_max| pull.transfer.checkpoint(offset, bytes_max))?;
-                pull.transfer.sifted(&state.head, state.live());
+                pull.transfer.scanned(&state.head, state.live());
             }
-            Next::Forked(fork) => {
+            TransferStep::Forked(fork) => {
                 self.trace.count("a state transfer refused another history");
                 let Some(source) = &self.machines[&pull.source.0].process else { return Ok(()) };
                 return self.input(node, Input::ForkedCheckpoint { from: source.me, fork });
             }
-            Next::Done => {
+            TransferStep::Done => {
                 self.trace.count("a checkpoint was transferred among forks");
                 self.stop(node, 1_000);
                 return Ok(());
@@ -152,8 +152,8 @@ impl ForkWorld {
         &mut self,
         node: NodeId,
         (source, life): (NodeId, u64),
-        want: Want,
-    ) -> Result<Option<replication::Given>, wal::Error> {
+        want: TransferRequest,
+    ) -> Result<Option<replication::TransferResponse>, wal::Error> {
         let machine = &self.machines[&source];
         let asker = self.machines[&node].process.as_ref();
         let is_heard = |process: &&Process| {
@@ -166,10 +166,10 @@ impl ForkWorld {
             return Ok(None);
         }
         let want = match want {
-            Want::History { after, upto } => {
-                Want::History { after, upto: upto.min(Index(after.0 + 30)) }
+            TransferRequest::History { after, upto } => {
+                TransferRequest::History { after, upto: upto.min(Index(after.0 + 30)) }
             }
-            Want::Checkpoint | Want::Chunk { .. } => want,
+            TransferRequest::Checkpoint | TransferRequest::Chunk { .. } => want,
         };
         answer(&store.archive, &store.reader, want).map(Some)
     }

@@ -1,8 +1,8 @@
 //! Each client guarantee detects its violation and accepts valid behavior.
 
 use chat::{
-    Accepted, AccountId, Action, Answer, Body, Command, ConversationId, MessageId, Outcome,
-    Rejection, RequestId, SessionId, Target,
+    Accepted, AccountId, Action, Body, Command, CommandResponse, ConversationId, MessageId,
+    Outcome, Rejection, RequestId, SessionId, Target,
 };
 
 use super::{EntryEffect, Ledger};
@@ -24,7 +24,7 @@ fn send(number: u64) -> Command {
 
 fn sent(index: u64, seq: u64, repeated: bool) -> Outcome {
     let conversation = ConversationId(3);
-    let answer = Answer::Sent { conversation, seq, id: MessageId(index), time_us: index };
+    let answer = CommandResponse::Sent { conversation, seq, id: MessageId(index), time_us: index };
     Ok(Accepted { answer, repeated })
 }
 

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use chat::{Genesis, State};
 use election::{EntryId, HardState, Index, Micros, NodeId, StoreId, Term, Ticket, VoterId};
-use replication::{Boot, CheckpointHead, Lineage, Replica, Role, Room, pieces};
+use replication::{Boot, CheckpointHead, DiskSpace, Lineage, Replica, Role, pieces};
 use wal::{Archive, CheckpointId, FaultyKind, Identity, Log, Reader, Recovery, Scrub, Store};
 
 use super::{BootSummary, CLUSTER, Failure, Node, PendingRequests, Process, Setup};
@@ -77,7 +77,7 @@ impl Node {
             known,
             keeper: CheckpointWorker::new(store, start.head, &start.state),
             reader,
-            disk_space: Room::Enough,
+            disk_space: DiskSpace::Enough,
             state: start.state,
             commit: start.at.index.0,
             folded: start.at.index.0,

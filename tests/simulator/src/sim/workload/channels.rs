@@ -1,6 +1,6 @@
 //! Short-lived channels: clients create or join one, write to it, and leave it. The owner also deletes them.
 
-use chat::{Action, Target, TeamAct};
+use chat::{Action, Target, TeamAction};
 
 use super::Workload;
 use crate::sim::erasure::named;
@@ -25,7 +25,7 @@ impl Workload {
             self.clients[client].channel = Some(channel);
             Action::Send { to, text, reply_to: None, after_request: None }
         } else if client == 0 && self.rng.chance(700) {
-            Action::Team(TeamAct::DeleteChannel { channel })
+            Action::Team(TeamAction::DeleteChannel { channel })
         } else {
             Action::Leave { channel }
         }

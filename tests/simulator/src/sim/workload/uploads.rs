@@ -2,7 +2,7 @@
 //! abandoned.
 
 use chat::{
-    Action, Body, Bytes, FileAct, FileId, NewFile, Piece, Place, Posting, RequestId, Target,
+    Action, Body, Bytes, FileAction, FileId, NewFile, Piece, Place, Posting, RequestId, Target,
 };
 
 use super::{Kind, LOBBY, Rank, Workload, write};
@@ -25,7 +25,7 @@ impl Workload {
             None => {
                 let (name, kind) = ("notes.txt".into(), "text/plain".into());
                 let about = NewFile { name, kind, bytes: FILE_BYTES as u64, size: None };
-                (act(FileAct::Begin(about)), Rank::Loose)
+                (act(FileAction::Begin(about)), Rank::Loose)
             }
             Some((file, received)) if received < FILE_BYTES as u64 => {
                 self.texts += 1;
@@ -34,7 +34,9 @@ impl Workload {
                 let (place, bytes) = (Place::At(0), Bytes(bytes));
                 (Body::Piece(Piece { account, session, file, place, bytes }), Rank::Loose)
             }
-            Some((file, _)) if self.rng.chance(200) => (act(FileAct::Drop { file }), Rank::Loose),
+            Some((file, _)) if self.rng.chance(200) => {
+                (act(FileAction::Drop { file }), Rank::Loose)
+            }
             Some((file, _)) => {
                 self.lobby.send_begins(request);
                 let send = self.send(client, Target::channel(LOBBY), request);
@@ -43,7 +45,7 @@ impl Workload {
                 };
                 let (mentions, everyone) = (Vec::new(), false);
                 let posting = Posting { to, text, reply_to, after_request, mentions, everyone };
-                let post = FileAct::Post { posting, files: vec![file] };
+                let post = FileAction::Post { posting, files: vec![file] };
                 (act(post), Rank::Send { to_lobby: true })
             }
         };
@@ -56,11 +58,11 @@ pub(in crate::sim) const fn done(body: &Body) -> Option<&'static str> {
     match body {
         Body::Piece(_) => Some("an upload chunk arrived"),
         Body::Act { action: Action::File(act), .. } => Some(match act {
-            FileAct::Begin(_) => "an upload was started",
-            FileAct::Drop { .. } => "an upload was abandoned",
-            FileAct::Post { .. } => "a message had an attachment",
-            FileAct::SetLimits(_) => "the file limits changed",
-            FileAct::SetMetadata { .. } => "an upload got metadata",
+            FileAction::Begin(_) => "an upload was started",
+            FileAction::Drop { .. } => "an upload was abandoned",
+            FileAction::Post { .. } => "a message had an attachment",
+            FileAction::SetLimits(_) => "the file limits changed",
+            FileAction::SetMetadata { .. } => "an upload got metadata",
         }),
         Body::Act { .. }
         | Body::Register(_)

@@ -17,7 +17,7 @@ const PART_BYTES: usize = 4 << 20;
 
 /// A client that uploads and downloads files.
 #[derive(Clone, Debug)]
-pub struct Courier {
+pub struct Uploader {
     http: Client,
     token: String,
     urls: Vec<String>,
@@ -36,7 +36,7 @@ pub fn noise(mark: &str, count: usize) -> Vec<u8> {
     mark.bytes().chain(more.flat_map(|bytes| [bytes[0], bytes[1], bytes[2]])).take(count).collect()
 }
 
-impl Courier {
+impl Uploader {
     /// Creates an uploader for these nodes with a session token.
     #[must_use]
     pub fn new(cluster: &Cluster, ids: &[u64], token: &str) -> Self {

@@ -44,9 +44,9 @@ impl ByteBudget {
 
 /// A limit on concurrent operations.
 #[derive(Clone, Debug)]
-pub(crate) struct Places(Arc<Semaphore>);
+pub(crate) struct ConcurrencyLimit(Arc<Semaphore>);
 
-impl Places {
+impl ConcurrencyLimit {
     pub(crate) fn new(count: usize) -> Self {
         Self(Arc::new(Semaphore::new(count.min(Semaphore::MAX_PERMITS))))
     }
@@ -59,32 +59,32 @@ impl Places {
 
 /// A per-key concurrency limit. Only keys that hold a permit are stored.
 #[derive(Clone, Debug)]
-pub(crate) struct Shares<K: Ord> {
+pub(crate) struct PerKeyLimit<K: Ord> {
     count_max: usize,
     held: Arc<Mutex<BTreeMap<K, usize>>>,
 }
 
 /// Permits held by a key, released on drop.
 #[derive(Debug)]
-pub(crate) struct Share<K: Ord> {
+pub(crate) struct KeyPermit<K: Ord> {
     key: K,
     count: usize,
-    shares: Shares<K>,
+    shares: PerKeyLimit<K>,
 }
 
-impl<K: Ord + Copy> Shares<K> {
+impl<K: Ord + Copy> PerKeyLimit<K> {
     pub(crate) fn new(count_max: usize) -> Self {
         Self { count_max, held: Arc::default() }
     }
 
     /// Takes a permit for this key, or returns `None` at its limit.
-    pub(crate) fn take(&self, key: K) -> Option<Share<K>> {
+    pub(crate) fn take(&self, key: K) -> Option<KeyPermit<K>> {
         self.take_many(key, 1)
     }
 
     /// Takes `count` permits for this key. A key that holds none may exceed its limit, so that an oversized request
     /// can still run.
-    pub(crate) fn take_many(&self, key: K, count: usize) -> Option<Share<K>> {
+    pub(crate) fn take_many(&self, key: K, count: usize) -> Option<KeyPermit<K>> {
         assert!(count > 0, "at least one permit must be taken");
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         let before = held.get(&key).copied().unwrap_or(0);
@@ -93,7 +93,7 @@ impl<K: Ord + Copy> Shares<K> {
         }
         held.insert(key, before + count);
         drop(held);
-        Some(Share { key, count, shares: self.clone() })
+        Some(KeyPermit { key, count, shares: self.clone() })
     }
 
     /// Returns the limit for each key.
@@ -102,7 +102,7 @@ impl<K: Ord + Copy> Shares<K> {
     }
 }
 
-impl<K: Ord> Drop for Share<K> {
+impl<K: Ord> Drop for KeyPermit<K> {
     fn drop(&mut self) {
         let mut held = self.shares.held.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(count) = held.get_mut(&self.key) {
@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn per_key_limit_is_independent_and_forgets_idle_keys() {
-        let shares = Shares::new(2);
+        let shares = PerKeyLimit::new(2);
         let held = (shares.take(1).unwrap(), shares.take(1).unwrap());
         assert!(shares.take(1).is_none());
         drop(shares.take(2).unwrap());

@@ -7,7 +7,7 @@
 use std::time::{Duration, Instant};
 
 use election::Index;
-use replication::{Input, Status, Unread};
+use replication::{Input, LostRange, Status};
 use wal::{FaultyKind, FaultyRange};
 
 use super::{CoreError, Driver};
@@ -21,7 +21,7 @@ const SPLIT_MAX: Duration = Duration::from_secs(5);
 pub(super) struct LoggedProblems {
     faulty: Vec<FaultyRange>,
     /// Entries that no node could provide.
-    unread: Vec<Unread>,
+    unread: Vec<LostRange>,
     /// The first entry that was abandoned.
     given_up: Option<Index>,
     /// Start of the period without a majority for any state.
@@ -47,7 +47,7 @@ impl Driver {
     /// Reports newly found corruption to the core.
     pub(super) fn check_corruption(&mut self) -> Result<(), CoreError> {
         // With operations in the overflow queue the core is ahead of the log, so the two cannot be compared.
-        if !self.parts.line.is_drained() {
+        if !self.parts.wal_queue.is_drained() {
             return Ok(());
         }
         let ranges = self.parts.reader.faulty();
@@ -96,7 +96,7 @@ impl Driver {
         let voters: Vec<_> = self.view.config.voters.iter().map(|member| member.node).collect();
         match self.parts.reports.compare_hashes(&self.parts.fold.marks(), &voters) {
             HashComparison::Agrees => self.known.split = None,
-            HashComparison::Diverged { index } => return Err(CoreError::OddState { index }),
+            HashComparison::Diverged { index } => return Err(CoreError::DivergedState { index }),
             HashComparison::Split { index } => {
                 let since = self.known.split.get_or_insert_with(Instant::now);
                 if since.elapsed() >= SPLIT_MAX {
@@ -109,7 +109,7 @@ impl Driver {
 }
 
 /// Describes entries that no node can read, and the fix. A sole voter cannot lead until its log is repaired.
-fn describe_unreadable(Unread { first, last, asked }: &Unread, is_alone: bool) -> String {
+fn describe_unreadable(LostRange { first, last, asked }: &LostRange, is_alone: bool) -> String {
     let what = match last {
         Some(last) if last == first => format!("entry {first}"),
         Some(last) => format!("entries {first} to {last}"),
@@ -137,7 +137,7 @@ mod tests {
 
     #[test]
     fn message_names_entries_that_no_voter_can_read() {
-        let lost = |first, last| Unread {
+        let lost = |first, last| LostRange {
             first: Index(first),
             last,
             asked: vec![election::NodeId(2), election::NodeId(3)],

@@ -18,7 +18,7 @@ use replication::{Input, Proof};
 use tokio::{sync::mpsc, task::JoinHandle};
 
 use super::fence::Fencer;
-use crate::{alive::Watched, config::Config, peers::failover::FailoverReport};
+use crate::{config::Config, liveness_lock::Watched, peers::failover::FailoverReport};
 
 /// Lock polling interval. A lock is freed a few milliseconds after its process is killed.
 const TRY_EVERY: Duration = Duration::from_millis(10);
@@ -27,7 +27,7 @@ const ANSWERS_MAX: usize = 1;
 
 /// The available fencing methods and the pending fence request.
 #[derive(Debug)]
-pub(crate) struct Proofs {
+pub(crate) struct Fencing {
     /// Data directories of nodes on this machine.
     directories: BTreeMap<NodeId, PathBuf>,
     fencer: Option<Arc<Fencer>>,
@@ -62,7 +62,7 @@ struct HeldLock {
     is_wanted: Mutex<bool>,
 }
 
-impl Proofs {
+impl Fencing {
     pub(crate) fn new(config: &Config, fencer: Option<Arc<Fencer>>) -> Self {
         let nodes = config.cluster.nodes.iter().filter(|node| node.id != config.node.id);
         let (answers, answered) = mpsc::channel(ANSWERS_MAX);
@@ -111,7 +111,7 @@ impl Proofs {
             let by = self.watched.get(node).map(|_| Proof::Lock).or(by_command);
             by.map(|by| (*node, by))
         };
-        Input::Proves(self.met.iter().filter_map(proof).collect())
+        Input::FenceMethods(self.met.iter().filter_map(proof).collect())
     }
 
     /// Takes the fence timeout from a peer's report. Returns an input for the core if the pair's timeout changed.
@@ -164,7 +164,7 @@ impl HeldLock {
             tokio::time::sleep(TRY_EVERY).await;
         }
         tracing::info!(%node, "the other node is down: this node holds its lock");
-        drop(answers.send(Input::Off(node)).await);
+        drop(answers.send(Input::Fenced(node)).await);
     }
 
     fn is_off(&self) -> bool {
@@ -183,6 +183,7 @@ impl HeldLock {
 
 /// Exit code 0 is the proof.
 async fn switch_off(fencer: Arc<Fencer>, node: NodeId, answers: mpsc::Sender<Input>) {
-    let answer = if fencer.fence(node).await { Input::Off(node) } else { Input::Unproven(node) };
+    let answer =
+        if fencer.fence(node).await { Input::Fenced(node) } else { Input::FenceFailed(node) };
     drop(answers.send(answer).await);
 }

@@ -9,19 +9,19 @@
 use std::{future::poll_fn, task::Poll};
 
 use chat::{
-    AccountId, AccountView, Action, Body, Change, ChannelView, ConversationId, Event, FaceAct,
-    FileId, MessageId, MessageView, Posted, State, TalkAct, TeamAct,
+    AccountId, AccountView, Action, Body, Change, ChannelView, ConversationId, Event, FileId,
+    ImageAction, MessageAction, MessageId, MessageView, Posted, State, TeamAction,
 };
 
-use super::{Call, Caller, ServiceError, error::Kind};
-use crate::fold::{Live, Missed, Subscriber};
+use super::{Caller, RequestContext, ServiceError, error::Kind};
+use crate::fold::{BufferedEvent, Lagged, Subscriber};
 
 /// Messages read from the log at a time during replay.
 pub(crate) const REPLAY_PAGE: usize = 128;
 
 /// An event as one client sees it.
 #[derive(Clone, Debug)]
-pub enum Happened {
+pub enum ClientEvent {
     /// A message was sent.
     Message(MessageView),
     /// A message was edited.
@@ -122,15 +122,15 @@ pub enum Happened {
 
 /// The form in which an event is delivered to one subscriber.
 #[derive(Clone, Debug)]
-pub enum Told<T> {
+pub enum Delivery<T> {
     /// The event is not visible to the subscriber.
     Nothing,
     /// The gateway's cached rendering of the event.
     Known(T),
     /// An event that the gateway must render.
-    Happened {
+    ClientEvent {
         /// The event.
-        what: Happened,
+        what: ClientEvent,
         /// Whether it is the same for all subscribers, now and later, and so can be cached.
         is_for_all: bool,
     },
@@ -138,8 +138,8 @@ pub enum Told<T> {
 
 /// One account's stream of events, in log order.
 #[derive(Debug)]
-pub struct Following {
-    call: Call,
+pub struct Subscription {
+    call: RequestContext,
     caller: Caller,
     subscriber: Subscriber,
     /// Events up to this index were handed to the gateway.
@@ -150,7 +150,7 @@ pub struct Following {
     has_unwritten: bool,
 }
 
-impl Call {
+impl RequestContext {
     /// Subscribes to events after a cursor, or from now on without one.
     ///
     /// # Errors
@@ -159,14 +159,14 @@ impl Call {
         &self,
         caller: Caller,
         after: Option<u64>,
-    ) -> Result<Following, ServiceError> {
+    ) -> Result<Subscription, ServiceError> {
         let now = self.barrier().await?;
         let cursor = after.unwrap_or(now);
         if cursor > now {
             return Err(ahead(cursor, now));
         }
         let subscriber = self.service.inner.fold.subscribe(caller.account, cursor);
-        Ok(Following {
+        Ok(Subscription {
             call: self.clone(),
             caller,
             subscriber,
@@ -177,7 +177,7 @@ impl Call {
     }
 }
 
-impl Following {
+impl Subscription {
     /// Returns the cursor from which a later subscription resumes.
     #[must_use]
     pub fn cursor(&self) -> u64 {
@@ -189,7 +189,7 @@ impl Following {
     }
 
     /// Returns the range of events that are no longer buffered, if any. Pass it to [`replay`](Self::replay).
-    pub fn missed(&mut self) -> Option<Missed> {
+    pub fn missed(&mut self) -> Option<Lagged> {
         self.poll_events(0).err()
     }
 
@@ -198,7 +198,7 @@ impl Following {
     ///
     /// # Errors
     /// The session has ended, or this node cannot read its log.
-    pub async fn replay(&mut self, missed: Missed) -> Result<Vec<MessageView>, ServiceError> {
+    pub async fn replay(&mut self, missed: Lagged) -> Result<Vec<MessageView>, ServiceError> {
         let mut page = self.read_state(|state| {
             state.messages_after(self.caller.account, self.cursor, REPLAY_PAGE)
         })?;
@@ -215,7 +215,7 @@ impl Following {
     ///
     /// # Errors
     /// The subscriber lagged and events were evicted.
-    pub async fn next(&mut self, count_max: usize) -> Result<Vec<Live>, Missed> {
+    pub async fn next(&mut self, count_max: usize) -> Result<Vec<BufferedEvent>, Lagged> {
         poll_fn(|context| {
             self.subscriber.register_waker(context.waker());
             self.ready(count_max).transpose().map_or(Poll::Pending, Poll::Ready)
@@ -227,13 +227,13 @@ impl Following {
     ///
     /// # Errors
     /// The subscriber lagged and events were evicted.
-    pub fn ready(&mut self, count_max: usize) -> Result<Option<Vec<Live>>, Missed> {
+    pub fn ready(&mut self, count_max: usize) -> Result<Option<Vec<BufferedEvent>>, Lagged> {
         let events = self.poll_events(count_max)?;
         self.has_unwritten |= events.is_some();
         Ok(events)
     }
 
-    fn poll_events(&mut self, count_max: usize) -> Result<Option<Vec<Live>>, Missed> {
+    fn poll_events(&mut self, count_max: usize) -> Result<Option<Vec<BufferedEvent>>, Lagged> {
         self.call.service.inner.fold.poll_events(&self.subscriber, &mut self.given, count_max)
     }
 
@@ -245,9 +245,9 @@ impl Following {
     /// The session has ended, or this node cannot read its log.
     pub async fn told<T: Send>(
         &self,
-        events: &[Live],
+        events: &[BufferedEvent],
         known: impl Fn(u64) -> Option<T> + Send,
-    ) -> Result<Vec<(u64, Told<T>)>, ServiceError> {
+    ) -> Result<Vec<(u64, Delivery<T>)>, ServiceError> {
         let reader = self.caller.account;
         let found: Vec<_> = self.read_state(|state| {
             events.iter().map(|live| told(state, reader, live, &known)).collect()
@@ -261,7 +261,9 @@ impl Following {
             if matches!(live.event, Event::ChannelDeleted { .. }) {
                 let left = self.call.read_untracked(|state| left_by_deletion(state, reader, live));
                 all.extend(
-                    left.map(|what| (live.index, Told::Happened { what, is_for_all: false })),
+                    left.map(|what| {
+                        (live.index, Delivery::ClientEvent { what, is_for_all: false })
+                    }),
                 );
             }
             all.push((live.index, told));
@@ -270,11 +272,15 @@ impl Following {
     }
 
     /// Resolves an event whose message was edited later, reading the current body from the log.
-    async fn resolve_edited<T>(&self, live: &Live, place: Posted) -> Result<Told<T>, ServiceError> {
+    async fn resolve_edited<T>(
+        &self,
+        live: &BufferedEvent,
+        place: Posted,
+    ) -> Result<Delivery<T>, ServiceError> {
         let reader = self.caller.account;
         let message = self.call.messages(reader, &[place]).await?.pop();
         let what = self.call.read_untracked(|state| happened(state, reader, live, || message));
-        Ok(what.map_or(Told::Nothing, |what| Told::Happened { what, is_for_all: false }))
+        Ok(what.map_or(Delivery::Nothing, |what| Delivery::ClientEvent { what, is_for_all: false }))
     }
 
     /// Confirms that the event or message at this index was written or skipped.
@@ -308,7 +314,7 @@ impl Following {
     }
 }
 
-impl Drop for Following {
+impl Drop for Subscription {
     fn drop(&mut self) {
         self.call.service.inner.fold.unsubscribe(&self.subscriber);
     }
@@ -316,7 +322,7 @@ impl Drop for Following {
 
 /// The result of resolving an event against the state.
 enum Resolved<T> {
-    Ready(Told<T>),
+    Ready(Delivery<T>),
     /// The message was edited after this event, so its current body must be read.
     Edited(Posted),
 }
@@ -324,11 +330,11 @@ enum Resolved<T> {
 fn told<T>(
     state: &State,
     reader: AccountId,
-    live: &Live,
+    live: &BufferedEvent,
     known: &impl Fn(u64) -> Option<T>,
 ) -> Resolved<T> {
     if !state.sees(reader, &live.event) {
-        return Resolved::Ready(Told::Nothing);
+        return Resolved::Ready(Delivery::Nothing);
     }
     let place = live.event.message().and_then(|(id, seq)| state.posted(reader, id, seq));
     if let Some(place) = place
@@ -343,19 +349,21 @@ fn told<T>(
         && !place.is_some_and(|place| state.has_expired_files(&place))
         && let Some(known) = known(live.index)
     {
-        return Resolved::Ready(Told::Known(known));
+        return Resolved::Ready(Delivery::Known(known));
     }
     let message = || {
         let place = place?;
         state.view(reader, &place, place.body.map(|_this| live.command()).as_ref())
     };
     let what = happened(state, reader, live, message);
-    Resolved::Ready(what.map_or(Told::Nothing, |what| Told::Happened { what, is_for_all }))
+    Resolved::Ready(
+        what.map_or(Delivery::Nothing, |what| Delivery::ClientEvent { what, is_for_all }),
+    )
 }
 
 /// Whether the event looks the same to all subscribers, now and later. It may not: each side has its own name for a
 /// DM, a message may be hidden for one user, and a deleted account loses its name.
-fn is_same_for_all(state: &State, live: &Live, place: Option<&Posted>) -> bool {
+fn is_same_for_all(state: &State, live: &BufferedEvent, place: Option<&Posted>) -> bool {
     let has_author = place.is_some_and(|place| !state.is_deleted(place.author));
     match live.event {
         Event::Message { conversation, .. } | Event::Edited { conversation, .. } => {
@@ -386,38 +394,38 @@ fn is_same_for_all(state: &State, live: &Live, place: Option<&Posted>) -> bool {
 fn happened(
     state: &State,
     reader: AccountId,
-    live: &Live,
+    live: &BufferedEvent,
     message: impl FnOnce() -> Option<MessageView>,
-) -> Option<Happened> {
+) -> Option<ClientEvent> {
     match live.event {
-        Event::Message { .. } => message().map(Happened::Message),
-        Event::Edited { .. } => message().map(Happened::Edited),
-        Event::Deleted { .. } => message().map(Happened::Deleted),
+        Event::Message { .. } => message().map(ClientEvent::Message),
+        Event::Edited { .. } => message().map(ClientEvent::Edited),
+        Event::Deleted { .. } => message().map(ClientEvent::Deleted),
         Event::AccountDeleted { account, erased, .. } => {
-            Some(Happened::AccountDeleted { user: state.name(account)?, erased })
+            Some(ClientEvent::AccountDeleted { user: state.name(account)?, erased })
         }
         Event::Read { conversation, upto, .. } => {
             let chat::InboxItem { conversation, unread, mentions, .. } =
                 state.inbox_item(reader, conversation)?;
-            Some(Happened::Read { conversation, upto, unread, mentions })
+            Some(ClientEvent::Read { conversation, upto, unread, mentions })
         }
-        Event::Member { conversation, account, change, .. } => Some(Happened::Member {
+        Event::Member { conversation, account, change, .. } => Some(ClientEvent::Member {
             conversation: state.label(reader, conversation).or_else(|| channel_left(live))?,
             user: state.name(account)?,
             change,
         }),
         Event::ChannelDeleted { conversation: id, .. } => {
-            Some(Happened::ChannelDeleted { conversation: channel_left(live)?, id })
+            Some(ClientEvent::ChannelDeleted { conversation: channel_left(live)?, id })
         }
         Event::Channel { conversation, .. } => {
             let label = state.label(reader, conversation)?;
-            state.channel(reader, label.strip_prefix('#')?).ok().map(Happened::Channel)
+            state.channel(reader, label.strip_prefix('#')?).ok().map(ClientEvent::Channel)
         }
-        Event::Person { account, .. } => state.account(account).map(Happened::Person),
+        Event::Person { account, .. } => state.account(account).map(ClientEvent::Person),
         Event::Expired { conversation, upto, .. } => {
-            Some(Happened::Expired { conversation: state.label(reader, conversation)?, upto })
+            Some(ClientEvent::Expired { conversation: state.label(reader, conversation)?, upto })
         }
-        Event::Pins { conversation, .. } => Some(Happened::Pins {
+        Event::Pins { conversation, .. } => Some(ClientEvent::Pins {
             conversation: state.label(reader, conversation)?,
             pins: state.pinned(conversation),
         }),
@@ -430,12 +438,14 @@ fn happened(
 }
 
 /// The `#channel` that the event's command leaves or deletes. The state no longer has the name of a deleted channel.
-fn channel_left(live: &Live) -> Option<String> {
+fn channel_left(live: &BufferedEvent) -> Option<String> {
     let command = live.command();
     let (
         _,
         Action::Leave { channel }
-        | Action::Team(TeamAct::RemoveMember { channel, .. } | TeamAct::DeleteChannel { channel }),
+        | Action::Team(
+            TeamAction::RemoveMember { channel, .. } | TeamAction::DeleteChannel { channel },
+        ),
     ) = command.body().act()?
     else {
         return None;
@@ -445,49 +455,49 @@ fn channel_left(live: &Live) -> Option<String> {
 
 /// The "member left" event that precedes a channel's deletion for each of its members, so that clients which ignore
 /// the deletion event still drop the channel from their list.
-fn left_by_deletion(state: &State, reader: AccountId, live: &Live) -> Option<Happened> {
+fn left_by_deletion(state: &State, reader: AccountId, live: &BufferedEvent) -> Option<ClientEvent> {
     state.was_member_at_deletion(reader, live.index).then_some(())?;
     let (conversation, user) = (channel_left(live)?, state.name(reader)?);
-    Some(Happened::Member { conversation, user, change: Change::Left })
+    Some(ClientEvent::Member { conversation, user, change: Change::Left })
 }
 
 /// Builds a preference or saved-message event, which is private to its user.
-fn own(live: &Live) -> Option<Happened> {
+fn own(live: &BufferedEvent) -> Option<ClientEvent> {
     let command = live.command();
     let (_, action) = command.body().act()?;
-    if let Action::Team(TeamAct::SetPreference { key, value }) = action {
-        return Some(Happened::Preference { key: key.clone(), value: value.clone() });
+    if let Action::Team(TeamAction::SetPreference { key, value }) = action {
+        return Some(ClientEvent::Preference { key: key.clone(), value: value.clone() });
     }
-    let Action::Talk(TalkAct::Save { message, saved }) = action else { return None };
-    Some(Happened::Saved { id: *message, saved: *saved })
+    let Action::Talk(MessageAction::Save { message, saved }) = action else { return None };
+    Some(ClientEvent::Saved { id: *message, saved: *saved })
 }
 
-fn emoji(state: &State, live: &Live) -> Option<Happened> {
+fn emoji(state: &State, live: &BufferedEvent) -> Option<ClientEvent> {
     let command = live.command();
     let Body::Act { account, action: Action::Face(act), .. } = command.body() else {
         return None;
     };
     let (name, file) = match act {
-        FaceAct::SetEmoji { name, file } => (name, Some(*file)),
-        FaceAct::RemoveEmoji { name } => (name, None),
-        FaceAct::SetPicture { .. } => return None,
+        ImageAction::SetEmoji { name, file } => (name, Some(*file)),
+        ImageAction::RemoveEmoji { name } => (name, None),
+        ImageAction::SetPicture { .. } => return None,
     };
-    Some(Happened::Emoji { name: name.clone(), file, by: state.name(*account)? })
+    Some(ClientEvent::Emoji { name: name.clone(), file, by: state.name(*account)? })
 }
 
 fn reaction(
     state: &State,
     reader: AccountId,
-    live: &Live,
+    live: &BufferedEvent,
     (conversation, seq, account): (ConversationId, u64, AccountId),
-) -> Option<Happened> {
+) -> Option<ClientEvent> {
     let command = live.command();
-    let Body::Act { action: Action::Talk(TalkAct::React { emoji, given, .. }), .. } =
+    let Body::Act { action: Action::Talk(MessageAction::React { emoji, given, .. }), .. } =
         command.body()
     else {
         return None;
     };
-    Some(Happened::Reaction {
+    Some(ClientEvent::Reaction {
         conversation: state.label(reader, conversation)?,
         id: state.posted(reader, conversation, seq)?.id,
         seq,

@@ -10,12 +10,12 @@ use wal::{Busy, Op, Writer};
 
 /// The WAL writer and its overflow queue. The core's flow control limits the queue's length.
 #[derive(Debug)]
-pub(crate) struct Line {
+pub(crate) struct WalQueue {
     writer: Writer,
     waiting: VecDeque<(Ticket, Op)>,
 }
 
-impl Line {
+impl WalQueue {
     pub(crate) const fn new(writer: Writer) -> Self {
         Self { writer, waiting: VecDeque::new() }
     }
@@ -63,7 +63,7 @@ mod tests {
     use wal::{Entry, EntryKind};
 
     use super::*;
-    use crate::small_log;
+    use crate::test_log;
 
     fn append(index: u64) -> Op {
         let payload = Bytes::from(vec![7; 3_000]);
@@ -73,9 +73,9 @@ mod tests {
     #[test]
     fn overflow_is_invisible_to_readers_and_submitted_in_order() {
         let dir = tempfile::tempdir().unwrap();
-        let log = small_log::create(
+        let log = test_log::create(
             dir.path(),
-            wal::Options { queue_bytes_max: 4_096, ..small_log::options() },
+            wal::Options { queue_bytes_max: 4_096, ..test_log::options() },
         );
         let reader = log.reader();
         // The test decides how slow this disk is.
@@ -85,24 +85,24 @@ mod tests {
             told.send(result.unwrap()).unwrap();
             wait.recv().unwrap();
         };
-        let mut line = Line::new(Writer::spawn(log, Box::new(on_durable)).unwrap());
-        line.submit(Ticket(1), append(1));
+        let mut wal_queue = WalQueue::new(Writer::spawn(log, Box::new(on_durable)).unwrap());
+        wal_queue.submit(Ticket(1), append(1));
         assert_eq!(durable.recv().unwrap(), 1);
-        assert!(line.is_drained());
+        assert!(wal_queue.is_drained());
         for index in 2..=4 {
-            line.submit(Ticket(index), append(index));
+            wal_queue.submit(Ticket(index), append(index));
         }
-        assert!(!line.is_drained());
+        assert!(!wal_queue.is_drained());
         assert_eq!(reader.bounds(), (1, 2), "one fits, two wait");
         for (upto, is_drained) in [(2, false), (3, true)] {
             go_on.send(()).unwrap();
             assert_eq!(durable.recv().unwrap(), upto);
-            line.advance();
-            assert_eq!((reader.bounds().1, line.is_drained()), (upto + 1, is_drained));
+            wal_queue.advance();
+            assert_eq!((reader.bounds().1, wal_queue.is_drained()), (upto + 1, is_drained));
         }
         go_on.send(()).unwrap();
         go_on.send(()).unwrap();
-        line.stop().unwrap();
+        wal_queue.stop().unwrap();
         assert_eq!(reader.bounds(), (1, 4));
     }
 }

@@ -8,9 +8,9 @@ use bytes::{Bytes, BytesMut};
 use chat::{AccountId, Command, Event};
 
 /// Maximum buffered events. A subscriber is disconnected if an event is evicted before it has read it.
-pub(crate) const EVENTS_KEPT_MAX: usize = 8_192;
+pub(crate) const BUFFERED_EVENTS_MAX: usize = 8_192;
 /// Maximum buffered bytes, as counted by [`buffered_bytes`].
-const EVENTS_KEPT_BYTES_MAX: usize = 32 << 20;
+const BUFFERED_BYTES_MAX: usize = 32 << 20;
 /// Per-event overhead, in addition to the command's size.
 const EVENT_BYTES_MIN: usize = 512;
 /// Commands are packed into blocks of this size. Individual allocations would have left the CPU cache long before
@@ -19,7 +19,7 @@ const BLOCK_BYTES: usize = 64 << 10;
 
 /// The buffered event of an applied entry.
 #[derive(Clone, Debug)]
-pub struct Live {
+pub struct BufferedEvent {
     /// The entry's index: the cursor.
     pub(crate) index: u64,
     /// The event.
@@ -32,7 +32,7 @@ pub struct Live {
 
 /// A subscriber lagged: events that it had not read were evicted.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Missed {
+pub struct Lagged {
     /// The index of the newest evicted event.
     pub upto: u64,
     /// Whether the missed events include any other than messages. Those cannot be replayed from the log.
@@ -48,13 +48,13 @@ pub(crate) struct EventBuffer {
     dropped: u64,
     /// The index of the newest evicted event that was not a message.
     other_dropped: u64,
-    events: VecDeque<Live>,
+    events: VecDeque<BufferedEvent>,
     bytes: usize,
     /// The unused part of the current block.
     block: BytesMut,
 }
 
-impl Live {
+impl BufferedEvent {
     /// Decodes the command that caused the event.
     pub(crate) fn command(&self) -> Command {
         Command::decode(&self.command).expect("the fold already decoded it")
@@ -67,7 +67,7 @@ impl Live {
 
 impl Default for EventBuffer {
     fn default() -> Self {
-        Self::new(EVENTS_KEPT_MAX, EVENTS_KEPT_BYTES_MAX)
+        Self::new(BUFFERED_EVENTS_MAX, BUFFERED_BYTES_MAX)
     }
 }
 
@@ -90,7 +90,7 @@ impl EventBuffer {
         self.block.extend_from_slice(command);
         self.bytes += buffered_bytes(command.len());
         let command = self.block.split().freeze();
-        self.events.push_back(Live { index: event.index(), event, only_for, command });
+        self.events.push_back(BufferedEvent { index: event.index(), event, only_for, command });
         while self.events.len() > self.count_max || self.bytes > self.bytes_max {
             let Some(dropped) = self.events.pop_front() else { break };
             self.bytes -= buffered_bytes(dropped.command.len());
@@ -108,10 +108,10 @@ impl EventBuffer {
         indexes: RangeInclusive<u64>,
         account: AccountId,
         count_max: usize,
-    ) -> Result<(Vec<Live>, Option<u64>), Missed> {
+    ) -> Result<(Vec<BufferedEvent>, Option<u64>), Lagged> {
         let cursor = indexes.start().saturating_sub(1);
         if cursor < self.dropped {
-            return Err(Missed { upto: self.dropped, others: cursor < self.other_dropped });
+            return Err(Lagged { upto: self.dropped, others: cursor < self.other_dropped });
         }
         let asked = self.events.range(self.position_after(cursor)..);
         let asked = asked.take_while(|event| event.index <= *indexes.end());
@@ -165,7 +165,7 @@ mod tests {
         }
         assert_eq!(indexes(&kept, 0, 9), [2, 4, 6]);
         kept.keep(message(8), None, COMMAND);
-        let missed = Missed { upto: 2, others: false };
+        let missed = Lagged { upto: 2, others: false };
         assert_eq!(kept.among(2..=u64::MAX, ANN, 9).unwrap_err(), missed);
         assert_eq!(indexes(&kept, 2, 9), [4, 6, 8]);
         assert_eq!(indexes(&kept, 5, 1), [6]);
@@ -196,8 +196,8 @@ mod tests {
             kept.keep(event, None, COMMAND);
         }
         let missed = |cursor: u64| kept.among(cursor + 1..=u64::MAX, ANN, 9).unwrap_err();
-        assert_eq!(missed(1), Missed { upto: 3, others: true });
-        assert_eq!(missed(2), Missed { upto: 3, others: false });
+        assert_eq!(missed(1), Lagged { upto: 3, others: true });
+        assert_eq!(missed(2), Lagged { upto: 3, others: false });
     }
 
     #[test]
@@ -234,6 +234,6 @@ mod tests {
             kept.keep(message(index), None, &command(index).encode());
         }
         let (events, _) = kept.among(1..=u64::MAX, ANN, usize::MAX).unwrap();
-        assert!(events.iter().map(Live::command).eq((1..=2_000).map(command)));
+        assert!(events.iter().map(BufferedEvent::command).eq((1..=2_000).map(command)));
     }
 }

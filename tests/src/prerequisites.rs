@@ -52,7 +52,7 @@ pub fn program(name: &str, package: &str) -> Result<PathBuf, Missing> {
 ///
 /// # Panics
 /// When skipping is forbidden on this machine.
-pub fn leave_out(what: &str, missing: &Missing) {
+pub fn report_skip(what: &str, missing: &Missing) {
     static SAID: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let line = line(what, missing);
     assert!(!must_run(), "{line}");

@@ -15,7 +15,7 @@ use std::{
 };
 
 use election::VoterId;
-use replication::{Lane, MEMBERS_MAX, Want, answer, codec::Packet, quic::Transport};
+use replication::{Lane, MEMBERS_MAX, TransferRequest, answer, codec::Packet, quic::Transport};
 
 use super::Store;
 
@@ -24,9 +24,9 @@ const REQUESTS_MAX: usize = MEMBERS_MAX;
 
 /// Handle to the server thread, which exits when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Answers(SyncSender<(VoterId, Want)>);
+pub(crate) struct TransferServer(SyncSender<(VoterId, TransferRequest)>);
 
-impl Answers {
+impl TransferServer {
     /// Starts the thread.
     pub(crate) fn start(store: Store, transport: Arc<Transport>) -> std::io::Result<Self> {
         let (asks, asked) = sync_channel(REQUESTS_MAX);
@@ -37,16 +37,16 @@ impl Answers {
     }
 
     /// Queues a peer's request.
-    pub(crate) fn ask(&self, from: VoterId, want: Want) {
+    pub(crate) fn ask(&self, from: VoterId, want: TransferRequest) {
         let _queue_full = self.0.try_send((from, want));
     }
 }
 
-fn run(store: &Store, transport: &Transport, asked: &Receiver<(VoterId, Want)>) {
+fn run(store: &Store, transport: &Transport, asked: &Receiver<(VoterId, TransferRequest)>) {
     while let Ok((from, want)) = asked.recv() {
         let begun = Instant::now();
         match answer(&store.archive, &store.reader, want) {
-            Ok(given) => transport.send(from, Lane::Bulk, Packet::Given(given)),
+            Ok(given) => transport.send(from, Lane::Bulk, Packet::TransferResponse(given)),
             // The WAL writer will hit the same error and stop the node.
             Err(error) => tracing::error!(%error, "cannot serve a state transfer request"),
         }

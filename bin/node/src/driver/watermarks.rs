@@ -8,11 +8,11 @@ use std::{
 };
 
 use election::{Index, NodeId, VoterId};
-use replication::{Memory, Message, Seen};
+use replication::{Message, Watermark, Watermarks};
 use tokio::{task::spawn_blocking, time::sleep};
 
 use super::CoreError;
-use crate::memory::MemoryFile;
+use crate::peer_watermarks::WatermarkFile;
 
 /// Minimum report intervals between writes. The file's contents can be this stale.
 const WRITE_EVERY: u32 = 4;
@@ -24,8 +24,8 @@ const HALT_FLUSH_DELAY: Duration = Duration::from_millis(50);
 
 /// The watermarks and the thread that persists them.
 #[derive(Debug)]
-pub(crate) struct Remembered {
-    memory: Memory,
+pub(crate) struct WatermarkStore {
+    memory: Watermarks,
     /// `None` if there is no file or a write failed. Writing is not retried until the next start.
     writer: Option<Writer>,
     has_changed: bool,
@@ -38,22 +38,22 @@ pub(crate) struct Remembered {
 /// The thread that writes the file, one state at a time.
 #[derive(Debug)]
 struct Writer {
-    states: SyncSender<Memory>,
+    states: SyncSender<Watermarks>,
     thread: thread::JoinHandle<()>,
 }
 
-impl Remembered {
-    pub(crate) fn new((file, memory): (Option<MemoryFile>, Memory)) -> Self {
+impl WatermarkStore {
+    pub(crate) fn new((file, memory): (Option<WatermarkFile>, Watermarks)) -> Self {
         let writer = file.and_then(|file| Writer::start(file).map_err(log_write_failure).ok());
         Self { memory, writer, has_changed: false, unwritten: 0, stored_time_us: 0 }
     }
 
     /// Returns the greeting for a peer: the last known watermark of its store.
     pub(super) fn greeting(&self, peer: VoterId) -> Option<Message> {
-        self.memory.of(peer).map(Message::Seen)
+        self.memory.of(peer).map(Message::Watermark)
     }
 
-    pub(super) fn hear(&mut self, from: VoterId, seen: Seen) {
+    pub(super) fn hear(&mut self, from: VoterId, seen: Watermark) {
         self.has_changed |= self.memory.hear(from, seen);
     }
 
@@ -77,7 +77,7 @@ impl Remembered {
     }
 
     /// Records this node's watermark. Called once per report interval.
-    pub(super) fn keep(&mut self, own: Seen, clock_ahead_s: Option<i64>) {
+    pub(super) fn keep(&mut self, own: Watermark, clock_ahead_s: Option<i64>) {
         let clock_ahead_s = clock_ahead_s.unwrap_or(self.memory.clock_ahead_s);
         // Correct clocks differ by less than this, so smaller changes are ignored.
         if clock_ahead_s.abs_diff(self.memory.clock_ahead_s) > CLOCKS_DIFFER_S {
@@ -99,7 +99,7 @@ impl Remembered {
     }
 
     /// Writes the file a final time before the process exits.
-    pub(super) async fn close(mut self, own: Seen) {
+    pub(super) async fn close(mut self, own: Watermark) {
         self.keep(own, None);
         let Some(Writer { states, thread }) = self.writer else { return };
         let last = move || {
@@ -113,8 +113,8 @@ impl Remembered {
 }
 
 impl Writer {
-    fn start(mut file: MemoryFile) -> io::Result<Self> {
-        let (states, news) = sync_channel::<Memory>(1);
+    fn start(mut file: WatermarkFile) -> io::Result<Self> {
+        let (states, news) = sync_channel::<Watermarks>(1);
         let write = move || {
             if let Some(error) = news.iter().find_map(|memory| file.write(&memory).err()) {
                 log_write_failure(error);

@@ -19,7 +19,7 @@ use chat::TokenHash;
 
 use super::{
     ServiceError,
-    budget::{Share, Shares},
+    rate_limit::{KeyPermit, PerKeyLimit},
 };
 use crate::{
     config::{Limits, size},
@@ -40,8 +40,8 @@ pub(super) struct LoginThrottle {
     addresses: Arc<TokenBuckets<IpAddr>>,
     /// Attempts in progress. An address gets half of the password hashing queue and a signed-in account a quarter,
     /// also when no attempt fails.
-    address_slots: Shares<IpAddr>,
-    account_slots: Shares<Name>,
+    address_slots: PerKeyLimit<IpAddr>,
+    account_slots: PerKeyLimit<Name>,
     metrics: Clients,
 }
 
@@ -60,8 +60,8 @@ pub(super) struct Attempt {
     name: Option<Name>,
     address: Option<IpAddr>,
     is_wrong: bool,
-    address_slot: Option<Share<IpAddr>>,
-    account_slot: Option<Share<Name>>,
+    address_slot: Option<KeyPermit<IpAddr>>,
+    account_slot: Option<KeyPermit<Name>>,
 }
 
 /// One token bucket per key.
@@ -77,8 +77,8 @@ impl LoginThrottle {
     pub(super) fn new(bounds: &Limits, metrics: Clients) -> Self {
         let hashes = size(bounds.password_hashes + bounds.password_queue);
         Self {
-            address_slots: Shares::new(hashes.div_ceil(2)),
-            account_slots: Shares::new(hashes.div_ceil(4)),
+            address_slots: PerKeyLimit::new(hashes.div_ceil(2)),
+            account_slots: PerKeyLimit::new(hashes.div_ceil(4)),
             names: Arc::new(TokenBuckets::new(bounds.failed_logins_per_name)),
             addresses: Arc::new(TokenBuckets::new(bounds.failed_logins_per_address)),
             metrics,
@@ -106,7 +106,7 @@ impl LoginThrottle {
         address: Option<IpAddr>,
         now: Instant,
     ) -> Result<Attempt, ServiceError> {
-        let address = address.map(neighbourhood);
+        let address = address.map(address_key);
         let refuse = |wait: Duration| {
             self.metrics.logins_throttled.inc();
             let message = "too many failed logins for this username or from this address";
@@ -209,7 +209,7 @@ fn evict<K: Ord + Copy>(keys: &mut BTreeMap<K, Instant>, now: Instant) {
 }
 
 /// Returns the rate limit key of an address. For IPv6 that is the /64 prefix, which a single host usually gets.
-pub(crate) fn neighbourhood(address: IpAddr) -> IpAddr {
+pub(crate) fn address_key(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {
             IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & !u128::from(u64::MAX)))
@@ -337,7 +337,7 @@ mod tests {
 
     #[test]
     fn ipv6_addresses_are_grouped_by_prefix() {
-        let parse = |text: &str| neighbourhood(text.parse().unwrap());
+        let parse = |text: &str| address_key(text.parse().unwrap());
         assert_eq!(parse("2001:db8::1"), parse("2001:db8::ffff"));
         assert_ne!(parse("2001:db8::1"), parse("2001:db8:0:1::1"));
         assert_eq!(parse("::ffff:10.0.0.1"), parse("10.0.0.1"));

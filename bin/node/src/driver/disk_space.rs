@@ -13,7 +13,7 @@
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
 use futures_util::FutureExt as _;
-use replication::Room;
+use replication::DiskSpace;
 use tokio::{
     sync::watch,
     time::{MissedTickBehavior, interval},
@@ -25,14 +25,14 @@ use crate::metrics::Disk;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The free space monitor.
-pub(crate) struct Space {
+pub(crate) struct SpaceMonitor {
     free_bytes: Arc<dyn Fn() -> io::Result<u64> + Send + Sync>,
     reserve_bytes: u64,
     metrics: Disk,
     poll_interval: Duration,
 }
 
-impl Space {
+impl SpaceMonitor {
     /// Creates a monitor for the file system that contains `directory`.
     pub(crate) fn of(directory: PathBuf, reserve_bytes: u64, metrics: Disk) -> Self {
         let free_bytes = move || {
@@ -48,15 +48,15 @@ impl Space {
     }
 
     /// Checks now, then keeps polling until all receivers are dropped.
-    pub(crate) fn watch(self) -> watch::Receiver<Room> {
+    pub(crate) fn watch(self) -> watch::Receiver<DiskSpace> {
         let seen = (self.free_bytes)();
-        let first = seen.map_or(Room::Enough, |free_bytes| self.level(free_bytes));
+        let first = seen.map_or(DiskSpace::Enough, |free_bytes| self.level(free_bytes));
         let (sender, receiver) = watch::channel(first);
         tokio::spawn(self.poll(sender).boxed());
         receiver
     }
 
-    async fn poll(self, sender: watch::Sender<Room>) {
+    async fn poll(self, sender: watch::Sender<DiskSpace>) {
         let mut looks = interval(self.poll_interval);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -76,37 +76,37 @@ impl Space {
         }
     }
 
-    fn publish(&self, free_bytes: u64, sender: &watch::Sender<Room>) {
+    fn publish(&self, free_bytes: u64, sender: &watch::Sender<DiskSpace>) {
         let level = self.level(free_bytes);
         sender.send_if_modified(|before| {
             let has_changed = *before != level;
             let reserve_bytes = self.reserve_bytes;
             match level {
-                Room::Enough if has_changed => {
+                DiskSpace::Enough if has_changed => {
                     tracing::info!(free_bytes, "enough free space again: accepting writes");
                 }
-                Room::Low | Room::None if has_changed => tracing::warn!(
+                DiskSpace::Low | DiskSpace::None if has_changed => tracing::warn!(
                     free_bytes,
                     reserve_bytes,
                     room = ?level,
                     "too little free space: writes are refused until there is more \
                      (storage.reserve_bytes)"
                 ),
-                Room::Enough | Room::Low | Room::None => {}
+                DiskSpace::Enough | DiskSpace::Low | DiskSpace::None => {}
             }
             *before = level;
             has_changed
         });
     }
 
-    fn level(&self, free_bytes: u64) -> Room {
+    fn level(&self, free_bytes: u64) -> DiskSpace {
         self.metrics.free.set(free_bytes);
         if free_bytes >= self.reserve_bytes {
-            Room::Enough
+            DiskSpace::Enough
         } else if free_bytes >= self.reserve_bytes / 2 {
-            Room::Low
+            DiskSpace::Low
         } else {
-            Room::None
+            DiskSpace::None
         }
     }
 }
@@ -124,13 +124,13 @@ mod tests {
     /// Simulates a failing `statvfs`.
     const UNKNOWN: u64 = u64::MAX;
 
-    fn watched(disk: &Arc<AtomicU64>) -> watch::Receiver<Room> {
+    fn watched(disk: &Arc<AtomicU64>) -> watch::Receiver<DiskSpace> {
         let disk = Arc::clone(disk);
         let free_bytes = move || match disk.load(Ordering::Relaxed) {
             UNKNOWN => Err(io::ErrorKind::Other.into()),
             free_bytes => Ok(free_bytes),
         };
-        Space {
+        SpaceMonitor {
             free_bytes: Arc::new(free_bytes),
             reserve_bytes: RESERVE_BYTES,
             metrics: Metrics::new().disk,
@@ -139,7 +139,7 @@ mod tests {
         .watch()
     }
 
-    async fn becomes(space: &mut watch::Receiver<Room>, level: Room) {
+    async fn becomes(space: &mut watch::Receiver<DiskSpace>, level: DiskSpace) {
         let told = timeout(Duration::from_secs(10), space.wait_for(|now| *now == level));
         drop(told.await.expect("the level changes in time").expect("the monitor is running"));
     }
@@ -148,13 +148,13 @@ mod tests {
     async fn level_drops_below_the_reserve_and_recovers() {
         let disk = Arc::new(AtomicU64::new(RESERVE_BYTES));
         let mut space = watched(&disk);
-        assert_eq!(*space.borrow_and_update(), Room::Enough, "the reserve itself is enough");
+        assert_eq!(*space.borrow_and_update(), DiskSpace::Enough, "the reserve itself is enough");
         for (free_bytes, level) in [
-            (RESERVE_BYTES - 1, Room::Low),
-            (RESERVE_BYTES / 2, Room::Low),
-            (RESERVE_BYTES / 2 - 1, Room::None),
-            (0, Room::None),
-            (RESERVE_BYTES, Room::Enough),
+            (RESERVE_BYTES - 1, DiskSpace::Low),
+            (RESERVE_BYTES / 2, DiskSpace::Low),
+            (RESERVE_BYTES / 2 - 1, DiskSpace::None),
+            (0, DiskSpace::None),
+            (RESERVE_BYTES, DiskSpace::Enough),
         ] {
             disk.store(free_bytes, Ordering::Relaxed);
             becomes(&mut space, level).await;
@@ -164,7 +164,7 @@ mod tests {
     #[tokio::test]
     async fn full_disk_is_reported_at_startup() {
         let space = watched(&Arc::new(AtomicU64::new(0)));
-        assert_eq!(*space.borrow(), Room::None);
+        assert_eq!(*space.borrow(), DiskSpace::None);
     }
 
     #[tokio::test]
@@ -173,17 +173,17 @@ mod tests {
         let mut space = watched(&disk);
         disk.store(UNKNOWN, Ordering::Relaxed);
         let told = timeout(Duration::from_millis(50), space.changed()).await;
-        assert!(told.is_err() && *space.borrow() == Room::None);
+        assert!(told.is_err() && *space.borrow() == DiskSpace::None);
         disk.store(RESERVE_BYTES, Ordering::Relaxed);
-        becomes(&mut space, Room::Enough).await;
+        becomes(&mut space, DiskSpace::Enough).await;
     }
 
     #[tokio::test]
     async fn real_directory_has_free_space() {
         let metrics = Metrics::new();
         let dir = tempfile::tempdir().unwrap();
-        let space = Space::of(dir.path().to_path_buf(), 1, metrics.disk.clone()).watch();
-        assert_eq!(*space.borrow(), Room::Enough);
+        let space = SpaceMonitor::of(dir.path().to_path_buf(), 1, metrics.disk.clone()).watch();
+        assert_eq!(*space.borrow(), DiskSpace::Enough);
         assert!(metrics.disk.free.get() > 1);
     }
 }
