@@ -6,6 +6,7 @@
 
 mod churn;
 mod cluster;
+mod cluster_ops;
 mod disk;
 mod disk_rollback;
 mod effects;
@@ -14,7 +15,6 @@ mod fencing;
 mod forks;
 mod fuzz;
 mod genesis;
-mod helpers;
 mod joining;
 mod leader_transfer;
 mod leaderless_recovery;

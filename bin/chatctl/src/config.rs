@@ -258,7 +258,7 @@ mod tests {
         let quotes = "\nca = \u{201c}ca.pem\u{201d}\n";
         let error = read(quotes.as_bytes()).unwrap_err();
         assert!(error.to_string().contains("line 2"), "{error}");
-        assert!(error.hint().unwrap().contains("U+201C"), "{error:?}");
+        assert!(error.hint().unwrap().contains("character 6 is \u{201c}"), "{error:?}");
         let utf16: Vec<u8> = "\u{feff}ca = 1".encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert!(read(&utf16).unwrap_err().to_string().contains("UTF-16"));
     }

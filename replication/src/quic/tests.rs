@@ -1,8 +1,8 @@
 //! Real sockets on loopback, with certificates made for each test; and the same transport over a
 //! simulated network on virtual time.
 
+mod fixtures;
 mod guests;
-mod helpers;
 mod hostile_clients;
 mod links;
 mod network;

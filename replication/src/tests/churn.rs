@@ -5,7 +5,7 @@ use wal::EntryKind;
 
 use super::{
     cluster::{Cluster, NetworkFaults},
-    helpers::{member, millis, numbers},
+    cluster_ops::{member, millis, numbers},
     random::{faults, happen},
 };
 use crate::{Change, ClusterConfig, Halt, Member, Outcome, Role};

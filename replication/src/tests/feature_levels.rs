@@ -5,7 +5,7 @@ use wal::{Entry, EntryKind, Op};
 
 use super::{
     cluster::{Cluster, EPOCH},
-    helpers::{member, millis},
+    cluster_ops::{member, millis},
     single_replica::{Harness, append, appended, at, bound_boot, entry},
 };
 use crate::{

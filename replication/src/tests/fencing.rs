@@ -6,7 +6,7 @@ use election::{Micros, NodeId};
 
 use super::{
     cluster::Cluster,
-    helpers::{millis, numbers},
+    cluster_ops::{millis, numbers},
 };
 use crate::{Input, Mode, Proof, Settings};
 

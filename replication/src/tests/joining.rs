@@ -9,8 +9,8 @@ use wal::{Entry, EntryKind, Op};
 
 use super::{
     cluster::{Cluster, EPOCH},
+    cluster_ops::{member, millis, numbers},
     disk::{Disk, boot, genesis, voter},
-    helpers::{member, millis, numbers},
     single_replica::{
         Harness, append, appended, at, bound_boot, commits, entry, heartbeat_response, send,
     },

@@ -4,7 +4,7 @@ use election::{Index, Micros, NodeId, Term};
 
 use super::{
     cluster::{Cluster, EPOCH},
-    helpers::millis,
+    cluster_ops::millis,
     single_replica::{Harness, append, appended, at, entry, heartbeat, send},
 };
 use crate::{

@@ -8,8 +8,8 @@ use wal::{Entry, EntryKind};
 
 use super::{
     cluster::Cluster,
+    cluster_ops::{member, millis, numbers},
     disk::voter,
-    helpers::{member, millis, numbers},
     single_replica::{Harness, append, at, bound_boot, entry},
 };
 use crate::{Boot, Change, ClusterConfig, Effect, Halt, Member, Message, Mode, Outcome, Role};

@@ -5,8 +5,8 @@ use wal::{EntryKind, FaultyKind, FaultyRange};
 
 use super::{
     cluster::Cluster,
+    cluster_ops::millis,
     disk::voter,
-    helpers::millis,
     random::{faults, random_life},
     single_replica::{Harness, at, bound_boot, entry, heartbeat, send},
 };

@@ -4,7 +4,7 @@ use election::{Micros, NodeId};
 
 use super::{
     cluster::{Cluster, Event},
-    helpers::{millis, numbers},
+    cluster_ops::{millis, numbers},
 };
 use crate::{
     Change, DiskSpace, Input, LinkEvent, Message, Mode, Outcome, Proof, ProposalId, Setting,

@@ -6,8 +6,8 @@ use wal::{FaultyKind, FaultyRange, Op};
 
 use super::{
     cluster::Cluster,
+    cluster_ops::millis,
     disk::voter,
-    helpers::millis,
     single_replica::{Harness, at, bound_boot, entry},
 };
 use crate::{Boot, Effect, Input, LinkEvent, LostRange, Message, Role};

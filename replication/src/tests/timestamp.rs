@@ -5,7 +5,7 @@ use wal::Op;
 
 use super::{
     cluster::EPOCH,
-    helpers::millis,
+    cluster_ops::millis,
     single_replica::{Harness, bound_boot, heartbeat_response},
 };
 use crate::{Effect, Outcome, ProposalId, ProposeError, split_stamp};

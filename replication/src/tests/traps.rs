@@ -6,8 +6,8 @@ use wal::{Entry, EntryKind, Op};
 
 use super::{
     cluster::{Cluster, EPOCH},
+    cluster_ops::millis,
     disk::voter,
-    helpers::millis,
     single_replica::{
         Harness, append, appended, at, bound_boot, commits, counting_heartbeat, entry, heartbeat,
         heartbeat_response, send,

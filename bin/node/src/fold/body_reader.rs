@@ -41,7 +41,7 @@ pub(crate) enum BodySelection {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BodyError {
     /// The log or history is unreadable.
-    #[error("the log")]
+    #[error("write-ahead log")]
     Log(#[from] wal::Error),
     /// A live entry is in neither the log nor the history.
     #[error("entry {0} is missing")]

@@ -4,7 +4,7 @@
 #[derive(Debug, thiserror::Error)]
 pub enum StateError {
     /// The log could not be read.
-    #[error("the log")]
+    #[error("write-ahead log")]
     Log(#[from] wal::Error),
     /// A committed entry that this version cannot apply. Skipping it would make the replicas diverge.
     #[error(

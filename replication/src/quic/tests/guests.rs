@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use election::{NodeId, Term};
 
-use super::helpers::{Ca, NOWHERE, Node, RawClient, hello, pair, still_talking, voter};
+use super::fixtures::{Ca, NOWHERE, Node, RawClient, hello, pair, still_talking, voter};
 use crate::{
     Lane, LinkEvent, Message,
     codec::Packet,

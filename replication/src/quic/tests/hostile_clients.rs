@@ -10,7 +10,7 @@ use quinn::Endpoint;
 use rustls::client::Resumption;
 use tokio::time::{Instant, interval};
 
-use super::helpers::{CLUSTER, Ca, RawClient, hello, pair, soon, still_talking, voter};
+use super::fixtures::{CLUSTER, Ca, RawClient, hello, pair, soon, still_talking, voter};
 use crate::{
     LinkEvent,
     codec::{self, Packet},

@@ -8,7 +8,7 @@ use quinn::ConnectionError;
 use tokio::runtime::Runtime;
 use wal::{Entry, EntryKind};
 
-use super::helpers::{Ca, NOWHERE, Node, options, pair, soon, still_talking, voter};
+use super::fixtures::{Ca, NOWHERE, Node, options, pair, soon, still_talking, voter};
 use crate::{
     Lane, LinkEvent, Message,
     codec::{PAYLOAD_BYTES_MAX, Packet},

@@ -24,7 +24,7 @@ use quinn::{
 use tokio::{sync::mpsc, time::Instant};
 use turmoil::{Sim, net::UdpSocket};
 
-use super::helpers::{CLUSTER, Ca, QUEUES, voter};
+use super::fixtures::{CLUSTER, Ca, QUEUES, voter};
 use crate::{
     Lane, LinkEvent,
     codec::Packet,

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use election::{Index, NodeId, Term};
 
 use super::{
-    helpers::{CLUSTER, Ca, Names, QUEUES, voter},
+    fixtures::{CLUSTER, Ca, Names, QUEUES, voter},
     network::{Network, name},
 };
 use crate::{

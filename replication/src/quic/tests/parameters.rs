@@ -11,7 +11,7 @@ use rustls::{
 };
 use tokio::{net::UdpSocket, time::timeout};
 
-use super::helpers::{CLUSTER, Ca, Node, pair, soon, still_talking};
+use super::fixtures::{CLUSTER, Ca, Node, pair, soon, still_talking};
 use crate::quic::identity::{Credentials, server_name};
 
 /// `TRANSPORT_PARAMETER_ERROR`.

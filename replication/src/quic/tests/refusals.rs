@@ -8,7 +8,7 @@ use quinn::ConnectionError;
 use rcgen::ExtendedKeyUsagePurpose;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 
-use super::helpers::{
+use super::fixtures::{
     CLUSTER, Ca, NOWHERE, Names, Node, RawClient, hello, pair, soon, still_talking, voter,
 };
 use crate::{

@@ -4,7 +4,7 @@ use election::NodeId;
 use rcgen::ExtendedKeyUsagePurpose;
 use rustls::CertificateError;
 
-use super::helpers::{CLUSTER, Ca, Names, Node, options};
+use super::fixtures::{CLUSTER, Ca, Names, Node, options};
 use crate::quic::{
     StartError, TlsError, TlsOptions, Transport,
     identity::{IdentityError, san_uri, server_name},

@@ -86,7 +86,11 @@ async fn names_are_trimmed_for_lookup_and_errors_name_the_invalid_character() {
     let ann = node.register("ann").await;
     for (path, name, place) in [
         ("/v1/register", "@carl", "'@' is not allowed"),
-        ("/v1/register", "car\u{200b}l", "the invisible character U+200B at position 4"),
+        (
+            "/v1/register",
+            "car\u{200b}l",
+            "the invisible character U+200B at position 4 is not allowed",
+        ),
         ("/v1/channels", "general\n", "line breaks are not allowed"),
     ] {
         let body = json!({"name": name, "password": PASSWORD});
