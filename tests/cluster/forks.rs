@@ -261,12 +261,15 @@ async fn after_a_lying_fence_both_serve_and_raise_the_alarm_until_one_is_restart
     let [one, two] = [bystander % 3 + 1, (bystander + 1) % 3 + 1];
     let clients = [one, two].map(|id| cluster.client_with(&[id], owner.token()));
     // Each node in turn is paused while the other trusts the fence command and becomes the sole voter.
+    // A resumed node may first report the other one as the sole voter, and would forward messages to it.
+    let is_sole_voter =
+        |id| move |status: &ClusterStatus| status.mode == "solo" && status.leader == Some(id);
     cluster.pause(two);
-    seen(&clients[0], "the first is the sole voter", |status| status.mode == "solo").await;
+    seen(&clients[0], "the first is the sole voter", is_sole_voter(one)).await;
     send_all(&clients[0], "#general", "one").await;
     cluster.pause(one);
     cluster.resume(two);
-    seen(&clients[1], "the second is the sole voter", |status| status.mode == "solo").await;
+    seen(&clients[1], "the second is the sole voter", is_sole_voter(two)).await;
     send_all(&clients[1], "#general", "two").await;
     cluster.resume(one);
     for (client, other, prefix) in [(&clients[0], two, "one"), (&clients[1], one, "two")] {

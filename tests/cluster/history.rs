@@ -18,6 +18,7 @@ use crate::{
     PROGRAMS,
     corruption::verify,
     crashes::{await_progress, under_load},
+    membership::seen,
 };
 
 /// A checkpoint after every few large messages, and small files.
@@ -83,6 +84,8 @@ async fn a_node_that_was_down_for_long_receives_a_checkpoint_under_load() {
         cluster.spawn(away);
         cluster.ready(away).await;
         assert!(cluster.said(away).contains("state transfer complete"));
+        // If the transfer took longer than `dead_after`, the node is a learner first.
+        seen(&owner, "the node is a voter", |status| status.mode == "majority").await;
         // The node counts towards the quorum: the cluster survives losing another one.
         let other = away % 3 + 1;
         cluster.kill(if other == leader { other % 3 + 1 } else { other });
