@@ -87,7 +87,7 @@ async function tells(ann) {
   await ann.at("finder-input").fill("budget from:ann");
   await ann.at("finder").getByText("No results.").waitFor();
   await ann.at("finder-input").fill("budget before:soon");
-  await ann.at("finder").getByText("is no date. Write a day like").waitFor();
+  await ann.at("finder").getByText("is not a valid date. Write a day like").waitFor();
   await ann.page.keyboard.press("Escape");
 }
 
