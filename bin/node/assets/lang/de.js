@@ -448,7 +448,7 @@ export const DE = {
   'cluster.commit': 'Commit-Index',
   'cluster.mode': 'Quorum',
   'cluster.copies': 'Jede Nachricht',
-  'cluster.disks': { one: 'auf {n} Datenträger', other: 'auf {n} Datenträgern' },
+  'cluster.disks': { one: 'auf {n} Platte', other: 'auf {n} Platten' },
   'cluster.unknown': 'unbekannt',
   'cluster.none': 'keiner',
   'cluster.node': 'Knoten {id}',

@@ -386,7 +386,7 @@ export const EN = {
   'profile.name': 'Display name',
   'profile.status': 'Status',
   'profile.status.hint': 'Back on Monday',
-  'profile.until': 'Clear status at (optional)',
+  'profile.until': 'Clear status on (optional)',
   'profile.save': 'Save',
   'profile.done': 'Saved.',
   'profile.picture': 'Upload avatar',
