@@ -1,5 +1,7 @@
-//! Bundles the web client: inlines its modules and stylesheet into `index.html`, so that a browser loads one build
+//! Bundles the web client: inlines its modules and stylesheets into `index.html`, so that a browser loads one build
 //! in one response, whichever node serves it. The part that is the same for all clusters is compressed here.
+//!
+//! `style.css` comes first, then the files in `styles/` by name. All files are also listed for `/assets/`.
 //!
 //! Each module becomes a function that returns its exports, in dependency order. Only the import and export forms
 //! that the web client uses are supported; any other is reported with its line number.
@@ -33,11 +35,17 @@ fn main() -> Result<()> {
     modules.add(MAIN)?;
     let index = read("index.html")?;
     let page = inline(&index, SCRIPT, "script type=\"module\"", &modules.bundle)?;
-    let page = inline(&page, STYLE, "style", &read("style.css")?)?;
+    let files = list(assets, "")?;
+    let mut styles = read("style.css")?;
+    for name in files.iter().filter(|name| name.starts_with("styles/")) {
+        styles.push_str(&read(name)?);
+    }
+    let page = inline(&page, STYLE, "style", &styles)?;
     let last = page.find(LAST_PLACEHOLDER).ok_or("assets/index.html lacks {{page}}")?;
     let end = page.get(last..).and_then(|rest| rest.find('\n')).ok_or("{{page}} has a line")?;
     let (head, rest) = page.split_at(last + end + 1);
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo names OUT_DIR")?);
+    fs::write(out.join("assets.rs"), asset_table(&files)?)?;
     fs::write(out.join("head.html"), head)?;
     fs::write(out.join("rest.html"), rest)?;
     fs::write(
@@ -45,6 +53,42 @@ fn main() -> Result<()> {
         miniz_oxide::deflate::compress_to_vec(rest.as_bytes(), COMPRESSION_LEVEL),
     )?;
     Ok(())
+}
+
+/// Returns the sorted paths of the files under `prefix`, without hidden files such as an editor's.
+fn list(root: &Path, prefix: &str) -> Result<Vec<String>> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(root.join(prefix))? {
+        let entry = entry?;
+        let name = entry.file_name().into_string().map_err(|_name| "a file name is not UTF-8")?;
+        if entry.file_type()?.is_dir() {
+            files.extend(list(root, &format!("{prefix}{name}/"))?);
+        } else if !name.starts_with('.') {
+            files.push(format!("{prefix}{name}"));
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
+/// Returns a Rust expression with the path, content type and content of every file except `index.html`.
+fn asset_table(files: &[String]) -> Result<String> {
+    let mut rows = Vec::new();
+    for name in files.iter().filter(|name| *name != "index.html") {
+        let kind = match name.rsplit('.').next() {
+            Some("css") => "text/css; charset=utf-8",
+            Some("js") => "text/javascript; charset=utf-8",
+            Some("json") => "application/json",
+            Some("png") => "image/png",
+            Some("svg") => "image/svg+xml",
+            Some("txt") => "text/plain; charset=utf-8",
+            Some("webmanifest") => "application/manifest+json",
+            _ => return Err(format!("assets/{name} has an unknown file type").into()),
+        };
+        let path = format!("concat!(env!(\"CARGO_MANIFEST_DIR\"), \"/../assets/{name}\")");
+        rows.push(format!("({name:?}, {kind:?}, include_bytes!({path}))"));
+    }
+    Ok(format!("&[{}]", rows.join(",\n")))
 }
 
 /// Replaces the tag `placeholder` with an inline element that contains `text`.

@@ -25,11 +25,6 @@ use sha2::{Digest as _, Sha256};
 use super::{Api, error::ApiError};
 
 const HTML: &str = "text/html; charset=utf-8";
-const SCRIPT: &str = "text/javascript; charset=utf-8";
-const STYLE: &str = "text/css; charset=utf-8";
-const SVG: &str = "image/svg+xml";
-const PNG: &str = "image/png";
-const MANIFEST: &str = "application/manifest+json";
 
 /// The start of the HTML. [`NODES`] is the placeholder for the cluster's client URLs, and [`PAGE`] for the build
 /// id.
@@ -42,103 +37,9 @@ const PAGE: &str = "{{page}}";
 /// Number of hash bytes in an entity tag or build id.
 const TAG_BYTES: usize = 16;
 
-macro_rules! assets {
-    ($($name:literal: $kind:expr,)*) => {
-        &[$(($name, $kind, include_bytes!(concat!("../../assets/", $name)).as_slice())),*]
-    };
-}
-
 /// Path under `/assets/`, content type and content. Web clients that predate bundling still request individual
 /// modules.
-pub(crate) const ASSETS: &[(&str, &str, &[u8])] = assets! {
-    "icon-192.png": PNG,
-    "icon-512.png": PNG,
-    "icon.svg": SVG,
-    "manifest.webmanifest": MANIFEST,
-    "style.css": STYLE,
-    "api.js": SCRIPT,
-    "app.js": SCRIPT,
-    "channel_names.js": SCRIPT,
-    "deletion.js": SCRIPT,
-    "dom.js": SCRIPT,
-    "drafts.js": SCRIPT,
-    "emoji.js": SCRIPT,
-    "extras.js": SCRIPT,
-    "faces.js": SCRIPT,
-    "fault.js": SCRIPT,
-    "files.js": SCRIPT,
-    "fresh.js": SCRIPT,
-    "highlights.js": SCRIPT,
-    "histories.js": SCRIPT,
-    "kept.js": SCRIPT,
-    "listing.js": SCRIPT,
-    "location.js": SCRIPT,
-    "lang/de.js": SCRIPT,
-    "lang/en.js": SCRIPT,
-    "main.js": SCRIPT,
-    "marks.js": SCRIPT,
-    "nodes.js": SCRIPT,
-    "notices.js": SCRIPT,
-    "people.js": SCRIPT,
-    "picture.js": SCRIPT,
-    "pulse.js": SCRIPT,
-    "rich.js": SCRIPT,
-    "route.js": SCRIPT,
-    "seek.js": SCRIPT,
-    "socket.js": SCRIPT,
-    "standing.js": SCRIPT,
-    "store.js": SCRIPT,
-    "talk.js": SCRIPT,
-    "team.js": SCRIPT,
-    "text.js": SCRIPT,
-    "thread.js": SCRIPT,
-    "uuid7.js": SCRIPT,
-    "words.js": SCRIPT,
-    "view/account.js": SCRIPT,
-    "view/actions.js": SCRIPT,
-    "view/acts.js": SCRIPT,
-    "view/audit.js": SCRIPT,
-    "view/avatar.js": SCRIPT,
-    "view/badge.js": SCRIPT,
-    "view/banner.js": SCRIPT,
-    "view/calling.js": SCRIPT,
-    "view/channel.js": SCRIPT,
-    "view/channels.js": SCRIPT,
-    "view/cluster.js": SCRIPT,
-    "view/composer.js": SCRIPT,
-    "view/conversation.js": SCRIPT,
-    "view/dialogs.js": SCRIPT,
-    "view/emoji.js": SCRIPT,
-    "view/faces.js": SCRIPT,
-    "view/field.js": SCRIPT,
-    "view/files.js": SCRIPT,
-    "view/finder.js": SCRIPT,
-    "view/found.js": SCRIPT,
-    "view/hints.js": SCRIPT,
-    "view/hits.js": SCRIPT,
-    "view/invite.js": SCRIPT,
-    "view/keeping.js": SCRIPT,
-    "view/keys.js": SCRIPT,
-    "view/message.js": SCRIPT,
-    "view/page.js": SCRIPT,
-    "view/picker.js": SCRIPT,
-    "view/place.js": SCRIPT,
-    "view/popover.js": SCRIPT,
-    "view/profile.js": SCRIPT,
-    "view/rich.js": SCRIPT,
-    "view/room.js": SCRIPT,
-    "view/rules.js": SCRIPT,
-    "view/sidebar.js": SCRIPT,
-    "view/sign.js": SCRIPT,
-    "view/start.js": SCRIPT,
-    "view/steps.js": SCRIPT,
-    "view/team.js": SCRIPT,
-    "view/thread.js": SCRIPT,
-    "view/toasts.js": SCRIPT,
-    "view/tools.js": SCRIPT,
-    "view/tray.js": SCRIPT,
-    "view/written.js": SCRIPT,
-};
+pub(crate) const ASSETS: &[(&str, &str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/assets.rs"));
 
 /// Browser features that the web client never uses.
 const PERMISSIONS: &str = "camera=(), display-capture=(), geolocation=(), microphone=(), \
