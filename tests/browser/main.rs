@@ -5,11 +5,15 @@
 //! request to a host outside the cluster fails the test.
 //!
 //! - `asset_headers`: HTTP headers, `ETag`s, and identical content on every node
-//! - `scenarios`: user workflows
+//! - `firefox`: a smoke test in Firefox
+//! - `media`: search, attachments and emoji
+//! - `scenarios`: other user workflows
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 
 mod asset_headers;
+mod firefox;
+mod media;
 mod scenarios;
 
 use tests::cluster::Programs;

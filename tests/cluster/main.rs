@@ -67,6 +67,7 @@ mod namespaces;
 mod operator_cli;
 mod orphan_processes;
 mod piped_sends;
+mod presence;
 mod purged_logs;
 mod reads;
 mod recover;

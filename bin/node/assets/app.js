@@ -98,6 +98,16 @@ export class App {
     /** @type {(() => void)[]} */
     this.watchers = [];
     this.is_telling = false;
+    /** @type {Set<(frame: any) => void>} */
+    this.frame_listeners = new Set();
+    /** Set by the page. @type {any} */
+    this.searchPanel = null;
+  }
+
+  /** Calls the listener for every frame. @param {(frame: any) => void} listener @returns {() => void} unsubscribes */
+  onFrame(listener) {
+    this.frame_listeners.add(listener);
+    return () => void this.frame_listeners.delete(listener);
   }
 
   /** @returns {() => void} ends it */
@@ -325,6 +335,7 @@ export class App {
     if (frame.type === 'member') this.memberChanged(frame);
     if (frame.type === 'account' || frame.type === 'resync') this.members_version += 1;
     if (frame.type === 'account' && frame.deleted) this.gone.set(`@${frame.user}`, t('talk.gone'));
+    for (const listener of this.frame_listeners) listener(frame);
     this.settle();
     this.tell();
   }

@@ -65,3 +65,6 @@ export function emojiLike(text, limit) {
   const ranked = [...EMOJI.values()].flat().map((one) => ({ one, rank: rank(one) }));
   return ranked.filter((it) => it.rank < Infinity).sort((one, other) => one.rank - other.rank).slice(0, limit).map((it) => it.one);
 }
+
+/** Resolves when the whole set is available. */
+export async function loadEmoji() {}

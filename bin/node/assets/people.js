@@ -3,14 +3,16 @@
 
 export class People {
   constructor() {
-    /** By the accounts' names. @type {Map<string, {display_name?: string, status?: string, status_until?: string, picture?: string}>} */
+    /** By the accounts' names. @type {Map<string, {display_name?: string, status?: string, status_until?: string, picture?: string, role?: string, suspended?: boolean}>} */
     this.known = new Map();
+    /** Whether every account is in `known`. */
+    this.is_complete = false;
   }
 
   /** An account, as nodes tell of it. */
-  learn({ name, display_name, status, status_until, picture, deleted }) {
+  learn({ name, display_name, status, status_until, picture, role, suspended, deleted }) {
     if (deleted) this.known.delete(name);
-    else this.known.set(name, { display_name, status, status_until, picture });
+    else this.known.set(name, { display_name, status, status_until, picture, role, suspended });
   }
 
   /** Messages tell how their authors are called now. */

@@ -7,7 +7,7 @@ import { openFinder } from './finder.js';
 
 /** Keys as they are named on them, and what they do. */
 const HELP = {
-  around: [['Alt+↓', 'next'], ['Alt+↑', 'previous'], ['Ctrl+K', 'find'], ['?', 'help']],
+  around: [['Alt+↓', 'next'], ['Alt+↑', 'previous'], ['Ctrl+K', 'find'], ['Ctrl+Shift+F', 'search'], ['?', 'help']],
   messages: [['Shift+Tab', 'messages'], ['↑ ↓', 'choose'], ['R', 'reply'], ['+', 'react'], ['E', 'edit'], ['L', 'link'], ['T', 'thread'], ['U', 'unread'], ['Del', 'delete'], ['Esc', 'write']],
   write: [['Enter', 'send'], ['Shift+Enter', 'line'], ['↑', 'mend'], ['Ctrl+B', 'bold'], ['Ctrl+I', 'italic'], ['Ctrl+E', 'code'], ['@', 'names'], [':', 'emoji']],
 };
@@ -20,6 +20,10 @@ const HELP = {
 export function globalKey(event, app, sidebar) {
   if (app.screen !== 'main') return;
   const is_command = (event.ctrlKey || event.metaKey) && !event.altKey;
+  if (is_command && event.shiftKey && event.code === 'KeyF') {
+    event.preventDefault();
+    return app.searchPanel.open();
+  }
   const by = event.altKey && !event.ctrlKey && !event.shiftKey ? { ArrowDown: 1, ArrowUp: -1 }[event.key] : undefined;
   const is_help = is_command ? event.key === '/' : event.key === '?' && !isTyping(event.target);
   if (!by && !is_help && !(is_command && event.key.toLowerCase() === 'k')) return;

@@ -11,6 +11,7 @@ import { ConversationView } from './conversation.js';
 import { closeAll } from './dialogs.js';
 import { beginFaces } from './faces.js';
 import { globalKey } from './keys.js';
+import { SearchPanel } from './search_panel.js';
 import { Sidebar } from './sidebar.js';
 import { SignView } from './sign.js';
 import { Start } from './start.js';
@@ -37,7 +38,8 @@ export class Page {
       team: new TeamView(app),
     };
     this.main = h('div', { class: 'main' }, ...Object.values(this.views).map((view) => view.element));
-    this.frame = h('main', { class: 'frame' }, this.banner.frame, this.sidebar.element, this.main);
+    app.searchPanel = new SearchPanel(app);
+    this.frame = h('main', { class: 'frame' }, this.banner.frame, this.sidebar.element, this.main, app.searchPanel.element);
     // New messages, for whoever has the page read out.
     const told = h('div', { class: 'unseen', 'aria-live': 'polite', 'data-testid': 'told' });
     app.notices.onSay = (text) => told.replaceChildren(h('p', {}, text));
@@ -53,6 +55,7 @@ export class Page {
   remove() {
     closeAll();
     for (const view of Object.values(this.views)) view.hidden();
+    this.app.searchPanel.forget();
     for (const end of this.ends) end();
     this.element.remove();
   }
@@ -75,6 +78,7 @@ export class Page {
     }
     this.banner.update();
     this.sidebar.update();
+    app.searchPanel.update();
     for (const [name, view] of Object.entries(this.views)) {
       show(view.element, name === app.route.view);
       if (name === app.route.view) view.update();
@@ -90,6 +94,7 @@ export class Page {
   forget() {
     closeAll();
     for (const view of Object.values(this.views)) view.forget?.();
+    this.app.searchPanel.forget();
     this.sidebar.update();
     showBadge(PRODUCT, 0, 0);
   }

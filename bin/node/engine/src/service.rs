@@ -14,6 +14,7 @@
 //! - resource limits are enforced here, once for all gateways.
 
 mod account;
+pub mod activity;
 mod audit;
 mod avatars;
 mod backup;
@@ -52,6 +53,8 @@ pub mod shares;
 mod staleness;
 mod submit;
 pub mod subscription;
+pub mod team;
+pub mod threads;
 mod upload;
 mod upload_pacing;
 mod users;

@@ -18,7 +18,10 @@ use super::{
     range::{self, RequestedRange},
     request::{self, Consistency, Fresh, Key},
     tus, wire,
-    ws::frame::{ClientFrame, Hello, SendRequestId},
+    ws::{
+        client_frame::ClientFrame,
+        frame::{Hello, SendRequestId},
+    },
 };
 
 /// A parser of client input.
@@ -75,8 +78,8 @@ pub const PARSERS: &[Parser] = &[
     }),
     parser(RequestPart::Frame, "Hello", |bytes| no_action(request::parse::<Hello>(bytes))),
     parser(RequestPart::Frame, "ClientFrame", |bytes| {
-        let ClientFrame::Send(params) = request::parse(bytes)?;
-        to_action(Draft::from(params.split().message))
+        let send = request::parse::<ClientFrame>(bytes)?.into_send();
+        send.map_or(Ok(None), |send| to_action(Draft::from(send.split().message)))
     }),
     parser(RequestPart::Frame, "Named", |bytes| no_action(request::parse::<SendRequestId>(bytes))),
     parser(RequestPart::Path, "id", |bytes| require_some(wire::parse_id(text(bytes)?))),

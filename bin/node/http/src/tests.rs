@@ -21,6 +21,7 @@ mod normalization;
 mod openapi;
 mod pagination;
 mod point_in_time;
+mod presence;
 mod reactions_threads_pins;
 mod read_access;
 mod revocation;

@@ -11,6 +11,7 @@
 //! - A connection's sends are proposed in frame order.
 //! - Buffering is limited: a slow client is disconnected and given the cursor to resume from.
 
+pub(crate) mod client_frame;
 mod cluster_status;
 mod echo;
 pub(crate) mod frame;
@@ -26,6 +27,7 @@ use axum::{
     response::Response,
 };
 use chat::{AccountId, RequestId, normalize};
+use client_frame::ClientFrame;
 pub(crate) use cluster_status::StatusPublisher;
 use cluster_status::StatusSubscription;
 use echo::{PendingEchoes, SendAck};
@@ -37,7 +39,7 @@ use engine::{
         rate_limit::KeyPermit,
     },
 };
-use frame::{ClientFrame, Hello, Send, SendRequestId, ServerFrame};
+use frame::{Hello, Send, SendRequestId, ServerFrame};
 pub(crate) use frame_cache::FrameCache;
 use futures_util::{FutureExt as _, Stream, StreamExt as _, stream::FuturesUnordered};
 use handshake::{Handshake, WebSocket};

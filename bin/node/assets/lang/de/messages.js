@@ -148,6 +148,7 @@ export const MESSAGES = {
   'keys.next': 'Nächste ungelesene Unterhaltung',
   'keys.previous': 'Vorherige ungelesene Unterhaltung',
   'keys.find': 'Personen, Kanäle und Nachrichten suchen',
+  'keys.search': 'Suchbereich öffnen',
   'keys.help': 'Tastenkürzel anzeigen (beim Tippen: Ctrl+/)',
   'keys.messages': 'Zur Nachrichtenliste',
   'keys.choose': 'Vorherige oder nächste Nachricht auswählen',

@@ -148,6 +148,7 @@ export const MESSAGES = {
   'keys.next': 'Next unread conversation',
   'keys.previous': 'Previous unread conversation',
   'keys.find': 'Search people, channels and messages',
+  'keys.search': 'Open the search panel',
   'keys.help': 'Show shortcuts (Ctrl+/ while typing)',
   'keys.messages': 'Focus messages',
   'keys.choose': 'Select previous or next message',

@@ -49,14 +49,6 @@ pub(crate) enum Hello {
     },
 }
 
-/// A client frame after `Hello`.
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(ToSchema))]
-#[serde(tag = "type", rename_all = "lowercase", deny_unknown_fields)]
-pub(crate) enum ClientFrame {
-    Send(SendFrame),
-}
-
 /// A request to send a message.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(ToSchema))]

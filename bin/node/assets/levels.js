@@ -1,0 +1,9 @@
+// Feature levels. Older nodes refuse newer requests, so a feature is offered only when every node has it.
+
+/** Collapsed threads, the activity list, presence, and the team's name. */
+const FOLLOW_LEVEL = 9;
+
+/** @param {import('./app.js').App} app */
+export function hasFollowLevel(app) {
+  return (app.pulse.cluster?.level ?? 0) >= FOLLOW_LEVEL;
+}

@@ -1,0 +1,1 @@
+//! The list of an account's mentions, and marking everything as read.

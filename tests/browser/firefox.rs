@@ -1,0 +1,1 @@
+//! A smoke test in Firefox.

@@ -1,0 +1,1 @@
+//! Browser scenarios for search, attachments and emoji.
