@@ -5,11 +5,12 @@ import { Director } from "./stage/director.mjs";
 import { Stage } from "./stage/stage.mjs";
 
 const name = process.argv[2];
-const { play } = await import(`./scenarios/${name}.mjs`);
+// A scenario runs in Chromium unless it exports its own `openStage`.
+const { play, openStage = Stage.open } = await import(`./scenarios/${name}.mjs`);
 const director = await Director.take();
 // The test is gone, and the browser goes with this process. After `leave` nobody listens any more.
 process.stdin.once("end", () => process.exit(1));
-const stage = await Stage.open(director);
+const stage = await openStage(director);
 let found = null;
 try {
   found = (await play(stage)) ?? null;
