@@ -1,70 +1,182 @@
-// Emoji by the names that people type between colons. Each stands before its names, the usual one first.
+// The Unicode emoji, with their shortcodes, keywords and skin tones. The data is large, so it is loaded on first use.
 
-const LISTS = {
-  faces: `😀 grinning 😃 smiley 😄 smile 😁 grin 😆 laughing,satisfied 😅 sweat_smile 🤣 rofl 😂 joy 🙂 slightly_smiling_face 🙃 upside_down_face 😉 wink 😊 blush 😇 innocent
-    🥰 smiling_face_with_hearts 😍 heart_eyes 🤩 star_struck 😘 kissing_heart 😋 yum 😛 stuck_out_tongue 😜 stuck_out_tongue_winking_eye 🤪 zany_face 🤗 hugs 🤭 hand_over_mouth 🤫 shushing_face 🤔 thinking
-    🫡 saluting_face 🤐 zipper_mouth_face 🤨 raised_eyebrow 😐 neutral_face 😑 expressionless 😶 no_mouth 😏 smirk 😒 unamused 🙄 roll_eyes 😬 grimacing 😌 relieved 😔 pensive 😪 sleepy 🤤 drooling_face 😴 sleeping
-    😷 mask 🤒 face_with_thermometer 🤕 face_with_head_bandage 🤢 nauseated_face 🤮 vomiting_face 🤧 sneezing_face 🥵 hot_face 🥶 cold_face 🥴 woozy_face 😵 dizzy_face 🤯 exploding_head 🤠 cowboy_hat_face 🥳 partying_face
-    😎 sunglasses 🤓 nerd_face 🧐 monocle_face 😕 confused 😟 worried 🙁 slightly_frowning_face 😮 open_mouth 😲 astonished 😳 flushed 🥺 pleading_face 😦 frowning 😨 fearful 😰 cold_sweat 😥 disappointed_relieved 😢 cry 😭 sob
-    😱 scream 😖 confounded 😞 disappointed 😓 sweat 😩 weary 😫 tired_face 🥱 yawning_face 😤 triumph 😡 rage,pout 😠 angry 🤬 cursing_face 😈 smiling_imp 💀 skull 💩 poop,hankey 🤡 clown_face 👻 ghost 👽 alien 🤖 robot
-    😺 smiley_cat 😹 joy_cat 😻 heart_eyes_cat 🙀 scream_cat 🙈 see_no_evil 🙉 hear_no_evil 🙊 speak_no_evil`,
-  people: `👍 +1,thumbsup 👎 -1,thumbsdown 👏 clap 🙌 raised_hands 🙏 pray,thanks 👋 wave 🤝 handshake 👌 ok_hand 🤌 pinched_fingers ✌️ v 🤞 crossed_fingers 🤟 love_you_gesture 🤘 metal 🤙 call_me_hand
-    👈 point_left 👉 point_right 👆 point_up_2 👇 point_down ☝️ point_up ✋ hand,raised_hand 🖖 vulcan_salute 👊 fist_oncoming,punch ✊ fist 💪 muscle 🫶 heart_hands 🤲 palms_up_together ✍️ writing_hand 💅 nail_care
-    👀 eyes 👁️ eye 👂 ear 👃 nose 🧠 brain 👄 lips 👶 baby 🧒 child 👦 boy 👧 girl 🧑 adult 👨 man 👩 woman 👴 older_man 👵 older_woman 🤷 shrug 🤦 facepalm 🙋 raising_hand 🙅 no_good 🙆 ok_person 💁 tipping_hand_person 🙇 bow
-    🧑‍💻 technologist 🧑‍🔧 mechanic 🧑‍🚒 firefighter 🧑‍🍳 cook 🧑‍🏫 teacher 🧑‍🔬 scientist 🧑‍🚀 astronaut 👷 construction_worker 👮 cop 🕵️ detective 🥷 ninja 🦸 superhero 🧙 mage 🧟 zombie 🎅 santa
-    🚶 walking 🏃 running 💃 dancer 🕺 man_dancing 🧘 lotus_position 🛌 sleeping_bed 👥 busts_in_silhouette 🗣️ speaking_head`,
-  nature: `🐶 dog 🐱 cat 🐭 mouse 🐹 hamster 🐰 rabbit 🦊 fox_face 🐻 bear 🐼 panda_face 🐨 koala 🐯 tiger 🦁 lion 🐮 cow 🐷 pig 🐸 frog 🐵 monkey_face 🐔 chicken 🐧 penguin 🐦 bird 🐤 baby_chick 🦆 duck 🦅 eagle 🦉 owl 🦇 bat 🐺 wolf
-    🐴 horse 🦄 unicorn 🐝 bee 🐛 bug 🦋 butterfly 🐌 snail 🐞 lady_beetle 🐜 ant 🕷️ spider 🐢 turtle 🐍 snake 🦖 t-rex 🐙 octopus 🦀 crab 🐠 tropical_fish 🐬 dolphin 🐳 whale 🦈 shark 🐘 elephant 🐑 sheep 🦔 hedgehog 🐾 feet
-    🌵 cactus 🎄 christmas_tree 🌲 evergreen_tree 🌳 deciduous_tree 🌴 palm_tree 🌱 seedling 🌿 herb 🍀 four_leaf_clover 🍂 fallen_leaf 🍄 mushroom 💐 bouquet 🌷 tulip 🌹 rose 🌻 sunflower 🌸 cherry_blossom
-    🌍 earth_africa 🌎 earth_americas 🌏 earth_asia 🌙 crescent_moon 🌞 sun_with_face ⭐ star 🌟 star2 ✨ sparkles ⚡ zap 🔥 fire 💥 boom,collision ☄️ comet ☀️ sunny 🌤️ sun_behind_small_cloud ⛅ partly_sunny ☁️ cloud 🌧️ cloud_with_rain
-    ⛈️ cloud_with_lightning_and_rain ❄️ snowflake ⛄ snowman 🌬️ wind_face 🌈 rainbow ☔ umbrella 💧 droplet 🌊 ocean`,
-  food: `🍏 green_apple 🍎 apple 🍐 pear 🍊 tangerine 🍋 lemon 🍌 banana 🍉 watermelon 🍇 grapes 🍓 strawberry 🍒 cherries 🍑 peach 🥭 mango 🍍 pineapple 🥝 kiwi_fruit 🍅 tomato 🥑 avocado 🥦 broccoli 🥒 cucumber 🌶️ hot_pepper 🌽 corn 🥕 carrot
-    🥔 potato 🥐 croissant 🍞 bread 🥨 pretzel 🧀 cheese 🥚 egg 🍳 fried_egg 🥞 pancakes 🥓 bacon 🍔 hamburger 🍟 fries 🍕 pizza 🌭 hotdog 🥪 sandwich 🌮 taco 🌯 burrito 🥗 green_salad 🍝 spaghetti 🍜 ramen 🍲 stew 🍣 sushi 🍚 rice
-    🍦 icecream 🍩 doughnut 🍪 cookie 🎂 birthday 🍰 cake 🧁 cupcake 🍫 chocolate_bar 🍬 candy 🍿 popcorn 🍯 honey_pot ☕ coffee 🍵 tea 🧃 beverage_box 🥛 milk_glass 🍺 beer 🍻 beers 🥂 clinking_glasses 🍷 wine_glass 🥃 tumbler_glass
-    🍸 cocktail 🍾 champagne 🧂 salt 🍴 fork_and_knife`,
-  doing: `🎉 tada 🎊 confetti_ball 🎈 balloon 🎁 gift 🏆 trophy 🥇 1st_place_medal 🥈 2nd_place_medal 🥉 3rd_place_medal 🏅 medal_sports ⚽ soccer 🏀 basketball 🏈 football 🎾 tennis 🏐 volleyball 🏓 ping_pong 🏸 badminton ⛳ golf 🎯 dart
-    🎣 fishing_pole_and_fish 🥊 boxing_glove 🎿 ski 🏂 snowboarder 🏊 swimmer 🚴 bicyclist 🧗 climbing 🎮 video_game 🎲 game_die 🧩 jigsaw ♟️ chess_pawn 🎨 art 🎬 clapper 🎤 microphone 🎧 headphones 🎹 musical_keyboard 🥁 drum 🎷 saxophone
-    🎺 trumpet 🎸 guitar 🎻 violin 🎵 musical_note 🎶 notes 🎭 performing_arts 🎟️ tickets
-    🚗 car 🚕 taxi 🚌 bus 🚑 ambulance 🚒 fire_engine 🚚 truck 🚜 tractor 🚲 bike 🛵 motor_scooter 🚨 rotating_light 🚆 train2 🚄 bullettrain_side 🚇 metro 🚊 tram ✈️ airplane 🚀 rocket 🛸 flying_saucer 🚁 helicopter ⛵ sailboat 🚢 ship ⚓ anchor
-    ⛽ fuelpump 🚧 construction 🚦 vertical_traffic_light 🗺️ world_map 🏔️ mountain_snow 🏕️ camping 🏖️ beach_umbrella 🏝️ desert_island 🏠 house 🏡 house_with_garden 🏢 office 🏭 factory 🏥 hospital 🏦 bank 🏫 school 🏰 european_castle
-    🌅 sunrise 🌃 night_with_stars 🎡 ferris_wheel`,
-  things: `⌚ watch 📱 iphone 💻 computer,laptop ⌨️ keyboard 🖥️ desktop_computer 🖨️ printer 🖱️ computer_mouse 💾 floppy_disk 💿 cd 📷 camera 📹 video_camera 📞 telephone_receiver ☎️ phone 📺 tv 📻 radio ⏰ alarm_clock ⏱️ stopwatch ⏳ hourglass_flowing_sand
-    ⌛ hourglass 📡 satellite 🔋 battery 🔌 electric_plug 💡 bulb 🔦 flashlight 🕯️ candle 🧯 fire_extinguisher 💸 money_with_wings 💵 dollar 💶 euro 💰 moneybag 💳 credit_card 💎 gem ⚖️ balance_scale 🔧 wrench 🔨 hammer 🛠️ hammer_and_wrench 🪛 screwdriver
-    ⚙️ gear 🧱 bricks ⛓️ chains 🧲 magnet 💣 bomb 🔪 knife 🛡️ shield 🚬 smoking 🔮 crystal_ball 🔭 telescope 🔬 microscope 💊 pill 💉 syringe 🩹 adhesive_bandage 🧬 dna 🧹 broom 🧺 basket 🧻 roll_of_paper 🚽 toilet 🛁 bathtub 🔑 key 🚪 door 🛋️ couch_and_lamp
-    🛒 shopping_cart 📦 package ✉️ envelope 📧 email 📨 incoming_envelope 📤 outbox_tray 📥 inbox_tray 📫 mailbox 📝 memo,pencil 📄 page_facing_up 📊 bar_chart 📈 chart_with_upwards_trend 📉 chart_with_downwards_trend 📅 date 📆 calendar 📋 clipboard
-    📁 file_folder 📂 open_file_folder 🗂️ card_index_dividers 📰 newspaper 📚 books 📖 book 🔖 bookmark 🔗 link 📎 paperclip 📐 triangular_ruler 📏 straight_ruler 📌 pushpin 📍 round_pushpin ✂️ scissors 🖊️ pen ✏️ pencil2 🔍 mag 🔒 lock 🔓 unlock
-    👓 eyeglasses 👕 shirt 👖 jeans 👗 dress 👟 athletic_shoe 👑 crown 🎩 tophat 🎓 mortar_board ⛑️ rescue_worker_helmet 🎒 school_satchel 💼 briefcase ☂️ open_umbrella`,
-  signs: `❤️ heart 🧡 orange_heart 💛 yellow_heart 💚 green_heart 💙 blue_heart 💜 purple_heart 🖤 black_heart 🤍 white_heart 🤎 brown_heart 💔 broken_heart 💕 two_hearts 💖 sparkling_heart 💯 100 💢 anger 💬 speech_balloon 💭 thought_balloon 💤 zzz
-    ✅ white_check_mark ☑️ ballot_box_with_check ✔️ heavy_check_mark ❌ x ❎ negative_squared_cross_mark ➕ heavy_plus_sign ➖ heavy_minus_sign ❓ question ❗ exclamation ⁉️ interrobang ⚠️ warning ⛔ no_entry 🚫 no_entry_sign 🛑 stop_sign 🔞 underage
-    ♻️ recycle 🆗 ok 🆕 new 🆓 free 🆒 cool 🆘 sos 🔴 red_circle 🟠 orange_circle 🟡 yellow_circle 🟢 green_circle 🔵 blue_circle 🟣 purple_circle ⚫ black_circle ⚪ white_circle 🟥 red_square 🟩 green_square 🟦 blue_square
-    ⬆️ arrow_up ⬇️ arrow_down ⬅️ arrow_left ➡️ arrow_right 🔄 arrows_counterclockwise 🔁 repeat ▶️ arrow_forward ⏸️ pause_button ⏹️ stop_button ⏩ fast_forward 🔀 twisted_rightwards_arrows 🔔 bell 🔕 no_bell 🔊 loud_sound 🔇 mute 📣 mega 📢 loudspeaker
-    0️⃣ zero 1️⃣ one 2️⃣ two 3️⃣ three 4️⃣ four 5️⃣ five 6️⃣ six 7️⃣ seven 8️⃣ eight 9️⃣ nine 🔟 keycap_ten ♾️ infinity ©️ copyright ®️ registered ™️ tm
-    🏁 checkered_flag 🚩 triangular_flag_on_post 🏳️‍🌈 rainbow_flag 🏴‍☠️ pirate_flag 🇪🇺 eu 🇩🇪 de 🇦🇹 austria 🇨🇭 switzerland 🇫🇷 fr 🇮🇹 it 🇪🇸 es 🇵🇹 portugal 🇳🇱 netherlands 🇧🇪 belgium 🇬🇧 gb,uk 🇮🇪 ireland 🇩🇰 denmark 🇸🇪 sweden 🇳🇴 norway 🇫🇮 finland
-    🇵🇱 poland 🇨🇿 czech_republic 🇺🇦 ukraine 🇬🇷 greece 🇹🇷 tr 🇺🇸 us 🇨🇦 canada 🇲🇽 mexico 🇧🇷 brazil 🇦🇷 argentina 🇮🇳 india 🇨🇳 cn 🇯🇵 jp 🇰🇷 kr 🇦🇺 australia 🇳🇿 new_zealand 🇿🇦 south_africa 🇮🇱 israel`,
-};
+import { Nodes } from './nodes.js';
+import { language } from './words.js';
 
-/** @typedef {{sign: string, names: string[]}} Emoji */
+const DATA_PATH = '/assets/data/emoji.json';
+/** How long one node may take to start its response, and to finish it. */
+const RESPONSE_MS = 2_000;
+const DOWNLOAD_MS = 60_000;
+const TONE_KEY = 'holdfast-skin-tone';
+/** Shorter texts match the keywords of too many emoji to be useful while typing a message. */
+const KEYWORD_CHARS_MIN = 3;
+/** Every supported browser runs on a system that has the emoji of earlier versions. */
+const PROBED_VERSION_MIN = 12;
+const PROBE_PX = 16;
 
-/** By the kinds that they are shown in. @type {Map<string, Emoji[]>} */
-export const EMOJI = new Map(Object.entries(LISTS).map(([kind, list]) => [kind, pairs(list.split(/\s+/))]));
+/**
+ * A row of the data file: the emoji, its version, shortcodes and skin tones, then a label and keywords per language.
+ * @typedef {[string, number, string[], string[], ...[string, string][]]} Row
+ *
+ * @typedef {object} Emoji
+ * @property {string} sign
+ * @property {string[]} names its shortcodes, the usual one first; the newest emoji have none
+ * @property {string[]} tones its five skin tones from light to dark, or none
+ * @property {Record<string, string>} labels by language
+ * @property {Record<string, string>} keywords by language, normalized, with the label first and a space before each word
+ */
 
-function pairs(words) {
-  return Array.from({ length: words.length / 2 }, (_, place) => ({ sign: words[place * 2], names: words[place * 2 + 1].split(',') }));
+/** By category. Empty until `loadEmoji` has succeeded. @type {Map<string, Emoji[]>} */
+export const EMOJI = new Map();
+/** By each of their skin tones too. @type {Map<string, Emoji>} */
+const bySign = new Map();
+/** @type {Promise<void> | null} */
+let loading = null;
+/** @type {number | null} */
+let chosenTone = null;
+
+/** Loads the data once. It also resolves if no node responds; `EMOJI` then stays empty, and the next call retries. */
+export function loadEmoji() {
+  loading ??= download().then((data) => {
+    if (data) setEmojiData(data, canDraw());
+    else loading = null;
+  });
+  return loading;
+}
+
+/** Tries the node that served the web client first, then the others. */
+async function download() {
+  const urls = document.querySelector('meta[name="holdfast-nodes"]')?.getAttribute('content') ?? '';
+  for (const node of new Nodes(location.origin, urls.split(' ')).urls) {
+    const unresponsive = new AbortController();
+    const timer = setTimeout(() => unresponsive.abort(), RESPONSE_MS);
+    try {
+      const response = await fetch(node + DATA_PATH, { signal: AbortSignal.any([unresponsive.signal, AbortSignal.timeout(DOWNLOAD_MS)]) });
+      clearTimeout(timer);
+      if (response.ok) return await response.json();
+    } catch {
+      // The next node has the same file.
+    }
+  }
+  return null;
 }
 
 /**
- * Those with this in one of their names, the best first.
- * @param {string} text
- * @param {number} limit
+ * Fills `EMOJI`. A version is left out if the device cannot draw its first emoji, because all would be empty boxes.
+ * @param {{languages: string[], groups: Record<string, Row[]>}} data
+ * @param {(sign: string) => boolean} isDrawn
  */
-export function emojiLike(text, limit) {
-  const wanted = text.toLowerCase();
-  const place = (name) => (name === wanted ? 0 : name.startsWith(wanted) ? 1 : name.includes(`_${wanted}`) ? 2 : name.includes(wanted) ? 3 : Infinity);
-  // Of names that fit alike the shorter one is meant.
-  const rank = ({ names }) => Math.min(...names.map((name) => place(name) + name.length / 100));
-  const ranked = [...EMOJI.values()].flat().map((one) => ({ one, rank: rank(one) }));
-  return ranked.filter((it) => it.rank < Infinity).sort((one, other) => one.rank - other.rank).slice(0, limit).map((it) => it.one);
+export function setEmojiData({ languages, groups }, isDrawn) {
+  /** @type {Map<number, boolean>} */
+  const versions = new Map();
+  const isSupported = (/** @type {Row} */ [sign, version]) => {
+    if (!versions.has(version)) versions.set(version, version < PROBED_VERSION_MIN || isDrawn(sign));
+    return versions.get(version);
+  };
+  bySign.clear();
+  for (const [group, rows] of Object.entries(groups)) {
+    const members = rows.filter(isSupported).map(([sign, , names, tones, ...texts]) => ({
+      sign,
+      names,
+      tones,
+      labels: Object.fromEntries(languages.map((code, at) => [code, texts[at][0]])),
+      keywords: Object.fromEntries(languages.map((code, at) => [code, ` ${normalize(texts[at].join(' '))} `])),
+    }));
+    EMOJI.set(group, members);
+    for (const emoji of members) for (const sign of [emoji.sign, ...emoji.tones]) bySign.set(sign, emoji);
+  }
 }
 
-/** Resolves when the whole set is available. */
-export async function loadEmoji() {}
+/** Returns a test for whether the device draws an emoji as one colored glyph. If that cannot be told, all pass. */
+function canDraw() {
+  const context = new OffscreenCanvas(PROBE_PX, PROBE_PX).getContext('2d', { willReadFrequently: true });
+  if (!context) return () => true;
+  // The box for a missing glyph takes this color, which has no green. An emoji has its own colors.
+  Object.assign(context, { font: context.font.replace(/\d+/, String(PROBE_PX)), textBaseline: 'top', fillStyle: '#f0f' });
+  const isDrawn = (/** @type {string} */ sign) => {
+    context.clearRect(0, 0, PROBE_PX, PROBE_PX);
+    context.fillText(sign, 0, 0);
+    const isColored = context.getImageData(0, 0, PROBE_PX, PROBE_PX).data.some((value, at) => at % 4 === 1 && value > 100);
+    return isColored && context.measureText(sign).width < 2 * PROBE_PX;
+  };
+  return isDrawn('\u{1f600}') ? isDrawn : () => true;
+}
+
+/** Removes case and accents, and separates words by one space. @param {string} text */
+function normalize(text) {
+  return text.normalize('NFD').replace(/\p{M}/gu, '').toLowerCase().replaceAll('\u00df', 'ss').replace(/(?:[\s_:,.()\u201c-\u201e]|(?<=\p{L})-)+/gu, ' ').trim();
+}
+
+/** Returns the entry of an emoji in any skin tone. @param {string} sign */
+export function emojiOf(sign) {
+  return bySign.get(sign);
+}
+
+/** Returns the name of an emoji in the user's language. @param {Emoji} emoji */
+export function emojiLabel({ labels }) {
+  return labels[language()] ?? labels.en;
+}
+
+/** Returns the chosen skin tone: 0 for the default, or 1 (light) to 5 (dark). */
+export function skinTone() {
+  try {
+    chosenTone ??= Number(localStorage.getItem(TONE_KEY));
+  } catch {
+    // The browser may deny storage.
+  }
+  return chosenTone ?? 0;
+}
+
+/** @param {number} tone */
+export function setSkinTone(tone) {
+  chosenTone = tone;
+  try {
+    localStorage.setItem(TONE_KEY, String(tone));
+  } catch {
+    // The choice then lasts until the next reload.
+  }
+}
+
+/** Returns an emoji in the chosen skin tone, if it has tones. @param {Emoji} emoji */
+export function withSkinTone({ sign, tones }) {
+  return tones.length === 0 ? sign : (tones[skinTone() - 1] ?? sign);
+}
+
+/**
+ * Returns the matching emoji, best first. English keywords match in every language.
+ * @param {string} text
+ * @param {boolean} [usesKeywords]
+ * @returns {Emoji[]}
+ */
+export function searchEmoji(text, usesKeywords = true) {
+  const pasted = bySign.get(text.trim());
+  if (pasted) return [pasted];
+  const [query, code] = [normalize(text), language()];
+  if (query === '') return [];
+  const [shortcode, words] = [text.trim().toLowerCase().replace(/\s+/g, '_'), query.split(' ')];
+  const nameRank = (/** @type {string} */ name) => {
+    const kind = name === shortcode ? 0 : name.startsWith(shortcode) ? 2 : name.includes(`_${shortcode}`) ? 3 : name.includes(shortcode) ? 6 : Infinity;
+    // Among equal matches, the shorter name is the likelier one.
+    return kind + name.length / 100;
+  };
+  const keywordRank = (/** @type {Emoji} */ emoji) => {
+    const keywords = emoji.keywords.en + (emoji.keywords[code] ?? '');
+    if (!usesKeywords || !words.every((word) => keywords.includes(word))) return Infinity;
+    if (normalize(emojiLabel(emoji)) === query) return 1;
+    if (words.every((word) => keywords.includes(` ${word} `))) return 4;
+    return words.every((word) => keywords.includes(` ${word}`)) ? 5 : 7;
+  };
+  const ranked = [...EMOJI.values()].flat().map((emoji) => ({ emoji, rank: Math.min(keywordRank(emoji), ...emoji.names.map(nameRank)) }));
+  return ranked.filter(({ rank }) => rank < Infinity).sort((one, other) => one.rank - other.rank).map(({ emoji }) => emoji);
+}
+
+/**
+ * Returns completions for a shortcode that is being typed, in the chosen skin tone.
+ * @param {string} text
+ * @param {number} limit
+ * @returns {{sign: string, names: string[]}[]}
+ */
+export function emojiLike(text, limit) {
+  const found = searchEmoji(text, text.length >= KEYWORD_CHARS_MIN).filter(({ names }) => names.length > 0);
+  return found.slice(0, limit).map((emoji) => ({ sign: withSkinTone(emoji), names: emoji.names }));
+}

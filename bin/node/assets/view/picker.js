@@ -1,16 +1,19 @@
-// All emoji, to choose one from: those used last stand first, then the team's own, and a name finds the others.
+// The emoji picker: recently used emoji, custom emoji, the Unicode categories, search and skin tones.
 
-import { h, icon, say, show } from '../dom.js';
-import { EMOJI, emojiLike } from '../emoji.js';
+import { h, icon, say, set } from '../dom.js';
+import { EMOJI, emojiLabel, emojiOf, loadEmoji, searchEmoji, setSkinTone, skinTone, withSkinTone } from '../emoji.js';
 import { t } from '../words.js';
 import { openEmoji } from './emoji.js';
-import { ownEmoji, teamEmoji } from './faces.js';
+import { EmojiGrid } from './emoji_grid.js';
+import { teamEmoji } from './faces.js';
 import { popover } from './popover.js';
 
 const USED = 'holdfast-emoji';
 const USED_MAX = 16;
-const FOUND_MAX = 60;
+const FOUND_MAX = 120;
 const AT_FIRST = ['\u{1f44d}', '\u2764\ufe0f', '\u{1f602}', '\u{1f389}', '\u{1f440}', '\u2705', '\u{1f64f}', '\u{1f622}'];
+const CATEGORY_ICONS = { smileys: '😀', people: '👋', nature: '🌿', food: '🍔', travel: '✈️', activities: '⚽', objects: '💡', symbols: '🔣', flags: '🏁' };
+const TONE_SAMPLES = ['✋', '✋🏻', '✋🏼', '✋🏽', '✋🏾', '✋🏿'];
 
 /** Those used last in this browser. @returns {string[]} */
 export function used() {
@@ -36,62 +39,132 @@ export function use(sign) {
  * @param {(sign: string) => void} onTake
  */
 export function openPicker(anchor, onTake) {
-  const take = (sign) => {
-    use(sign);
-    element.hidePopover();
-    onTake(sign);
-  };
-  const button = ({ sign, names }) => {
-    const name = names[0].replace(/_/g, ' ');
-    const shown = ownEmoji(sign, { is_far: true, is_drawn: true }) ?? sign;
-    return h('button', { type: 'button', 'data-testid': 'emoji', 'data-emoji': sign, 'aria-label': name, title: `:${names[0]}:`, onclick: () => take(sign) }, shown);
-  };
-  const faces = teamEmoji();
-  const own = (list) => list.map(({ name }) => ({ sign: `:${name}:`, names: [name] }));
-  const known = new Map([...EMOJI.values()].flat().map((one) => [one.sign, one]));
-  const group = (title, list) => [h('h2', {}, title), h('div', { class: 'emoji-grid' }, ...list.map(button))];
-  const last = used().filter((sign) => !sign.startsWith(':') || faces?.path(sign)).map((sign) => known.get(sign) ?? { sign, names: [sign.replace(/:/g, '')] });
-  const add = () => (element.hidePopover(), openEmoji());
-  const more = h('button', { type: 'button', class: 'link more-emoji', 'data-testid': 'emoji-add', onclick: add }, icon('plus', 16), t('emoji.own.add'));
-  const ours = faces?.can ? [...group(t('emoji.own'), own([...faces.emoji.values()])), more] : [];
-  const all = h('div', {}, ...group(t('emoji.used'), last), ...ours, ...[...EMOJI].flatMap(([kind, list]) => group(t(`emoji.${kind}`), list)));
-  const found = h('div', { class: 'emoji-grid', hidden: true });
-  const none = h('p', { class: 'muted', role: 'status' });
-  const search = () => {
-    const text = input.value.trim().replace(/^:|:$/g, '').replace(/\s+/g, '_');
-    const list = text === '' ? [] : [...own(faces?.like(text, FOUND_MAX) ?? []), ...emojiLike(text, FOUND_MAX)];
-    found.replaceChildren(...list.map(button));
-    show(all, text === '');
-    show(found, text !== '');
-    say(none, text !== '' && list.length === 0 ? t('emoji.none') : '');
-  };
-  const input = h('input', { type: 'search', 'data-testid': 'emoji-search', placeholder: t('emoji.find'), 'aria-label': t('emoji.find'), autocapitalize: 'none', spellcheck: 'false', oninput: search });
-  const key = (event) => {
-    if (event.key === 'Enter' && event.target === input) {
-      event.preventDefault();
-      if (!found.hidden) found.querySelector('button')?.click();
-    } else {
-      move(element, input, event);
-    }
-  };
-  const element = popover(anchor, { class: 'picker', role: 'dialog', 'aria-label': t('write.emoji'), 'data-testid': 'picker', onkeydown: key }, input, h('div', { class: 'picker-body' }, none, found, all));
-  if (element && matchMedia('(hover: hover)').matches) input.focus();
+  new Picker(anchor, onTake);
 }
 
-/** Arrows go through what is shown, as it lies on the screen. */
-function move(element, input, event) {
-  const is_text = event.target === input;
-  const by = { ArrowDown: [0, 1], ArrowUp: [0, -1], ArrowRight: [1, 0], ArrowLeft: [-1, 0] }[event.key];
-  if (!by || (is_text && by[1] !== 1)) return;
-  event.preventDefault();
-  const buttons = [...element.querySelectorAll('[data-emoji]')].filter((one) => one.offsetParent !== null);
-  const at = buttons.indexOf(event.target);
-  if (is_text || by[0] !== 0) {
-    (is_text ? buttons[0] : buttons[at + by[0]])?.focus();
-    return;
+class Picker {
+  /** @param {any} anchor @param {(sign: string) => void} onTake */
+  constructor(anchor, onTake) {
+    this.onTake = onTake;
+    this.custom = teamEmoji();
+    this.isLoading = EMOJI.size === 0;
+    this.input = h('input', {
+      type: 'search',
+      'data-testid': 'emoji-search',
+      placeholder: t('emoji.find'),
+      'aria-label': t('emoji.find'),
+      autocapitalize: 'none',
+      spellcheck: 'false',
+      oninput: () => this.search(),
+      onkeydown: (event) => this.onKey(event),
+    });
+    this.grid = new EmojiGrid({ pick: (sign) => this.pick(sign), preview: (choice) => this.preview(choice), leave: () => this.input.focus() });
+    this.grid.element.addEventListener('scroll', () => this.markCategory(), { passive: true });
+    this.categories = h('div', { class: 'picker-categories', role: 'group', 'aria-label': t('emoji.categories') }, ...Object.entries(CATEGORY_ICONS).map(([id, sign]) => this.category(id, sign)));
+    this.status = h('p', { class: 'muted picker-status', role: 'status' });
+    this.caption = h('p', { class: 'picker-caption', 'aria-hidden': 'true' });
+    const add = () => (this.element.hidePopover(), openEmoji());
+    const addButton = this.custom?.can && h('button', { type: 'button', class: 'link more-emoji', 'data-testid': 'emoji-add', onclick: add }, icon('plus', 16), t('emoji.own.add'));
+    this.element = popover(
+      anchor,
+      { class: 'picker', role: 'dialog', 'aria-label': t('write.emoji'), 'data-testid': 'picker' },
+      h('div', { class: 'picker-head' }, this.input, this.toneSelect()),
+      this.categories,
+      h('div', { class: 'picker-main' }, this.grid.element, this.status),
+      h('div', { class: 'picker-foot' }, this.caption, addButton),
+    );
+    if (!this.element) return;
+    if (matchMedia('(hover: hover)').matches) this.input.focus();
+    this.draw();
+    this.loaded = this.isLoading && loadEmoji().then(() => {
+      this.isLoading = false;
+      this.draw();
+    });
   }
-  const from = event.target.getBoundingClientRect();
-  const ahead = by[1] > 0 ? buttons.slice(at + 1) : buttons.slice(0, at).reverse();
-  const isNext = (one) => Math.abs(one.getBoundingClientRect().left - from.left) < from.width / 2 && one.getBoundingClientRect().top !== from.top;
-  (ahead.find(isNext) ?? (by[1] < 0 ? input : null))?.focus();
+
+  category(id, sign) {
+    const jump = () => {
+      if (this.input.value !== '') {
+        this.input.value = '';
+        this.draw();
+      }
+      this.grid.scrollTo(id);
+    };
+    const title = t(`emoji.${id}`);
+    return h('button', { type: 'button', 'data-category': id, 'aria-label': title, title, onclick: jump }, sign);
+  }
+
+  markCategory() {
+    const id = this.grid.topSection();
+    for (const button of this.categories.children) set(button, 'aria-current', button.dataset.category === id && 'true');
+  }
+
+  toneSelect() {
+    const options = TONE_SAMPLES.map((sign, tone) => h('option', { value: tone, selected: tone === skinTone(), 'aria-label': t(`emoji.tone.${tone}`) }, sign));
+    const change = ({ target }) => {
+      setSkinTone(Number(target.value));
+      this.draw();
+    };
+    return h('select', { 'data-testid': 'skin-tone', 'aria-label': t('emoji.tone'), title: t('emoji.tone'), onchange: change }, ...options);
+  }
+
+  search() {
+    this.draw();
+    this.grid.element.scrollTop = 0;
+  }
+
+  get query() {
+    return this.input.value.trim().replace(/^:|:$/g, '');
+  }
+
+  draw() {
+    const { query, custom } = this;
+    const customChoices = (list) => list.map(({ name }) => choiceOf(`:${name}:`));
+    const choices = (list) => list.map((emoji) => choiceOf(withSkinTone(emoji)));
+    const titled = (id, list) => ({ id, title: t(`emoji.${id}`), choices: list });
+    if (query === '') {
+      const recent = used().filter((sign) => !sign.startsWith(':') || custom?.path(sign));
+      const categories = [...EMOJI].map(([id, list]) => titled(id, choices(list)));
+      this.grid.show([titled('used', recent.map(choiceOf)), titled('own', customChoices([...(custom?.emoji.values() ?? [])])), ...categories]);
+    } else {
+      const own = customChoices(custom?.like(query.replace(/\s+/g, '_'), FOUND_MAX) ?? []);
+      this.grid.show([titled('found', [...own, ...choices(searchEmoji(query).slice(0, FOUND_MAX))])]);
+    }
+    const isEmpty = this.grid.sections.length === 0;
+    say(this.status, this.isLoading ? t('loading') : EMOJI.size === 0 ? t('emoji.failed') : isEmpty ? t('emoji.none') : '');
+    this.preview(query === '' ? undefined : this.grid.sections[0]?.choices[0]);
+    this.markCategory();
+  }
+
+  /** @param {import('./emoji_grid.js').Choice} [choice] */
+  preview(choice) {
+    this.caption.replaceChildren(...(choice ? [h('b', {}, choice.label), h('small', { class: 'muted' }, choice.shortcode ? `:${choice.shortcode}:` : '')] : []));
+  }
+
+  async onKey(event) {
+    if (event.isComposing || event.keyCode === 229) return;
+    if (event.key === 'ArrowDown') {
+      event.preventDefault();
+      this.grid.button(0, 0)?.focus();
+    } else if (event.key === 'Enter') {
+      event.preventDefault();
+      // A fast typist may be ahead of the data.
+      if (this.isLoading) await this.loaded;
+      if (this.query !== '' && this.element.matches(':popover-open')) this.grid.button(0, 0)?.click();
+    }
+  }
+
+  pick(sign) {
+    use(sign);
+    this.element.hidePopover();
+    this.onTake(sign);
+  }
+}
+
+/** @param {string} sign an emoji, or `:name:` for a custom one @returns {import('./emoji_grid.js').Choice} */
+function choiceOf(sign) {
+  const emoji = emojiOf(sign);
+  if (emoji) return { sign, label: emojiLabel(emoji), shortcode: emoji.names[0] };
+  const name = sign.replaceAll(':', '');
+  return { sign, label: name, shortcode: name === sign ? undefined : name };
 }

@@ -1,0 +1,87 @@
+// The emoji picker: its data agrees with the nodes, is loaded on first use, and comes from any node that is up.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+
+import { OUTPUT } from "../emoji/generate.mjs";
+import { violations } from "./access.mjs";
+
+const ROWS = Object.values(JSON.parse(readFileSync(OUTPUT, "utf8")).groups).flat();
+const SHORTCODES_PER_MESSAGE = 150;
+
+export async function play(stage) {
+  const { password, ownerToken } = stage.director;
+  const api = await stage.account("ann").register(ownerToken);
+  for (const name of ["talk", "data"]) await api.must("POST", "/v1/channels", { name });
+  await api.send("#talk", "hello");
+  await agreesWithTheNodes(api);
+  const ann = await stage.person(1, { locale: "de-DE", dark: true });
+  const requests = [];
+  ann.page.on("request", (request) => request.url().includes("emoji.json") && requests.push(request));
+  await ann.signIn("ann", password);
+  await ann.open("#talk");
+  await ann.sees("hello");
+  assert.equal(requests.length, 0, "the data is not part of the first load");
+  await browsesByKeyboard(ann);
+  await ann.at("skin-tone").selectOption("4");
+  await ann.page.reload();
+  await ann.isIn("ann");
+  stage.nodesMayDie();
+  await offersRecentEmojiWithoutData(ann);
+  await stage.director.kill(1);
+  await ann.isServedByAnother(1);
+  await ann.act("hello", "react");
+  await ann.at("emoji-search").fill("Daumen hoch");
+  await ann.at("emoji-search").press("Enter");
+  // The skin tone was remembered, and the data came from another node.
+  await ann.message("hello").locator('[data-testid="reaction"][data-emoji="👍🏾"]').waitFor();
+}
+
+/** Every shortcode expands to its emoji, and each Unicode version is accepted as a reaction. */
+async function agreesWithTheNodes(api) {
+  const pairs = ROWS.flatMap(([sign, , names]) => names.map((name) => [`:${name}:`, sign]));
+  for (let start = 0; start < pairs.length; start += SHORTCODES_PER_MESSAGE) {
+    const batch = pairs.slice(start, start + SHORTCODES_PER_MESSAGE);
+    const { id } = await api.send("#data", batch.map(([shortcode]) => shortcode).join(" "));
+    const { rich } = await api.must("GET", `/v1/messages/${id}?format=rich`);
+    assert.deepEqual(rich[0].children.filter(({ type }) => type === "emoji").map(({ text, value }) => [text, value]), batch);
+  }
+  // Nodes accept any single pictograph, so the longest sequence of a version is the one that tests their table.
+  const longest = new Map();
+  for (const [sign, version, , tones] of ROWS) {
+    const sample = tones[0] ?? sign;
+    if (sample.length > (longest.get(version)?.length ?? 0)) longest.set(version, sample);
+  }
+  for (const sign of longest.values()) {
+    const { id } = await api.send("#data", "reaction");
+    const { reactions } = await api.must("PUT", `/v1/messages/${id}/reactions/${encodeURIComponent(sign)}`);
+    assert.deepEqual(reactions[sign], ["ann"], sign);
+  }
+}
+
+async function browsesByKeyboard(ann) {
+  const { keyboard } = ann.page;
+  const focused = () => ann.page.evaluate(() => document.activeElement.ariaLabel);
+  await ann.at("write-emoji").click();
+  await ann.at("picker").getByRole("heading", { name: "Flaggen" }).waitFor();
+  assert.ok((await ann.at("emoji").count()) < 700, "only the sections in view have buttons");
+  for (const key of ["ArrowDown", "ArrowDown"]) await keyboard.press(key);
+  assert.equal(await focused(), "grinsendes Gesicht");
+  assert.deepEqual(await violations(ann, "the emoji picker"), []);
+  await ann.at("picker").getByRole("button", { name: "Flaggen" }).press("Enter");
+  await keyboard.press("Tab");
+  assert.equal(await focused(), "Zielflagge");
+  for (const key of ["ArrowRight", "Enter"]) await keyboard.press(key);
+  assert.equal(await ann.at("composer").inputValue(), "🚩");
+  await ann.at("composer").fill("");
+  await ann.act("hello", "react");
+}
+
+async function offersRecentEmojiWithoutData(ann) {
+  await ann.page.route("**/emoji.json", (route) => route.abort());
+  await ann.at("write-emoji").click();
+  await ann.at("picker").getByText("konnten nicht geladen werden").waitFor();
+  await ann.at("emoji").first().click();
+  assert.equal(await ann.at("composer").inputValue(), "🚩");
+  await ann.page.unroute("**/emoji.json");
+}
