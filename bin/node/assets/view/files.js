@@ -1,10 +1,11 @@
 // The files of a message: pictures are shown in it, everything else can be downloaded.
 
-import { h, icon, iconButton } from '../dom.js';
+import { h, icon } from '../dom.js';
 import { PICTURES } from '../picture.js';
 import { size, visible } from '../text.js';
 import { t } from '../words.js';
-import { dialog } from './dialogs.js';
+import { fileName } from './file_name.js';
+import { opensViewer } from './viewer.js';
 
 /** The room for a picture in the conversation: it is taken before the picture comes, so that nothing moves. */
 const WIDTH_PX = 400;
@@ -29,43 +30,27 @@ export function shown(files, app) {
 function picture(file, app) {
   const { width = WIDTH_PX, height = HEIGHT_PX } = file;
   const scale = Math.min(1, WIDTH_PX / width, HEIGHT_PX / height);
-  const image = h('img', { alt: visible(file.name), width: Math.max(24, Math.round(width * scale)), height: Math.max(24, Math.round(height * scale)) });
+  const [shownWidth, shownHeight] = [width, height].map((side) => Math.max(24, Math.round(side * scale)));
+  const image = h('img', { alt: visible(file.name), width: shownWidth, height: shownHeight });
+  // The box keeps its shape even if the sender's dimensions are missing, wrong, or ignore an Exif rotation.
+  image.style.aspectRatio = `${shownWidth} / ${shownHeight}`;
   image.load = () => app.files.picture(file.preview ?? `/v1/files/${file.id}`).then((address) => (image.src = address), () => {});
   seen?.observe(image);
-  return h('button', { type: 'button', class: file.width ? 'photo' : 'photo boxed', 'data-testid': 'picture', 'data-id': file.id, 'aria-label': t('file.open', { name: visible(file.name) }), onclick: () => open(file, app) }, image);
+  const button = h('button', { type: 'button', class: 'photo', 'data-testid': 'picture', 'data-id': file.id, 'aria-label': t('file.open', { name: visible(file.name) }) }, image);
+  return opensViewer(button, file, app);
 }
 
 function card(file, app) {
   const name = visible(file.name);
-  const [title, act] = PICTURES.has(file.type) ? [t('file.open', { name }), open] : [t('file.save', { name }), save];
-  return h(
+  const isImage = PICTURES.has(file.type);
+  const button = h(
     'button',
-    { type: 'button', class: 'file', 'data-testid': 'file', 'data-id': file.id, title, onclick: () => act(file, app) },
+    { type: 'button', class: 'file', 'data-testid': 'file', 'data-id': file.id, title: isImage ? t('file.open', { name }) : t('file.save', { name }) },
     icon('file', 26),
-    h('span', {}, h('bdi', {}, name), h('small', { class: 'muted' }, size(file.bytes))),
+    h('span', { class: 'file-text' }, fileName(file.name), h('small', { class: 'muted' }, size(file.bytes))),
     icon('save-file'),
   );
-}
-
-/** The picture as it was sent. */
-async function open(file, app) {
-  const name = visible(file.name);
-  const image = h('img', { alt: name, width: file.width, height: file.height });
-  const keep = iconButton('save-file', t('file.save', { name }), { 'data-testid': 'save-picture', onclick: () => save(file, app) });
-  const element = dialog('picture-dialog', name, h('div', { class: 'whole' }, image), h('div', { class: 'dialog-foot' }, h('small', { class: 'muted' }, size(file.bytes)), keep));
-  element.classList.add('photo-dialog');
-  let address = '';
-  element.addEventListener('close', () => URL.revokeObjectURL(address));
-  try {
-    if (file.preview) image.src = await app.files.picture(file.preview);
-    address = URL.createObjectURL(await app.files.read(`/v1/files/${file.id}`));
-    image.src = address;
-    if (!element.open) URL.revokeObjectURL(address);
-  } catch (error) {
-    app.toast(error);
-  }
-}
-
-function save(file, app) {
-  app.files.save(file).catch((error) => app.toast(error));
+  if (isImage) return opensViewer(button, file, app);
+  button.addEventListener('click', () => app.files.save(file).catch((error) => app.toast(error)));
+  return button;
 }

@@ -4,6 +4,7 @@ import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
 import { FILES_MAX } from '../files.js';
 import { size, visible } from '../text.js';
 import { reason, t } from '../words.js';
+import { fileName } from './file_name.js';
 
 export class Tray {
   /** @param {import('../app.js').App} app @param {() => void} onChange */
@@ -70,8 +71,16 @@ export class Tray {
       mark(false);
       if (!isOver(event)) return;
       event.preventDefault();
-      this.add(event.dataTransfer.files);
+      this.addDropped(event.dataTransfer);
     });
+  }
+
+  /** A dropped folder looks like a file until it is read, so it is left out here. @param {DataTransfer} transfer */
+  addDropped(transfer) {
+    const items = [...transfer.items].filter(({ kind }) => kind === 'file');
+    const files = items.filter((item) => !item.webkitGetAsEntry()?.isDirectory);
+    if (files.length < items.length) this.app.toast(t('file.folder'));
+    this.add(files.map((item) => item.getAsFile()).filter(Boolean));
   }
 
   update() {
@@ -88,7 +97,7 @@ export class Tray {
       'li',
       { 'data-testid': 'upload' },
       h('span', { class: 'tray-sign' }, icon('file')),
-      h('span', { class: 'tray-text' }, h('bdi', {}, name), h('small', { class: 'muted', role: 'status' })),
+      h('span', { class: 'tray-text' }, fileName(upload.name), h('small', { class: 'muted', role: 'status' })),
       h('progress', { max: String(Math.max(1, upload.bytes)), 'aria-label': name }),
       h('button', { type: 'button', class: 'link', 'data-testid': 'upload-again', onclick: () => files.bring(upload) }, t('message.again')),
       iconButton('close', t('file.drop', { name }), { 'data-testid': 'upload-drop', onclick: () => files.drop(upload) }),
