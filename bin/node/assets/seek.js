@@ -1,5 +1,7 @@
 // What nodes find in the texts, for a box in which somebody types.
 
+import { reason, sentence } from './words.js';
+
 const PAGE = 20;
 /** A day in a search, where it stands for itself. */
 const DAY = /(^|\s)(before|after|on):(\d{4}-\d{2}-\d{2})(?=\s|$)/gi;
@@ -25,13 +27,19 @@ export function withDaysOfHere(text) {
  * @param {string} text
  * @param {string | null} next where the page before ended
  * @param {() => boolean} isWanted does anybody still wait for it?
+ * @param {number} [limit]
  * @returns {Promise<{items: any[], next: string | null}>}
  */
-export async function seek(app, text, next, isWanted) {
-  const asked = `/v1/search?limit=${PAGE}&q=${encodeURIComponent(withDaysOfHere(text))}`;
+export async function seek(app, text, next, isWanted, limit = PAGE) {
+  const asked = `/v1/search?limit=${limit}&q=${encodeURIComponent(withDaysOfHere(text))}`;
   for (;;) {
     const page = await app.get(next === null ? asked : `${asked}&next=${next}`);
     if (page.items.length > 0 || page.next === null || !isWanted()) return page;
     next = page.next;
   }
+}
+
+/** Describes a failed search. For an invalid query, it adds the node's advice on the syntax. @param {any} error */
+export function searchError(error) {
+  return error.code === 'search_malformed' ? `${reason(error)} ${sentence(error.hint)}` : reason(error);
 }

@@ -67,14 +67,17 @@ async function opensAtItsPlace(ann) {
   });
 }
 
-/** Older ones follow when they are asked for; people and channels stand above. */
+/** Only the newest are listed, and the search panel has the rest; people and channels stand above. */
 async function goesOn(ann) {
   await ask(ann, "line");
-  await eventually("a page of them", async () => (await texts(ann)).length === 20);
+  await eventually("the newest ones", async () => (await texts(ann)).length === 8);
   assert.equal((await texts(ann))[0], "line 70");
-  await ann.at("finder-older").click();
-  await eventually("and the next one", async () => (await texts(ann)).length === 40);
-  assert.equal((await texts(ann))[39], "line 31");
+  await ann.at("finder-all").click();
+  await ann.at("search-hit").nth(19).waitFor();
+  await ann.at("search-older").click();
+  await ann.at("search-hit").nth(39).getByText("line 31").waitFor();
+  await ann.at("search-close").click();
+  await ann.page.keyboard.press("Control+k");
   await ann.at("finder-input").fill("general");
   await ann.page.locator('[data-testid="finder-item"][data-target="#general"]').waitFor();
   await ann.page.keyboard.press("Escape");

@@ -2,19 +2,23 @@
 // Cmd + K). Names stand first, since they are there at once; nothing moves when the texts come.
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
-import { path } from '../route.js';
-import { isSearch, seek } from '../seek.js';
+import { invalidatedBy } from '../invalidation.js';
+import { findPeople, matchesPerson } from '../people_search.js';
+import { isSearch, searchError, seek } from '../seek.js';
 import { visible } from '../text.js';
-import { reason, sentence, t } from '../words.js';
+import { t } from '../words.js';
 import { avatar } from './avatar.js';
 import { dialog } from './dialogs.js';
-import { heading, hit } from './hits.js';
+import { heading, hit, hitPath } from './hits.js';
 
 const WAIT_MS = 120;
 const LIMIT = 20;
 /** Names above the texts. */
 const NAMES_ABOVE = 5;
+/** The search panel has the others. */
+const HITS_MAX = 8;
 const HEADING = { key: 'heading' };
+const ALL_RESULTS = { key: 'all' };
 
 /**
  * @param {import('../app.js').App} app
@@ -28,12 +32,10 @@ export function openFinder(app, begun = '') {
 class Finder {
   constructor(app, begun) {
     this.app = app;
-    /** All that can be chosen: names, messages, and what leads to older ones. @type {any[]} */
+    /** All that can be chosen: names, messages, and the link to the search panel. @type {any[]} */
     this.items = [];
     this.names = [];
     this.hits = [];
-    /** Where older messages are looked for. @type {string | null} */
-    this.next = null;
     /** The look through the texts that is under way. @type {Promise<void> | null} */
     this.seeking = null;
     /** What is said when nothing is listed. */
@@ -62,6 +64,7 @@ class Finder {
     });
     this.element = dialog('finder', t('find.title'), this.input, this.several, this.picks, this.write, this.none, this.list);
     this.element.classList.add('finder');
+    this.element.addEventListener('close', app.onFrame((frame) => this.dropInvalidated(frame)));
     this.input.value = begun;
     this.input.focus();
     this.search();
@@ -79,59 +82,78 @@ class Finder {
     const bare = text.replace(/^[@#]/, '').replace(/[^a-z0-9._-]/g, '');
     const match = encodeURIComponent(`${bare}*`);
     const turn = (this.turn = (this.turn ?? 0) + 1);
-    // Names are ASCII. Without this check, a query in another script would list everyone.
-    const is_name = bare === text.replace(/^[@#]/, '').replace(/[\s\p{P}]/gu, (sign) => ('._-'.includes(sign) ? sign : ''));
+    const query = text.replace(/^[@#]/, '');
+    // Names are ASCII. Without this check, a query in another script, or of punctuation, would list everyone.
+    const is_name = query === '' || (bare !== '' && bare === query.replace(/[\s\p{P}]/gu, (sign) => ('._-'.includes(sign) ? sign : '')));
     const ask = (kind) => !is_name ? { items: [] } : this.app.get(`/v1/${kind}?match=${match}&limit=${LIMIT}`).catch(() => ({ items: [] }));
-    const [users, channels] = await Promise.all([
+    const [users, channels, called] = await Promise.all([
       text.startsWith('#') ? { items: [] } : ask('users'),
       text.startsWith('@') || this.picked ? { items: [] } : ask('channels'),
+      text.startsWith('#') || query === '' ? [] : findPeople(this.app, query, LIMIT),
     ]);
     if (turn !== this.turn) return;
     const has_texts = this.picked === null && isSearch(text);
     this.is_behind = this.input.value.trim().toLowerCase() !== text;
     const me = this.app.store.me?.name;
-    // Nodes look for accounts; how people are called is known here.
-    const said = text.replace(/^@/, '');
-    const called = text.startsWith('#') || said === '' ? [] : this.app.people.named(said).slice(0, LIMIT);
     const found = new Map([...users.items, ...called].map((it) => [it.name, it]));
     const people = [...found.values()].filter((it) => !it.deleted && this.isOffered(it.name, me)).map((it) => ({
       label: `@${it.name}`,
       called: it.name === me ? t('talk.notes') : it.display_name,
-      note: '',
+      note: it.suspended ? t('find.suspended') : '',
+      is_suspended: it.suspended,
     }));
-    const rooms = channels.items.map((it) => ({
+    const rooms = channels.items.filter((it) => !it.people).map((it) => ({
       label: `#${it.name}`,
-      called: it.people && this.app.called(`#${it.name}`),
       note: [it.private && t('private'), t('members', { n: it.members })].filter(Boolean).join(' \u00b7 '),
       is_private: it.private,
     }));
-    const names = [...people, ...rooms].sort((one, other) => rank(one, bare) - rank(other, bare));
+    const groups = this.picked || /^[@#]/.test(text) ? [] : this.groups(query);
+    const names = [...people, ...rooms, ...groups].sort((one, other) => rank(one, bare) - rank(other, bare));
     this.names = names.slice(0, has_texts ? NAMES_ABOVE : names.length).map((item) => ({ ...item, key: item.label }));
     this.hits = [];
-    this.next = null;
     this.said = has_texts ? t('find.looking') : t('find.none');
     this.chosen = 0;
     this.draw();
     this.seeking = has_texts ? this.seek(turn) : null;
   }
 
-  /** Looks for messages, or for older ones. */
+  /** Returns the user's group DMs in which every part of the query matches somebody. */
+  groups(query) {
+    const { app } = this;
+    const matches = (people) => (part) => people.some((name) => matchesPerson({ name, display_name: app.people.called(name) }, part));
+    const parts = query.split(/[\s,]+/).filter(Boolean);
+    if (parts.length === 0 && query !== '') return [];
+    const found = app.store.list().filter(({ people }) => people.length > 0 && parts.every(matches(people)));
+    return found.slice(0, LIMIT).map(({ label, people }) => ({ label, called: app.called(label), note: t('members', { n: people.length + 1 }), is_group: true }));
+  }
+
+  /** Looks for the newest messages. */
   async seek(turn) {
     const isWanted = () => turn === this.turn && this.element.open;
     try {
-      const page = await seek(this.app, this.input.value.trim(), this.next, isWanted);
+      const page = await seek(this.app, this.input.value.trim(), null, isWanted, HITS_MAX);
       if (!isWanted()) return;
       this.app.people.hear(page.items);
-      this.hits.push(...page.items.map((message) => ({ key: message.id, message })));
-      this.next = page.next;
+      this.hits = page.items.map((message) => ({ key: message.id, message }));
       this.said = t('find.nothing');
     } catch (error) {
       if (!isWanted()) return;
-      this.next = null;
-      // What to write instead is worth more than what was wrong.
-      this.said = error.code === 'search_malformed' ? `${reason(error)} ${sentence(error.hint)}` : reason(error);
+      this.said = searchError(error);
     }
     this.draw();
+  }
+
+  dropInvalidated(frame) {
+    const isInvalid = invalidatedBy(frame, this.app.store.me?.name);
+    if (!isInvalid || !this.hits.some(({ message }) => isInvalid(message))) return;
+    this.hits = this.hits.filter(({ message }) => !isInvalid(message));
+    this.chosen = 0;
+    this.draw();
+  }
+
+  openPanel() {
+    this.element.close();
+    this.app.searchPanel.open(this.input.value.trim());
   }
 
   /** Nobody twice; and oneself for notes alone, where the nodes take them. */
@@ -165,10 +187,10 @@ class Finder {
   }
 
   draw() {
-    const older = this.next === null ? [] : [{ key: 'older' }];
-    this.items = [...this.names, ...this.hits, ...older];
+    const all = this.hits.length > 0 ? [ALL_RESULTS] : [];
+    this.items = [...this.names, ...this.hits, ...all];
     const chosen = this.items[this.chosen];
-    const shown = [...this.names, ...(this.hits.length > 0 ? [HEADING] : []), ...this.hits, ...older];
+    const shown = [...this.names, ...(this.hits.length > 0 ? [HEADING] : []), ...this.hits, ...all];
     reconcile(this.list, shown, (item) => item.key, (item) => this.make(item), (element, item) => {
       if (item === HEADING) return;
       set(element, 'aria-selected', String(item === chosen));
@@ -185,13 +207,13 @@ class Finder {
     if (item === HEADING) return heading();
     const option = { role: 'option', id: `finder-${item.key}`, onclick: () => this.take(item) };
     if (item.message) return hit(this.app, item.message, option);
-    if (!item.label) return h('li', { ...option, class: 'finder-older', 'data-testid': 'finder-older' }, t('find.older'));
+    if (item === ALL_RESULTS) return h('li', { ...option, class: 'finder-all', 'data-testid': 'finder-all' }, icon('search', 18), t('find.all'));
     return h(
       'li',
       { ...option, 'data-testid': 'finder-item', 'data-target': item.label },
-      avatar(item.label, { is_private: item.is_private, called: item.called }),
+      avatar(item.label, { is_private: item.is_private, is_group: item.is_group, called: item.called }),
       h('bdi', {}, visible(item.called || item.label.slice(1))),
-      item.called && h('small', { class: 'muted' }, visible(item.label)),
+      Boolean(item.called) && !item.is_group && h('small', { class: 'muted' }, visible(item.label)),
       h('small', { class: 'muted push' }, item.note || (item.label.startsWith('@') ? t('find.person') : '')),
     );
   }
@@ -204,6 +226,9 @@ class Finder {
       event.preventDefault();
       this.chosen = (this.chosen + step + this.items.length) % this.items.length;
       this.draw();
+    } else if (event.key.toLowerCase() === 'f' && event.shiftKey && (event.ctrlKey || event.metaKey)) {
+      event.preventDefault();
+      this.openPanel();
     } else if (event.key === 'Escape') {
       // A search field would only be emptied by it.
       event.preventDefault();
@@ -226,13 +251,13 @@ class Finder {
   }
 
   take(item) {
-    if (item.key === 'older') {
-      this.seek(this.turn);
+    if (item === ALL_RESULTS) {
+      this.openPanel();
       return;
     }
     if (item.message) {
       this.element.close();
-      location.hash = path(item.message.conversation, item.message.seq);
+      location.hash = hitPath(item.message);
       return;
     }
     if (this.picked !== null) {
@@ -247,7 +272,7 @@ class Finder {
   }
 }
 
-/** What bears the very name comes first. */
+/** What bears the very name comes first, and suspended users come last. */
 function rank(item, text) {
-  return item.label.slice(1) === text ? 0 : 1;
+  return item.label.slice(1) === text ? 0 : item.is_suspended ? 2 : 1;
 }

@@ -1,30 +1,49 @@
-// Messages that were found, among what the finder lists: a piece of each text, with what was looked for marked.
+// Messages that a search has found: an excerpt with the matches marked, and the names of the attachments.
 
-import { h } from '../dom.js';
+import { h, icon } from '../dom.js';
+import { messagePath, path } from '../route.js';
 import { clockTime, dayName, visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
+import { fileName } from './file_name.js';
 
-/** @param {import('../app.js').App} app @param {any} message @param {any} attributes */
-export function hit(app, message, attributes) {
-  const { conversation, author, time, excerpt } = message;
+/** Returns the link to a hit. A thread-only reply has no position in its conversation. @param {any} message */
+export function hitPath({ id, conversation, seq, thread_only }) {
+  return thread_only ? messagePath(id) : path(conversation, seq);
+}
+
+/** Returns the name of a hit's conversation. A group DM is named by its people. */
+export function hitPlace(app, { conversation }) {
+  const isGroup = app.store.conversations.get(conversation)?.people.length > 0 || app.channels.get(conversation)?.people;
+  return conversation.startsWith('#') && !isGroup ? conversation : app.called(conversation);
+}
+
+/** @param {import('../app.js').App} app @param {any} message @returns {HTMLElement[]} */
+export function hitContent(app, message) {
+  const { author, time, excerpt, files = [] } = message;
   const when = new Date(time);
   const called = app.people.called(author);
-  const is_named = conversation.startsWith('#') && !app.channels.get(conversation)?.people;
-  const place = is_named ? conversation : app.called(conversation);
+  const place = [visible(hitPlace(app, message)), message.thread_only && t('search.thread')].filter(Boolean).join(' ');
   // Every second part was looked for.
   const parts = excerpt.map((part) => part.replace(/\s+/g, ' ')).map((part, at) => (at % 2 === 1 ? h('mark', {}, visible(part)) : visible(part)));
-  return h(
-    'li',
-    { ...attributes, 'data-testid': 'finder-text', 'data-id': message.id },
+  // If only a file name matches, the excerpt is that name, and is not shown twice.
+  const matched = files.find(({ name }) => name === excerpt.join(''));
+  const attachment = (file) => h('span', { class: 'hit-file', 'data-testid': 'hit-file' }, icon('clip', 14), file === matched ? h('bdi', { class: 'gist' }, ...parts) : fileName(file.name));
+  return [
     avatar(author, { called }),
     h(
       'span',
       { class: 'card-text' },
-      h('small', { class: 'muted' }, h('b', {}, visible(called)), ` \u00b7 ${[visible(place), dayName(when), clockTime(when)].join(' \u00b7 ')}`),
-      h('span', { class: 'gist', dir: 'auto' }, ...parts),
+      h('small', { class: 'muted' }, h('b', {}, h('bdi', {}, visible(called))), ' \u00b7 ', h('bdi', { class: 'hit-place' }, place), ` \u00b7 ${dayName(when)} \u00b7 ${clockTime(when)}`),
+      !matched && h('span', { class: 'gist', dir: 'auto' }, ...parts),
+      ...files.map(attachment),
     ),
-  );
+  ];
+}
+
+/** A hit in the quick switcher. @param {import('../app.js').App} app @param {any} message @param {any} attributes */
+export function hit(app, message, attributes) {
+  return h('li', { ...attributes, 'data-testid': 'finder-text', 'data-id': message.id }, ...hitContent(app, message));
 }
 
 /** What stands above the messages. */
