@@ -16,7 +16,7 @@ use core::{cmp::Ordering, ops::Bound};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    directory::{AccountPage, AccountView},
+    directory::{AccountName, AccountPage, AccountView},
     passwords::PasswordHash,
     registration::{Register, Registration},
 };
@@ -29,6 +29,7 @@ use crate::{
     request::Requests,
     sessions::Session,
     state::State,
+    threads::follows::{Follow, ThreadKey},
 };
 
 /// Accounts, deleted ones included.
@@ -95,6 +96,8 @@ pub(crate) struct Account {
     pub(crate) hidden: Map<(ConversationId, u64), ()>,
     /// The account's messages in conversations that it has left.
     pub(crate) wrote: Map<ConversationId, Authorship>,
+    /// The followed threads, at most [`FOLLOWS_MAX`](crate::limits::FOLLOWS_MAX).
+    pub(crate) follows: Map<ThreadKey, Follow>,
     pub(crate) deleted: bool,
     /// A suspended account cannot log in.
     pub(crate) suspended: bool,
@@ -159,6 +162,10 @@ impl Accounts {
         ordinal_after(self.by_ordinal.len())
     }
 
+    pub(crate) const fn has_owner(&self) -> bool {
+        self.owners > 0
+    }
+
     /// Whether this is the only active owner.
     pub(crate) fn is_last_owner(&self, id: AccountId) -> bool {
         self.owners == 1 && self.get(id).is_some_and(Account::is_acting_owner)
@@ -194,6 +201,7 @@ impl Accounts {
             ordinal: account.ordinal,
             hidden: Map::new(),
             wrote: Map::new(),
+            follows: Map::new(),
             deleted: true,
             suspended: false,
         };

@@ -52,6 +52,7 @@ impl State {
                 action,
             ),
             Body::Reset(reset) => self.reset(entry, request, reset),
+            Body::DeviceSignIn(sign_in) => self.sign_in_on_device(entry, request, sign_in),
             Body::Tick(tick) => self.tick(entry, tick),
             Body::FileChunk(chunk) => self.add_chunk(entry, chunk),
             Body::FileTick(tick) => self.file_tick(entry, *tick),

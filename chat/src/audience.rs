@@ -6,7 +6,7 @@ use crate::{
     id::AccountId,
     outcome::{AffectedAccounts, Audience, Event},
     password_resets::Reset,
-    sessions::apply::Login,
+    sessions::{DeviceSignIn, Login, SignIn},
     state::State,
 };
 
@@ -62,6 +62,12 @@ impl State {
             (Some(event), _) => {
                 self.only_for(event).map_or(AffectedAccounts::Everyone, AffectedAccounts::Only)
             }
+            (None, Body::DeviceSignIn(DeviceSignIn { sign_in, .. })) => match sign_in {
+                SignIn::Register(_) => AffectedAccounts::Nobody,
+                SignIn::Login(Login { account, .. }) | SignIn::Reset(Reset { account, .. }) => {
+                    AffectedAccounts::Only([*account; 2])
+                }
+            },
             (None, Body::Register(_) | Body::Tick(_) | Body::FileChunk(_) | Body::FileTick(_)) => {
                 AffectedAccounts::Nobody
             }

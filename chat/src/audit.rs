@@ -114,6 +114,8 @@ pub enum AuditAction {
         /// The deleted channel.
         conversation: ConversationId,
     },
+    /// The team was renamed.
+    TeamRenamed,
 }
 
 impl AuditAction {
@@ -143,6 +145,7 @@ impl AuditAction {
             | Self::InviteRevoked { .. }
             | Self::RegistrationSet { .. }
             | Self::Set(_)
+            | Self::TeamRenamed
             | Self::FileLimitsSet { .. }
             | Self::EraseWithinSet { .. } => (None, None),
         }
@@ -164,6 +167,8 @@ pub struct AuditView {
     pub user: Option<String>,
     /// The affected channel's name, without `#`.
     pub channel: Option<String>,
+    /// The team's new name; empty if it was removed.
+    pub team_name: Option<String>,
 }
 
 impl State {
@@ -199,7 +204,12 @@ impl State {
     /// Appends to the audit log. Returns the entry that was evicted, if any.
     fn append_audit(&mut self, index: u64, audited: AuditEntry) -> Option<AuditEntry> {
         self.audit.insert(index, audited);
-        if self.audit.len() > AUDIT_MAX { self.audit.pop_first().map(|(_, old)| old) } else { None }
+        if self.audit.len() <= AUDIT_MAX {
+            return None;
+        }
+        let (index, evicted) = self.audit.pop_first()?;
+        self.team_names.audited.remove(&index);
+        Some(evicted)
     }
 
     /// Evicts a member's oldest moderation entry if they have used their share of the audit log.
@@ -236,6 +246,7 @@ impl State {
                 action: audited.action,
                 user: account.and_then(|account| self.name(account)),
                 channel: conversation.and_then(|id| self.channel_name(id)),
+                team_name: self.team_names.audited.get(&index).cloned(),
             }
         });
         Ok(views.collect())

@@ -142,6 +142,7 @@ impl State {
         let was_listed = leaving.conversations.remove(&id).is_some();
         assert!(was_member == was_listed, "an account's conversation list matches its memberships");
         self.quotas.release_membership(account, id);
+        self.drop_follows_in(account, id);
         if was_member && self.delete_if_abandoned(id) {
             self.tombstones.add_member(entry.index, account);
             let index = entry.index;

@@ -31,12 +31,11 @@ use crate::{
     files::command::{FileAction, FileChunk, FileTick},
     id::{AccountId, SessionId},
     limits::{self, CHUNK_COMMAND_BYTES_MAX, COMMAND_BYTES_MAX, NAME_BYTES_MAX},
-    messages::Posting,
     password_resets::Reset,
     rejection::Rejection,
     request::RequestId,
     retention::Tick,
-    sessions::apply::Login,
+    sessions::{apply::Login, devices::DeviceSignIn},
 };
 
 /// Initial buffer capacity, enough to encode most commands without reallocating.
@@ -83,6 +82,8 @@ pub enum Body {
     FileChunk(FileChunk),
     /// Remove expired files.
     FileTick(FileTick),
+    /// Register, log in or reset a password, and name the new session's device.
+    DeviceSignIn(DeviceSignIn),
 }
 
 impl Body {
@@ -96,7 +97,8 @@ impl Body {
             | Self::Reset(_)
             | Self::Tick(_)
             | Self::FileChunk(_)
-            | Self::FileTick(_) => None,
+            | Self::FileTick(_)
+            | Self::DeviceSignIn(_) => None,
         }
     }
 }
@@ -157,6 +159,7 @@ impl Command {
             Body::Register(_) | Body::Login(_) => 1,
             Body::Reset(_) | Body::Tick(_) => limits::TEAM_LEVEL,
             Body::FileChunk(_) | Body::FileTick(_) => limits::FILES_LEVEL,
+            Body::DeviceSignIn(_) => limits::FOLLOW_LEVEL,
             Body::Act { action, .. } => action.level(),
         }
     }
@@ -177,15 +180,11 @@ impl Command {
     /// The message body, if the command has one.
     #[must_use]
     pub const fn text(&self) -> Option<&str> {
-        if let Some((
-            _,
-            Action::Send { text, .. }
-            | Action::Edit { text, .. }
-            | Action::Message(MessageAction::Post(Posting { text, .. }))
-            | Action::File(FileAction::Post { posting: Posting { text, .. }, .. }),
-        )) = self.body().action()
-        {
+        let Some((_, action)) = self.body().action() else { return None };
+        if let Action::Send { text, .. } | Action::Edit { text, .. } = action {
             Some(text.as_str())
+        } else if let Some(posting) = action.posting() {
+            Some(posting.text.as_str())
         } else {
             None
         }
@@ -228,17 +227,13 @@ impl Command {
     /// A derive cannot check this, and a validating newtype's error would be indistinguishable from an unknown
     /// variant.
     fn has_valid_request_ids(&self) -> bool {
-        let after_request = if let Some((
-            _,
-            Action::Send { after_request, .. }
-            | Action::Message(MessageAction::Post(Posting { after_request, .. }))
-            | Action::File(FileAction::Post { posting: Posting { after_request, .. }, .. }),
-        )) = self.body().action()
-        {
-            *after_request
-        } else {
-            None
-        };
+        let after_request = self.body().action().and_then(|(_, action)| {
+            if let Action::Send { after_request, .. } = action {
+                *after_request
+            } else {
+                action.posting()?.after_request
+            }
+        });
         self.request().is_valid() && after_request.is_none_or(RequestId::is_valid)
     }
 }

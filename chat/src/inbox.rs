@@ -37,6 +37,10 @@ pub struct InboxItem {
     pub unread: u64,
     /// The number of unread messages that mention the reader.
     pub mentions: u64,
+    /// Like `unread`, without thread-only replies.
+    pub unread_collapsed: u64,
+    /// Like `mentions`, without thread-only replies.
+    pub mentions_collapsed: u64,
     /// The read marker.
     pub read_upto: u64,
     /// The last message, deleted or not.
@@ -84,6 +88,25 @@ impl State {
         Ok((CommandResponse::Marked { conversation: id, upto }, moved.then_some(event)))
     }
 
+    /// Marks every conversation and followed thread of the account as read.
+    pub(crate) fn mark_all(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+    ) -> (CommandResponse, Option<Event>) {
+        let ordinal = self.account_known(account).ordinal;
+        let behind = self
+            .memberships(account)
+            .filter(|it| it.member.read_upto < it.conversation.posts.last_seq());
+        let behind: Vec<_> = behind.map(|membership| membership.id).collect();
+        for id in &behind {
+            self.conversation_known_mut(*id).mark(account, ordinal, u64::MAX);
+        }
+        let is_changed = self.mark_all_threads(account) || !behind.is_empty();
+        let event = Event::ReadAll { index: entry.index, account };
+        (CommandResponse::SettingChanged, is_changed.then_some(event))
+    }
+
     /// The conversations of `account` with an activity before `before`, latest first.
     ///
     /// # Errors
@@ -114,12 +137,17 @@ impl State {
     pub fn inbox_item(&self, account: AccountId, id: ConversationId) -> Option<InboxItem> {
         let conversation = self.conversations.get(&id)?;
         let member = conversation.members.get(&account)?;
+        let membership = Membership { id, conversation, member };
+        let unread = self.unread_in(account, membership);
+        let (mentions, mentions_collapsed) = self.mentions_in(account, membership);
         Some(InboxItem {
             id,
             conversation: self.label(account, id)?,
             people: self.group_participants(account, id),
-            unread: self.unread_in(account, Membership { id, conversation, member }),
-            mentions: self.mentions_in(account, Membership { id, conversation, member }),
+            unread,
+            mentions,
+            unread_collapsed: unread - self.unread_thread_only(account, membership),
+            mentions_collapsed,
             read_upto: member.read_upto,
             last: self.message_at(account, id, conversation.posts.last_seq()),
             activity: conversation.activity(member),
@@ -132,18 +160,31 @@ impl State {
         self.memberships(account).map(|membership| self.unread_in(account, membership)).sum()
     }
 
-    fn unread_in(
-        &self,
-        account: AccountId,
-        Membership { id, conversation, member }: Membership<'_>,
-    ) -> u64 {
-        let hidden = &self.account_known(account).hidden;
-        let after_mark = hidden.after(Bound::Excluded(&(id, member.read_upto)));
-        let here = after_mark.map(|(key, ())| key).take_while(|(at, _)| *at == id);
-        conversation.unread(member, here.map(|(_, seq)| *seq))
+    fn unread_in(&self, account: AccountId, membership: Membership<'_>) -> u64 {
+        membership.conversation.unread(membership.member, self.hidden_unread(account, membership))
     }
 
-    fn memberships(&self, account: AccountId) -> impl Iterator<Item = Membership<'_>> {
+    /// Counts the unread messages that are thread-only replies.
+    fn unread_thread_only(&self, account: AccountId, membership: Membership<'_>) -> u64 {
+        let thread_only = &membership.conversation.annotations.threads.thread_only;
+        let hidden = self.hidden_unread(account, membership);
+        let hidden: u64 = hidden.map(|seq| u64::from(thread_only.is_undeleted(seq))).sum();
+        let ordinal = self.account_known(account).ordinal;
+        thread_only.count_by_others(ordinal, membership.member.read_upto) - hidden
+    }
+
+    /// The messages after the read marker that the account has hidden.
+    fn hidden_unread(
+        &self,
+        account: AccountId,
+        Membership { id, member, .. }: Membership<'_>,
+    ) -> impl Iterator<Item = u64> {
+        let hidden = &self.account_known(account).hidden;
+        let after_mark = hidden.after(Bound::Excluded(&(id, member.read_upto)));
+        after_mark.take_while(move |((at, _), ())| *at == id).map(|((_, seq), ())| *seq)
+    }
+
+    pub(crate) fn memberships(&self, account: AccountId) -> impl Iterator<Item = Membership<'_>> {
         let ids = self.accounts.get(account).map(|account| &account.conversations);
         ids.into_iter().flat_map(Map::keys).filter_map(move |&id| {
             let conversation = &**self.conversations.get(&id)?;

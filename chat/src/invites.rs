@@ -1,4 +1,5 @@
-//! Invite links: tokens that allow registration, with an expiry, a number of uses and channels to join.
+//! Invite links: tokens that allow registration, with an expiry, a number of uses and channels to join. An existing
+//! account can use one to join its channels.
 
 use alloc::{string::String, vec::Vec};
 use core::cmp::Reverse;
@@ -10,8 +11,8 @@ use crate::{
     audit::AuditAction,
     checkpoint::section::{Section, all, item},
     id::{AccountId, ConversationId, InviteId, TokenHash},
-    limits::{self, INVITE_USES_MAX},
-    outcome::CommandResponse,
+    limits::{self, CONVERSATIONS_PER_ACCOUNT_MAX, INVITE_USES_MAX},
+    outcome::{Change, CommandResponse, Event},
     permissions::Permission,
     rejection::Rejection,
     state::State,
@@ -95,6 +96,68 @@ impl State {
         self.invites.insert(token, invite);
         self.audit(entry, by, AuditAction::InviteMade { invite: id });
         Ok((CommandResponse::InviteMade { invite: id, expires_us }, None))
+    }
+
+    /// Uses an invite or the owner's token with an existing account. A use is counted only if the account joins a
+    /// channel. The registration policy does not apply, because no account is created.
+    pub(crate) fn accept_invite(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        token: &TokenHash,
+    ) -> ExecResult {
+        if self.owner_token == Some(*token) {
+            return Ok(self.claim_ownership(entry, account));
+        }
+        let invite = self.open_invite(token, entry.time_us).filter(|it| self.can_invite(it.by));
+        let invite = invite.ok_or(Rejection::InviteUnknown)?;
+        let mut channels = invite.channels.clone();
+        channels.sort_unstable();
+        channels.dedup();
+        channels.retain(|id| {
+            let channel = self.conversation_known(*id);
+            channel.is_visible_to(invite.by)
+                && channel.has_capacity()
+                && !self.is_member(account, *id)
+        });
+        if channels.is_empty() {
+            return Ok((CommandResponse::SettingChanged, None));
+        }
+        if self.account_known(account).conversations.len() + channels.len()
+            > CONVERSATIONS_PER_ACCOUNT_MAX
+        {
+            return Err(Rejection::TooManyConversations);
+        }
+        for id in channels {
+            self.add_member(entry, account, id);
+        }
+        if let Some(invite) = self.invites.get_mut(token) {
+            invite.used += 1;
+        }
+        let event = Event::InviteAccepted { index: entry.index, account };
+        Ok((CommandResponse::SettingChanged, Some(event)))
+    }
+
+    /// The labels of an invite's channels that `account` is a member of.
+    #[must_use]
+    pub fn joined_invite_channels(&self, account: AccountId, token: &TokenHash) -> Vec<String> {
+        let mut labels = Vec::new();
+        for &id in self.invites.get(token).into_iter().flat_map(|invite| &invite.channels) {
+            let label = self.label(account, id).filter(|_| self.is_member(account, id));
+            labels.extend(label.filter(|label| !labels.contains(label)));
+        }
+        labels
+    }
+
+    /// A membership event for each channel that `account` joined with the entry at `index` and is still in.
+    pub fn invite_joins(&self, account: AccountId, index: u64) -> impl Iterator<Item = Event> {
+        let joined = self.memberships(account).filter(move |it| it.member.joined == index);
+        joined.map(move |it| Event::Member {
+            index,
+            conversation: it.id,
+            account,
+            change: Change::Joined,
+        })
     }
 
     /// Gives an invite the token of a retry.

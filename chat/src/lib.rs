@@ -44,6 +44,7 @@ mod sweep;
 
 // The features. They are public, so a new type or limit needs no re-export.
 pub mod accounts;
+pub mod activity;
 pub mod audit;
 pub mod avatars;
 pub mod channels;
@@ -66,6 +67,7 @@ pub mod revocation;
 pub mod saved;
 pub mod sessions;
 pub mod settings;
+pub mod team;
 pub mod threads;
 
 // Queries across features.
@@ -81,6 +83,7 @@ mod id;
 mod name;
 pub mod normalize;
 mod persistent_map;
+mod seq_index;
 
 #[cfg(test)]
 mod tests;
@@ -110,8 +113,8 @@ pub use profiles::{SetProfile, Status};
 pub use rejection::{Kind, Rejection};
 pub use request::RequestId;
 pub use retention::{RetentionPolicy, Tick};
-pub use sessions::{Login, SessionView};
+pub use sessions::{DeviceSignIn, Login, SessionView, SignIn};
 pub use settings::{Setting, Settings};
 pub use state::{Genesis, State};
 pub use stats::{StateStats, Usage};
-pub use threads::ThreadPage;
+pub use threads::{FollowedThread, ThreadFilter, ThreadPage, ThreadStatus};

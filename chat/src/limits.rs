@@ -34,8 +34,10 @@ pub use crate::{
     saved::SAVED_MAX,
     sessions::{
         ACCESS_TOKEN_LIFETIME_US, ACCESS_TOKENS_MAX, SESSION_LIFETIME_US, SESSIONS_MAX,
-        TOKENS_PER_SESSION_MAX,
+        TOKENS_PER_SESSION_MAX, devices::DEVICE_BYTES_MAX,
     },
+    team::TEAM_NAME_BYTES_MAX,
+    threads::{FOLLOWS_MAX, REPLIERS_MAX},
 };
 use crate::{
     files::command::{FileRetention, NewFile, SetFileLimits},
@@ -130,8 +132,11 @@ pub const FILES_LEVEL: u16 = 6;
 pub const ACCESS_LEVEL: u16 = 7;
 /// The feature level from which reactions ignore the emoji variation selector, U+FE0F.
 pub const EMOJI_LEVEL: u16 = 8;
+/// The feature level that adds thread-only replies, followed threads, marking everything as read, the team's name,
+/// the devices of sessions, and invites for existing accounts.
+pub const FOLLOW_LEVEL: u16 = 9;
 /// The newest feature level, and so the one that a node of this build understands.
-pub const NEWEST_LEVEL: u16 = EMOJI_LEVEL;
+pub const NEWEST_LEVEL: u16 = FOLLOW_LEVEL;
 
 /// Minimum retention period.
 pub const RETENTION_US_MIN: u64 = 5 * SECOND_US;
@@ -327,6 +332,20 @@ pub fn status(status: &Status) -> Result<(), Rejection> {
 fn line(text: &str, bytes_max: usize) -> Result<(), Rejection> {
     let is_line = text.len() <= bytes_max && !text.chars().any(char::is_control);
     if is_line && text.trim() == text { Ok(()) } else { Err(Rejection::ProfileInvalid) }
+}
+
+/// Validates the team's name: one line, or empty.
+///
+/// # Errors
+/// [`Rejection::TeamNameInvalid`].
+pub fn team_name(text: &str) -> Result<(), Rejection> {
+    line(text, TEAM_NAME_BYTES_MAX).map_err(|_invalid| Rejection::TeamNameInvalid)
+}
+
+/// Whether `text` can name a session's device: one short line.
+#[must_use]
+pub fn is_device(text: &str) -> bool {
+    !text.is_empty() && line(text, DEVICE_BYTES_MAX).is_ok()
 }
 
 /// Validates a preference.

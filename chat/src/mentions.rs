@@ -1,14 +1,16 @@
 //! Mentions: the accounts that a message notifies. The proposing node finds them in the body; the fold parses no text.
 
-use alloc::vec::Vec;
+use alloc::{string::String, vec::Vec};
 use core::ops::Bound;
 
 use crate::{
     checkpoint::section::{Section, all, batched, conversation_mut, conversations, item},
     id::{AccountId, ConversationId},
     inbox::Membership,
+    limits::FOLLOW_LEVEL,
     outcome::{CommandResponse, Event},
     persistent_map::Map,
+    seq_index::SeqIndex,
     state::State,
 };
 
@@ -18,18 +20,22 @@ pub const MENTIONS_MAX: usize = 50;
 /// The pseudo-ordinal for a mention of everyone in the conversation.
 pub(crate) const EVERYONE: u32 = u32::MAX;
 
-/// The mentions of a conversation, as pairs of `seq` and account ordinal.
+/// The mentions of a conversation.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Mentions(Map<(u64, u32), ()>);
+pub(crate) struct Mentions {
+    /// Pairs of `seq` and account ordinal.
+    by_message: Map<(u64, u32), ()>,
+    by_ordinal: SeqIndex,
+}
 
 impl Mentions {
     pub(crate) const fn new() -> Self {
-        Self(Map::new())
+        Self { by_message: Map::new(), by_ordinal: SeqIndex::new() }
     }
 
     /// Iterates over the mentions from `seq` on.
     pub(crate) fn from(&self, seq: u64) -> impl Iterator<Item = (u64, u32)> {
-        self.0.after(Bound::Included(&(seq, 0))).map(|(mention, ())| *mention)
+        self.by_message.after(Bound::Included(&(seq, 0))).map(|(mention, ())| *mention)
     }
 
     /// The ordinals that a message mentions.
@@ -37,14 +43,32 @@ impl Mentions {
         self.from(seq).take_while(move |(of, _)| *of == seq).map(|(_, ordinal)| ordinal)
     }
 
+    pub(crate) fn contains(&self, seq: u64, ordinal: u32) -> bool {
+        self.by_message.contains_key(&(seq, ordinal))
+    }
+
+    /// The messages after `seq` that mention the account or everyone, each once and in no particular order.
+    fn after(&self, ordinal: u32, seq: u64) -> impl Iterator<Item = u64> {
+        let everyone = self.by_ordinal.after(EVERYONE, seq);
+        let only_everyone = everyone.filter(move |seq| !self.contains(*seq, ordinal));
+        self.by_ordinal.after(ordinal, seq).chain(only_everyone)
+    }
+
+    /// The last message before `seq` that mentions the account or everyone.
+    pub(crate) fn last_before(&self, ordinal: u32, seq: u64) -> Option<u64> {
+        self.by_ordinal.last_before(ordinal, seq).max(self.by_ordinal.last_before(EVERYONE, seq))
+    }
+
     /// Returns whether the mention is new.
     pub(crate) fn add(&mut self, seq: u64, ordinal: u32) -> bool {
-        self.0.insert((seq, ordinal), ()).is_none()
+        self.by_ordinal.insert(ordinal, seq);
+        self.by_message.insert((seq, ordinal), ()).is_none()
     }
 
     pub(crate) fn forget(&mut self, seq: u64) {
         for ordinal in self.of(seq).collect::<Vec<_>>() {
-            self.0.remove(&(seq, ordinal));
+            self.by_message.remove(&(seq, ordinal));
+            self.by_ordinal.remove(ordinal, seq);
         }
     }
 }
@@ -56,16 +80,24 @@ pub(crate) struct Recipients<'a> {
     pub(crate) is_reply: bool,
     pub(crate) mentions: &'a [AccountId],
     pub(crate) everyone: bool,
+    pub(crate) thread_only: bool,
+}
+
+impl Recipients<'_> {
+    /// The recipients of the same reply if it is thread-only: it notifies only the people that it names.
+    pub(crate) const fn in_thread_only(self) -> Self {
+        Self { everyone: false, thread_only: true, ..self }
+    }
 }
 
 impl State {
-    /// Records the mentions of a message that was just sent. A reply is also added to its thread, and mentions the
-    /// thread's participants.
+    /// Records the mentions of a message that was just sent. A reply is also added to its thread and, unless it is
+    /// thread-only, mentions the thread's participants.
     pub(crate) fn record_mentions(
         &mut self,
         author: AccountId,
         sent: (CommandResponse, Option<Event>),
-        Recipients { is_reply, mentions, everyone }: Recipients<'_>,
+        Recipients { is_reply, mentions, everyone, thread_only }: Recipients<'_>,
     ) -> (CommandResponse, Option<Event>) {
         let CommandResponse::Sent { conversation: id, seq, .. } = sent.0 else { return sent };
         if !is_reply && mentions.is_empty() && !everyone {
@@ -78,19 +110,11 @@ impl State {
         let parent = conversation.posts.get(seq).and_then(|post| post.parent);
         let root = parent.map(|seq| conversation.annotations.threads.root_of(seq).unwrap_or(seq));
         if let Some(root) = root {
-            let root_post = conversation.posts.get(root).filter(|post| post.text.is_some());
-            let repliers =
-                conversation.annotations.threads.replies(root).map(|(_, ordinal)| ordinal);
-            for ordinal in root_post.into_iter().map(|post| post.author).chain(repliers) {
-                if people.len() >= MENTIONS_MAX {
-                    break;
-                }
-                let is_member = |id| conversation.members.contains_key(&id);
-                if !people.contains(&ordinal)
-                    && self.accounts.author(ordinal).is_some_and(is_member)
-                {
-                    people.push(ordinal);
-                }
+            if self.level >= FOLLOW_LEVEL {
+                self.follow_on_reply(author, (id, root), seq, &people);
+            }
+            if !thread_only {
+                self.add_participants(id, root, &mut people);
             }
         }
         people.extend(everyone.then_some(EVERYONE));
@@ -98,6 +122,9 @@ impl State {
         let annotations = &mut self.conversation_known_mut(id).annotations;
         if let Some(root) = root {
             annotations.threads.put(seq, root, Some(author));
+            if thread_only {
+                annotations.threads.thread_only.push(seq, Some(author));
+            }
         }
         for ordinal in people.into_iter().filter(|ordinal| *ordinal != author) {
             annotations.mentions.add(seq, ordinal);
@@ -105,24 +132,50 @@ impl State {
         sent
     }
 
-    /// Counts the unread messages that mention `account`.
+    /// Adds the members who wrote in a thread to `people`, up to [`MENTIONS_MAX`].
+    fn add_participants(&self, id: ConversationId, root: u64, people: &mut Vec<u32>) {
+        let conversation = self.conversation_known(id);
+        let root_post = conversation.posts.get(root).filter(|post| post.text.is_some());
+        let repliers = conversation.annotations.threads.replies(root).map(|(_, ordinal)| ordinal);
+        for ordinal in root_post.into_iter().map(|post| post.author).chain(repliers) {
+            if people.len() >= MENTIONS_MAX {
+                break;
+            }
+            let is_member = |id| conversation.members.contains_key(&id);
+            if !people.contains(&ordinal) && self.accounts.author(ordinal).is_some_and(is_member) {
+                people.push(ordinal);
+            }
+        }
+    }
+
+    /// Counts the unread messages that mention `account`: all of them, and those that are not thread-only.
     pub(crate) fn mentions_in(
         &self,
         account: AccountId,
         Membership { id, conversation, member }: Membership<'_>,
-    ) -> u64 {
-        let reader = self.account_known(account);
-        let mut before = 0;
-        let unread = conversation.annotations.mentions.from(member.read_upto + 1);
-        let for_reader = unread.filter(|(_, ordinal)| [reader.ordinal, EVERYONE].contains(ordinal));
-        // Count a message once, even if it mentions both the reader and everyone.
-        let each = for_reader.filter(|(seq, _)| core::mem::replace(&mut before, *seq) != *seq);
+    ) -> (u64, u64) {
+        let (reader, annotations) = (self.account_known(account), &conversation.annotations);
         let is_by_others =
             |seq| conversation.posts.get(seq).is_some_and(|post| post.author != reader.ordinal);
-        let count = each
-            .filter(|(seq, _)| !reader.hidden.contains_key(&(id, *seq)) && is_by_others(*seq))
-            .count();
-        u64::try_from(count).unwrap_or(u64::MAX)
+        let (mut total, mut collapsed) = (0, 0);
+        for seq in annotations.mentions.after(reader.ordinal, member.read_upto) {
+            if !reader.hidden.contains_key(&(id, seq)) && is_by_others(seq) {
+                total += 1;
+                collapsed += u64::from(!annotations.threads.thread_only.contains(seq));
+            }
+        }
+        (total, collapsed)
+    }
+
+    /// The usernames of those among `mentioned` whom a message in this conversation does not notify, because they
+    /// are not members or are suspended.
+    #[must_use]
+    pub fn not_notified(&self, id: ConversationId, mentioned: &[AccountId]) -> Vec<String> {
+        let missed = mentioned.iter().filter(|account| {
+            self.is_undeleted(**account)
+                && !(self.is_member(**account, id) && self.is_active(**account))
+        });
+        missed.filter_map(|account| self.name(*account)).collect()
     }
 }
 

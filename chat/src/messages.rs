@@ -50,6 +50,18 @@ pub struct Posting {
     pub everyone: bool,
 }
 
+impl Posting {
+    pub(crate) fn recipients(&self) -> Recipients<'_> {
+        let Self { reply_to, mentions, everyone, .. } = self;
+        Recipients {
+            is_reply: reply_to.is_some(),
+            mentions,
+            everyone: *everyone,
+            thread_only: false,
+        }
+    }
+}
+
 /// The content of a message to send.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Draft<'a> {
@@ -75,12 +87,12 @@ impl State {
         entry: Entry,
         account: AccountId,
         posting: &Posting,
+        recipients: Recipients<'_>,
     ) -> ExecResult {
-        let Posting { to, text, reply_to, after_request, mentions, everyone } = posting;
+        let Posting { to, text, reply_to, after_request, .. } = posting;
         self.check_order(entry, account, *after_request)?;
         let sent = self.send(entry, account, to, Draft { text, reply_to: *reply_to })?;
-        let (is_reply, everyone) = (reply_to.is_some(), *everyone);
-        Ok(self.record_mentions(account, sent, Recipients { is_reply, mentions, everyone }))
+        Ok(self.record_mentions(account, sent, recipients))
     }
 
     /// Appends a message whose body has been validated.

@@ -347,6 +347,37 @@ pub enum Event {
         /// Whether only its members receive the event.
         private: bool,
     },
+    /// An account followed, unfollowed or read a thread. Delivered only to its own devices.
+    Thread {
+        /// The log index.
+        index: u64,
+        /// The account.
+        account: AccountId,
+        /// The conversation.
+        conversation: ConversationId,
+        /// The sequence number of the thread's root.
+        seq: u64,
+    },
+    /// An account marked everything as read. Delivered only to its own devices.
+    ReadAll {
+        /// The log index.
+        index: u64,
+        /// The account.
+        account: AccountId,
+    },
+    /// The team was renamed.
+    TeamRenamed {
+        /// The log index.
+        index: u64,
+    },
+    /// An existing account joined the channels of an invite. Subscribers receive it as the membership events from
+    /// [`State::invite_joins`](crate::State::invite_joins) that they may see.
+    InviteAccepted {
+        /// The log index.
+        index: u64,
+        /// The account.
+        account: AccountId,
+    },
 }
 
 /// A membership change.
@@ -377,6 +408,10 @@ impl Event {
             | Self::Pins { index, .. }
             | Self::Saved { index, .. }
             | Self::ChannelDeleted { index, .. }
+            | Self::Thread { index, .. }
+            | Self::ReadAll { index, .. }
+            | Self::TeamRenamed { index }
+            | Self::InviteAccepted { index, .. }
             | Self::Emoji { index } => index,
         }
     }
@@ -385,8 +420,10 @@ impl Event {
         match *self {
             Self::Read { account, .. }
             | Self::Preference { account, .. }
+            | Self::ReadAll { account, .. }
             | Self::Saved { account, .. } => Audience::Account(account),
-            Self::Deleted { conversation, only_for: Some(account), .. } => {
+            Self::Thread { conversation, account, .. }
+            | Self::Deleted { conversation, only_for: Some(account), .. } => {
                 Audience::Member(conversation, account)
             }
             Self::Message { conversation, .. }
@@ -404,6 +441,8 @@ impl Event {
             Self::ChannelDeleted { private: false, .. }
             | Self::AccountDeleted { .. }
             | Self::AccountChanged { .. }
+            | Self::TeamRenamed { .. }
+            | Self::InviteAccepted { .. }
             | Self::Emoji { .. } => Audience::Everyone,
         }
     }
@@ -426,6 +465,10 @@ impl Event {
             | Self::Pins { .. }
             | Self::Saved { .. }
             | Self::ChannelDeleted { .. }
+            | Self::Thread { .. }
+            | Self::ReadAll { .. }
+            | Self::TeamRenamed { .. }
+            | Self::InviteAccepted { .. }
             | Self::Emoji { .. } => None,
         }
     }

@@ -32,6 +32,8 @@ pub enum Permission {
     RemoveEmoji,
     /// Read the audit log.
     ViewAuditLog,
+    /// Rename the team.
+    RenameTeam,
 }
 
 /// The accounts that a permission can be used on.
@@ -90,12 +92,13 @@ pub enum Holders {
 }
 
 /// The scope of each team permission for members, admins and owners.
-pub const TEAM: [(Permission, [Scope; 3]); 10] = [
+pub const TEAM: [(Permission, [Scope; 3]); 11] = [
     (Permission::Invite, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::Suspend, [Scope::Nobody, Scope::Members, Scope::Everybody]),
     (Permission::ResetPassword, [Scope::Nobody, Scope::Members, Scope::Everybody]),
     (Permission::SetRole, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::SetRegistration, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
+    (Permission::RenameTeam, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::SetErasureDeadline, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::SetRetention, [Scope::Nobody, Scope::Nobody, Scope::Everybody]),
     (Permission::SetFileLimits, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),

@@ -137,6 +137,17 @@ impl<K: Clone + Ord, V: Clone> Map<K, V> {
         Iter { front: self.leaf(at)[slot..].iter(), between: between.iter(), back: back.iter() }
     }
 
+    /// The entries whose keys are less than `end`.
+    pub(crate) fn before(&self, end: &K) -> Iter<'_, K, V> {
+        let at = self.leaf_of(end);
+        let (Ok(slot) | Err(slot)) = position_in(self.leaf(at), end);
+        Iter {
+            front: [].iter(),
+            between: self.others[..at].iter(),
+            back: self.leaf(at)[..slot].iter(),
+        }
+    }
+
     /// Inserts a value, and returns the previous one.
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
         let Err((key, value)) = self.push(key, value) else { return None };

@@ -24,6 +24,7 @@ impl State {
             }
             if let Some(account) = self.accounts.get_mut(reader) {
                 account.conversations.remove(&id);
+                self.drop_follows_in(reader, id);
             }
         }
         let with_avatar = self.images.avatars().map(|(account, _)| account);

@@ -175,6 +175,8 @@ pub enum Rejection {
     ReactionQuota,
     /// The account has no active password-reset link.
     NoSuchReset,
+    /// The team's name is too long or not a single line.
+    TeamNameInvalid,
 }
 
 /// The class of a rejection, which determines the HTTP status.
@@ -247,6 +249,7 @@ impl Rejection {
             Self::SessionEnded => (Unauthenticated, "session_ended", "log in again"),
             Self::NotAllowed => (Forbidden, "not_allowed", "ask an owner"),
             Self::NameInvalid => (OutOfBounds, "name_invalid", "choose another name"),
+            Self::TeamNameInvalid => (OutOfBounds, "team_name_invalid", "choose another name"),
             Self::PasswordInvalid => (OutOfBounds, "password_invalid", "choose another password"),
             Self::NameTaken => (Conflict, "name_taken", "choose another name"),
             Self::RegistrationClosed => {
@@ -575,6 +578,10 @@ impl Rejection {
                 limits::REACTION_KINDS_PER_ACCOUNT_MAX
             ),
             Self::NoSuchReset => "the user has no active password-reset link".into(),
+            Self::TeamNameInvalid => format!(
+                "the team name must be one line of at most {} bytes",
+                limits::TEAM_NAME_BYTES_MAX
+            ),
         }
     }
 }

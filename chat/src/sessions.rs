@@ -7,10 +7,14 @@
 //! clients that must not hold the login token, such as JavaScript in a browser.
 
 pub(crate) mod apply;
+pub(crate) mod devices;
 
-use alloc::vec::Vec;
+use alloc::{string::String, vec::Vec};
 
-pub use self::apply::Login;
+pub use self::{
+    apply::Login,
+    devices::{DeviceSignIn, SignIn},
+};
 use crate::{
     checkpoint::section::{Section, all, item},
     id::{AccountId, SessionId, TokenHash},
@@ -41,11 +45,19 @@ pub(crate) struct Session {
     pub(crate) tokens: Vec<TokenHash>,
     /// The access tokens and their expiry times, oldest first.
     access: Vec<(TokenHash, u64)>,
+    /// The device that signed in, if known.
+    device: Option<String>,
 }
 
 impl Session {
     pub(crate) fn new(opened_us: u64, token: TokenHash) -> Self {
-        Self { opened_us, used_us: opened_us, tokens: Vec::from([token]), access: Vec::new() }
+        Self {
+            opened_us,
+            used_us: opened_us,
+            tokens: Vec::from([token]),
+            access: Vec::new(),
+            device: None,
+        }
     }
 
     /// Restores a session from a checkpoint.
@@ -54,7 +66,7 @@ impl Session {
         tokens: Vec<TokenHash>,
         access: Vec<(TokenHash, u64)>,
     ) -> Self {
-        Self { opened_us, used_us: opened_us, tokens, access }
+        Self { opened_us, used_us: opened_us, tokens, access, device: None }
     }
 
     pub(crate) const fn expires_us(&self) -> u64 {

@@ -4,7 +4,8 @@
 //! - `tokens` maps exactly the tokens of all sessions to those sessions.
 //! - An account is a member of exactly the conversations that it lists.
 //! - `time_us` increases strictly with every command, and `applied` by one with every entry.
-//! - A deleted message leaves nothing in the annotations except its thread membership.
+//! - A deleted message leaves nothing in the annotations except its thread membership and whether it is
+//!   thread-only.
 
 use alloc::{boxed::Box, string::String, sync::Arc};
 use core::ops::{Bound, Deref, DerefMut};
@@ -37,6 +38,7 @@ use crate::{
     retention::{self, ChannelRetention},
     saved, sessions, settings,
     settings::Settings,
+    team::{self, TeamNames},
     threads::{self, Threads},
 };
 
@@ -90,6 +92,7 @@ pub struct State {
     pub(crate) images: Images,
     pub(crate) quotas: Quotas,
     pub(crate) tombstones: Tombstones,
+    pub(crate) team_names: TeamNames,
 }
 
 impl State {
@@ -124,6 +127,7 @@ impl State {
             images: Images::default(),
             quotas: Quotas::default(),
             tombstones: Tombstones::default(),
+            team_names: TeamNames::default(),
         }
     }
 
@@ -315,4 +319,9 @@ pub(crate) const SECTIONS: &[Section] = &[
     channels::deletion::TOMBSTONE_NAMES,
     channels::deletion::TOMBSTONE_MEMBERS,
     files::checkpoint::UPLOAD_METADATA,
+    threads::collapsed::THREAD_ONLY,
+    threads::follows::FOLLOWS,
+    sessions::devices::DEVICES,
+    team::TEAM_NAME,
+    team::AUDITED_TEAM_NAMES,
 ];

@@ -1,11 +1,16 @@
 //! Threads: a root message and its direct and indirect replies.
 
+pub(crate) mod collapsed;
+pub(crate) mod follows;
+
 use alloc::vec::Vec;
 use core::{
     iter,
     ops::{Bound, Range},
 };
 
+use self::collapsed::ThreadOnly;
+pub use self::follows::{FOLLOWS_MAX, FollowedThread, ThreadFilter, ThreadStatus};
 use crate::{
     checkpoint::section::{Section, all, batched, conversation_mut, conversations, item},
     command::Target,
@@ -17,6 +22,9 @@ use crate::{
     state::State,
 };
 
+/// The latest repliers that a thread's summary names.
+pub const REPLIERS_MAX: usize = 3;
+
 /// The threads of a conversation. A thread holds a root message and its direct and indirect replies.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Threads {
@@ -24,11 +32,63 @@ pub(crate) struct Threads {
     roots: Map<u64, u64>,
     /// The author ordinal of each undeleted reply, by root and `seq`.
     replies: Map<(u64, u64), u32>,
+    /// By root. A thread keeps its summary when all its replies are deleted.
+    summaries: Map<u64, Summary>,
+    pub(crate) thread_only: ThreadOnly,
+}
+
+/// A summary of a thread's undeleted replies. It is derived from them, and rebuilt when a checkpoint is read.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Summary {
+    pub(crate) replies: u64,
+    /// The `seq` and author ordinal of the last reply of each of the latest repliers, latest first. Unused slots have
+    /// `seq` 0.
+    latest: [(u64, u32); REPLIERS_MAX],
+}
+
+impl Summary {
+    /// The `seq` of the last reply.
+    pub(crate) fn last(&self) -> Option<u64> {
+        Some(self.latest[0].0).filter(|seq| *seq > 0)
+    }
+
+    /// The ordinals of the latest repliers, latest first.
+    pub(crate) fn repliers(&self) -> impl Iterator<Item = u32> {
+        self.latest.into_iter().filter(|(seq, _)| *seq > 0).map(|(_, author)| author)
+    }
+
+    /// Counts a reply that is newer than all others.
+    fn push(&mut self, seq: u64, author: u32) {
+        self.replies += 1;
+        let slot = self.repliers().position(|known| known == author).unwrap_or(REPLIERS_MAX - 1);
+        self.latest[..=slot].rotate_right(1);
+        self.latest[0] = (seq, author);
+    }
+
+    /// Finds the latest repliers again, in replies that are ordered newest first.
+    fn refill(&mut self, replies: impl Iterator<Item = (u64, u32)>) {
+        self.latest = Default::default();
+        let mut found = 0;
+        for (seq, author) in replies {
+            if self.repliers().all(|known| known != author) {
+                self.latest[found] = (seq, author);
+                found += 1;
+            }
+            if found == REPLIERS_MAX {
+                break;
+            }
+        }
+    }
 }
 
 impl Threads {
     pub(crate) const fn new() -> Self {
-        Self { roots: Map::new(), replies: Map::new() }
+        Self {
+            roots: Map::new(),
+            replies: Map::new(),
+            summaries: Map::new(),
+            thread_only: ThreadOnly::new(),
+        }
     }
 
     /// The root of a reply's thread.
@@ -38,9 +98,24 @@ impl Threads {
 
     /// A thread's replies, with their author ordinals.
     pub(crate) fn replies(&self, root: u64) -> impl Iterator<Item = (u64, u32)> {
-        let replies = self.replies.after(Bound::Included(&(root, 0)));
+        self.replies_after(root, 0)
+    }
+
+    /// A thread's replies after `seq`, with their author ordinals.
+    pub(crate) fn replies_after(&self, root: u64, seq: u64) -> impl Iterator<Item = (u64, u32)> {
+        let replies = self.replies.after(Bound::Excluded(&(root, seq)));
         let here = replies.take_while(move |((of, _), _)| *of == root);
         here.map(|((_, seq), author)| (*seq, *author))
+    }
+
+    /// A thread's summary, or `None` if `root` never had a reply.
+    pub(crate) fn summary(&self, root: u64) -> Option<Summary> {
+        self.summaries.get(&root).copied()
+    }
+
+    /// The `seq` of a thread's last undeleted reply, or else of its root.
+    pub(crate) fn last_seq(&self, root: u64) -> u64 {
+        self.summary(root).and_then(|summary| summary.last()).unwrap_or(root)
     }
 
     /// Adds a reply, and returns the root of its thread.
@@ -52,9 +127,12 @@ impl Threads {
 
     /// Adds a reply to the thread of `root`; `author` is `None` for a deleted reply. Returns whether it is new.
     pub(crate) fn put(&mut self, seq: u64, root: u64, author: Option<u32>) -> bool {
+        let mut summary = self.summary(root).unwrap_or_default();
         if let Some(author) = author {
             self.replies.insert((root, seq), author);
+            summary.push(seq, author);
         }
+        self.summaries.insert(root, summary);
         self.roots.insert(seq, root).is_none()
     }
 
@@ -64,8 +142,15 @@ impl Threads {
     }
 
     pub(crate) fn forget(&mut self, seq: u64) {
-        if let Some(root) = self.root_of(seq) {
-            self.replies.remove(&(root, seq));
+        let Some(root) = self.root_of(seq) else { return };
+        let Some(author) = self.replies.remove(&(root, seq)) else { return };
+        self.thread_only.forget(seq, author);
+        let Some(summary) = self.summaries.get_mut(&root) else { return };
+        summary.replies -= 1;
+        if summary.latest.contains(&(seq, author)) {
+            let newest_first = self.replies.before(&(root, u64::MAX)).rev();
+            let here = newest_first.take_while(|((of, _), _)| *of == root);
+            summary.refill(here.map(|((_, seq), author)| (*seq, *author)));
         }
     }
 }

@@ -219,6 +219,7 @@ fn commands(data: &Path) -> BTreeSet<String> {
             Body::Act { action, .. } => format!("{action:?}"),
             body @ (Body::Register(_)
             | Body::Login(_)
+            | Body::DeviceSignIn(_)
             | Body::Reset(_)
             | Body::Tick(_)
             | Body::FileChunk(_)

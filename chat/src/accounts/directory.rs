@@ -33,6 +33,15 @@ pub struct AccountView {
     pub avatar: Option<FileId>,
 }
 
+/// The names of an account.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct AccountName<'a> {
+    /// The username.
+    pub username: &'a str,
+    /// The display name; empty if it has none.
+    pub display_name: &'a str,
+}
+
 /// Accounts by name.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AccountPage {
@@ -65,9 +74,28 @@ impl State {
         after: Option<&str>,
         limit: usize,
     ) -> Result<AccountPage, Rejection> {
+        self.accounts_where(pattern, after, limit, |_| true)
+    }
+
+    /// Like [`accounts`](Self::accounts), but only those whose names satisfy `matches`.
+    ///
+    /// # Errors
+    /// [`Rejection::GlobInvalid`], [`Rejection::LimitInvalid`].
+    pub fn accounts_where(
+        &self,
+        pattern: &str,
+        after: Option<&str>,
+        limit: usize,
+        matches: impl Fn(AccountName<'_>) -> bool,
+    ) -> Result<AccountPage, Rejection> {
         let glob = Glob::parse(pattern)?;
-        let (items, next) =
-            page(self.accounts.names(), &glob, after, limit, |id| self.account(id))?;
+        let view = |id| {
+            let account = self.accounts.get(id)?;
+            let display_name = self.profiles.get(&id).map_or("", |it| it.display_name.as_str());
+            matches(AccountName { username: &account.name, display_name })
+                .then(|| self.account_view(id, account))
+        };
+        let (items, next) = page(self.accounts.names(), &glob, after, limit, view)?;
         Ok(AccountPage { items, next })
     }
 

@@ -123,6 +123,7 @@ impl State {
                 ordinal,
                 hidden: Map::new(),
                 wrote: Map::new(),
+                follows: Map::new(),
                 deleted: false,
                 suspended: false,
             },

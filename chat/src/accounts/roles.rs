@@ -39,6 +39,19 @@ impl State {
         Ok(self.audit_account_change(entry, by, account, AuditAction::RoleSet { account, role }))
     }
 
+    /// Makes the bearer of the owner's token an owner, which uses up the token.
+    pub(crate) fn claim_ownership(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+    ) -> (CommandResponse, Option<Event>) {
+        let role = Role::Owner;
+        self.owner_token = None;
+        self.accounts.update_role_or_suspension(account, |account| account.role = role);
+        self.revoke_reset_for(account);
+        self.audit_account_change(entry, account, account, AuditAction::RoleSet { account, role })
+    }
+
     /// Suspension ends all sessions and revokes any password-reset link.
     pub(crate) fn suspend(
         &mut self,

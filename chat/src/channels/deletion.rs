@@ -103,6 +103,7 @@ impl State {
         for member in conversation.members.keys() {
             self.account_known_mut(*member).conversations.remove(&id);
             self.quotas.release_membership(*member, id);
+            self.drop_follows_in(*member, id);
         }
         let mut authors = BTreeSet::new();
         for post in conversation.posts.after(0) {

@@ -71,6 +71,7 @@ impl State {
             ordinal: self.accounts.next_ordinal()?,
             hidden: Map::new(),
             wrote: Map::new(),
+            follows: Map::new(),
             deleted,
             suspended: false,
         })

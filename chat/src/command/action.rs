@@ -3,7 +3,7 @@
 //! A new command is a variant of [`Action`], or of one of the groups that it contains. The enum, its levels and its
 //! dispatch are in one file, and the effect is in the feature's module.
 
-use alloc::string::String;
+use alloc::{string::String, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
@@ -156,6 +156,26 @@ impl Action {
         }
     }
 
+    /// The message and its mentions, if the action sends one in that form.
+    #[must_use]
+    pub const fn posting(&self) -> Option<&Posting> {
+        if let Self::Message(
+            MessageAction::Post(posting) | MessageAction::PostInThread { posting, .. },
+        )
+        | Self::File(FileAction::Post { posting, .. }) = self
+        {
+            Some(posting)
+        } else {
+            None
+        }
+    }
+
+    /// The conversation to which the action sends a message, if it sends one.
+    #[must_use]
+    pub fn target(&self) -> Option<&Target> {
+        if let Self::Send { to, .. } = self { Some(to) } else { self.posting().map(|it| &it.to) }
+    }
+
     /// Hashes the action for comparison with a retry, excluding fields that change on every attempt.
     pub(crate) fn hash(&self) -> u64 {
         let hash_of = |action: &Self| hash::continued(hash::START, &(hash::Tag::Act, action));
@@ -181,6 +201,13 @@ impl Action {
             })) => {
                 let as_send = (hash::Tag::Act, SEND_VARIANT, to, text, reply_to, after_request);
                 hash::continued(hash::START, &as_send)
+            }
+            Self::Message(MessageAction::PostInThread { posting, files }) => {
+                let posting = Posting { mentions: Vec::new(), everyone: false, ..posting.clone() };
+                hash_of(&Self::Message(MessageAction::PostInThread {
+                    posting,
+                    files: files.clone(),
+                }))
             }
             Self::File(action) => hash_of(&Self::File(action.as_retried())),
             Self::Logout { .. }

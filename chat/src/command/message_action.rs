@@ -1,13 +1,13 @@
 //! The actions on a message: their encoding, feature levels and dispatch.
 
-use alloc::string::String;
+use alloc::{string::String, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     apply::{Entry, ExecResult},
-    id::{AccountId, MessageId},
-    limits::THREADS_LEVEL,
+    id::{AccountId, FileId, MessageId},
+    limits::{FOLLOW_LEVEL, THREADS_LEVEL},
     messages::Posting,
     reactions::ReactionChange,
     state::State,
@@ -46,6 +46,29 @@ pub enum MessageAction {
         /// True to save, false to remove.
         saved: bool,
     },
+    /// Send a reply that appears only in its thread.
+    PostInThread {
+        /// The reply. It must have `reply_to`, and `everyone` is ignored.
+        posting: Posting,
+        /// The attachments, if any.
+        files: Vec<FileId>,
+    },
+    /// Follow or unfollow a thread. Idempotent.
+    Follow {
+        /// Any message of the thread.
+        message: MessageId,
+        /// True to follow, false to unfollow.
+        following: bool,
+    },
+    /// Mark a followed thread as read.
+    MarkThread {
+        /// Any message of the thread.
+        message: MessageId,
+        /// The last `seq` that was read. The marker never moves back or past the last reply.
+        upto: u64,
+    },
+    /// Mark all conversations and followed threads as read.
+    MarkAll,
 }
 
 impl MessageAction {
@@ -57,6 +80,10 @@ impl MessageAction {
             | Self::Unread { .. }
             | Self::Pin { .. }
             | Self::Save { .. } => THREADS_LEVEL,
+            Self::PostInThread { .. }
+            | Self::Follow { .. }
+            | Self::MarkThread { .. }
+            | Self::MarkAll => FOLLOW_LEVEL,
         }
     }
 }
@@ -77,7 +104,19 @@ impl State {
             MessageAction::Pin { message, pinned } => self.pin(entry, account, *message, *pinned),
             MessageAction::Save { message, saved } => self.save(entry, account, *message, *saved),
             MessageAction::Unread { message } => self.mark_unread(entry, account, *message),
-            MessageAction::Post(posting) => self.send_posting(entry, account, posting),
+            MessageAction::Post(posting) => {
+                self.send_posting(entry, account, posting, posting.recipients())
+            }
+            MessageAction::PostInThread { posting, files } => {
+                self.send_thread_only(entry, account, posting, files)
+            }
+            MessageAction::Follow { message, following } => {
+                self.follow(entry, account, *message, *following)
+            }
+            MessageAction::MarkThread { message, upto } => {
+                self.mark_thread(entry, account, *message, *upto)
+            }
+            MessageAction::MarkAll => Ok(self.mark_all(entry, account)),
         }
     }
 }

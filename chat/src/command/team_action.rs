@@ -10,7 +10,7 @@ use crate::{
     channels::settings::SetChannel,
     id::{AccountId, InviteId, MessageId, SessionId, TokenHash},
     invites::InviteTerms,
-    limits::{ACCESS_LEVEL, TEAM_LEVEL},
+    limits::{ACCESS_LEVEL, FOLLOW_LEVEL, TEAM_LEVEL},
     moderation::ModeratorChange,
     outcome::CommandResponse,
     profiles::SetProfile,
@@ -110,6 +110,16 @@ pub enum TeamAction {
         /// The channel's name.
         channel: String,
     },
+    /// Rename the team.
+    SetTeamName {
+        /// The new name. An empty one removes it.
+        name: String,
+    },
+    /// Use an invite or the owner's token with an existing account.
+    AcceptInvite {
+        /// SHA-256 of the token.
+        token_hash: TokenHash,
+    },
 }
 
 impl TeamAction {
@@ -131,6 +141,7 @@ impl TeamAction {
             | Self::OpenGroup { .. } => TEAM_LEVEL,
             Self::Set(setting) => setting.level(),
             Self::RevokeReset { .. } | Self::DeleteChannel { .. } => ACCESS_LEVEL,
+            Self::SetTeamName { .. } | Self::AcceptInvite { .. } => FOLLOW_LEVEL,
         }
     }
 
@@ -185,6 +196,10 @@ impl State {
             TeamAction::OpenGroup { users } => self.open_group(entry, account, users),
             TeamAction::RevokeReset { user } => self.revoke_reset(entry, account, user),
             TeamAction::DeleteChannel { channel } => self.delete_channel(entry, account, channel),
+            TeamAction::SetTeamName { name } => self.set_team_name(entry, account, name),
+            TeamAction::AcceptInvite { token_hash } => {
+                self.accept_invite(entry, account, token_hash)
+            }
             TeamAction::KeepSession => self.renew_session(entry, account, session),
         }
     }

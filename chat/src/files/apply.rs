@@ -161,8 +161,9 @@ impl State {
         account: AccountId,
         posting: &Posting,
         files: &[FileId],
+        recipients: Recipients<'_>,
     ) -> ExecResult {
-        let Posting { to, text, reply_to, after_request, mentions, everyone } = posting;
+        let Posting { to, text, reply_to, after_request, .. } = posting;
         self.check_order(entry, account, *after_request)?;
         limits::caption(text)?;
         if !(1..=FILES_PER_MESSAGE_MAX).contains(&files.len()) {
@@ -191,8 +192,7 @@ impl State {
                 });
             }
         }
-        let (is_reply, everyone) = (reply_to.is_some(), *everyone);
-        Ok(self.record_mentions(account, sent, Recipients { is_reply, mentions, everyone }))
+        Ok(self.record_mentions(account, sent, recipients))
     }
 
     pub(crate) fn set_file_limits(

@@ -228,7 +228,9 @@ impl State {
         match action {
             FileAction::Begin(file) => self.begin_file(entry, account, file),
             FileAction::Drop { file } => self.cancel_upload(entry, account, *file),
-            FileAction::Post { posting, files } => self.post_files(entry, account, posting, files),
+            FileAction::Post { posting, files } => {
+                self.post_files(entry, account, posting, files, posting.recipients())
+            }
             FileAction::SetLimits(change) => self.set_file_limits(entry, account, change),
             FileAction::SetMetadata { file, metadata } => {
                 limits::upload_metadata(metadata)?;

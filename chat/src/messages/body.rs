@@ -6,11 +6,10 @@ use core::ops::Bound;
 use crate::{
     audit::{AUDIT_MAX, AuditAction},
     channels::Channel,
-    command::{Action, Command, MessageAction, Target},
+    command::{Action, Command, Target},
     conversations::Kind,
-    files::command::FileAction,
     id::{AccountId, ConversationId},
-    messages::{Posting, history::MessageMeta},
+    messages::history::MessageMeta,
     state::State,
 };
 
@@ -23,7 +22,7 @@ impl State {
         let belongs = if let Action::Edit { message, .. } = action {
             *message == at.id
         } else {
-            self.may_have_meant(at, target(action)?)
+            self.may_have_meant(at, action.target()?)
         };
         command.text().filter(|_| belongs && account == at.author)
     }
@@ -69,17 +68,5 @@ impl State {
         channel.private
             || !is_complete
             || audit.after(Bound::Excluded(&index)).any(|(_, audited)| audited.action == change)
-    }
-}
-
-/// The conversation to which an action sends a message.
-const fn target(action: &Action) -> Option<&Target> {
-    if let Action::Send { to, .. }
-    | Action::Message(MessageAction::Post(Posting { to, .. }))
-    | Action::File(FileAction::Post { posting: Posting { to, .. }, .. }) = action
-    {
-        Some(to)
-    } else {
-        None
     }
 }

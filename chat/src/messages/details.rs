@@ -17,6 +17,14 @@ pub struct Details {
     pub replies: u64,
     /// For a reply, the `seq` of its thread's root.
     pub thread: Option<u64>,
+    /// The usernames of the thread's latest repliers, latest first.
+    pub repliers: Vec<String>,
+    /// The log time of the thread's last reply.
+    pub last_reply_us: Option<u64>,
+    /// For a reply, the username of its root's author, unless that account is deleted.
+    pub thread_author: Option<String>,
+    /// It is a reply that the collapsed view omits.
+    pub thread_only: bool,
     /// It is pinned to its conversation.
     pub pinned: bool,
     /// The attachments, in order.
@@ -43,13 +51,20 @@ impl State {
         });
         let threads = &conversation.annotations.threads;
         let (files, expired_files) = self.files_of(at);
+        let summary = threads.summary(at.seq).unwrap_or_default();
+        let thread = threads.root_of(at.seq);
+        let post = |seq: Option<u64>| conversation.posts.get(seq?);
         Details {
             files,
             expired_files,
             reactions,
             mentions: mentions.collect(),
-            replies: u64::try_from(threads.replies(at.seq).count()).unwrap_or(u64::MAX),
-            thread: threads.root_of(at.seq),
+            replies: summary.replies,
+            repliers: summary.repliers().filter_map(|it| self.name_by_ordinal(it)).collect(),
+            last_reply_us: post(summary.last()).map(|last| last.time_us),
+            thread,
+            thread_author: post(thread).and_then(|root| self.name_by_ordinal(root.author)),
+            thread_only: threads.thread_only.contains(at.seq),
             pinned: conversation.annotations.pins.contains_key(&at.seq),
         }
     }

@@ -52,7 +52,7 @@ pub struct MessageMeta {
 /// A page of a conversation.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct History {
-    /// The messages by ascending `seq`, which has gaps only in a thread.
+    /// The messages by ascending `seq`, which has gaps only in a thread or the collapsed view.
     pub items: Vec<MessageMeta>,
     /// `seq` of the first item; 0 without items.
     pub first: u64,

@@ -34,6 +34,11 @@ pub(super) fn actions() -> impl Strategy<Value = Action> {
         2 => (message(), any::<bool>())
             .prop_map(|(message, pinned)| MessageAction::Pin { message, pinned }),
         1 => message().prop_map(|message| MessageAction::Unread { message }),
+        6 => posting().prop_map(|posting| MessageAction::PostInThread { posting, files: Vec::new() }),
+        3 => (message(), prop::bool::weighted(0.7))
+            .prop_map(|(message, following)| MessageAction::Follow { message, following }),
+        1 => (message(), 0..30_u64).prop_map(|(message, upto)| MessageAction::MarkThread { message, upto }),
+        1 => Just(MessageAction::MarkAll),
     ];
     actions.prop_map(Action::Message)
 }

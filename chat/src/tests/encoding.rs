@@ -6,10 +6,10 @@ use proptest::prelude::*;
 
 use crate::{
     AccountId, Action, Body, Bytes, ChunkPosition, Command, CommandV1, ConversationId, DecodeError,
-    FileAction, FileChunk, FileId, FileRetention, FileTick, ImageAction, ImageFormat, InviteId,
-    Login, MessageAction, MessageId, NewFile, Posting, Register, Registration, RequestId, Reset,
-    RetentionPolicy, Role, SessionId, SetChannel, SetFileLimits, SetProfile, Setting, Status,
-    Target, TeamAction, Tick,
+    DeviceSignIn, FileAction, FileChunk, FileId, FileRetention, FileTick, ImageAction, ImageFormat,
+    InviteId, Login, MessageAction, MessageId, NewFile, Posting, Register, Registration, RequestId,
+    Reset, RetentionPolicy, Role, SessionId, SetChannel, SetFileLimits, SetProfile, Setting,
+    SignIn, Status, Target, TeamAction, Tick,
     limits::{
         CHUNK_BYTES_MAX, CHUNK_COMMAND_BYTES_MAX, COMMAND_BYTES_MAX, NEWEST_LEVEL, TEXT_BYTES_MAX,
     },
@@ -87,6 +87,7 @@ fn samples() -> Vec<(&'static str, Command)> {
     samples.extend(actions.chain(acts_of_level_7()).map(|(name, action)| {
         (name, Body::Act { account: AccountId(5), session: SessionId(200), action })
     }));
+    samples.extend(bodies_of_level_9());
     samples.into_iter().map(|(name, body)| (name, Command::new(request(2), body))).collect()
 }
 
@@ -222,6 +223,45 @@ fn acts_of_level_7() -> [(&'static str, Action); 2] {
     ]
 }
 
+fn bodies_of_level_9() -> impl Iterator<Item = (&'static str, Body)> {
+    let (account, message) = (AccountId(5), MessageId(70_000));
+    let posting = Posting {
+        to: Target::channel("ops"),
+        text: String::from("@bob hi"),
+        reply_to: Some(message),
+        after_request: Some(request(1)),
+        mentions: vec![AccountId(300)],
+        everyone: false,
+    };
+    let actions = [
+        (
+            "post_in_thread",
+            Action::Message(MessageAction::PostInThread { posting, files: vec![FileId(300)] }),
+        ),
+        ("follow", Action::Message(MessageAction::Follow { message, following: true })),
+        ("mark_thread", Action::Message(MessageAction::MarkThread { message, upto: 9 })),
+        ("mark_all", Action::Message(MessageAction::MarkAll)),
+        ("set_team_name", Action::Team(TeamAction::SetTeamName { name: "Acme".into() })),
+        ("accept_invite", Action::Team(TeamAction::AcceptInvite { token_hash: [8; 32] })),
+    ];
+    let (password_hash, token_hash) = (String::from(PHC), [2; 32]);
+    let register =
+        Register { name: "alice".into(), password_hash: PHC.into(), invite: None, token_hash };
+    let sign_ins = [
+        ("register_on_device", SignIn::Register(register)),
+        ("login_on_device", SignIn::Login(Login { account, password_generation: 1, token_hash })),
+        (
+            "reset_on_device",
+            SignIn::Reset(Reset { account, link: [5; 32], password_hash, token_hash }),
+        ),
+    ];
+    let actions = actions
+        .map(|(name, action)| (name, Body::Act { account, session: SessionId(200), action }));
+    actions.into_iter().chain(sign_ins.map(|(name, sign_in)| {
+        (name, Body::DeviceSignIn(DeviceSignIn { sign_in, device: "chatctl".into() }))
+    }))
+}
+
 fn chunk(position: ChunkPosition, bytes: &[u8]) -> FileChunk {
     let (account, session, file) = (AccountId(5), SessionId(200), FileId(300));
     FileChunk { account, session, file, position, bytes: Bytes(bytes.into()) }
@@ -246,12 +286,7 @@ fn version_1_is_frozen() {
 #[test]
 fn the_samples_reach_the_newest_level_that_added_a_command() {
     let levels = samples().into_iter().map(|(_, command)| command.level());
-    assert_eq!(levels.max(), Some(crate::limits::ACCESS_LEVEL));
-    assert_eq!(
-        NEWEST_LEVEL,
-        crate::limits::EMOJI_LEVEL,
-        "add samples for the commands of a new level"
-    );
+    assert_eq!(levels.max(), Some(NEWEST_LEVEL), "add samples for the commands of a new level");
 }
 
 /// Logs and checkpoints of level 4 encode the retention period as an `Option`.

@@ -10,7 +10,7 @@ use std::{
 use crate::{
     Accepted, AccountId, Action, Body, Command, CommandResponse, Content, ConversationId,
     DELETED_USER, FileAction, InboxItem, MessageAction, MessageId, MessageMeta, Outcome, Posting,
-    SessionId, State, Target, TeamAction, TokenHash, Window,
+    SessionId, SignIn, State, Target, TeamAction, TokenHash, Window,
     limits::{ACCESS_TOKEN_LIFETIME_US, PAGE_MAX},
 };
 
@@ -47,31 +47,15 @@ impl Model {
         let Ok(Accepted { response, repeated }) = outcome else { return };
         match command.body() {
             Body::Register(register) => {
-                if let CommandResponse::Registered { account, session, .. } = response {
-                    self.tokens.insert(register.token_hash, (account, session));
-                    if !repeated {
-                        let is_new = self.accounts.values().all(|(name, _)| *name != register.name);
-                        assert!(is_new, "{} is given once", register.name);
-                        self.accounts.insert(account, (register.name.clone(), false));
-                        self.sessions.insert((account, session));
-                    }
-                }
+                self.learn_sign_in(&SignIn::Register(register.clone()), response, repeated)
             }
             Body::Login(login) => {
-                if let CommandResponse::LoggedIn { account, session, .. } = response {
-                    self.tokens.insert(login.token_hash, (account, session));
-                    self.sessions.insert((account, session));
-                }
+                self.learn_sign_in(&SignIn::Login(login.clone()), response, repeated)
             }
             Body::Reset(reset) => {
-                if let CommandResponse::LoggedIn { account, session, .. } = response {
-                    self.tokens.insert(reset.token_hash, (account, session));
-                    if !repeated {
-                        self.sessions.retain(|(actor, _)| *actor != account);
-                        self.sessions.insert((account, session));
-                    }
-                }
+                self.learn_sign_in(&SignIn::Reset(reset.clone()), response, repeated)
             }
+            Body::DeviceSignIn(it) => self.learn_sign_in(&it.sign_in, response, repeated),
             Body::Tick(_) | Body::FileTick(_) => panic!("the model does not support retention"),
             Body::FileChunk(_) => {}
             Body::Act { account, session, action } => {
@@ -88,6 +72,33 @@ impl Model {
                     self.learn_act(*account, *session, action, response);
                 }
             }
+        }
+    }
+
+    fn learn_sign_in(&mut self, sign_in: &SignIn, response: CommandResponse, repeated: bool) {
+        let (CommandResponse::Registered { account, session, .. }
+        | CommandResponse::LoggedIn { account, session, .. }) = response
+        else {
+            panic!("{response:?}")
+        };
+        let token_hash = match sign_in {
+            SignIn::Register(register) => {
+                if !repeated {
+                    let is_new = self.accounts.values().all(|(name, _)| *name != register.name);
+                    assert!(is_new, "{} is given once", register.name);
+                    self.accounts.insert(account, (register.name.clone(), false));
+                }
+                register.token_hash
+            }
+            SignIn::Login(login) => login.token_hash,
+            SignIn::Reset(reset) => {
+                self.sessions.retain(|(actor, _)| repeated || *actor != account);
+                reset.token_hash
+            }
+        };
+        self.tokens.insert(token_hash, (account, session));
+        if !repeated {
+            self.sessions.insert((account, session));
         }
     }
 
@@ -131,6 +142,14 @@ impl Model {
                 } else {
                     assert_eq!(only_for_me, message.text.is_some());
                     self.hidden.insert((account, id));
+                }
+            }
+            CommandResponse::SettingChanged
+                if *action == Action::Message(MessageAction::MarkAll) =>
+            {
+                let own = self.members.keys().filter(|(_, member)| *member == account);
+                for key in own.copied().collect::<Vec<_>>() {
+                    self.members.insert(key, u64::try_from(self.of(key.0).count()).unwrap());
                 }
             }
             CommandResponse::PasswordSet => {
@@ -200,7 +219,10 @@ impl Model {
         action: &Action,
     ) {
         let (Action::Send { to, text, reply_to, .. }
-        | Action::Message(MessageAction::Post(Posting { to, text, reply_to, .. }))
+        | Action::Message(
+            MessageAction::Post(Posting { to, text, reply_to, .. })
+            | MessageAction::PostInThread { posting: Posting { to, text, reply_to, .. }, .. },
+        )
         | Action::File(FileAction::Post {
             posting: Posting { to, text, reply_to, .. }, ..
         })) = action

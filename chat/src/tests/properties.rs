@@ -6,9 +6,9 @@ use std::{collections::BTreeSet, format, string::String, vec, vec::Vec};
 use proptest::prelude::*;
 
 use crate::{
-    AccountId, Action, AffectedAccounts, Body, Command, Event, Genesis, InviteId, Login, MessageId,
-    Register, Registration, Rejection, RequestId, Reset, Role, SessionId, SetChannel, SetProfile,
-    State, Status, Target, TeamAction,
+    AccountId, Action, AffectedAccounts, Body, Command, DeviceSignIn, Event, Genesis, InviteId,
+    Login, MessageId, Register, Registration, Rejection, RequestId, Reset, Role, SessionId,
+    SetChannel, SetProfile, SignIn, State, Status, Target, TeamAction,
     limits::DAY_US,
     tests::{
         annotations::{actions, check_annotations},
@@ -115,7 +115,18 @@ fn body() -> impl Strategy<Value = Body> {
             token_hash: [token; 32],
         })
     });
-    prop_oneof![2 => registered, 2 => login, 1 => reset, 6 => chunks(), 40 => action]
+    let sign_in = prop_oneof![2 => registered, 2 => login, 1 => reset];
+    let sign_in = (sign_in, prop::option::of("[a-z]{0,3}")).prop_map(|pair| match pair {
+        (Body::Register(it), Some(device)) => on_device(SignIn::Register(it), device),
+        (Body::Login(it), Some(device)) => on_device(SignIn::Login(it), device),
+        (Body::Reset(it), Some(device)) => on_device(SignIn::Reset(it), device),
+        (body, _) => body,
+    });
+    prop_oneof![5 => sign_in, 6 => chunks(), 40 => action]
+}
+
+const fn on_device(sign_in: SignIn, device: String) -> Body {
+    Body::DeviceSignIn(DeviceSignIn { sign_in, device })
 }
 
 fn action() -> impl Strategy<Value = Action> {
@@ -203,6 +214,8 @@ fn team() -> impl Strategy<Value = TeamAction> {
             .prop_map(|(channel, user, is_moderator)| TeamAction::SetModerator { channel, user, is_moderator }),
         8 => (10..90_u64).prop_map(|at| TeamAction::RemoveMessage { message: MessageId(at) }),
         1 => Just(TeamAction::KeepSession),
+        2 => "[a-c ]{0,2}".prop_map(|name| TeamAction::SetTeamName { name }),
+        2 => prop_oneof![Just(OWNER_TOKEN), token()].prop_map(|token_hash| TeamAction::AcceptInvite { token_hash }),
         1 => ("[a-c]", "[a-c]{0,2}")
             .prop_map(|(key, value)| TeamAction::SetPreference { key, value }),
     ]

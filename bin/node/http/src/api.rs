@@ -2,6 +2,7 @@
 //! JSON types. Each handler turns its request into a service call and the result into JSON.
 
 pub(crate) mod accounts;
+pub(crate) mod activity;
 pub(crate) mod audit;
 pub(crate) mod avatars;
 pub(crate) mod backup;
@@ -25,6 +26,8 @@ pub(crate) mod saved;
 pub(crate) mod search;
 pub(crate) mod sessions;
 pub(crate) mod settings;
+pub(crate) mod team;
+pub(crate) mod threads;
 pub(crate) mod users;
 
 use axum::{Router, extract::Request, handler::Handler, response::Response, routing::get};
@@ -95,6 +98,7 @@ table! {
 const TABLES: &[Table] = &[
     TABLE,
     accounts::TABLE,
+    activity::TABLE,
     audit::TABLE,
     avatars::TABLE,
     backup::TABLE,
@@ -118,6 +122,8 @@ const TABLES: &[Table] = &[
     search::TABLE,
     sessions::TABLE,
     settings::TABLE,
+    team::TABLE,
+    threads::TABLE,
     users::TABLE,
 ];
 

@@ -14,7 +14,7 @@ use axum::{
 use chat::{Rejection, RequestId};
 use engine::{
     config::size,
-    service::{Freshness, Service},
+    service::{Freshness, RequestContext, Service},
 };
 use futures_util::TryStreamExt as _;
 use serde::{Deserialize, de::DeserializeOwned};
@@ -146,6 +146,19 @@ impl FromRequestParts<Api> for Remote {
         let address = parts.extensions.get::<ConnectInfo<SocketAddr>>();
         let unknown = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
         Ok(Self(address.map_or(unknown, |ConnectInfo(address)| address.ip())))
+    }
+}
+
+/// The context of a request that opens a session. It knows the client's device from the `User-Agent` header.
+pub(crate) struct SignInContext(pub(crate) RequestContext);
+
+impl FromRequestParts<Api> for SignInContext {
+    type Rejection = <RequestContext as FromRequestParts<Api>>::Rejection;
+
+    async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, Self::Rejection> {
+        let call = RequestContext::from_request_parts(parts, api).await?;
+        let user_agent = parts.headers.get(header::USER_AGENT).and_then(|it| it.to_str().ok());
+        Ok(Self(call.with_user_agent(user_agent.unwrap_or_default())))
     }
 }
 

@@ -9,8 +9,8 @@ use chat::{
         GLOB_BYTES_MAX, GROUP_MAX, INVITE_CHANNELS_MAX, INVITE_LIFETIME_US_MAX,
         INVITE_LIFETIME_US_MIN, INVITE_USES_MAX, NAME_BYTES_MAX, PAGE_DEFAULT, PAGE_MAX,
         PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, PREFERENCE_BYTES_MAX, PREFERENCE_KEY_BYTES_MAX,
-        RETENTION_US_MAX, RETENTION_US_MIN, SECOND_US, STATUS_BYTES_MAX, TEXT_BYTES_MAX,
-        TOPIC_BYTES_MAX, UPLOAD_METADATA_BYTES_MAX,
+        RETENTION_US_MAX, RETENTION_US_MIN, SECOND_US, STATUS_BYTES_MAX, TEAM_NAME_BYTES_MAX,
+        TEXT_BYTES_MAX, TOPIC_BYTES_MAX, UPLOAD_METADATA_BYTES_MAX,
     },
 };
 use engine::{config::NODE_ID_MAX, search::query::QUERY_BYTES_MAX};
@@ -63,6 +63,8 @@ schemas! {
     Topic => text(0, TOPIC_BYTES_MAX).pattern(Some(r"^[^\u0000-\u001f\u007f-\u009f]*$")),
     /// A display name: a single line, or empty to show the username. The maximum length is in UTF-8 bytes.
     DisplayName => text(0, DISPLAY_NAME_BYTES_MAX),
+    /// The team's name: a single line, or empty to show the cluster's name. The maximum length is in UTF-8 bytes.
+    TeamName => text(0, TEAM_NAME_BYTES_MAX),
     /// A status message: a single line, or empty to clear it. The maximum length is in UTF-8 bytes.
     StatusText => text(0, STATUS_BYTES_MAX),
     /// A single emoji, or `:name:` for a custom emoji. The maximum length is in UTF-8 bytes.

@@ -31,6 +31,8 @@ mod search;
 mod settings;
 mod shares;
 mod slow_clients;
+mod team;
+mod threads;
 mod tus;
 mod validation;
 mod web_client;

@@ -3,8 +3,8 @@
 use std::{fmt, net::IpAddr};
 
 use chat::{
-    AccountPage, Action, Body, Command, CommandResponse, FileId, Rejection, RequestId, Role,
-    SessionId, SessionView, Status, limits, normalize,
+    AccountPage, Action, CommandResponse, FileId, Rejection, RequestId, Role, SessionId,
+    SessionView, SignIn, Status, limits, normalize,
 };
 
 use super::{
@@ -82,13 +82,14 @@ impl RequestContext {
         let password_hash = shared.passwords.hash(password, request.salt(), credentials).await?;
         let (token, token_hash) = generate_token()?;
         let body = chat::Register { name: name.clone(), password_hash, invite, token_hash };
-        let accepted = match self.submit(&Command::new(request, Body::Register(body))).await {
-            Err(error) if error.is_client_error() => {
-                attempt.failed();
-                return Err(error);
-            }
-            other => other?,
-        };
+        let accepted =
+            match self.submit(&self.sign_in_command(request, SignIn::Register(body))).await {
+                Err(error) if error.is_client_error() => {
+                    attempt.failed();
+                    return Err(error);
+                }
+                other => other?,
+            };
         drop(attempt);
         let CommandResponse::Registered { role, expires_us, .. } = accepted.response else {
             return Err(unexpected_result(&accepted));
@@ -128,7 +129,7 @@ impl RequestContext {
         drop(attempt);
         let (token, token_hash) = generate_token()?;
         let body = chat::Login { account, password_generation, token_hash };
-        let accepted = self.submit(&Command::new(request, Body::Login(body))).await?;
+        let accepted = self.submit(&self.sign_in_command(request, SignIn::Login(body))).await?;
         let CommandResponse::LoggedIn { expires_us, .. } = accepted.response else {
             return Err(unexpected_result(&accepted));
         };
@@ -209,11 +210,15 @@ impl RequestContext {
         self.execute(caller, request, action).await.map(drop)
     }
 
-    /// Returns all of the caller's sessions, oldest first.
+    /// Returns all of the caller's sessions, oldest first, each with its device if that is known.
     #[must_use]
-    pub fn sessions(&self, caller: Caller) -> Vec<SessionView> {
+    pub fn sessions(&self, caller: Caller) -> Vec<(SessionView, Option<String>)> {
         let now_us = self.service.clock_us();
-        self.read_state(|state| state.sessions(caller.account, now_us))
+        self.read_state(|state| {
+            let device = |id| state.session_device(caller.account, id).map(str::to_owned);
+            let sessions = state.sessions(caller.account, now_us).into_iter();
+            sessions.map(|session| (session, device(session.id))).collect()
+        })
     }
 
     /// Lists accounts by name, including deleted ones.

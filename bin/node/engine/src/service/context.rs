@@ -26,6 +26,8 @@ pub struct RequestContext {
     response_index: Arc<AtomicU64>,
     /// The state of a point-in-time read, used instead of the current one.
     pub(super) earlier: Option<Arc<EarlierState>>,
+    /// The client's device, for a request that opens a session.
+    pub(super) device: Option<Arc<str>>,
 }
 
 /// The consistency level of a read.
@@ -47,7 +49,13 @@ impl Service {
     #[must_use]
     pub fn request_context(&self, deadline: Instant) -> RequestContext {
         let response_index = Arc::new(AtomicU64::new(NO_INDEX));
-        RequestContext { service: self.clone(), deadline, response_index, earlier: None }
+        RequestContext {
+            service: self.clone(),
+            deadline,
+            response_index,
+            earlier: None,
+            device: None,
+        }
     }
 }
 

@@ -28,6 +28,8 @@ pub struct Draft {
     pub after_request: Option<String>,
     /// The attachments, in order. With an attachment the body may be empty.
     pub files: Vec<FileId>,
+    /// Whether a reply appears only in its thread.
+    pub thread_only: bool,
 }
 
 /// A message that is in the log.
@@ -37,6 +39,8 @@ pub struct Sent {
     pub message: MessageView,
     /// Whether the message was already sent with the same request id.
     pub is_repeated: bool,
+    /// The people mentioned by name who are not members of the conversation or are suspended.
+    pub not_notified: Vec<String>,
 }
 
 /// A page of a conversation's history, by ascending `seq`.
@@ -52,6 +56,10 @@ pub struct History {
     pub more_before: bool,
     /// Whether there are later messages.
     pub more_after: bool,
+    /// For the collapsed view, the conversation's newest `seq`, thread-only or not.
+    pub last_seq: Option<u64>,
+    /// For a thread that the caller follows, its read marker.
+    pub thread_marker: Option<u64>,
 }
 
 /// A conversation as one of its members sees it.
@@ -67,6 +75,10 @@ pub struct Conversation {
     pub unread: u64,
     /// The number of unread messages that mention the user.
     pub mentions: u64,
+    /// Like `unread`, without thread-only replies.
+    pub unread_collapsed: u64,
+    /// Like `mentions`, without thread-only replies.
+    pub mentions_collapsed: u64,
     /// The read marker.
     pub read_upto: u64,
     /// The last message.
@@ -78,16 +90,19 @@ impl Draft {
     /// reject, because a stream that continues after a rejected message needs that outcome recorded.
     ///
     /// # Errors
-    /// `after_request` is not a valid request id.
+    /// `after_request` is not a valid request id, or a thread-only message is not a reply.
     pub fn action(&self) -> Result<Action, ServiceError> {
         Ok(self.actions()?.0)
     }
 
     /// Returns the action and, if it differs, the unnormalized action that older versions built.
     fn actions(&self) -> Result<(Action, Option<Action>), ServiceError> {
+        if self.thread_only && self.reply_to.is_none() {
+            return Err(ServiceError::malformed("`thread_only` requires `reply_to`"));
+        }
         let text = normalize::text(&self.text);
-        // Older versions had no attachments.
-        let differs = text != self.text && self.files.is_empty();
+        // Older versions had neither attachments nor thread-only replies.
+        let differs = text != self.text && self.files.is_empty() && !self.thread_only;
         let unnormalized = differs.then(|| self.action_with_text(&self.text));
         Ok((self.action_with_text(&text)?, unnormalized.transpose()?))
     }
@@ -117,7 +132,7 @@ impl RequestContext {
     ) -> impl Future<Output = Result<Sent, ServiceError>> + Send + use<> {
         let command = |action| command_of(caller, request, action);
         let pending = draft.actions().map(|(action, unnormalized)| {
-            let normalized = command(self.resolve_mentions(action, &draft.files));
+            let normalized = command(self.resolve_mentions(action, draft));
             (self.submit(&normalized), normalized, unnormalized.map(command).map(Box::new))
         });
         let context = self.clone();
@@ -139,19 +154,22 @@ impl RequestContext {
     }
 
     /// Adds the attachments and, once every node supports them, the resolved mentions.
-    fn resolve_mentions(&self, send: Action, files: &[FileId]) -> Action {
+    fn resolve_mentions(&self, send: Action, draft: &Draft) -> Action {
         let Action::Send { to, text, reply_to, after_request } = send else { return send };
-        if files.is_empty() && self.service.inner.core.borrow().level < limits::THREADS_LEVEL {
+        let is_plain = draft.files.is_empty() && !draft.thread_only;
+        if is_plain && self.service.inner.core.borrow().level < limits::THREADS_LEVEL {
             return Action::Send { to, text, reply_to, after_request };
         }
         let find = |name: &str| self.read_untracked(|state| state.undeleted_account(name));
         let Mentioned { accounts: mentions, everyone } = mentions::resolve(&text, find);
         let posting = Posting { to, text, reply_to, after_request, mentions, everyone };
-        if files.is_empty() {
+        // Truncate to one over the limit, which is enough for the fold to reject the message.
+        let files = draft.files.iter().take(limits::FILES_PER_MESSAGE_MAX + 1).copied().collect();
+        if is_plain {
             Action::Message(MessageAction::Post(posting))
+        } else if draft.thread_only {
+            Action::Message(MessageAction::PostInThread { posting, files })
         } else {
-            // Truncate to one over the limit, which is enough for the fold to reject the message.
-            let files = files.iter().take(limits::FILES_PER_MESSAGE_MAX + 1).copied().collect();
             Action::File(FileAction::Post { posting, files })
         }
     }
@@ -183,7 +201,17 @@ impl RequestContext {
         let deleted =
             || self.read_untracked(|state| deleted_message(state, &command, id, seq, time_us));
         let message = message.or_else(deleted).ok_or(Rejection::NoSuchMessage)?;
-        Ok(Sent { message, is_repeated: accepted.repeated })
+        let posting = command.body().action().and_then(|(_, action)| action.posting());
+        let not_notified = posting
+            .filter(|posting| !posting.mentions.is_empty() && message.content.is_some())
+            .map(|posting| {
+                self.read_untracked(|state| state.not_notified(conversation, &posting.mentions))
+            });
+        Ok(Sent {
+            message,
+            is_repeated: accepted.repeated,
+            not_notified: not_notified.unwrap_or_default(),
+        })
     }
 
     /// Edits the body of the caller's own message.
@@ -267,6 +295,23 @@ impl RequestContext {
         self.load_page(caller, found).await
     }
 
+    /// Returns a page of a conversation's history without its thread-only replies.
+    ///
+    /// # Errors
+    /// As [`history`](Self::history).
+    pub async fn collapsed_history(
+        &self,
+        caller: Caller,
+        to: &Target,
+        window: Window,
+        limit: Option<usize>,
+    ) -> Result<History, ServiceError> {
+        let limit = page_size(limit)?;
+        let (found, last_seq) =
+            self.read_state(|state| state.collapsed_history(caller.account, to, window, limit))?;
+        Ok(History { last_seq: Some(last_seq), ..self.load_page(caller, found).await? })
+    }
+
     /// Returns a page of a thread, which consists of its root and replies. `seq` identifies any message in it.
     ///
     /// # Errors
@@ -280,8 +325,13 @@ impl RequestContext {
         limit: Option<usize>,
     ) -> Result<History, ServiceError> {
         let range = chat::ThreadPage { window, limit: page_size(limit)? };
-        let found = self.read_state(|state| state.thread(caller.account, to, seq, range))?;
-        self.load_page(caller, found).await
+        let (found, thread_marker) = self.read_state(|state| {
+            (
+                state.thread(caller.account, to, seq, range),
+                state.thread_marker(caller.account, to, seq),
+            )
+        });
+        Ok(History { thread_marker, ..self.load_page(caller, found?).await? })
     }
 
     async fn load_page(
@@ -291,7 +341,15 @@ impl RequestContext {
     ) -> Result<History, ServiceError> {
         let items = self.messages(caller.account, &found.items).await?;
         let chat::History { first, last, more_before, more_after, .. } = found;
-        Ok(History { items, first, last, more_before, more_after })
+        Ok(History {
+            items,
+            first,
+            last,
+            more_before,
+            more_after,
+            last_seq: None,
+            thread_marker: None,
+        })
     }
 
     /// Lists the caller's conversations, most recent first, with the cursor of the next page.
@@ -314,6 +372,8 @@ impl RequestContext {
             people: item.people,
             unread: item.unread,
             mentions: item.mentions,
+            unread_collapsed: item.unread_collapsed,
+            mentions_collapsed: item.mentions_collapsed,
             read_upto: item.read_upto,
             last: item.last.and_then(|meta| last.next_if(|message| message.id == meta.id)),
         });
@@ -382,18 +442,10 @@ fn deleted_message(
     seq: u64,
     time_us: u64,
 ) -> Option<MessageView> {
-    let (
-        author,
-        Action::Send { to, .. }
-        | Action::Message(MessageAction::Post(Posting { to, .. }))
-        | Action::File(FileAction::Post { posting: Posting { to, .. }, .. }),
-    ) = command.body().action()?
-    else {
-        return None;
-    };
+    let (author, action) = command.body().action()?;
     Some(MessageView {
         id,
-        conversation: to.to_string(),
+        conversation: action.target()?.to_string(),
         seq,
         author: state.name(author)?,
         author_name: state.display_name(author),

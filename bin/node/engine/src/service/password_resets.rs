@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use chat::{Body, Command, CommandResponse, Rejection, RequestId, TeamAction};
+use chat::{CommandResponse, Rejection, RequestId, SignIn, TeamAction};
 
 use super::{
     Caller, Link, NewSession, RequestContext, ServiceError, context::unexpected_result,
@@ -76,7 +76,7 @@ impl RequestContext {
         let password_hash = shared.passwords.hash(password, request.salt(), Some(phc)).await?;
         let (token, token_hash) = generate_token()?;
         let reset = chat::Reset { account, link, password_hash, token_hash };
-        let accepted = self.submit(&Command::new(request, Body::Reset(reset))).await?;
+        let accepted = self.submit(&self.sign_in_command(request, SignIn::Reset(reset))).await?;
         drop(attempt);
         let CommandResponse::LoggedIn { expires_us, .. } = accepted.response else {
             return Err(unexpected_result(&accepted));

@@ -38,8 +38,8 @@ impl RequestContext {
 /// Returns the form in which clients get a reaction. The state has it without variation selectors, which many fonts
 /// would draw in black and white.
 #[must_use]
-pub fn display_emoji(stored: &str) -> String {
-    emojis::get(stored).map_or(stored, emojis::Emoji::as_str).to_owned()
+pub fn display_emoji(stored: &str) -> &str {
+    emojis::get(stored).map_or(stored, emojis::Emoji::as_str)
 }
 
 /// Whether `text` is exactly one emoji, or one symbol such as ★ or ✓. The symbol ranges also cover emoji that are

@@ -19,6 +19,18 @@ impl RequestContext {
         self.execute(caller, request, Action::Mark { to, upto }).await.map(drop)
     }
 
+    /// Marks all of the caller's conversations and followed threads as read.
+    ///
+    /// # Errors
+    /// The write timed out.
+    pub async fn mark_all_read(
+        &self,
+        caller: Caller,
+        request: RequestId,
+    ) -> Result<(), ServiceError> {
+        self.execute(caller, request, Action::Message(MessageAction::MarkAll)).await.map(drop)
+    }
+
     /// Marks a message and all later ones as unread.
     ///
     /// # Errors

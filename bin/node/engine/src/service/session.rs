@@ -1,5 +1,7 @@
 //! Token authentication. A token is 256 random bits, and only its SHA-256 is stored or compared.
 
+mod device;
+
 use std::sync::Arc;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};

@@ -1,7 +1,8 @@
-//! Team settings: the registration policy, the erasure period for deleted messages, and retention.
+//! Team settings: the name, the registration policy, the erasure period for deleted messages, and retention.
 
 use chat::{
-    Action, Registration, RequestId, RetentionPolicy, Role, Setting, TeamAction, limits::SECOND_US,
+    Action, Registration, RequestId, RetentionPolicy, Role, Setting, TeamAction,
+    limits::{self, SECOND_US},
 };
 
 use super::{Caller, RequestContext, ServiceError, SubmitError, error::Kind};
@@ -11,8 +12,10 @@ const OPEN_REGISTRATION_WARNING: &str = "anyone who can reach this address can r
  require an invite";
 
 /// The team settings.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Settings {
+    /// The team's name, or the cluster's if the team has none.
+    pub name: String,
     /// The rule for registering new accounts.
     pub registration: Registration,
     /// Maximum seconds until a deleted message is erased from all files.
@@ -24,8 +27,10 @@ pub struct Settings {
 }
 
 /// Changes to the settings. `None` leaves a field unchanged.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ChangeSettings {
+    /// The team's name, or an empty text to remove it. Owners and admins only.
+    pub name: Option<String>,
     /// The registration policy. Owners and admins only.
     pub registration: Option<Registration>,
     /// The erasure period in seconds. Owners only.
@@ -52,9 +57,17 @@ impl RequestContext {
         &self,
         caller: Caller,
         request: RequestId,
-        ChangeSettings { registration, erase_within_s, keep }: ChangeSettings,
+        ChangeSettings { name, registration, erase_within_s, keep }: ChangeSettings,
     ) -> Result<Settings, ServiceError> {
         self.require_role(caller, Role::Admin).await?;
+        let name = name.map(|name| name.trim().to_owned());
+        if let Some(name) = &name {
+            limits::team_name(name)?;
+            if self.service.inner.core.borrow().level < limits::FOLLOW_LEVEL {
+                return Err(SubmitError::UpgradeUnderWay.into());
+            }
+        }
+        let rename = name.map(|name| Action::Team(TeamAction::SetTeamName { name }));
         // Apply the changes that may be rejected first, so that a rejection changes nothing.
         let erase = erase_within_s.map(|seconds| {
             let within_us = seconds.saturating_mul(SECOND_US);
@@ -66,7 +79,8 @@ impl RequestContext {
             RetentionPolicy::Forever | RetentionPolicy::TeamDefault => Setting::KeepForever,
         });
         let retention = retain.into_iter().map(|setting| Action::Team(TeamAction::Set(setting)));
-        for (number, action) in (0..).zip(erase.into_iter().chain(retention).chain(register)) {
+        let actions = erase.into_iter().chain(retention).chain(register).chain(rename);
+        for (number, action) in (0..).zip(actions) {
             let result = self.execute(caller, derived_request_id(request, number)?, action).await;
             result.map_err(|error| {
                 // `Unavailable` would wrongly claim that nothing was done.
@@ -80,6 +94,7 @@ impl RequestContext {
     fn current_settings(&self) -> Settings {
         let is_local = is_loopback(&self.service.address());
         self.read_state(|state| Settings {
+            name: state.team_name().unwrap_or(&self.service.inner.cluster_name).to_owned(),
             registration: state.registration(),
             erase_within_s: state.erase_within_us() / SECOND_US,
             retention_s: state.settings().retention_us.map(|us| us / SECOND_US),

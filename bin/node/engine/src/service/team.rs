@@ -1,1 +1,61 @@
-//! The team's name and setup.
+//! Setting up and joining a team: its public status, and invites for existing accounts.
+
+use chat::{Registration, RequestId, Role, TeamAction};
+
+use super::{Caller, RequestContext, ServiceError, link::extract_token};
+use crate::genesis::token_hash;
+
+/// The facts that a sign-up form needs. They are public.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Setup {
+    /// Whether the team has an owner.
+    pub has_owner: bool,
+    /// The registration policy.
+    pub registration: Registration,
+}
+
+/// The result of using an invite with an existing account.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct AcceptedInvite {
+    /// The account's role afterwards.
+    pub role: Role,
+    /// The invite's channels that the account is now in, as `#channel`.
+    pub channels: Vec<String>,
+}
+
+impl RequestContext {
+    /// Returns the team's setup status. Needs no session.
+    ///
+    /// # Errors
+    /// No leader could be confirmed in time.
+    pub async fn setup(&self) -> Result<Setup, ServiceError> {
+        self.barrier().await?;
+        Ok(self.read_state(|state| Setup {
+            has_owner: state.has_owner(),
+            registration: state.registration(),
+        }))
+    }
+
+    /// Returns the team's name, if set.
+    #[must_use]
+    pub fn team_name(&self) -> Option<String> {
+        self.read_state(|state| state.team_name().map(str::to_owned))
+    }
+
+    /// Joins the channels of an invite, or becomes the owner with the unused owner token. Takes a token or a link.
+    ///
+    /// # Errors
+    /// The token is unknown, used up or expired.
+    pub async fn accept_invite(
+        &self,
+        caller: Caller,
+        request: RequestId,
+        token: &str,
+    ) -> Result<AcceptedInvite, ServiceError> {
+        let token_hash = token_hash(extract_token(token));
+        self.execute_team_action(caller, request, TeamAction::AcceptInvite { token_hash }).await?;
+        let channels =
+            self.read_state(|state| state.joined_invite_channels(caller.account, &token_hash));
+        Ok(AcceptedInvite { role: self.me(caller)?.role, channels })
+    }
+}

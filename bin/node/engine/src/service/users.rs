@@ -1,8 +1,14 @@
-//! Roles and suspension.
+//! Finding users by name, and their roles and suspension.
 
-use chat::{AccountView, Rejection, RequestId, Role, TeamAction, limits, normalize};
+mod name_query;
 
-use super::{Caller, RequestContext, ServiceError, settings::derived_request_id};
+use chat::{AccountPage, AccountView, Rejection, RequestId, Role, TeamAction, limits, normalize};
+
+use self::name_query::NameQuery;
+use super::{
+    Caller, RequestContext, ServiceError, context::page_size, settings::derived_request_id,
+};
+use crate::search::query::QUERY_BYTES_MAX;
 
 /// Changes to an account. `None` leaves a field unchanged.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -14,6 +20,29 @@ pub struct ChangeUser {
 }
 
 impl RequestContext {
+    /// Like [`accounts`](Self::accounts), but only those whose username, or a word of whose display name, begins with
+    /// `text`.
+    ///
+    /// # Errors
+    /// `text` is too long, or `limit` is too large.
+    pub fn find_accounts(
+        &self,
+        text: &str,
+        glob: &str,
+        after: Option<&str>,
+        limit: Option<usize>,
+    ) -> Result<AccountPage, ServiceError> {
+        if text.len() > QUERY_BYTES_MAX {
+            let message = format!("the name to look for can have at most {QUERY_BYTES_MAX} bytes");
+            return Err(ServiceError::malformed(message));
+        }
+        let (query, glob, limit) =
+            (NameQuery::new(text), normalize::name(glob, '@'), page_size(limit)?);
+        Ok(self.read_state(|state| {
+            state.accounts_where(glob, after, limit, |name| query.matches(name))
+        })?)
+    }
+
     /// Changes an account's role, or suspends or unsuspends it.
     ///
     /// # Errors

@@ -13,7 +13,7 @@ use crate::{
     auth::Reader,
     cookie::{CookiePolicy, SetCookie},
     error::ApiError,
-    request::{Body, Key, Params, Remote},
+    request::{Body, Key, Params, Remote, SignInContext},
     wire::ReadQuery,
 };
 
@@ -33,7 +33,7 @@ super::table! {
     responses((status = 201, description = "The new account and its session token", body = LoginResponse)),
 ))]
 async fn register(
-    call: RequestContext,
+    SignInContext(call): SignInContext,
     key: Key,
     cookies: CookiePolicy,
     Remote(address): Remote,
@@ -51,7 +51,7 @@ async fn register(
     responses((status = 200, description = "Your account", body = Me)),
 ))]
 async fn me(Reader { caller, call }: Reader, _: Params<ReadQuery>) -> Result<Json<Me>, ApiError> {
-    Ok(Json(call.me(caller)?.into()))
+    Ok(Json(Me::of(call.me(caller)?, call.team_name())))
 }
 
 /// Permanently delete your account.
@@ -146,15 +146,19 @@ pub(crate) struct Me {
     #[cfg_attr(test, schema(value_type = schema::Role))]
     pub(crate) role: &'static str,
     pub(crate) unread: u64,
+    /// The team's name; absent if it has none, in which case clients show the cluster's name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::TeamName>))]
+    pub(crate) team: Option<String>,
     #[serde(flatten)]
     pub(crate) profile: Profile,
 }
 
-impl From<Account> for Me {
-    fn from(account: Account) -> Self {
+impl Me {
+    pub(crate) fn of(account: Account, team: Option<String>) -> Self {
         let Account { name, role, unread, display_name, status, picture } = account;
         let profile = Profile::of(display_name, status, picture);
-        Self { name, role: role.as_str(), unread, profile }
+        Self { name, role: role.as_str(), unread, team, profile }
     }
 }
 

@@ -62,8 +62,8 @@ pub(crate) struct AuditEntry {
     #[cfg_attr(test, schema(value_type = schema::Name))]
     by: String,
     /// `role`, `suspend`, `readmit`, `reset`, `invite`, `revoke_invite`, `registration`, `erase_within`, `retention`,
-    /// `channel`, `remove_member`, `remove_message`, `file_limits`, `remove_emoji`, `revoke_reset` or `delete_channel`
-    /// (without `channel` for a private one).
+    /// `channel`, `remove_member`, `remove_message`, `file_limits`, `remove_emoji`, `revoke_reset`, `team_name` or
+    /// `delete_channel` (without `channel` for a private one).
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
@@ -88,6 +88,10 @@ pub(crate) struct AuditEntry {
     /// The new retention period in seconds; absent for "forever".
     #[serde(skip_serializing_if = "Option::is_none")]
     retention: Option<u64>,
+    /// The team's new name; empty if it was removed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::TeamName>))]
+    name: Option<String>,
 }
 
 impl From<AuditView> for AuditEntry {
@@ -98,6 +102,7 @@ impl From<AuditView> for AuditEntry {
             by: view.by,
             user: view.user,
             channel: view.channel,
+            name: view.team_name,
             ..Self::default()
         };
         match view.action {
@@ -127,6 +132,7 @@ impl From<AuditView> for AuditEntry {
                 let seconds = within_us / chat::limits::SECOND_US;
                 Self { act: "retention", retention: Some(seconds), ..entry }
             }
+            AuditAction::TeamRenamed => Self { act: "team_name", ..entry },
             AuditAction::FileLimitsSet { .. } => Self { act: "file_limits", ..entry },
             AuditAction::EmojiRemoved { .. } => Self { act: "remove_emoji", ..entry },
             AuditAction::ChannelSet { .. } => Self { act: "channel", ..entry },

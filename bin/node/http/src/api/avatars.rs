@@ -33,7 +33,7 @@ async fn set_avatar(
     key: Key,
     Body(params): Body<SetImage>,
 ) -> Result<Json<Me>, ApiError> {
-    Ok(Json(call.set_avatar(caller, key.id, Some(params.file())).await?.into()))
+    Ok(Json(Me::of(call.set_avatar(caller, key.id, Some(params.file())).await?, call.team_name())))
 }
 
 /// Remove your avatar. Succeeds if you have none.
@@ -46,7 +46,7 @@ async fn remove_avatar(
     caller: Caller,
     key: Key,
 ) -> Result<Json<Me>, ApiError> {
-    Ok(Json(call.set_avatar(caller, key.id, None).await?.into()))
+    Ok(Json(Me::of(call.set_avatar(caller, key.id, None).await?, call.team_name())))
 }
 
 /// The image for an avatar or custom emoji: a file that you uploaded and have not attached to a message.

@@ -81,9 +81,16 @@ async fn history(
     let window = window(params)?;
     let page = match params.thread {
         Some(seq) => call.thread(caller, to, seq, window, params.limit).await?,
+        None if params.collapsed => {
+            call.collapsed_history(caller, to, window, params.limit).await?
+        }
         None => call.history(caller, to, window, params.limit).await?,
     };
+    let marker = page.thread_marker;
     let mut page = History::from(page);
+    if params.thread.is_some() {
+        (page.following, page.read_upto) = (Some(marker.is_some()), Some(marker.unwrap_or(0)));
+    }
     page.items = page.items.into_iter().map(|message| message.in_format(params.format)).collect();
     Ok(Json(page))
 }
@@ -118,6 +125,9 @@ pub(crate) struct HistoryQuery {
     /// Deleted replies are omitted.
     #[cfg_attr(test, param(value_type = Option<schema::Seq>))]
     pub(crate) thread: Option<u64>,
+    /// Omit thread-only replies. `before`, `after` and `around` still take any `seq`. Ignored with `thread`.
+    #[serde(default)]
+    pub(crate) collapsed: bool,
     #[cfg_attr(test, param(value_type = Option<schema::Limit>))]
     pub(crate) limit: Option<usize>,
     /// With `rich`, each message also has its parsed Markdown.
@@ -144,6 +154,10 @@ pub(crate) struct Conversation {
     pub(crate) unread: u64,
     /// The number of unread messages that mention you or reply in a thread you wrote in.
     pub(crate) mentions: u64,
+    /// Like `unread`, without thread-only replies.
+    pub(crate) unread_collapsed: u64,
+    /// Like `mentions`, without thread-only replies.
+    pub(crate) mentions_collapsed: u64,
     pub(crate) last: Option<Message>,
     #[cfg_attr(test, schema(value_type = schema::Seq))]
     pub(crate) read_upto: u64,
@@ -160,6 +174,17 @@ pub(crate) struct History {
     pub(crate) last: u64,
     pub(crate) more_before: bool,
     pub(crate) more_after: bool,
+    /// The conversation's newest `seq`, thread-only or not; present only with `collapsed`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Seq>))]
+    pub(crate) last_seq: Option<u64>,
+    /// Whether you follow the thread; present only with `thread`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) following: Option<bool>,
+    /// The thread's read marker, or 0 if you do not follow it; present only with `thread`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Seq>))]
+    pub(crate) read_upto: Option<u64>,
 }
 
 impl From<service::Conversation> for Conversation {
@@ -170,6 +195,8 @@ impl From<service::Conversation> for Conversation {
             people: item.people,
             unread: item.unread,
             mentions: item.mentions,
+            unread_collapsed: item.unread_collapsed,
+            mentions_collapsed: item.mentions_collapsed,
             last: item.last.map(Message::from),
             read_upto: item.read_upto,
         }
@@ -184,6 +211,9 @@ impl From<HistoryPage> for History {
             last: page.last,
             more_before: page.more_before,
             more_after: page.more_after,
+            last_seq: page.last_seq,
+            following: None,
+            read_upto: None,
         }
     }
 }

@@ -51,7 +51,8 @@ async fn send(
     // With a server-generated key, only the node can have retried, so the message is new to the client.
     let is_retry = sent.is_repeated && key.is_client_supplied;
     let status = if is_retry { StatusCode::OK } else { StatusCode::CREATED };
-    Ok((status, Json(Message::from(sent.message).with_request_id(key.id))))
+    let message = Message::from(sent.message).with_not_notified(sent.not_notified);
+    Ok((status, Json(message.with_request_id(key.id))))
 }
 
 /// Get a message.
@@ -167,6 +168,9 @@ pub(crate) struct SendMessage {
     #[serde(default)]
     #[cfg_attr(test, schema(value_type = schema::Attachments))]
     pub(crate) files: Vec<Id>,
+    /// Show this reply only in its thread. It notifies only the people that it mentions by name. Requires `reply_to`.
+    #[serde(default)]
+    pub(crate) thread_only: bool,
 }
 
 /// The request body of `PATCH /v1/messages/{id}`.
@@ -174,15 +178,23 @@ pub(crate) struct SendMessage {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct EditMessage {
-    #[cfg_attr(test, schema(value_type = schema::Text))]
+    /// The new text, which may be empty if the message has attachments.
+    #[cfg_attr(test, schema(value_type = schema::Caption))]
     pub(crate) text: String,
 }
 
 impl From<SendMessage> for Draft {
     fn from(params: SendMessage) -> Self {
-        let SendMessage { to, text, reply_to, after_request, files } = params;
+        let SendMessage { to, text, reply_to, after_request, files, thread_only } = params;
         let files = files.into_iter().map(|id| FileId(id.0)).collect();
-        Self { to, text, reply_to: reply_to.map(|id| MessageId(id.0)), after_request, files }
+        Self {
+            to,
+            text,
+            reply_to: reply_to.map(|id| MessageId(id.0)),
+            after_request,
+            files,
+            thread_only,
+        }
     }
 }
 
@@ -231,10 +243,23 @@ pub(crate) struct VisibleMessage {
     /// The number of direct and nested replies; absent if zero.
     #[serde(skip_serializing_if = "is_zero")]
     replies: u64,
+    /// The usernames of up to three of the latest repliers, latest first; absent without replies.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    repliers: Vec<String>,
+    /// The time of the last reply; absent without replies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    last_reply: Option<String>,
     /// The `seq` of the thread's first message; absent if the message is not in a thread.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Seq>))]
     thread: Option<u64>,
+    /// True for a reply that the collapsed view omits; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    thread_only: bool,
+    /// The author of the thread's first message; absent if the message is not a reply or that account is deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    thread_author: Option<String>,
     /// True if the message is pinned; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     pinned: bool,
@@ -244,6 +269,13 @@ pub(crate) struct VisibleMessage {
     /// The number of attachments that have expired; absent if zero.
     #[serde(skip_serializing_if = "is_zero")]
     files_gone: u64,
+    /// In the list of mentions, true if you have not read the message; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    unread: bool,
+    /// In the response to a send, the people mentioned by name who are not members of the conversation or are
+    /// suspended; absent if empty.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    not_notified: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Uuid7>))]
     request_id: Option<String>,
@@ -274,6 +306,20 @@ pub(crate) struct Tombstone {
     /// The number of direct and nested replies; absent if zero.
     #[serde(skip_serializing_if = "is_zero")]
     replies: u64,
+    /// The usernames of up to three of the latest repliers, latest first; absent without replies.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    repliers: Vec<String>,
+    /// The time of the last reply; absent without replies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    last_reply: Option<String>,
+    /// The `seq` of the thread's first message; absent if the message is not in a thread.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Seq>))]
+    thread: Option<u64>,
+    /// True for a reply that the collapsed view omits; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    thread_only: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Uuid7>))]
     request_id: Option<String>,
@@ -284,6 +330,21 @@ impl Message {
     pub(crate) fn in_format(mut self, format: Format) -> Self {
         if let (Format::Rich, Self::Visible(message)) = (format, &mut self) {
             message.rich = Some(markdown::parse_sent(&message.text, &message.mentions));
+        }
+        self
+    }
+
+    /// Marks an item of the list of mentions as read or unread.
+    pub(crate) const fn with_unread(mut self, unread: bool) -> Self {
+        if let Self::Visible(message) = &mut self {
+            message.unread = unread;
+        }
+        self
+    }
+
+    fn with_not_notified(mut self, names: Vec<String>) -> Self {
+        if let Self::Visible(message) = &mut self {
+            message.not_notified = names;
         }
         self
     }
@@ -314,6 +375,10 @@ impl From<MessageView> for Message {
                 deleted: true,
                 text: (),
                 replies: details.replies,
+                repliers: details.repliers,
+                last_reply: details.last_reply_us.map(rfc3339),
+                thread: details.thread,
+                thread_only: details.thread_only,
                 request_id: None,
             }),
             Some(content) => Self::Visible(VisibleMessage {
@@ -330,7 +395,13 @@ impl From<MessageView> for Message {
                 reactions: reactions_json(details.reactions),
                 mentions: details.mentions,
                 replies: details.replies,
+                repliers: details.repliers,
+                last_reply: details.last_reply_us.map(rfc3339),
                 thread: details.thread,
+                thread_only: details.thread_only,
+                thread_author: details.thread_author,
+                unread: false,
+                not_notified: Vec::new(),
                 pinned: details.pinned,
                 files: details.files.into_iter().map(File::from).collect(),
                 files_gone: details.expired_files,
@@ -344,9 +415,13 @@ impl From<MessageView> for Message {
 fn reactions_json(reactions: Vec<(String, Vec<String>)>) -> BTreeMap<String, Vec<String>> {
     let mut json = BTreeMap::<String, Vec<String>>::new();
     for (emoji, mut users) in reactions {
-        let known = json.entry(display_emoji(&emoji)).or_default();
-        users.retain(|user| !known.contains(user));
-        known.extend(users);
+        let shown = display_emoji(&emoji);
+        if let Some(known) = json.get_mut(shown) {
+            users.retain(|user| !known.contains(user));
+            known.extend(users);
+        } else {
+            json.insert(if shown == emoji { emoji } else { shown.to_owned() }, users);
+        }
     }
     json
 }

@@ -14,7 +14,7 @@ use crate::schema;
 use crate::{
     cookie::{CookiePolicy, SetCookie},
     error::ApiError,
-    request::{Body, Key, Remote, Segment},
+    request::{Body, Key, Remote, Segment, SignInContext},
 };
 
 super::table! {
@@ -60,7 +60,7 @@ async fn revoke_reset(
     responses((status = 200, description = "The account and its session token", body = LoginResponse)),
 ))]
 async fn reset(
-    call: RequestContext,
+    SignInContext(call): SignInContext,
     key: Key,
     cookies: CookiePolicy,
     Remote(address): Remote,

@@ -32,7 +32,10 @@ async fn set_profile(
     Body(mut params): Body<SetProfile>,
 ) -> Result<Json<Me>, ApiError> {
     let status = params.take_status()?;
-    Ok(Json(call.set_profile(caller, key.id, params.display_name, status).await?.into()))
+    Ok(Json(Me::of(
+        call.set_profile(caller, key.id, params.display_name, status).await?,
+        call.team_name(),
+    )))
 }
 
 /// The request body of `PATCH /v1/me`. Omitted fields are unchanged.

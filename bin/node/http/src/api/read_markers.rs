@@ -19,6 +19,7 @@ super::table! {
     post "/v1/channels/{name}/read" => mark_channel,
     post "/v1/direct/{user}/read" => mark_direct,
     post "/v1/messages/{id}/unread" => unread,
+    post "/v1/read-all" => mark_all,
 }
 
 /// Mark a channel as read up to a message. The read marker never moves back.
@@ -73,7 +74,17 @@ async fn unread(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The request body for marking a conversation as read.
+/// Mark all your conversations and followed threads as read.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/read-all", tag = "message",
+    responses((status = 204, description = "Everything is marked as read")),
+))]
+async fn mark_all(call: RequestContext, caller: Caller, key: Key) -> Result<StatusCode, ApiError> {
+    call.mark_all_read(caller, key.id).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// The request body for marking a conversation or thread as read.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]

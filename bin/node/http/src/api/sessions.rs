@@ -17,7 +17,7 @@ use crate::{
     auth::Reader,
     cookie::{CookiePolicy, SetCookie, TokenCaller},
     error::ApiError,
-    request::{Body, Key, Params, Remote, Segment},
+    request::{Body, Key, Params, Remote, Segment, SignInContext},
     wire::{Page, ReadQuery, parse_id},
 };
 
@@ -38,7 +38,7 @@ super::table! {
     responses((status = 200, description = "The account and its session token", body = LoginResponse)),
 ))]
 async fn login(
-    call: RequestContext,
+    SignInContext(call): SignInContext,
     key: Key,
     cookies: CookiePolicy,
     Remote(address): Remote,
@@ -93,11 +93,12 @@ async fn token(
     responses((status = 200, description = "Your sessions", body = Page<Session>)),
 ))]
 async fn sessions(Reader { caller, call }: Reader, _: Params<ReadQuery>) -> Json<Page<Session>> {
-    let items = call.sessions(caller).into_iter().map(|session| Session {
+    let items = call.sessions(caller).into_iter().map(|(session, device)| Session {
         id: session.id.to_string(),
         opened: rfc3339(session.opened_us),
         expires: rfc3339(session.expires_us),
         current: session.id == caller.session,
+        device,
     });
     Json(Page { items: items.collect(), next: None })
 }
@@ -167,6 +168,9 @@ pub(crate) struct Session {
     #[cfg_attr(test, schema(value_type = schema::Time))]
     pub(crate) expires: String,
     pub(crate) current: bool,
+    /// The client that signed in, such as `Firefox on Linux` or `chatctl`; absent if it is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) device: Option<String>,
 }
 
 impl LoginResponse {

@@ -1,4 +1,4 @@
-//! Team settings: registration, the erasure deadline for deleted messages, and retention.
+//! Team settings: the name, registration, the erasure deadline for deleted messages, and retention.
 
 use axum::Json;
 use engine::{
@@ -35,8 +35,8 @@ async fn show(
 
 /// Change the team settings.
 ///
-/// Owners and admins can change who may register. Only owners can change retention and the erasure deadline for
-/// deleted messages.
+/// Owners and admins can change the team's name and who may register. Only owners can change retention and the
+/// erasure deadline for deleted messages.
 #[cfg_attr(test, utoipa::path(
     patch, path = "/v1/admin/settings", tag = "admin", operation_id = "change_settings",
     request_body = ChangeSettings,
@@ -55,6 +55,8 @@ async fn change(
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Settings {
+    /// The team's name, or the cluster's if the team has none.
+    name: String,
     registration: Registration,
     /// The body of a deleted message is erased from disk within this many seconds.
     #[cfg_attr(test, schema(value_type = schema::EraseWithin))]
@@ -72,6 +74,8 @@ pub(crate) struct Settings {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ChangeSettings {
+    #[cfg_attr(test, schema(value_type = Option<schema::TeamName>))]
+    name: Option<String>,
     registration: Option<Registration>,
     #[cfg_attr(test, schema(value_type = Option<schema::EraseWithin>))]
     erase_within: Option<u64>,
@@ -111,17 +115,18 @@ impl From<Registration> for chat::Registration {
 
 impl From<service::Settings> for Settings {
     fn from(settings: service::Settings) -> Self {
-        let service::Settings { registration, erase_within_s, retention_s, notice } = settings;
+        let service::Settings { name, registration, erase_within_s, retention_s, notice } =
+            settings;
         let (registration, erase_within) = (registration.into(), erase_within_s);
-        Self { registration, erase_within, retention: retention_s, notice }
+        Self { name, registration, erase_within, retention: retention_s, notice }
     }
 }
 
 impl From<ChangeSettings> for service::ChangeSettings {
     fn from(params: ChangeSettings) -> Self {
-        let ChangeSettings { registration, erase_within, retention } = params;
+        let ChangeSettings { name, registration, erase_within, retention } = params;
         let (registration, keep) = (registration.map(Into::into), retention.map(|keep| keep.0));
-        Self { registration, erase_within_s: erase_within, keep }
+        Self { name, registration, erase_within_s: erase_within, keep }
     }
 }
 

@@ -17,7 +17,7 @@ use crate::{
     auth::Reader,
     error::ApiError,
     request::{Body, Key, Params, Segment},
-    wire::{Listing, Page, is_false},
+    wire::{Page, is_false},
 };
 
 super::table! {
@@ -27,14 +27,19 @@ super::table! {
 
 /// List users by username, including deleted accounts.
 #[cfg_attr(test, utoipa::path(
-    get, path = "/v1/users", tag = "account", params(Fresh, Listing),
+    get, path = "/v1/users", tag = "account", params(Fresh, UsersQuery),
     responses((status = 200, description = "A page of users", body = Page<UserItem>)),
 ))]
 async fn users(
     Reader { call, .. }: Reader,
-    Params(params): Params<Listing>,
+    Params(params): Params<UsersQuery>,
 ) -> Result<Json<Page<UserItem>>, ApiError> {
-    Ok(Json(call.accounts(params.pattern(), params.after.as_deref(), params.limit)?.into()))
+    let (glob, after) = (params.glob.as_deref().unwrap_or("*"), params.after.as_deref());
+    let page = match &params.q {
+        Some(text) => call.find_accounts(text, glob, after, params.limit)?,
+        None => call.accounts(glob, after, params.limit)?,
+    };
+    Ok(Json(page.into()))
 }
 
 /// Change a user's role, or suspend or unsuspend the user.
@@ -51,6 +56,28 @@ async fn change_user(
     Body(params): Body<ChangeUser>,
 ) -> Result<Json<UserItem>, ApiError> {
     Ok(Json(call.change_user(caller, key.id, &name, params.into()).await?.into()))
+}
+
+/// Query parameters for the user list.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+pub(crate) struct UsersQuery {
+    #[serde(rename = "match")]
+    #[cfg_attr(test, param(value_type = Option<schema::Glob>))]
+    glob: Option<String>,
+    /// Return only users whose username, or a word of whose display name, begins with this text. Case and accents
+    /// are ignored. In scripts without spaces, the text may be anywhere in the display name.
+    #[cfg_attr(test, param(value_type = Option<schema::SearchText>))]
+    q: Option<String>,
+    #[cfg_attr(test, param(value_type = Option<schema::Name>))]
+    after: Option<String>,
+    #[cfg_attr(test, param(value_type = Option<schema::Limit>))]
+    limit: Option<usize>,
+    #[serde(rename = "consistency")]
+    #[cfg_attr(test, param(ignore))]
+    _consistency: Option<String>,
 }
 
 /// A user.

@@ -10,13 +10,14 @@ use super::{
 };
 
 /// Routes that need no token. The WebSocket may receive one later, in a frame.
-const OPEN: [&str; 7] = [
+const OPEN: [&str; 8] = [
     "/healthz",
     "/readyz",
     "/v1/openapi.json",
     "/v1/register",
     "/v1/login",
     "/v1/reset",
+    "/v1/setup",
     "/v1/events",
 ];
 /// Health checks accept any parameters that a prober adds.
@@ -181,7 +182,7 @@ fn body_of(schema: &Value) -> Value {
         "peer" => json!("b.example.org:7410"),
         "client" => json!("https://b.example.org:7411"),
         "disk" => json!(null),
-        "erase_messages" | "private" => json!(false),
+        "erase_messages" | "private" | "thread_only" => json!(false),
         "invite" | "reply_to" | "after_request" => json!(null),
         "topic" => json!(""),
         "registration" => json!("open"),
@@ -316,6 +317,7 @@ async fn invalid_values_return_422_with_a_specific_code() {
         ("post", "/v1/messages", "text", json!("x".repeat(16385)), "text_too_long"),
         ("post", "/v1/messages", "reply_to", json!("1"), "reply_unknown"),
         ("put", "/v1/me/password", "new_password", json!("short"), "password_invalid"),
+        ("patch", "/v1/admin/settings", "name", json!("a\nb"), "team_name_invalid"),
         ("patch", "/v1/admin/settings", "erase_within", json!(4), "erase_within_invalid"),
         ("patch", "/v1/admin/settings", "erase_within", json!(u64::MAX), "erase_within_invalid"),
     ];

@@ -125,6 +125,15 @@ impl Node {
         self.call(Method::POST, path, Some(token), Some(body)).await
     }
 
+    /// Sends `METHOD PATH`, with a body unless that is null, and expects success.
+    pub(super) async fn write(&self, token: &str, request: &str, body: Value) -> Value {
+        let (method, path) = request.split_once(' ').unwrap();
+        let body = Some(body).filter(|body| !body.is_null());
+        let response = self.call(method.parse().unwrap(), path, Some(token), body).await;
+        assert!(response.status.is_success(), "{request}: {}", response.json);
+        response.json
+    }
+
     /// Registers an account and returns its token.
     pub(super) async fn register(&self, name: &str) -> String {
         let body = json!({"name": name, "password": PASSWORD});

@@ -64,6 +64,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/channels/{name}/members", "", Needs::Channel),
     ("/v1/channels/{name}/messages", "", Needs::Channel),
     ("/v1/channels/{name}/messages", "?thread=1", Needs::Channel),
+    ("/v1/channels/{name}/messages", "?collapsed=true", Needs::Channel),
     ("/v1/channels/{name}/pins", "", Needs::Channel),
     ("/v1/cluster", "", Needs::Session),
     ("/v1/cluster/hash", "?index=1", Needs::Session),
@@ -79,11 +80,15 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/me/preferences", "", Needs::Session),
     ("/v1/me/saved", "", Needs::Session),
     ("/v1/me/sessions", "", Needs::Session),
+    ("/v1/mentions", "", Needs::Session),
     ("/v1/messages/{id}", "", Needs::Channel),
     ("/v1/messages/{id}/highlights", "", Needs::Channel),
     ("/v1/search", "?q=secret", Needs::Session),
     ("/v1/search", "?q=secret&format=rich", Needs::Session),
+    ("/v1/setup", "", Needs::Nothing),
+    ("/v1/threads", "", Needs::Session),
     ("/v1/users", "", Needs::Session),
+    ("/v1/users", "?q=secret", Needs::Session),
 ];
 
 /// A way in which Bob loses access. Ann owns the team, and Cat wrote the content.
@@ -202,8 +207,7 @@ impl Team {
         let owner = node.call(Method::POST, "/v1/register", None, Some(owner)).await;
         let ann = owner.json["token"].as_str().unwrap().to_owned();
         let (bob, cat) = (node.register("bob").await, node.register("cat").await);
-        let write =
-            async |token: &str, request: &str, body| write(&node, token, request, body).await;
+        let write = async |token: &str, request: &str, body| node.write(token, request, body).await;
         let id = |json: Value| json["id"].as_str().unwrap().to_owned();
         write(&ann, "PATCH /v1/admin/users/bob", json!({"role": "owner"})).await;
         let channel = json!({"name": CHANNEL, "topic": TOPIC, "private": is_private});
@@ -221,12 +225,14 @@ impl Team {
             thumbnail.bearer_auth(&cat).header("content-type", "image/png").body(THUMBNAIL),
         )
         .await;
-        let message = json!({"to": format!("#{CHANNEL}"), "text": TEXT, "files": [file]});
+        let message =
+            json!({"to": format!("#{CHANNEL}"), "text": format!("{TEXT} @bob"), "files": [file]});
         let message = id(write(&cat, "POST /v1/messages", message).await);
         let direct_message = node.send(&cat, "@bob", DIRECT_TEXT).await;
         for id in [&message, &direct_message] {
             write(&bob, &format!("PUT /v1/messages/{id}/pin"), Value::Null).await;
             write(&bob, &format!("PUT /v1/messages/{id}/saved"), Value::Null).await;
+            write(&bob, &format!("PUT /v1/messages/{id}/follow"), Value::Null).await;
         }
         let index = node.service.applied_index();
         Self { node, ann, bob, cat, message, direct_message, file, avatar, index }
@@ -234,8 +240,7 @@ impl Team {
 
     async fn apply(&self, loss: Loss) {
         let Self { node, ann, bob, cat, message, direct_message, .. } = self;
-        let write =
-            async |token: &str, request: &str, body| write(node, token, request, body).await;
+        let write = async |token: &str, request: &str, body| node.write(token, request, body).await;
         let (channel, bob_as_user) = (format!("/v1/channels/{CHANNEL}"), "/v1/admin/users/bob");
         let deletion = json!({"password": PASSWORD, "erase_messages": true});
         let (token, request, body) = match loss {
@@ -355,15 +360,6 @@ impl Team {
     }
 }
 
-/// Sends `METHOD PATH`, with a body unless that is null, and expects success.
-async fn write(node: &Node, token: &str, request: &str, body: Value) -> Value {
-    let (method, path) = request.split_once(' ').unwrap();
-    let body = Some(body).filter(|body| !body.is_null());
-    let response = node.call(method.parse().unwrap(), path, Some(token), body).await;
-    assert!(response.status.is_success(), "{request}: {}", response.json);
-    response.json
-}
-
 /// Returns a description of each read that is wrong after the loss.
 async fn violations(loss: Loss, document: &Value) -> Vec<String> {
     let team = Team::start(loss != Loss::PublicChannelDeleted).await;
@@ -424,9 +420,9 @@ async fn a_retried_write_does_not_show_a_message_after_a_kick() {
         let request = team.node.request(Method::PUT, &format!("{path}/reactions/%F0%9F%91%8D"));
         TestResponse::of(request.bearer_auth(&team.bob).header("Idempotency-Key", &key))
     };
-    assert_eq!(react().await.json["text"], TEXT);
+    assert_eq!(react().await.json["text"], format!("{TEXT} @bob"));
     team.apply(Loss::Kicked).await;
-    write(&team.node, &team.cat, &format!("PATCH {path}"), json!({"text": "news"})).await;
+    team.node.write(&team.cat, &format!("PATCH {path}"), json!({"text": "news"})).await;
     let retried = react().await;
     assert_eq!((retried.status, &retried.json["text"]), (StatusCode::OK, &Value::Null));
 }
@@ -443,6 +439,6 @@ async fn the_pagination_of_an_earlier_search_does_not_reveal_a_deleted_text() {
     assert_ne!(search("direct").await, nothing);
     assert_eq!(search("later").await, nothing);
     let path = format!("DELETE /v1/messages/{}", team.direct_message);
-    write(&team.node, &team.cat, &path, Value::Null).await;
+    team.node.write(&team.cat, &path, Value::Null).await;
     assert_eq!(search("direct").await, nothing);
 }

@@ -25,6 +25,7 @@ const FIELDS: &[(&str, &str, &str)] = &[
     ("post /v1/admin/invites", "expires_in", "{}"),
     ("post /v1/admin/invites", "channels", "{}"),
     ("patch /v1/admin/settings", "erase_within", "{}"),
+    ("patch /v1/admin/settings", "name", "{}"),
     ("patch /v1/admin/settings", "retention", "{}"),
     ("post /v1/channels", "name", "{}"),
     ("patch /v1/channels/{name}", "retention", "{}"),
@@ -186,6 +187,10 @@ async fn parameters_and_thumbnails_are_accepted_up_to_their_documented_limits() 
     .await;
     check("search query", probe.parameter("get /v1/search", "q"), async |size| {
         probe.request(&format!("get /v1/search?from=ann&q={}", letters(size)))
+    })
+    .await;
+    check("name query", probe.parameter("get /v1/users", "q"), async |size| {
+        probe.request(&format!("get /v1/users?q={}", letters(size)))
     })
     .await;
 

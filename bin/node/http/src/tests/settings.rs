@@ -17,17 +17,21 @@ async fn settings_support_partial_updates_and_require_permission() {
     let set = async |token: &str, body| node.call(Method::PATCH, SETTINGS, Some(token), body).await;
 
     let day = 24 * 3600;
-    let before = json!({"registration": "open", "erase_within": day});
+    let name = "team";
+    let before = json!({"name": name, "registration": "open", "erase_within": day});
     assert_eq!(node.get(SETTINGS, &owner).await.json, before);
     assert_eq!(set(&owner, Some(json!({}))).await.json, before);
     let changed = set(&owner, Some(json!({"erase_within": 5}))).await;
-    assert_eq!(changed.json, json!({"registration": "open", "erase_within": 5}));
-    let both = json!({"registration": "closed", "erase_within": 365 * day});
+    assert_eq!(changed.json, json!({"name": name, "registration": "open", "erase_within": 5}));
+    let both = json!({"name": name, "registration": "closed", "erase_within": 365 * day});
     assert_eq!(set(&owner, Some(both.clone())).await.json, both);
     assert_eq!(node.get(SETTINGS, &owner).await.json, both);
 
     let invited = set(&owner, Some(json!({"registration": "invite"}))).await;
-    assert_eq!(invited.json, json!({"registration": "invite", "erase_within": 365 * day}));
+    assert_eq!(
+        invited.json,
+        json!({"name": name, "registration": "invite", "erase_within": 365 * day})
+    );
     assert_eq!(set(&owner, Some(both.clone())).await.json, both);
 
     let body = json!({"name": "carol", "password": PASSWORD});

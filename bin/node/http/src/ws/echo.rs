@@ -42,7 +42,7 @@ impl SendAck {
         sent: Result<Sent, ApiError>,
         format: Format,
     ) -> Result<Self, CloseReason> {
-        let Sent { message, is_repeated } = match sent {
+        let Sent { message, is_repeated, not_notified } = match sent {
             Ok(sent) => sent,
             Err(api_error) => {
                 let frame = ServerFrame::failed(request.to_string(), &api_error).json()?.into();
@@ -50,9 +50,14 @@ impl SendAck {
             }
         };
         let index = message.id.0;
-        let message = json(&Message::from(message).in_format(format))?;
+        let mut message = json(&Message::from(message).in_format(format))?;
         // The event of a retried send was published by the first attempt.
         let echo = (!is_repeated).then(|| (index, frame(EVENT_PREFIX, index, &message)));
+        if !not_notified.is_empty() {
+            // The message is the frame's last value, so another key can follow it.
+            message.push_str(r#","not_notified":"#);
+            message.push_str(&json(&not_notified)?);
+        }
         Ok(Self { frame: frame(ACK_PREFIX, request, &message), echo })
     }
 }
@@ -108,13 +113,19 @@ mod tests {
             details: Box::default(),
         };
         let message = Message::from(view.clone());
-        let ack =
-            SendAck::of(request, Ok(Sent { message: view, is_repeated: false }), Format::Plain)
-                .unwrap();
-        let sent = ServerFrame::Sent { request_id: request.to_string(), message: message.clone() };
-        let event = ServerFrame::Message { cursor: "7".to_owned(), message };
-        assert_eq!(ack.frame, sent.json().unwrap());
-        assert_eq!(ack.echo, Some((7, event.json().unwrap().into())));
+        for not_notified in [Vec::new(), vec!["cy".to_owned()]] {
+            let sent = Sent {
+                message: view.clone(),
+                is_repeated: false,
+                not_notified: not_notified.clone(),
+            };
+            let ack = SendAck::of(request, Ok(sent), Format::Plain).unwrap();
+            let request_id = request.to_string();
+            let sent = ServerFrame::Sent { request_id, message: message.clone(), not_notified };
+            let event = ServerFrame::Message { cursor: "7".to_owned(), message: message.clone() };
+            assert_eq!(ack.frame, sent.json().unwrap());
+            assert_eq!(ack.echo, Some((7, event.json().unwrap().into())));
+        }
     }
 
     #[test]

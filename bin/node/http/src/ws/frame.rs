@@ -1,6 +1,6 @@
 //! The JSON frames of the WebSocket protocol.
 
-use chat::Change;
+use chat::{Change, ThreadStatus};
 use engine::service::{ClientEvent, ClusterView};
 use serde::{Deserialize, Serialize};
 #[cfg(test)]
@@ -68,6 +68,9 @@ pub(crate) struct SendFrame {
     #[serde(default)]
     #[cfg_attr(test, schema(value_type = super::super::schema::Attachments))]
     files: Vec<Id>,
+    /// Show this reply only in its thread. It notifies only the people that it mentions by name. Requires `reply_to`.
+    #[serde(default)]
+    thread_only: bool,
 }
 
 /// A send frame, split into its idempotency key and its message.
@@ -78,8 +81,11 @@ pub(crate) struct Send {
 
 impl SendFrame {
     pub(crate) fn split(self) -> Send {
-        let Self { request_id, to, text, reply_to, after_request, files } = self;
-        Send { request_id, message: SendMessage { to, text, reply_to, after_request, files } }
+        let Self { request_id, to, text, reply_to, after_request, files, thread_only } = self;
+        Send {
+            request_id,
+            message: SendMessage { to, text, reply_to, after_request, files, thread_only },
+        }
     }
 }
 
@@ -113,7 +119,38 @@ pub(super) enum ServerFrame {
         unread: u64,
         /// The number of unread messages that mention you.
         mentions: u64,
+        /// Like `unread`, without thread-only replies.
+        unread_collapsed: u64,
+        /// Like `mentions`, without thread-only replies.
+        mentions_collapsed: u64,
     },
+    /// You marked all conversations and followed threads as read, for example on another device.
+    #[serde(rename = "read_all")]
+    ReadAll { cursor: String },
+    /// You followed, unfollowed or read a thread, for example on another device. A new reply causes only a `message`
+    /// frame.
+    Thread {
+        cursor: String,
+        conversation: String,
+        /// The id of the root.
+        #[cfg_attr(test, schema(value_type = DecimalId))]
+        id: String,
+        /// The `seq` of the root.
+        #[cfg_attr(test, schema(value_type = Seq))]
+        seq: u64,
+        following: bool,
+        /// The number of replies by others after the read marker.
+        unread: u64,
+        /// The number of unread replies that are thread-only and mention you by name.
+        mentions: u64,
+        #[cfg_attr(test, schema(value_type = Seq))]
+        read_upto: u64,
+        /// The `seq` of the last reply, or of the root if there is none.
+        #[cfg_attr(test, schema(value_type = Seq))]
+        last_seq: u64,
+    },
+    /// The team was renamed. An empty name means that it was removed.
+    Team { cursor: String, name: String },
     /// A user joined or left a channel.
     Member { cursor: String, conversation: String, user: String, change: &'static str },
     /// A channel was created or updated.
@@ -186,7 +223,13 @@ pub(super) enum ServerFrame {
     /// A send was committed.
     // `echo.rs` writes this frame by hand, and a test there checks it against this definition.
     #[cfg(test)]
-    Sent { request_id: String, message: Message },
+    Sent {
+        request_id: String,
+        message: Message,
+        /// The people mentioned by name who are not members of the conversation or are suspended; absent if empty.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        not_notified: Vec<String>,
+    },
     /// A send failed or its outcome is unknown. If `retry` is true, resend it with the same request id.
     Failed { request_id: String, error: ErrorObject, retry: bool },
     /// The socket is about to be closed.
@@ -205,9 +248,25 @@ impl ServerFrame {
             ClientEvent::AccountDeleted { user, erased } => {
                 Self::Account { cursor, user, deleted: true, erased }
             }
-            ClientEvent::Read { conversation, upto, unread, mentions } => {
-                Self::Read { cursor, conversation, upto, unread, mentions }
-            }
+            ClientEvent::Read {
+                conversation,
+                upto,
+                unread,
+                mentions,
+                unread_collapsed,
+                mentions_collapsed,
+            } => Self::Read {
+                cursor,
+                conversation,
+                upto,
+                unread,
+                mentions,
+                unread_collapsed,
+                mentions_collapsed,
+            },
+            ClientEvent::ReadAll => Self::ReadAll { cursor },
+            ClientEvent::Thread(status) => Self::thread(cursor, status),
+            ClientEvent::TeamRenamed(name) => Self::Team { cursor, name },
             ClientEvent::Member { conversation, user, change } => {
                 let change = match change {
                     Change::Joined => "joined",
@@ -236,6 +295,31 @@ impl ServerFrame {
                 Self::Emoji { cursor, name, file: file.map(|file| file.to_string()), by }
             }
             ClientEvent::AccountChanged(person) => Self::Person { cursor, person: person.into() },
+        }
+    }
+
+    fn thread(cursor: String, status: ThreadStatus) -> Self {
+        let ThreadStatus {
+            id,
+            conversation,
+            seq,
+            following,
+            unread,
+            mentions,
+            read_upto,
+            last_seq,
+        } = status;
+        let id = id.to_string();
+        Self::Thread {
+            cursor,
+            conversation,
+            id,
+            seq,
+            following,
+            unread,
+            mentions,
+            read_upto,
+            last_seq,
         }
     }
 

@@ -71,6 +71,7 @@ pub(in crate::sim) const fn done(body: &Body) -> Option<&'static str> {
         Body::Act { .. }
         | Body::Register(_)
         | Body::Login(_)
+        | Body::DeviceSignIn(_)
         | Body::Reset(_)
         | Body::Tick(_)
         | Body::FileTick(_) => None,

@@ -1,0 +1,283 @@
+//! Events as one client sees them.
+
+use chat::{
+    AccountId, AccountView, Action, Body, Change, ChannelView, ConversationId, Event, FileId,
+    ImageAction, MessageAction, MessageId, MessageView, State, TeamAction, ThreadStatus,
+};
+
+use crate::{fold::BufferedEvent, service::display_emoji};
+
+/// An event as one client sees it.
+#[derive(Clone, Debug)]
+pub enum ClientEvent {
+    /// A message was sent.
+    Message(MessageView),
+    /// A message was edited.
+    Edited(MessageView),
+    /// A message was deleted, for everyone or only for the reader.
+    Deleted(MessageView),
+    /// An account was deleted.
+    AccountDeleted {
+        /// Its name.
+        user: String,
+        /// Whether its messages were deleted too.
+        erased: bool,
+    },
+    /// The user's read marker moved, forward or back, possibly on another device.
+    Read {
+        /// `#channel` or `@user`.
+        conversation: String,
+        /// The last message read.
+        upto: u64,
+        /// The number of unread messages.
+        unread: u64,
+        /// The number of unread messages that mention the user.
+        mentions: u64,
+        /// Like `unread`, without thread-only replies.
+        unread_collapsed: u64,
+        /// Like `mentions`, without thread-only replies.
+        mentions_collapsed: u64,
+    },
+    /// The user marked all conversations and followed threads as read.
+    ReadAll,
+    /// The user followed, unfollowed or read a thread.
+    Thread(ThreadStatus),
+    /// The team has this new name, which is empty if it was removed.
+    TeamRenamed(String),
+    /// A user joined or left a channel.
+    Member {
+        /// `#channel`.
+        conversation: String,
+        /// The account's name.
+        user: String,
+        /// Whether the user joined or left.
+        change: Change,
+    },
+    /// A channel was created or changed.
+    Channel(ChannelView),
+    /// A channel was deleted with its messages and files.
+    ChannelDeleted {
+        /// `#channel`. A new channel may take the name.
+        conversation: String,
+        /// The channel's id, which is never reused.
+        id: ConversationId,
+    },
+    /// An account was created or changed.
+    AccountChanged(AccountView),
+    /// Messages were deleted by retention.
+    Expired {
+        /// `#channel` or `@user`.
+        conversation: String,
+        /// The `seq` of the last deleted message.
+        upto: u64,
+    },
+    /// One of the user's preferences changed.
+    Preference {
+        /// The preference's key.
+        key: String,
+        /// The new value, or empty if it was removed.
+        value: String,
+    },
+    /// A message was pinned or unpinned.
+    Pins {
+        /// `#channel` or `@user`.
+        conversation: String,
+        /// The messages that are now pinned.
+        pins: Vec<MessageId>,
+    },
+    /// The user saved or unsaved a message.
+    Saved {
+        /// The message.
+        id: MessageId,
+        /// Whether it is now saved.
+        saved: bool,
+    },
+    /// A reaction was added or removed.
+    Reaction {
+        /// `#channel` or `@user`.
+        conversation: String,
+        /// The message.
+        id: MessageId,
+        /// Its sequence number in the conversation.
+        seq: u64,
+        /// The name of the account that reacted.
+        user: String,
+        /// The emoji.
+        emoji: String,
+        /// Whether the reaction was added.
+        added: bool,
+    },
+    /// A custom emoji was added or removed.
+    Emoji {
+        /// Its name.
+        name: String,
+        /// Its image, or `None` if it was removed.
+        file: Option<FileId>,
+        /// The user who added or removed it.
+        by: String,
+    },
+}
+
+/// Builds the event for `reader`. `message` returns the message that it is about.
+pub(super) fn client_event(
+    state: &State,
+    reader: AccountId,
+    event: Event,
+    buffered: &BufferedEvent,
+    message: impl FnOnce() -> Option<MessageView>,
+) -> Option<ClientEvent> {
+    match event {
+        Event::Message { .. } => message().map(ClientEvent::Message),
+        Event::Edited { .. } => message().map(ClientEvent::Edited),
+        Event::Deleted { .. } => message().map(ClientEvent::Deleted),
+        Event::AccountDeleted { account, erased, .. } => {
+            Some(ClientEvent::AccountDeleted { user: state.name(account)?, erased })
+        }
+        Event::Read { conversation, upto, .. } => {
+            let chat::InboxItem {
+                conversation,
+                unread,
+                mentions,
+                unread_collapsed,
+                mentions_collapsed,
+                ..
+            } = state.inbox_item(reader, conversation)?;
+            Some(ClientEvent::Read {
+                conversation,
+                upto,
+                unread,
+                mentions,
+                unread_collapsed,
+                mentions_collapsed,
+            })
+        }
+        Event::ReadAll { .. } => Some(ClientEvent::ReadAll),
+        Event::Thread { conversation, seq, .. } => {
+            state.thread_status(reader, conversation, seq).map(ClientEvent::Thread)
+        }
+        Event::TeamRenamed { .. } => {
+            Some(ClientEvent::TeamRenamed(state.team_name().unwrap_or_default().to_owned()))
+        }
+        // It is delivered as membership events.
+        Event::InviteAccepted { .. } => None,
+        Event::Member { conversation, account, change, .. } => Some(ClientEvent::Member {
+            conversation: state
+                .label(reader, conversation)
+                .or_else(|| channel_label_from_command(buffered))?,
+            user: state.name(account)?,
+            change,
+        }),
+        Event::ChannelDeleted { conversation: id, .. } => Some(ClientEvent::ChannelDeleted {
+            conversation: channel_label_from_command(buffered)?,
+            id,
+        }),
+        Event::Channel { conversation, .. } => {
+            let label = state.label(reader, conversation)?;
+            state.channel(reader, label.strip_prefix('#')?).ok().map(ClientEvent::Channel)
+        }
+        Event::AccountChanged { account, .. } => {
+            state.account(account).map(ClientEvent::AccountChanged)
+        }
+        Event::Expired { conversation, upto, .. } => {
+            Some(ClientEvent::Expired { conversation: state.label(reader, conversation)?, upto })
+        }
+        Event::Pins { conversation, .. } => Some(ClientEvent::Pins {
+            conversation: state.label(reader, conversation)?,
+            pins: state.pinned(conversation),
+        }),
+        Event::Reaction { conversation, seq, account, .. } => {
+            reaction(state, reader, buffered, conversation, seq, account)
+        }
+        Event::Emoji { .. } => emoji(state, buffered),
+        Event::Preference { .. } | Event::Saved { .. } => private_event(buffered),
+    }
+}
+
+/// The `#channel` that the event's command leaves or deletes. The state no longer has the name of a deleted channel.
+fn channel_label_from_command(buffered: &BufferedEvent) -> Option<String> {
+    let command = buffered.command();
+    let (
+        _,
+        Action::Leave { channel }
+        | Action::Team(
+            TeamAction::RemoveMember { channel, .. } | TeamAction::DeleteChannel { channel },
+        ),
+    ) = command.body().action()?
+    else {
+        return None;
+    };
+    Some(format!("#{channel}"))
+}
+
+/// The membership events that a channel's deletion or an accepted invite implies.
+pub(super) fn member_events(
+    state: &State,
+    reader: AccountId,
+    buffered: &BufferedEvent,
+) -> Vec<ClientEvent> {
+    let Event::InviteAccepted { index, account } = buffered.event else {
+        return member_left_event(state, reader, buffered).into_iter().collect();
+    };
+    let visible = state.invite_joins(account, index).filter(|event| state.sees(reader, event));
+    visible.filter_map(|event| client_event(state, reader, event, buffered, || None)).collect()
+}
+
+/// The "member left" event that precedes a channel's deletion for each of its members, so that clients which ignore
+/// the deletion event still drop the channel from their list.
+fn member_left_event(
+    state: &State,
+    reader: AccountId,
+    buffered: &BufferedEvent,
+) -> Option<ClientEvent> {
+    state.was_member_at_deletion(reader, buffered.index).then_some(())?;
+    let (conversation, user) = (channel_label_from_command(buffered)?, state.name(reader)?);
+    Some(ClientEvent::Member { conversation, user, change: Change::Left })
+}
+
+/// Builds a preference or saved-message event, which is private to its user.
+fn private_event(buffered: &BufferedEvent) -> Option<ClientEvent> {
+    let command = buffered.command();
+    let (_, action) = command.body().action()?;
+    if let Action::Team(TeamAction::SetPreference { key, value }) = action {
+        return Some(ClientEvent::Preference { key: key.clone(), value: value.clone() });
+    }
+    let Action::Message(MessageAction::Save { message, saved }) = action else { return None };
+    Some(ClientEvent::Saved { id: *message, saved: *saved })
+}
+
+fn emoji(state: &State, buffered: &BufferedEvent) -> Option<ClientEvent> {
+    let command = buffered.command();
+    let Body::Act { account, action: Action::Image(image_action), .. } = command.body() else {
+        return None;
+    };
+    let (name, file) = match image_action {
+        ImageAction::SetEmoji { name, file } => (name, Some(*file)),
+        ImageAction::RemoveEmoji { name } => (name, None),
+        ImageAction::SetAvatar { .. } => return None,
+    };
+    Some(ClientEvent::Emoji { name: name.clone(), file, by: state.name(*account)? })
+}
+
+fn reaction(
+    state: &State,
+    reader: AccountId,
+    buffered: &BufferedEvent,
+    conversation: ConversationId,
+    seq: u64,
+    account: AccountId,
+) -> Option<ClientEvent> {
+    let command = buffered.command();
+    let Body::Act { action: Action::Message(MessageAction::React { emoji, added, .. }), .. } =
+        command.body()
+    else {
+        return None;
+    };
+    Some(ClientEvent::Reaction {
+        conversation: state.label(reader, conversation)?,
+        id: state.message_at(reader, conversation, seq)?.id,
+        seq,
+        user: state.name(account)?,
+        emoji: display_emoji(emoji).to_owned(),
+        added: *added,
+    })
+}

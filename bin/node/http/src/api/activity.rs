@@ -1,0 +1,39 @@
+//! The activity feed: the messages that mention you.
+
+use axum::Json;
+use chat::MessageId;
+use engine::service::activity::Mention;
+
+use super::messages::Message;
+#[cfg(test)]
+use crate::request::Fresh;
+use crate::{
+    auth::Reader,
+    error::ApiError,
+    request::Params,
+    wire::{InboxQuery, Page},
+};
+
+super::table! {
+    get "/v1/mentions" => mentions,
+}
+
+/// List the messages that mention you, newest first.
+///
+/// Includes mentions by name, `@all`, and replies that notify you as a thread participant, in the conversations that
+/// you are in now. Your own, deleted and hidden messages are omitted.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/mentions", tag = "message", params(Fresh, InboxQuery),
+    responses((status = 200, description = "A page of messages", body = Page<Message>)),
+))]
+async fn mentions(
+    Reader { caller, call }: Reader,
+    Params(params): Params<InboxQuery>,
+) -> Result<Json<Page<Message>>, ApiError> {
+    let (items, next) = call.mentions(caller, params.after.map(MessageId), params.limit).await?;
+    let json = |Mention { message, unread }| {
+        Message::from(message).in_format(params.format).with_unread(unread)
+    };
+    let items = items.into_iter().map(json).collect();
+    Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
+}

@@ -1,0 +1,77 @@
+//! Setting up and joining a team: its public status, and invites for existing accounts.
+
+use axum::Json;
+use engine::service::{Caller, RequestContext};
+use serde::{Deserialize, Serialize};
+
+use super::settings::Registration;
+#[cfg(test)]
+use crate::schema;
+use crate::{
+    error::ApiError,
+    request::{Body, Key, Params},
+    wire::EmptyQuery,
+};
+
+super::table! {
+    get "/v1/setup" => setup,
+    post "/v1/me/invites" => accept_invite,
+}
+
+/// Get whether the team has an owner, and who may register. Needs no token.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/setup", tag = "account", security(()),
+    responses((status = 200, description = "The setup status", body = Setup)),
+))]
+async fn setup(call: RequestContext, _: Params<EmptyQuery>) -> Result<Json<Setup>, ApiError> {
+    let setup = call.setup().await?;
+    Ok(Json(Setup { has_owner: setup.has_owner, registration: setup.registration.into() }))
+}
+
+/// Use an invite or the owner token with your existing account.
+///
+/// An invite adds you to its channels, and counts as used only if you joined one. The unused owner token makes you an
+/// owner.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/me/invites", tag = "account", request_body = AcceptInvite,
+    responses((status = 200, description = "Your role and the invite's channels", body = AcceptedInvite)),
+))]
+async fn accept_invite(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Body(params): Body<AcceptInvite>,
+) -> Result<Json<AcceptedInvite>, ApiError> {
+    let accepted = call.accept_invite(caller, key.id, &params.token).await?;
+    Ok(Json(AcceptedInvite { role: accepted.role.as_str(), channels: accepted.channels }))
+}
+
+/// The team's setup status.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct Setup {
+    /// False until the owner token is used.
+    has_owner: bool,
+    registration: Registration,
+}
+
+/// The request body of `POST /v1/me/invites`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct AcceptInvite {
+    /// The token of an invite or the owner token, or the whole link.
+    #[cfg_attr(test, schema(value_type = schema::Token))]
+    token: String,
+}
+
+/// The result of using an invite with an existing account.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct AcceptedInvite {
+    #[cfg_attr(test, schema(value_type = schema::Role))]
+    role: &'static str,
+    /// The invite's channels that you are now in.
+    #[cfg_attr(test, schema(value_type = Vec<schema::Label>))]
+    channels: Vec<String>,
+}

@@ -1,0 +1,185 @@
+//! Followed threads and their read markers.
+
+use axum::{Json, http::StatusCode};
+use chat::{MessageId, ThreadStatus};
+use engine::service::{
+    Caller, RequestContext,
+    threads::{self, ListThreads},
+};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    messages::{Message, message_id},
+    read_markers::MarkRead,
+};
+#[cfg(test)]
+use crate::request::Fresh;
+#[cfg(test)]
+use crate::schema;
+use crate::{
+    auth::Reader,
+    error::ApiError,
+    request::{Body, Key, Params, Segment},
+    wire::{Format, Page},
+};
+
+super::table! {
+    get "/v1/threads" => list,
+    post "/v1/threads/{id}/read" => mark_thread,
+    put "/v1/messages/{id}/follow" => follow,
+    delete "/v1/messages/{id}/follow" => unfollow,
+}
+
+/// List the threads that you follow, most recently active first.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/threads", tag = "message", operation_id = "threads", params(Fresh, ThreadsQuery),
+    responses((status = 200, description = "A page of threads", body = Page<Thread>)),
+))]
+async fn list(
+    Reader { caller, call }: Reader,
+    Params(params): Params<ThreadsQuery>,
+) -> Result<Json<Page<Thread>>, ApiError> {
+    let options = ListThreads {
+        after: params.after.map(MessageId),
+        limit: params.limit,
+        unread_only: params.unread,
+        with_messages: params.messages.unwrap_or(true),
+    };
+    let (items, next) = call.threads(caller, options).await?;
+    let items = items.into_iter().map(|thread| Thread::of(thread, params.format)).collect();
+    Ok(Json(Page { items, next: next.map(|id| id.to_string()) }))
+}
+
+/// Mark a followed thread as read up to a reply. The read marker never moves back.
+///
+/// Does nothing if you do not follow the thread.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/threads/{id}/read", tag = "message",
+    params(("id" = schema::DecimalId, Path, description = "The id of any message of the thread")),
+    request_body = MarkRead,
+    responses((status = 204, description = "The read marker was updated")),
+))]
+async fn mark_thread(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(id): Segment,
+    Body(params): Body<MarkRead>,
+) -> Result<StatusCode, ApiError> {
+    call.mark_thread_read(caller, key.id, message_id(&id)?, params.upto).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Follow the thread that a message is in or would start. Its existing replies count as read.
+///
+/// Succeeds if you already follow it.
+#[cfg_attr(test, utoipa::path(
+    put, path = "/v1/messages/{id}/follow", tag = "message",
+    params(("id" = schema::DecimalId, Path)),
+    responses((status = 204, description = "You follow the thread")),
+))]
+async fn follow(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(id): Segment,
+) -> Result<StatusCode, ApiError> {
+    call.follow_thread(caller, key.id, message_id(&id)?, true).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Unfollow the thread that a message is in. Succeeds if you do not follow it.
+#[cfg_attr(test, utoipa::path(
+    delete, path = "/v1/messages/{id}/follow", tag = "message",
+    params(("id" = schema::DecimalId, Path)),
+    responses((status = 204, description = "You do not follow the thread")),
+))]
+async fn unfollow(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(id): Segment,
+) -> Result<StatusCode, ApiError> {
+    call.follow_thread(caller, key.id, message_id(&id)?, false).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Query parameters for the list of followed threads.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+pub(crate) struct ThreadsQuery {
+    #[cfg_attr(test, param(value_type = Option<schema::DecimalId>))]
+    after: Option<u64>,
+    #[cfg_attr(test, param(value_type = Option<schema::Limit>))]
+    limit: Option<usize>,
+    /// Return only threads with unread replies.
+    #[serde(default)]
+    unread: bool,
+    /// With `false`, `root` and `last` are omitted.
+    messages: Option<bool>,
+    /// With `rich`, each message also has its parsed Markdown.
+    #[serde(default)]
+    #[cfg_attr(test, param(inline))]
+    format: Format,
+    #[serde(rename = "consistency")]
+    #[cfg_attr(test, param(ignore))]
+    _consistency: Option<String>,
+}
+
+/// A thread that you follow.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct Thread {
+    /// The id of the root.
+    #[cfg_attr(test, schema(value_type = schema::DecimalId))]
+    id: String,
+    #[cfg_attr(test, schema(value_type = schema::Label))]
+    conversation: String,
+    /// The `seq` of the root.
+    #[cfg_attr(test, schema(value_type = schema::Seq))]
+    seq: u64,
+    /// The number of replies by others after the read marker.
+    unread: u64,
+    /// The number of unread replies that are thread-only and mention you by name.
+    mentions: u64,
+    #[cfg_attr(test, schema(value_type = schema::Seq))]
+    read_upto: u64,
+    /// The `seq` of the last reply, or of the root if there is none.
+    #[cfg_attr(test, schema(value_type = schema::Seq))]
+    last_seq: u64,
+    /// Absent with `messages=false`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Message, required = false))]
+    root: Option<Message>,
+    /// The last reply, or null if there is none. Absent with `messages=false`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<Message>))]
+    last: Option<LastReply>,
+}
+
+/// A reply, or null.
+#[derive(Serialize)]
+struct LastReply(Option<Message>);
+
+impl Thread {
+    fn of(threads::Thread { status, messages }: threads::Thread, format: Format) -> Self {
+        let ThreadStatus { id, conversation, seq, unread, mentions, read_upto, last_seq, .. } =
+            status;
+        let json = |view| Message::from(view).in_format(format);
+        let (root, last) =
+            messages.map(|(root, last)| (json(root), LastReply(last.map(json)))).unzip();
+        Self {
+            id: id.to_string(),
+            conversation,
+            seq,
+            unread,
+            mentions,
+            read_upto,
+            last_seq,
+            root,
+            last,
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! The activity feed: the messages that mention an account, across its conversations.
+
+use alloc::{collections::BTreeMap, vec::Vec};
+use core::iter;
+
+use crate::{
+    id::{AccountId, ConversationId, MessageId},
+    limits,
+    messages::history::MessageMeta,
+    rejection::Rejection,
+    state::State,
+};
+
+/// A message that mentions the reader.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Mention {
+    /// The message.
+    pub message: MessageMeta,
+    /// Whether it is after the read marker: its thread's for a thread-only reply in a followed thread, and
+    /// otherwise its conversation's.
+    pub unread: bool,
+}
+
+impl State {
+    /// The readable messages by others that mention `account` and were sent before the message `before`, newest
+    /// first, and the cursor of the next page. Takes one lookup per conversation and one per message returned.
+    ///
+    /// # Errors
+    /// [`Rejection::LimitInvalid`].
+    pub fn mentions_of(
+        &self,
+        account: AccountId,
+        before: Option<MessageId>,
+        limit: usize,
+    ) -> Result<(Vec<Mention>, Option<MessageId>), Rejection> {
+        let limit = limits::page(limit)?;
+        let ids = self.accounts.get(account).into_iter().flat_map(|it| it.conversations.keys());
+        // The newest remaining mention of every conversation that has one, by id.
+        let mut newest = BTreeMap::new();
+        for &id in ids {
+            let posts = &self.conversation_known(id).posts;
+            let end = before.and_then(|before| posts.first_after(before.0.saturating_sub(1)));
+            let message = self.mention_before(account, id, end.map_or(u64::MAX, |post| post.seq));
+            newest.extend(message.map(|message| (message.id, message)));
+        }
+        let mut items = Vec::new();
+        while items.len() < limit {
+            let Some((_, message)) = newest.pop_last() else { break };
+            let older = self.mention_before(account, message.conversation, message.seq);
+            newest.extend(older.map(|older| (older.id, older)));
+            items.push(Mention { message, unread: self.is_unread(account, &message) });
+        }
+        let next = items.last().filter(|_| !newest.is_empty()).map(|item| item.message.id);
+        Ok((items, next))
+    }
+
+    fn mention_before(
+        &self,
+        account: AccountId,
+        id: ConversationId,
+        seq: u64,
+    ) -> Option<MessageMeta> {
+        let ordinal = self.account_known(account).ordinal;
+        let mentions = &self.conversation_known(id).annotations.mentions;
+        let previous = |seq: &u64| mentions.last_before(ordinal, *seq);
+        iter::successors(previous(&seq), previous)
+            .filter_map(|seq| self.message_at(account, id, seq))
+            .find(|message| message.body.is_some() && message.author != account)
+    }
+
+    fn is_unread(&self, account: AccountId, message: &MessageMeta) -> bool {
+        let MessageMeta { conversation: id, seq, .. } = *message;
+        let conversation = self.conversation_known(id);
+        let threads = &conversation.annotations.threads;
+        let root = threads.root_of(seq).filter(|_| threads.thread_only.contains(seq));
+        let follow = root.and_then(|root| self.account_known(account).follows.get(&(id, root)));
+        let member = conversation.members.get(&account).map(|member| member.read_upto);
+        follow.map(|follow| follow.read_upto).or(member).is_some_and(|read_upto| seq > read_upto)
+    }
+}

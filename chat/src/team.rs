@@ -1,0 +1,76 @@
+//! The team's name, and whether the team has been set up.
+
+use alloc::string::String;
+
+use crate::{
+    apply::{Entry, ExecResult},
+    audit::AuditAction,
+    checkpoint::section::{Section, all, item},
+    id::AccountId,
+    limits,
+    outcome::{CommandResponse, Event},
+    permissions::Permission,
+    persistent_map::Map,
+    state::State,
+};
+
+/// Maximum size of the team's name, in UTF-8.
+pub const TEAM_NAME_BYTES_MAX: usize = 64;
+
+/// The team's current and former names.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct TeamNames {
+    /// Empty if the team has no name.
+    current: String,
+    /// The name that each renaming in the audit log set, by entry index. It is dropped with that entry.
+    pub(crate) audited: Map<u64, String>,
+}
+
+impl State {
+    pub(crate) fn set_team_name(&mut self, entry: Entry, by: AccountId, name: &str) -> ExecResult {
+        self.check_permission(by, Permission::RenameTeam)?;
+        limits::team_name(name)?;
+        if self.team_names.current == name {
+            return Ok((CommandResponse::SettingChanged, None));
+        }
+        self.team_names.current = name.into();
+        self.team_names.audited.insert(entry.index, name.into());
+        self.audit(entry, by, AuditAction::TeamRenamed);
+        Ok((CommandResponse::SettingChanged, Some(Event::TeamRenamed { index: entry.index })))
+    }
+
+    /// The team's name, if set.
+    #[must_use]
+    pub fn team_name(&self) -> Option<&str> {
+        Some(self.team_names.current.as_str()).filter(|name| !name.is_empty())
+    }
+
+    /// Whether the team has an owner.
+    #[must_use]
+    pub const fn has_owner(&self) -> bool {
+        self.accounts.has_owner()
+    }
+}
+
+/// Has at most one item.
+pub(crate) const TEAM_NAME: Section = Section {
+    tag: 36,
+    items: |state| all(state.team_name().into_iter()),
+    load: |state, bytes| {
+        let name = item::<&str>(bytes)?;
+        limits::team_name(name).ok()?;
+        state.team_names.current = name.into();
+        Some(())
+    },
+};
+
+pub(crate) const AUDITED_TEAM_NAMES: Section = Section {
+    tag: 37,
+    items: |state| all(state.team_names.audited.iter()),
+    load: |state, bytes| {
+        let (index, name) = item::<(u64, &str)>(bytes)?;
+        limits::team_name(name).ok()?;
+        (state.audit.get(&index)?.action == AuditAction::TeamRenamed).then_some(())?;
+        state.team_names.audited.push(index, name.into()).ok()
+    },
+};
