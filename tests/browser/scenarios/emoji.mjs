@@ -3,13 +3,15 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 
-import { OUTPUT } from "../emoji/generate.mjs";
+import { OUTPUT, generate } from "../emoji/generate.mjs";
 import { violations } from "./access.mjs";
 
 const ROWS = Object.values(JSON.parse(readFileSync(OUTPUT, "utf8")).groups).flat();
 const SHORTCODES_PER_MESSAGE = 150;
 
 export async function play(stage) {
+  // This is no unit test, because those run without npm packages.
+  assert.ok(readFileSync(OUTPUT, "utf8") === generate(), "the emoji data is outdated: run `node tests/browser/emoji/generate.mjs`");
   const { password, ownerToken } = stage.director;
   const api = await stage.account("ann").register(ownerToken);
   for (const name of ["talk", "data"]) await api.must("POST", "/v1/channels", { name });

@@ -6,7 +6,7 @@ import { beforeEach, test } from "node:test";
 
 import { EMOJI, emojiLike, emojiOf, searchEmoji, setEmojiData, setSkinTone } from "../../../bin/node/assets/emoji.js";
 import { speak } from "../../../bin/node/assets/words.js";
-import { OUTPUT, generate } from "../emoji/generate.mjs";
+import { OUTPUT } from "../emoji/generate.mjs";
 
 const committed = readFileSync(OUTPUT, "utf8");
 const signs = (text) => searchEmoji(text).map(({ sign }) => sign);
@@ -16,10 +16,6 @@ beforeEach(() => {
   setEmojiData(JSON.parse(committed), () => true);
   setSkinTone(0);
   speak("en");
-});
-
-test("the committed data is what the script generates", () => {
-  assert.ok(committed === generate(), "run `node tests/browser/emoji/generate.mjs`");
 });
 
 test("the set is complete, and spelled as nodes return it", () => {
