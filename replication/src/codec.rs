@@ -38,6 +38,9 @@ pub const BODY_BYTES_MAX: usize = PAYLOAD_BYTES_MAX - STAMP_BYTES;
 /// The maximum size of a driver report.
 pub const REPORT_BYTES_MAX: usize = 4 * 1024;
 
+/// The maximum size of a presence packet.
+pub const PRESENCE_BYTES_MAX: usize = 768 * 1024;
+
 /// The maximum size of the genesis.
 pub const GENESIS_BYTES_MAX: usize = 32 * 1024;
 
@@ -50,6 +53,10 @@ pub const FORMAT: u8 = 1;
 /// The protocol version from which nodes compare their lineages.
 #[cfg(feature = "quic")]
 pub(crate) const LINEAGE_VERSION: u16 = 4;
+
+/// The protocol version from which nodes exchange presence packets.
+#[cfg(feature = "quic")]
+pub(crate) const PRESENCE_VERSION: u16 = 5;
 
 const MAGIC: u8 = 0x48;
 const LENGTH_BYTES: usize = 4;
@@ -75,6 +82,8 @@ pub enum Packet {
     TransferRequest(TransferRequest),
     /// The response to [`Packet::TransferRequest`].
     TransferResponse(TransferResponse),
+    /// Presence and typing of the sender's users, opaque to this crate.
+    Presence(Bytes),
 }
 
 #[cfg(feature = "quic")]
@@ -93,6 +102,7 @@ impl Packet {
                 | Message::Append { epoch: Some(_), .. }
                 | Message::RepairRequest { epoch: Some(_), .. },
             ) => LINEAGE_VERSION,
+            Self::Presence(_) => PRESENCE_VERSION,
             Self::Hello(_)
             | Self::Core(_)
             | Self::Report(_)
@@ -219,6 +229,7 @@ fn check_bounds(packet: &Packet) -> Result<usize, TooLarge> {
     };
     match packet {
         Packet::Report(bytes) => within("report bytes", bytes.len(), REPORT_BYTES_MAX),
+        Packet::Presence(bytes) => within("presence bytes", bytes.len(), PRESENCE_BYTES_MAX),
         Packet::Genesis(bytes) => within("genesis bytes", bytes.len(), GENESIS_BYTES_MAX),
         Packet::Core(Message::Forward { body, .. }) => {
             within("body bytes", body.len(), BODY_BYTES_MAX)

@@ -1,9 +1,9 @@
 //! The transport between nodes: QUIC with mutual TLS. No other module uses quinn or rustls.
 //!
 //! There is one connection per pair of nodes, and one unidirectional stream per lane and direction. A message
-//! arrives once and in lane order, or a [`LinkEvent`] reports that its connection was lost; nothing is resent. The
-//! certificate and hello of a connection authenticate the sender. Every queue and frame has a size limit, and no
-//! remote input can make this module panic.
+//! arrives once and in lane order, or a [`LinkEvent`] reports that its connection was lost; nothing is resent. Only
+//! presence packets may be dropped silently. The certificate and hello of a connection authenticate the sender. Every
+//! queue and frame has a size limit, and no remote input can make this module panic.
 
 use core::fmt;
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
@@ -41,6 +41,13 @@ pub enum Event {
         /// The authenticated sender.
         from: VoterId,
         /// The report, at most [`REPORT_BYTES_MAX`](crate::codec::REPORT_BYTES_MAX) long.
+        bytes: Bytes,
+    },
+    /// Presence and typing of the peer's users.
+    Presence {
+        /// The authenticated sender.
+        from: VoterId,
+        /// The packet, at most [`PRESENCE_BYTES_MAX`](crate::codec::PRESENCE_BYTES_MAX) long.
         bytes: Bytes,
     },
     /// A joining node, usually a guest, requests the genesis.
@@ -187,6 +194,14 @@ impl Transport {
     /// lane is full.
     pub fn send(&self, to: VoterId, lane: Lane, packet: Packet) {
         self.node.send(to, lane, &packet);
+    }
+
+    /// Sends a presence packet on a lane of its own, which has the lowest priority. Drops it if there is no
+    /// connection, the peer is too old to know it, or the lane is full. A full lane does not close the connection.
+    pub fn send_presence(&self, to: VoterId, bytes: Bytes) {
+        if let Some(link) = self.node.link(to.node).filter(|link| link.voter == to) {
+            link.send_presence(bytes);
+        }
     }
 
     /// Replaces the certificates for new connections. Existing connections are kept.

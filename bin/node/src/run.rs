@@ -36,6 +36,7 @@ use engine::{
         fence_command::Fencer,
         fencing::Fencing,
         fetch::{Fetched, Fetches},
+        presence::PresenceRelay,
         wal_queue::WalQueue,
         watermarks::WatermarkStore,
     },
@@ -218,6 +219,7 @@ struct Core {
 struct PeerLinks {
     transport: Arc<Transport>,
     peer_events: mpsc::Receiver<quic::Event>,
+    presence: PresenceRelay,
 }
 
 impl Node {
@@ -233,7 +235,8 @@ impl Node {
         let transport = Arc::new(Transport::start(options)?);
         let reload = Reload::new(config, &transport, listener.certificate());
         let log = boot.me.store.0;
-        let links = PeerLinks { transport: Arc::clone(&transport), peer_events: events };
+        let (presence, presence_peers) = PresenceRelay::new();
+        let links = PeerLinks { transport: Arc::clone(&transport), peer_events: events, presence };
         let core = Core::start(config, boot, links, clock, metrics)?;
         let index = core.service.start_index(config.node.data_dir.clone(), log);
         let index =
@@ -246,6 +249,7 @@ impl Node {
             gateways.spawn(gateway.serve(core.service.clone(), close_out.clone()));
         }
         gateways.spawn(core.service.clone().delete_expired(close_out.clone()));
+        gateways.spawn(core.service.clone().exchange_presence(presence_peers, close_out).map(Ok));
         log_started(config);
         let drain = Duration::from_millis(config.timing.drain_ms);
         Ok(Self { drain, reload, transport, core, index, close, gateways })
@@ -278,7 +282,7 @@ impl Core {
     fn start(
         config: &Config,
         boot: Boot,
-        PeerLinks { transport, peer_events }: PeerLinks,
+        PeerLinks { transport, peer_events, presence }: PeerLinks,
         clock: Arc<Clock>,
         metrics: Metrics,
     ) -> Result<Self, NodeError> {
@@ -309,6 +313,7 @@ impl Core {
             seeds: join::others(config).collect(),
             genesis: boot.genesis,
             peer_events,
+            presence,
             requests: requests_in,
             watermarks: WatermarkStore::new(boot.peer_watermarks.0, boot.peer_watermarks.1),
             fencing: Fencing::new(config, fencer.clone()),

@@ -55,6 +55,7 @@ pub(super) enum Packet<'a> {
     Genesis(Blob<'a>),
     TransferRequest(TransferRequestV1),
     TransferResponse(TransferResponseV1<'a>),
+    Presence(Blob<'a>),
 }
 
 #[derive(Deserialize, Serialize)]
@@ -250,6 +251,7 @@ impl<'a> From<&'a super::Packet> for Packet<'a> {
             super::Packet::Hello(hello) => Self::Hello(hello.into()),
             super::Packet::Core(message) => Self::Core(message.into()),
             super::Packet::Report(bytes) => Self::Report(Blob(bytes)),
+            super::Packet::Presence(bytes) => Self::Presence(Blob(bytes)),
             super::Packet::GenesisRequest => Self::GenesisRequest,
             super::Packet::Genesis(bytes) => Self::Genesis(Blob(bytes)),
             super::Packet::TransferRequest(request) => Self::TransferRequest((*request).into()),
@@ -265,6 +267,7 @@ impl Packet<'_> {
             Self::Hello(hello) => super::Packet::Hello(hello.into()),
             Self::Core(message) => super::Packet::Core(message.decode_with(body)?),
             Self::Report(bytes) => super::Packet::Report(body.slice_ref(bytes.0)),
+            Self::Presence(bytes) => super::Packet::Presence(body.slice_ref(bytes.0)),
             Self::GenesisRequest => super::Packet::GenesisRequest,
             Self::Genesis(bytes) => super::Packet::Genesis(body.slice_ref(bytes.0)),
             Self::TransferRequest(request) => super::Packet::TransferRequest(request.into()),

@@ -45,13 +45,13 @@ const DATAGRAM_BYTES_MAX: u16 = 8_952;
 /// window is full.
 const FIRST_WINDOW_BYTES: u64 = 3 * DATAGRAM_BYTES_MAX as u64;
 /// The flow control window of a connection. It covers all lanes at once, so that none starves another.
-const CONNECTION_WINDOW_BYTES: u32 = 4 * LANE_WINDOW_BYTES;
+const CONNECTION_WINDOW_BYTES: u32 = 5 * LANE_WINDOW_BYTES;
 /// The number of packets for which a peer may delay its ACK, and for how long. Its response usually carries the
 /// ACK. Higher values would stall a sender with a small window.
 const UNACKNOWLEDGED_MAX: u32 = 2;
 const UNACKNOWLEDGED_MAX_MS: u64 = 5;
-/// One for each lane.
-const STREAMS_MAX: u32 = 3;
+/// One for each lane, including the presence lane.
+const STREAMS_MAX: u32 = 4;
 /// The maximum number of unauthenticated connections. Further ones are refused.
 const HALF_OPEN_MAX: usize = 64;
 /// Above this many unauthenticated connections, new ones must validate their address (Retry).

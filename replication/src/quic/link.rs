@@ -1,12 +1,13 @@
 //! One connection to a peer: authentication, hello, lanes and close.
 //!
-//! Each side's first stream is its control lane, the second its log lane, and the third its bulk lane. The first
-//! frame on the control lane is the hello. The link comes up, and further frames are read, only after the peer's
-//! hello is validated.
+//! Each side's first stream is its control lane, followed by its log and bulk lanes and, if both sides know it, its
+//! presence lane. The first frame on the control lane is the hello. The link comes up, and further frames are read,
+//! only after the peer's hello is validated.
 
 use core::{convert::Infallible, fmt};
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use election::{NodeId, VoterId};
 use quinn::{Connection, ConnectionError, Incoming, SendStream, VarInt};
 use rustls_pki_types::CertificateDer;
@@ -15,7 +16,7 @@ use tokio::{
     task::JoinSet,
     time::{Instant, timeout},
 };
-use tracing::{info, warn};
+use tracing::{debug, info, warn};
 
 use super::{
     Event, endpoint,
@@ -33,7 +34,12 @@ use crate::{
 /// The oldest protocol version spoken.
 pub(super) const VERSION_MIN: u16 = 1;
 /// The newest protocol version spoken.
-pub(super) const VERSION_MAX: u16 = codec::LINEAGE_VERSION;
+pub(super) const VERSION_MAX: u16 = codec::PRESENCE_VERSION;
+
+/// The send queue limit of the presence lane: one packet of the largest size, and the small ones that follow it.
+const PRESENCE_QUEUE_BYTES: usize = codec::PRESENCE_BYTES_MAX + 256 * 1024;
+/// The stream priority of the presence lane, which is below that of every other lane.
+const PRESENCE_PRIORITY: i32 = -1;
 
 /// The timeout of the handshake.
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(1_000);
@@ -64,6 +70,7 @@ pub(super) struct Link {
     /// The newest protocol version that both sides speak.
     version: u16,
     lanes: [Queue; 3],
+    presence: Queue,
 }
 
 impl fmt::Debug for Link {
@@ -88,6 +95,21 @@ impl Link {
         if self.queue(lane).push(frame) == Err(Full) && self.connection.close_reason().is_none() {
             warn!(peer = %self.voter, ?lane, "the lane is full: closing the connection");
             self.close(CloseCode::LaneFull, "a lane is full");
+        }
+    }
+
+    /// Queues a presence packet, or drops it if its lane is full.
+    pub(super) fn send_presence(&self, bytes: Bytes) {
+        let packet = Packet::Presence(bytes);
+        if packet.version() > self.version {
+            return;
+        }
+        match codec::encode(&packet).map(|frame| self.presence.push(frame)) {
+            Ok(Ok(())) => {}
+            Ok(Err(Full)) => debug!(peer = %self.voter, "the presence lane is full"),
+            Err(error) => {
+                tracing::error!(peer = %self.voter, %error, "dropped a packet: this is a bug");
+            }
         }
     }
 
@@ -265,6 +287,7 @@ async fn exchange_hellos(
             Queue::new(node.queues.log_bytes),
             Queue::new(node.queues.bulk_bytes),
         ],
+        presence: Queue::new(PRESENCE_QUEUE_BYTES),
     };
     Ok(HelloExchange { peer, link: Arc::new(link), slot, sender, reader })
 }
@@ -306,9 +329,13 @@ async fn run(
     writers.spawn(write(Arc::clone(link), Lane::Control, Some(sender)));
     writers.spawn(write(Arc::clone(link), Lane::Log, None));
     writers.spawn(write(Arc::clone(link), Lane::Bulk, None));
+    // An older peer allows only three streams, which the other lanes need.
+    if link.version >= codec::PRESENCE_VERSION {
+        writers.spawn(write_presence(Arc::clone(link)));
+    }
     // Incoming packets are handled the same on every lane.
     let mut readers = JoinSet::new();
-    for reader in [Some(reader), None, None] {
+    for reader in [Some(reader), None, None, None] {
         readers.spawn(read(Arc::clone(node), Arc::clone(peer), Arc::clone(link), reader));
     }
     let reason = link.connection.closed().await;
@@ -342,6 +369,14 @@ async fn write(link: Arc<Link>, lane: Lane, stream: Option<SendStream>) {
     link.fail(&error);
 }
 
+async fn write_presence(link: Arc<Link>) {
+    let error = match open_with_priority(&link.connection, PRESENCE_PRIORITY).await {
+        Ok(stream) => link.presence.write_to(stream).await,
+        Err(error) => error,
+    };
+    link.fail(&error);
+}
+
 /// Reads a stream and delivers its packets. Without a `reader`, accepts the peer's next stream.
 async fn read(node: Arc<Node>, peer: Arc<Peer>, link: Arc<Link>, reader: Option<Reader>) {
     let from = link.voter;
@@ -354,6 +389,7 @@ async fn read(node: Arc<Node>, peer: Arc<Peer>, link: Arc<Link>, reader: Option<
             let event = match reader.next().await? {
                 Packet::Core(message) => Event::Message { from, message },
                 Packet::Report(bytes) => Event::Report { from, bytes },
+                Packet::Presence(bytes) => Event::Presence { from, bytes },
                 Packet::GenesisRequest => Event::GenesisRequest { from },
                 Packet::Genesis(bytes) => Event::Genesis { from, bytes },
                 Packet::TransferRequest(request) => Event::TransferRequest { from, request },
@@ -369,12 +405,19 @@ async fn read(node: Arc<Node>, peer: Arc<Peer>, link: Arc<Link>, reader: Option<
 }
 
 async fn open(connection: &Connection, lane: Lane) -> Result<SendStream, LinkError> {
-    let stream = connection.open_uni().await?;
     let priority = match lane {
         Lane::Control => 2,
         Lane::Log => 1,
         Lane::Bulk => 0,
     };
+    open_with_priority(connection, priority).await
+}
+
+async fn open_with_priority(
+    connection: &Connection,
+    priority: i32,
+) -> Result<SendStream, LinkError> {
+    let stream = connection.open_uni().await?;
     // Fails only for a stream that has ended, and this one has just been opened.
     stream.set_priority(priority).map_err(quinn::WriteError::from)?;
     Ok(stream)

@@ -386,6 +386,7 @@ const fn is_service_request(event: &Event) -> bool {
     matches!(
         event,
         Event::Report { .. }
+            | Event::Presence { .. }
             | Event::TransferRequest { .. }
             | Event::Message {
                 message: Message::Forward { .. }

@@ -24,6 +24,7 @@ pub mod fence_command;
 pub mod fencing;
 pub mod fetch;
 mod fork;
+pub mod presence;
 mod request;
 mod stats;
 pub mod wal_queue;
@@ -50,6 +51,7 @@ use self::{
     commit_rate::Load,
     fencing::Fencing,
     fetch::{Fetch, Fetched, Fetches},
+    presence::PresenceRelay,
     wal_queue::WalQueue,
     watermarks::{WatermarkStore, log_rollback, on_fatal},
 };
@@ -97,7 +99,7 @@ pub struct Parts {
     pub fetches: Fetches,
     /// The results of those reads.
     pub fetched: mpsc::Receiver<Fetched>,
-    /// How much of the log is fsynced.
+    /// The log's fsync progress.
     pub durability: watch::Receiver<Durability>,
     /// The free disk space level.
     pub space: watch::Receiver<DiskSpace>,
@@ -109,6 +111,8 @@ pub struct Parts {
     pub genesis: Bytes,
     /// Messages and connection changes from the transport.
     pub peer_events: mpsc::Receiver<quic::Event>,
+    /// Carries presence packets between the service layer and the peers.
+    pub presence: PresenceRelay,
     /// Requests from the service layer.
     pub requests: mpsc::Receiver<Request>,
     /// The chat state and the requests that wait for it.
@@ -251,12 +255,14 @@ impl Driver {
                     self.record_forks();
                     self.request_ready_index();
                     self.report();
+                    self.update_presence_peers();
                     let clock_ahead_s = self.parts.clock.median_ahead_s();
                     self.parts.watermarks.record_time(self.parts.clock.trusted_us());
                     self.parts.watermarks.record_own(self.parts.replica.watermark(), clock_ahead_s);
                     self.load.sample(self.view.commit);
                     self.commit_notifier.sample(self.load.is_steady());
                 }
+                Some(packet) = self.parts.presence.next_outgoing() => self.broadcast_presence(&packet),
             }
             if self.load.is_high() {
                 // Yield to other tasks to batch more inputs: an iteration costs about the same for one input or
@@ -358,11 +364,14 @@ impl Driver {
                 self.commit_notifier.on_message(from, &message);
                 self.push_input(Input::Message { from, message });
             }
-            quic::Event::Report { from, .. } | quic::Event::TransferResponse { from, .. }
+            quic::Event::Report { from, .. }
+            | quic::Event::Presence { from, .. }
+            | quic::Event::TransferResponse { from, .. }
                 if !self.trusts(from) => {}
             // A node that has lost its checkpoints skips the history comparison and verifies what it receives.
             quic::Event::TransferRequest { from, .. } if self.is_forked(from) => {}
             quic::Event::Report { from, bytes } => self.on_report(from, &bytes),
+            quic::Event::Presence { bytes, .. } => self.parts.presence.on_packet(bytes),
             quic::Event::OldProtocol { from } => self.push_input(Input::OldProtocol(from)),
             quic::Event::DuplicateProcess { by } => {
                 self.halted = Some(Halt::DuplicateProcess { by });

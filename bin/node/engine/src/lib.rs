@@ -10,6 +10,7 @@ pub mod history;
 pub mod markdown;
 pub mod metrics;
 pub mod peers;
+pub mod presence;
 pub mod search;
 pub mod service;
 

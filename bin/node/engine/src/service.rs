@@ -38,6 +38,7 @@ mod password_resets;
 mod pins;
 mod point_in_time;
 mod preferences;
+pub mod presence;
 mod profiles;
 mod quotas;
 pub mod rate_limit;
@@ -97,6 +98,7 @@ use crate::{
     history::{History, Store},
     metrics::{InUse, Metrics},
     peers::{CoreStatus, Reports},
+    presence::Hub,
     search::TextIndex,
 };
 pub use crate::{
@@ -177,6 +179,7 @@ struct Shared {
     upload_pacer: upload_pacing::UploadPacer,
     searches: search::Searches,
     index: TextIndex,
+    presence: Hub,
     /// Allows one point-in-time read at a time.
     point_in_time_lock: shares::FairLock,
     /// Allows one message to be highlighted at a time.
@@ -206,6 +209,7 @@ impl Service {
             upload_pacer: upload_pacing::UploadPacer::default(),
             searches: search::Searches::new(),
             index: TextIndex::default(),
+            presence: Hub::default(),
             point_in_time_lock: shares::FairLock::default(),
             highlight_lock: shares::FairLock::default(),
             renewal_permit: Arc::new(Semaphore::new(1)),

@@ -18,6 +18,7 @@ pub(crate) mod frame;
 mod frame_cache;
 mod handshake;
 mod poll_on_wake;
+mod presence;
 mod proxy;
 mod socket;
 mod timers;
@@ -35,11 +36,11 @@ use engine::{
     config::size,
     genesis::token_hash,
     service::{
-        BufferedEvent, Caller, Delivery, Draft, Lagged, RequestContext, Subscription,
-        rate_limit::KeyPermit,
+        BufferedEvent, Caller, ClientEvent, Delivery, Draft, Lagged, RequestContext, Subscription,
+        presence::PresenceSession, rate_limit::KeyPermit,
     },
 };
-use frame::{Hello, Send, SendRequestId, ServerFrame};
+use frame::{Hello, Send, SendFrame, SendRequestId, ServerFrame};
 pub(crate) use frame_cache::FrameCache;
 use futures_util::{FutureExt as _, Stream, StreamExt as _, stream::FuturesUnordered};
 use handshake::{Handshake, WebSocket};
@@ -71,7 +72,7 @@ struct Subscriber {
 /// The frame schemas for the OpenAPI document.
 #[cfg(test)]
 #[derive(OpenApi)]
-#[openapi(components(schemas(Hello, ClientFrame, ServerFrame)))]
+#[openapi(components(schemas(Hello, ClientFrame, ServerFrame, presence::PresenceFrame)))]
 pub(crate) struct Frames;
 
 /// Open a WebSocket for live events and pipelined sends.
@@ -79,7 +80,7 @@ pub(crate) struct Frames;
 /// All frames are JSON text. The client's first frame is a `Hello`, unless it sends its token in the
 /// `Authorization` header. Every later frame is a `ClientFrame`; many may be in flight. The node sends
 /// `ServerFrame`s: `ready` first, and `error` before it closes the socket. To reconnect without gaps or duplicates,
-/// set `after` to the last cursor received.
+/// set `after` to the last cursor received. A client that sends `watch` or `viewing` also gets `PresenceFrame`s.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/events", tag = "message", security(("token" = []), ()),
     params(wire::EventsQuery),
@@ -165,11 +166,12 @@ async fn begin<'a>(
     let Subscriber { caller, after, cluster, slot } = subscriber;
     let call = api.call();
     let subscription = call.subscribe(caller, after).await.map_err(ApiError::from)?;
+    let presence = call.open_presence(caller);
     socket.feed(&ServerFrame::Ready { cursor: subscription.cursor().to_string() }).await?;
     socket.flush().await?;
     let echoes = PendingEchoes::default();
     Ok((
-        Connection { api, call, caller, subscription, format, echoes, _slot: slot },
+        Connection { api, call, caller, subscription, presence, format, echoes, _slot: slot },
         api.cluster_status.watch(cluster),
     ))
 }
@@ -197,6 +199,7 @@ struct Connection<'a> {
     call: RequestContext,
     caller: Caller,
     subscription: Subscription,
+    presence: PresenceSession,
     format: Format,
     echoes: PendingEchoes,
     /// Counts the socket against the account's WebSocket limit.
@@ -214,8 +217,11 @@ impl Connection<'_> {
         let heartbeat = cluster_status.heartbeat();
         socket.send_heartbeat(heartbeat.clone()).await?;
         Box::pin(self.catch_up(socket)).await?;
+        // The replay may have skipped a change of the preference.
+        self.presence.reload_preference();
+        let (wakeup, shutdown) = (self.presence.wakeup(), self.api.shutdown.clone());
         let mut timer_events =
-            timer_events(cluster_status, self.api.sockets.ping_interval, self.api.shutdown.clone());
+            timer_events(cluster_status, wakeup, self.api.sockets.ping_interval, shutdown);
         let mut sends = FuturesUnordered::new();
         let mut last_received = Instant::now();
         let mut is_shutting_down = *self.api.shutdown.borrow();
@@ -241,13 +247,14 @@ impl Connection<'_> {
                 message = socket.receive(), if has_capacity && !is_shutting_down => {
                     last_received = Instant::now();
                     let Some(text) = text_of(self.api, message)? else { continue };
-                    match self.begin_send(text.as_bytes()) {
-                        Ok(send) => sends.push(send),
+                    match self.on_frame(text.as_bytes()) {
+                        Ok(send) => sends.extend(send),
                         Err(api_error) => socket.feed_text(failed(text.as_bytes(), api_error)?).await?,
                     }
                 }
                 Some(event) = timer_events.next() => match event {
                     TimerEvent::ClusterStatus(status) => socket.feed_text(status).await?,
+                    TimerEvent::Presence => Box::pin(presence::write(&mut self.presence, socket)).await?,
                     TimerEvent::Ping if last_received.elapsed() > self.api.sockets.idle_timeout => {
                         return Err(CloseReason::Disconnected);
                     }
@@ -320,6 +327,9 @@ impl Connection<'_> {
                 Delivery::Hidden => None,
                 Delivery::Cached(text) => Some(text),
                 Delivery::ClientEvent { event: what, is_for_all } => {
+                    if matches!(what, ClientEvent::Preference { .. }) {
+                        self.presence.reload_preference();
+                    }
                     let text = ServerFrame::of(index, what, self.format).json()?.into();
                     if is_for_all {
                         frame_cache.insert(index, self.format, &text);
@@ -338,13 +348,30 @@ impl Connection<'_> {
         Ok(())
     }
 
+    /// Handles a client frame, and returns the send that it started, if any.
+    fn on_frame(
+        &mut self,
+        text: &[u8],
+    ) -> Result<Option<impl Future<Output = Result<SendAck, CloseReason>> + use<>>, ApiError> {
+        match parse(text)? {
+            ClientFrame::Send(params) => return self.begin_send(params, text.len()).map(Some),
+            ClientFrame::Watch { users } => self.presence.watch(users)?,
+            ClientFrame::Viewing { conversation } => self.presence.view(conversation.as_deref()),
+            ClientFrame::Typing { conversation, thread } => {
+                self.presence.typing(&conversation, thread)
+            }
+            ClientFrame::Idle { idle } => self.presence.set_idle(idle),
+        }
+        Ok(None)
+    }
+
     /// Starts a send. It is queued before this returns, so log order matches frame order.
     fn begin_send(
         &self,
-        text: &[u8],
+        params: SendFrame,
+        frame_bytes: usize,
     ) -> Result<impl Future<Output = Result<SendAck, CloseReason>> + use<>, ApiError> {
-        let ClientFrame::Send(params) = parse(text)?;
-        let bytes = text.len().max(limits::REQUEST_BYTES_MIN);
+        let bytes = frame_bytes.max(limits::REQUEST_BYTES_MIN);
         let account_permit = self.api.service.charge_account(self.caller.account, bytes)?;
         let permit = self.api.service.reserve(bytes)?;
         self.api.service.count(self.caller)?;

@@ -137,6 +137,7 @@ async fn request_genesis(
                         },
                         Event::Message { .. }
                         | Event::Report { .. }
+                        | Event::Presence { .. }
                         | Event::GenesisRequest { .. }
                         | Event::TransferRequest { .. }
                         | Event::OldProtocol { .. }

@@ -138,6 +138,7 @@ impl PeerClient {
                 Event::TransferResponse { .. }
                 | Event::Message { .. }
                 | Event::Report { .. }
+                | Event::Presence { .. }
                 | Event::GenesisRequest { .. }
                 | Event::Genesis { .. }
                 | Event::TransferRequest { .. }

@@ -159,6 +159,7 @@ impl Node {
                 Event::Link { .. }
                 | Event::Message { .. }
                 | Event::Report { .. }
+                | Event::Presence { .. }
                 | Event::GenesisRequest { .. }
                 | Event::Genesis { .. }
                 | Event::TransferRequest { .. }

@@ -21,7 +21,7 @@ use wal::{Entry, EntryKind, Log, Op};
 use crate::{
     clock::Clock,
     config::Limits,
-    driver::Request,
+    driver::{Request, presence::PresenceRelay},
     fold::{ApplyContext, ApplyLock, Fold, SubmitFailure},
     genesis::token_hash,
     history::{History, Start},
@@ -45,6 +45,8 @@ pub struct FakeCore {
     fold: Arc<Fold>,
     reports: Arc<Reports>,
     fold_thread: Option<thread::JoinHandle<()>>,
+    /// Stops the presence task when it is dropped.
+    _presence: watch::Sender<bool>,
     _dir: TempDir,
 }
 
@@ -102,19 +104,25 @@ pub fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
         genesis,
         limits: *limits,
     });
-    (
-        service,
-        FakeCore {
-            requests,
-            paused,
-            leaderless,
-            status,
-            fold,
-            reports,
-            fold_thread: Some(fold_thread),
-            _dir: dir,
-        },
-    )
+    let core = FakeCore {
+        requests,
+        paused,
+        leaderless,
+        status,
+        fold,
+        reports,
+        fold_thread: Some(fold_thread),
+        _presence: start_presence(&service),
+        _dir: dir,
+    };
+    (service, core)
+}
+
+/// Starts the presence task of a node without peers.
+fn start_presence(service: &Service) -> watch::Sender<bool> {
+    let ((_, peers), (stop, stopped)) = (PresenceRelay::new(), watch::channel(false));
+    tokio::spawn(service.clone().exchange_presence(peers, stopped));
+    stop
 }
 
 impl FakeCore {

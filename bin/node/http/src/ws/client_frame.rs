@@ -5,6 +5,8 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 use super::frame::SendFrame;
+#[cfg(test)]
+use crate::schema::{Seq, Target};
 
 /// A client frame after `Hello`.
 #[derive(Deserialize)]
@@ -12,12 +14,33 @@ use super::frame::SendFrame;
 #[serde(tag = "type", rename_all = "lowercase", deny_unknown_fields)]
 pub(crate) enum ClientFrame {
     Send(SendFrame),
+    /// Replaces the set of users whose presence this socket receives. Unknown names are ignored.
+    Watch {
+        #[cfg_attr(test, schema(max_items = 500))]
+        users: Vec<String>,
+    },
+    /// Sets the conversation whose `typing` frames this socket receives, or none.
+    Viewing {
+        #[cfg_attr(test, schema(value_type = Option<Target>))]
+        conversation: Option<String>,
+    },
+    /// Reports that you are typing. Further reports within 3 seconds are dropped.
+    Typing {
+        #[cfg_attr(test, schema(value_type = Target))]
+        conversation: String,
+        /// The `seq` of the thread's root.
+        #[cfg_attr(test, schema(value_type = Option<Seq>))]
+        thread: Option<u64>,
+    },
+    /// Reports whether you are idle. You are `away` while all your sockets are idle.
+    Idle {
+        idle: bool,
+    },
 }
 
 impl ClientFrame {
     /// Returns the message that the frame sends, if any.
     pub(crate) fn into_send(self) -> Option<SendFrame> {
-        let Self::Send(send) = self;
-        Some(send)
+        if let Self::Send(send) = self { Some(send) } else { None }
     }
 }

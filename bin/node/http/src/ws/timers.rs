@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use engine::presence::Wakeup;
 use futures_util::{
     StreamExt as _,
     stream::{BoxStream, once, select, unfold},
@@ -19,6 +20,8 @@ use super::{cluster_status::StatusSubscription, poll_on_wake::PollOnWake};
 pub(super) enum TimerEvent {
     /// Send this cluster status frame.
     ClusterStatus(Utf8Bytes),
+    /// Send the pending presence and typing frames.
+    Presence,
     /// Ping the client, and check its idle timeout and session.
     Ping,
     /// Close gracefully because the node is shutting down.
@@ -28,6 +31,7 @@ pub(super) enum TimerEvent {
 /// Returns the endless stream of a socket's timer events.
 pub(super) fn timer_events(
     cluster_status: StatusSubscription,
+    presence: Wakeup,
     ping_interval: Duration,
     mut stop: watch::Receiver<bool>,
 ) -> PollOnWake<BoxStream<'static, TimerEvent>> {
@@ -40,10 +44,14 @@ pub(super) fn timer_events(
         };
         Some((event, (cluster_status, ticks)))
     });
+    let presence = unfold(presence, async |presence| {
+        presence.wait().await;
+        Some((TimerEvent::Presence, presence))
+    });
     let shutdown = once(async move {
         // A dropped sender also means shutdown.
         drop(stop.wait_for(|stop| *stop).await);
         TimerEvent::Shutdown
     });
-    PollOnWake::new(select(recurring, shutdown).boxed())
+    PollOnWake::new(select(select(recurring, presence), shutdown).boxed())
 }
