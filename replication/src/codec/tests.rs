@@ -14,8 +14,8 @@ use wal::{CheckpointId, Entry, EntryKind};
 
 use super::{
     APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, BODY_BYTES_MAX, ENTRY_OVERHEAD_BYTES, FORMAT,
-    FRAME_BYTES_MAX, GENESIS_BYTES_MAX, Hello, MAGIC, PAYLOAD_BYTES_MAX, Packet, REPORT_BYTES_MAX,
-    TooLarge, decode, encode, split,
+    FRAME_BYTES_MAX, GENESIS_BYTES_MAX, Hello, MAGIC, PAYLOAD_BYTES_MAX, PRESENCE_BYTES_MAX,
+    Packet, REPORT_BYTES_MAX, TooLarge, decode, encode, split,
 };
 use crate::{
     ADDRESS_BYTES_MAX, CONFIG_BYTES_MAX, Change, DecodeError, Fitness, Member, Message,
@@ -211,6 +211,7 @@ fn golden() -> Vec<(Packet, &'static str)> {
             "0001ac02000000000000000000000000000000ab040102030405060708090a0b0c0d0e0f108101",
         ),
         (Packet::Report(Bytes::from_static(b"ok")), "02026f6b"),
+        (Packet::Presence(Bytes::from_static(b"ok")), "07026f6b"),
         (Packet::GenesisRequest, "03"),
         (Packet::Genesis(Bytes::from_static(b"ok")), "04026f6b"),
         (
@@ -326,6 +327,10 @@ fn size_limits_apply_to_encoding_and_decoding() {
         (forward(BODY_BYTES_MAX), forward(BODY_BYTES_MAX + 1)),
         (Packet::Report(blob(REPORT_BYTES_MAX)), Packet::Report(blob(REPORT_BYTES_MAX + 1))),
         (Packet::Genesis(blob(GENESIS_BYTES_MAX)), Packet::Genesis(blob(GENESIS_BYTES_MAX + 1))),
+        (
+            Packet::Presence(blob(PRESENCE_BYTES_MAX)),
+            Packet::Presence(blob(PRESENCE_BYTES_MAX + 1)),
+        ),
         (chunk(APPEND_BYTES_MAX), chunk(APPEND_BYTES_MAX + 1)),
         (history(PAYLOAD_BYTES_MAX), history(PAYLOAD_BYTES_MAX + 1)),
         (recovery_request(CONFIG_BYTES_MAX), recovery_request(CONFIG_BYTES_MAX + 1)),

@@ -6,6 +6,7 @@ mod guests;
 mod hostile_clients;
 mod links;
 mod network_faults;
+mod presence;
 mod rejected_peers;
 mod simulated_network;
 mod startup_errors;

@@ -41,6 +41,7 @@ async fn guest_exchanges_messages_but_gets_no_service() {
     // All packets use one lane, so they arrive in order.
     let send = |packet| nine.transport.send(me, Lane::Control, packet);
     send(Packet::Report(Bytes::from_static(b"dropped")));
+    send(Packet::Presence(Bytes::from_static(b"dropped")));
     send(Packet::Core(Message::Forward { id: 1, body: Bytes::from_static(b"dropped") }));
     send(Packet::Core(Message::Read { id: 1 }));
     send(Packet::GenesisRequest);

@@ -264,6 +264,7 @@ async fn peer_cannot_open_more_streams_than_lanes() {
     assert_eq!(one.link(3).await, LinkEvent::Up(voter(3)));
     let _log = three.connection.open_uni().await.unwrap();
     let _bulk = three.connection.open_uni().await.unwrap();
+    let _presence = three.connection.open_uni().await.unwrap();
     let mut further = Box::pin(three.connection.open_uni());
     let mut both_ways = Box::pin(three.connection.open_bi());
     let ready = |context: &mut std::task::Context<'_>| {
