@@ -4,19 +4,24 @@
 import { Api, ApiError, pause } from './api.js';
 import { ChannelNames } from './channel_names.js';
 import { dropIfReplaced, onChannelDeleted } from './deletion.js';
+import { onChannel, onMember, onPerson } from './directory.js';
 import { Drafts } from './drafts.js';
+import { Entry } from './entry.js';
 import { Fault } from './fault.js';
 import { Files } from './files.js';
+import { Followed } from './followed.js';
 import { Highlights } from './highlights.js';
 import { Histories, address } from './histories.js';
 import { Kept } from './kept.js';
+import { hasFollowLevel } from './levels.js';
 import { Listing } from './listing.js';
 import { Marks } from './marks.js';
 import { Nodes } from './nodes.js';
 import { Pulse } from './pulse.js';
+import { notesAfter } from './not_notified.js';
 import { Notices } from './notices.js';
 import { People } from './people.js';
-import { RICH_LEVEL } from './rich.js';
+import { Presence } from './presence.js';
 import { path, routeOf, ticketOf } from './route.js';
 import { Live } from './socket.js';
 import { Store } from './store.js';
@@ -47,6 +52,11 @@ export class App {
     this.kept = new Kept(this);
     this.channelNames = new ChannelNames(this);
     this.highlights = new Highlights(this);
+    this.followed = new Followed(this);
+    this.presence = new Presence(this);
+    /** @type {import('./not_notified.js').Missed[]} */
+    this.not_notified = [];
+    this.entry = new Entry(this);
     this.notices = new Notices(this);
     this.files = new Files(this);
     this.live = new Live(this.nodes, {
@@ -148,11 +158,15 @@ export class App {
   }
 
   async signIn(name, password) {
+    const { ticket } = this;
     await this.begin('/v1/login', { name, password });
+    if (ticket !== null) await this.entry.redeem(ticket);
   }
 
-  async signUp(name, password, invite) {
+  async signUp(name, password, invite, display_name = '') {
+    const is_setup = this.ticket?.kind === 'setup';
     await this.begin('/v1/register', invite ? { name, password, invite } : { name, password });
+    await this.entry.registered(display_name, is_setup);
   }
 
   /** By the link for who has forgotten the old one. */
@@ -177,9 +191,10 @@ export class App {
     this.follow();
   }
 
-  /** A link is for who is not signed in. */
+  /** A link is for who is not signed in, except the owner link. */
   refuseTicket() {
-    if (this.ticket !== null) this.toast(t('ticket.already', { name: this.store.me?.name }));
+    if (this.ticket?.kind === 'setup') this.entry.redeem(this.ticket);
+    else if (this.ticket !== null) this.toast(t('ticket.already', { name: this.store.me?.name }));
     this.useTicket();
   }
 
@@ -196,8 +211,10 @@ export class App {
     this.kept = new Kept(this);
     this.channelNames = new ChannelNames(this);
     this.highlights = new Highlights(this);
-    this.files.clear();
-    this.drafts.open(me.name);
+    this.followed = new Followed(this);
+    this.presence = new Presence(this);
+    this.not_notified = [];
+    this.entry.entering(me.name);
     this.refuseTicket();
     this.listing.drop();
     this.live.start();
@@ -211,13 +228,17 @@ export class App {
     this.notice = '';
     this.follow();
     this.pulse.ask();
-    const { people } = this;
-    this.api.get('/v1/me').then((profile) => (people.learn(profile), this.tell()), () => {});
+    this.learnMe();
+  }
+
+  learnMe() {
+    const { people, team } = this;
+    this.api.get('/v1/me').then((me) => (people.learn(me), (team.given_name = me.team ?? team.given_name), this.tell()), () => {});
   }
 
   async signOut() {
     await this.part('', async () => {
-      await this.marks.hurry();
+      await Promise.all([this.marks.hurry(), this.followed.marks.hurry()]);
       await this.api.post('/v1/logout');
     });
   }
@@ -260,15 +281,16 @@ export class App {
     this.live.stop();
     this.pulse.stop();
     this.api.forget();
+    this.entry.left(this.parting !== null);
+    this.followed.stop();
     this.store = new Store();
     this.drop();
     this.toasts = [];
     this.is_connected = false;
     this.was_connected = false;
-    for (const held of [this.channels, this.closed, this.gone, this.drafts]) held.clear();
+    for (const held of [this.channels, this.closed, this.gone]) held.clear();
     this.screen = 'sign';
     this.notice = notice;
-    if (this.route.view !== 'list') location.hash = '#/';
     this.tell();
   }
 
@@ -302,6 +324,7 @@ export class App {
       // Another cluster stands here now, or one from a backup.
       this.store = this.store.afresh();
       this.drop();
+      this.followed.reload();
     } else {
       try {
         await this.api.renew();
@@ -322,44 +345,31 @@ export class App {
       setTimeout(() => this.pump(), Math.min(RESEND_MS * Math.max(1, was.tries), RESEND_MAX_MS));
     }
     if (frame.type === 'sent') this.pump();
-    if (frame.type === 'channel') this.channelTold(frame.channel);
+    if (frame.type === 'channel') onChannel(this, frame.channel);
     if (frame.type === 'channel_deleted') onChannelDeleted(this, frame);
-    if (frame.type === 'person') this.personTold(frame.person);
+    if (frame.type === 'person') onPerson(this, frame.person);
+    if (frame.type === 'team') this.team.given_name = frame.name;
+    if (frame.type === 'resync') this.learnMe();
     if (frame.type === 'preference') this.kept.told(frame);
     if (frame.message) {
       this.people.hear([frame.message]);
       this.talk.told(frame.message);
     }
     this.talk.heard(frame);
+    this.dispatch(frame);
     if (frame.type === 'message') this.notices.hear(frame.message);
-    if (frame.type === 'member') this.memberChanged(frame);
+    if (frame.type === 'member') onMember(this, frame);
     if (frame.type === 'account' || frame.type === 'resync') this.members_version += 1;
     if (frame.type === 'account' && frame.deleted) this.gone.set(`@${frame.user}`, t('talk.gone'));
-    for (const listener of this.frame_listeners) listener(frame);
     this.settle();
     this.tell();
   }
 
-  /** It was made somewhere, by oneself on another screen it may be, or is different now. */
-  channelTold(channel) {
-    const label = `#${channel.name}`;
-    const known = [...this.channels].find(([, one]) => one.id !== undefined && one.id === channel.id);
-    this.channels_version += 1;
-    this.members_version += 1;
-    if (known && known[0] !== label) this.renamed(known[0], label);
-    this.channels.set(label, channel);
-    if (channel.member) this.store.is_dirty = true;
-  }
-
-  /** A channel goes on under another name, with all that is held of it. */
-  renamed(old, label) {
-    this.store.rename(old, label);
-    for (const held of [this.channels, this.closed, this.drafts]) {
-      if (held.has(old)) held.set(label, held.get(old));
-      held.delete(old);
-    }
-    this.files.rename(old, label);
-    if (this.route.label === old) this.go(label);
+  dispatch(frame) {
+    this.followed.receive(frame);
+    this.presence.receive(frame);
+    this.not_notified = notesAfter(this.not_notified, frame);
+    for (const listener of this.frame_listeners) listener(frame);
   }
 
   /** How a conversation is called: a group by its people. @param {string} label */
@@ -371,24 +381,10 @@ export class App {
     return label.slice(1) === this.store.me?.name ? t('talk.notes') : this.people.called(label);
   }
 
-  personTold(person) {
-    this.people.learn(person);
-    this.members_version += 1;
-    const { me } = this.store;
-    if (me && person.name === me.name) me.role = person.role;
-    // The user may have taken over as moderator of the open channel.
-    if (person.suspended && this.route.label?.startsWith('#')) this.histories.learnChannel(this.route.label);
-  }
-
-  memberChanged({ conversation, user, change }) {
-    this.members_version += 1;
-    const channel = this.channels.get(conversation);
-    const is_me = user === this.store.me?.name;
-    if (channel) {
-      channel.members += change === 'joined' ? 1 : -1;
-      if (is_me) channel.member = change === 'joined';
-    }
-    if (is_me && change === 'joined') this.closed.delete(conversation);
+  /** `#channel`, or the names of the people in a direct conversation. @param {string} label */
+  placeName(label) {
+    const is_group = this.store.conversations.get(label)?.people.length > 0 || Boolean(this.channels.get(label)?.people);
+    return label.startsWith('#') && !is_group ? label : this.called(label);
   }
 
   /** Has loaded again whatever turned out to be missing. */
@@ -405,11 +401,12 @@ export class App {
   pump() {
     if (!this.is_connected) return;
     for (const item of this.store.take()) {
-      const { request_id, to, text, after, reply_to, files } = item;
+      const { request_id, to, text, after, reply_to, files, thread_only } = item;
       const frame = { type: 'send', request_id, to, text };
       if (files.length > 0) frame.files = files.map(({ id }) => id);
       if (after) frame.after_request = after;
       if (reply_to) frame.reply_to = reply_to;
+      if (thread_only) frame.thread_only = true;
       if (!this.live.send(frame)) item.is_in_flight = false;
     }
     this.tell();
@@ -428,10 +425,10 @@ export class App {
     return known ? reason(known) : '';
   }
 
-  /** During a rolling upgrade, older nodes would refuse requests for formatted messages. */
+  /** During a rolling upgrade, older nodes would refuse requests for formatted messages and collapsed threads. */
   chooseFormat() {
     const { cluster } = this.pulse;
-    const is_rich = !cluster || (cluster.level ?? 0) >= RICH_LEVEL;
+    const is_rich = !cluster || hasFollowLevel(this);
     if (is_rich === this.api.is_rich) return;
     this.api.is_rich = is_rich;
     if (!is_rich) return;
@@ -454,10 +451,12 @@ export class App {
       // It may be the last that this page does.
       this.drafts.hurry();
       this.marks.hurry();
+      this.followed.marks.hurry();
       return;
     }
     this.cameBack();
     this.notices.look();
+    this.followed.reload();
     this.live.check();
     this.live.again();
     this.pulse.ask();
@@ -476,6 +475,7 @@ export class App {
     this.route = routeOf(location.hash);
     if (this.ticket !== null && this.screen === 'main') this.refuseTicket();
     if (this.route.message && this.screen === 'main') this.talk.go(this.route.message);
+    this.entry.navigated();
     this.tell();
   }
 
@@ -501,8 +501,8 @@ export class App {
   // ---- messages ------------------------------------------------------------------------------
 
   /** @param {string} to @param {string} text @param {string} [reply_to] the message that it answers @param {any[]} [files] */
-  send(to, text, reply_to, files) {
-    this.store.enqueue(to, wellFormed(text), this.ids.next(), this.clock.now(), reply_to, files);
+  send(to, text, reply_to, files, thread_only = false) {
+    this.store.enqueue(to, wellFormed(text), this.ids.next(), this.clock.now(), reply_to, files, thread_only);
     this.pump();
     this.tell();
   }

@@ -1,6 +1,7 @@
 // The names of the channels that the user can see, for `#channel` links and their completion.
 
-const PAGE = 200;
+import { loadPages } from './pagination.js';
+
 /** In a larger team, only the first channels by name and the user's own are known. */
 const PAGES_MAX = 10;
 /** Minimum time between two loads, so that a burst of channel changes causes one. */
@@ -54,17 +55,8 @@ export class ChannelNames {
 
   async load() {
     const version = this.app.channels_version;
-    /** @type {Set<string>} */
-    const listed = new Set();
-    /** @type {string | null} */
-    let after = '';
-    for (let page = 0; page < PAGES_MAX && after !== null; page += 1) {
-      /** @type {{items: {name: string, people?: string[]}[], next: string | null}} */
-      const { items, next } = await this.app.get(`/v1/channels?limit=${PAGE}${after}`);
-      for (const { name, people } of items) if (!people) listed.add(name);
-      after = next ? `&after=${next}` : null;
-    }
-    this.listed = listed;
+    const { items } = await loadPages(this.app, '/v1/channels', PAGES_MAX);
+    this.listed = new Set(items.filter(({ people }) => !people).map(({ name }) => name));
     this.loadedFor = version;
     this.version += 1;
     this.app.tell();

@@ -1,10 +1,18 @@
 // What somebody has begun to write, by conversation. This browser keeps it through a reload, for that account
 // alone, until it signs out.
+//
+// A draft's key is a conversation's label, with `/SEQ` for a thread. `KEY|reply` holds the id of the message being
+// answered, `KEY|edit` an unfinished edit, and `LABEL|id` the conversation's id, which reveals a missed rename.
 
 const KEPT = 'holdfast-drafts';
 const WAIT_MS = 300;
 /** Characters in all: browsers keep a few megabytes for a page. */
 const KEPT_MAX = 500_000;
+
+/** The conversation to which a draft's key belongs. @param {string} key */
+export function labelOf(key) {
+  return key.split(/[/|]/, 1)[0];
+}
 
 export class Drafts extends Map {
   constructor() {
@@ -38,6 +46,33 @@ export class Drafts extends Map {
     const was_there = super.delete(label);
     if (was_there) this.keep(label, '');
     return was_there;
+  }
+
+  /** The conversations that have a draft. @returns {Set<string>} */
+  labels() {
+    return new Set([...this.keys()].filter((key) => !key.endsWith('|id')).map(labelOf));
+  }
+
+  /** Moves a channel's drafts to its new name. @param {string} old @param {string} label */
+  rename(old, label) {
+    for (const [key, text] of [...this]) {
+      if (labelOf(key) !== old) continue;
+      this.delete(key);
+      this.set(label + key.slice(old.length), text);
+    }
+  }
+
+  /** Follows the renames that happened while this browser was away. @param {{id: string, conversation: string}[]} items */
+  followRenames(items) {
+    const old = new Map([...this].filter(([key]) => key.endsWith('|id')).map(([key, id]) => [id, labelOf(key)]));
+    for (const { id, conversation } of items) if (old.has(id) && old.get(id) !== conversation) this.rename(old.get(id), conversation);
+  }
+
+  /** The session has ended. The drafts stay in the browser for the same account's next sign-in. */
+  close() {
+    this.hurry();
+    super.clear();
+    this.owner = null;
   }
 
   /** Its owner has left. */

@@ -1,6 +1,9 @@
 // What hangs on messages beside their text: reactions, pins, answers. Pure: a message goes in, and comes out as
 // it is now. To hear of anything twice changes nothing.
 
+/** The number of avatars in a thread's summary. */
+const REPLIERS_MAX = 3;
+
 /** Somebody reacted, or took that back. @param {any} message @param {{user: string, emoji: string, given: boolean}} what */
 export function reacted(message, { user, emoji, given }) {
   const reactions = { ...message.reactions };
@@ -22,7 +25,8 @@ export function pinned(message, ids) {
   return is_pinned === Boolean(message.pinned) ? message : { ...message, pinned: is_pinned };
 }
 
-/** So many more answers stand under it. @param {any} message @param {number} by */
-export function answered(message, by) {
-  return { ...message, replies: Math.max(0, (message.replies ?? 0) + by) };
+/** So many more answers stand under it. @param {any} message @param {number} by @param {any} [reply] the new one */
+export function answered(message, by, reply) {
+  const latest = reply?.author && { repliers: [...new Set([reply.author, ...(message.repliers ?? [])])].slice(0, REPLIERS_MAX), last_reply: reply.time };
+  return { ...message, replies: Math.max(0, (message.replies ?? 0) + by), ...latest };
 }

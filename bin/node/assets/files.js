@@ -6,6 +6,7 @@
 // - Of the pictures that are shown so many are kept; an address that a picture has here leads nowhere else.
 
 import { ApiError } from './api.js';
+import { labelOf } from './drafts.js';
 import { withoutLocation } from './location.js';
 import { look } from './picture.js';
 
@@ -51,7 +52,7 @@ export class Files {
     /** @type {Upload[]} */
     this.uploads = [];
     this.count = 0;
-    /** By draft: messages that wait for their uploads while no composer shows them. @type {Map<string, {to: string, text: string, reply_to?: string, answering: any}>} */
+    /** By draft: messages that wait for their uploads while no composer shows them. @type {Map<string, {to: string, text: string, reply_to?: string, thread_only: boolean}>} */
     this.waiting = new Map();
     /** The largest chunk to try. It is halved whenever a proxy answers 413. */
     this.chunk_bytes_max = PIECE_BYTES_MAX;
@@ -107,8 +108,8 @@ export class Files {
     const message = this.waiting.get(draft);
     if (!message || this.of(draft).some(({ state }) => state !== 'done')) return;
     this.waiting.delete(draft);
-    this.app.drafts.delete(draft);
-    this.app.send(message.to, message.text, message.reply_to, this.take(draft));
+    for (const key of [draft, `${draft}|reply`]) this.app.drafts.delete(key);
+    this.app.send(message.to, message.text, message.reply_to, this.take(draft), message.thread_only);
   }
 
   /** @param {Upload} upload */
@@ -179,10 +180,10 @@ export class Files {
   }
 
   /** A channel has another name. */
-  rename(old, draft) {
-    for (const upload of this.uploads) if (upload.draft === old) upload.draft = draft;
-    const message = this.waiting.get(old);
-    if (this.waiting.delete(old)) this.waiting.set(draft, { ...message, to: draft });
+  rename(old, label) {
+    const renamed = (draft) => (labelOf(draft) === old ? label + draft.slice(old.length) : draft);
+    for (const upload of this.uploads) upload.draft = renamed(upload.draft);
+    this.waiting = new Map([...this.waiting].map(([draft, message]) => [renamed(draft), { ...message, to: renamed(message.to) }]));
   }
 
   /** Drops all uploads and held files: the user has signed out. */

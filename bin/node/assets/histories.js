@@ -88,6 +88,7 @@ export class Histories {
   async learnPerson(label) {
     const name = label.slice(1);
     const page = await this.app.api.get(`/v1/users?match=${encodeURIComponent(name)}&limit=1`).catch(() => ({ items: [] }));
+    for (const person of page.items) this.app.people.learn(person);
     if (page.items.some((one) => one.name === name && one.deleted)) this.app.gone.set(label, t('talk.gone'));
     this.app.tell();
   }
@@ -95,13 +96,9 @@ export class Histories {
   reload(label) {
     return this.once(`reload ${label}`, () => {
       const one = this.app.store.conversation(label);
-      const newest = one.messages[one.messages.length - 1];
       one.is_stale = false;
       // What was edited or deleted meanwhile stands in what is loaded afresh.
-      const first = one.messages[0]?.seq ?? 0;
-      const count = newest ? newest.seq - first + 1 : 0;
-      if (count > 0 && count < PAGE && !one.more_after) return this.load(label, '', 'fresh');
-      if (one.more_after) return this.load(label, `around=${Math.floor((first + newest.seq) / 2)}`, 'fresh');
+      if (one.more_after) return this.load(label, `around=${one.messages[one.messages.length >> 1].seq}`, 'fresh');
       return this.load(label, '', 'fresh');
     });
   }
@@ -124,7 +121,7 @@ export class Histories {
   }
 
   ask(label, query) {
-    const asked = this.app.api.get(`${address(label)}/messages?limit=${PAGE}${query && `&${query}`}`);
+    const asked = this.app.api.get(`${address(label)}/messages?limit=${PAGE}${query && `&${query}`}${this.app.api.is_rich ? '&collapsed=true' : ''}`);
     // The caller that awaits the answer gets the error.
     asked.catch(() => {});
     return asked;
@@ -137,7 +134,7 @@ export class Histories {
       const page = await (asked ?? this.ask(label, query));
       if (store !== this.app.store) return;
       this.app.people.hear(page.items);
-      store.history(label, page, how);
+      store.history(label, page, how, Number(new URLSearchParams(query).get(how)));
       this.app.closed.delete(label);
       this.app.settle();
     } catch (error) {

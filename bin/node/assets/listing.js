@@ -56,6 +56,7 @@ export class Listing {
       } while (after !== null);
       store.setConversations(items, asked);
       this.is_loaded = true;
+      app.drafts.followRenames(items);
       for (const item of items) app.closed.delete(item.conversation);
       app.settle();
     } catch (error) {

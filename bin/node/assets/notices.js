@@ -64,22 +64,30 @@ export class Notices {
     const { app } = this;
     const { me, conversations } = app.store;
     const one = conversations.get(message.conversation);
-    if (!one || !me || message.deleted || message.author === me.name || message.seq <= one.read_upto) return;
+    if (!one || !me || message.deleted || message.author === me.name) return;
+    // This reply may be the one that makes the user follow its thread.
+    if (message.thread_only) await app.followed.loaded;
+    const thread = () => (message.thread_only ? app.followed.get(one.label, message.thread) : undefined);
+    const isRead = () => message.seq <= (thread() ?? one).read_upto;
+    if (isRead()) return;
     const is_called = app.store.isCall(message);
     const kind = app.kept.notifies(one);
-    const is_wanted = kind === 'all' || (kind === 'mentions' && is_called);
+    const is_wanted = message.thread_only ? kind !== 'none' && thread() !== undefined : kind === 'all' || (kind === 'mentions' && is_called);
     const from = visible(app.people.called(message.author));
     const is_direct = one.label.startsWith('@');
     const title = is_direct ? from : t('notice.in', { name: from, place: visible(one.people.length > 0 ? app.called(one.label) : one.label) });
     const text = visible(inLine(message));
-    const is_open = app.route.label === one.label;
+    const is_open = app.route.label === one.label && (!message.thread_only || app.route.thread === message.thread);
     if (isSeen()) {
       if (is_open || is_wanted) this.onSay(`${is_open ? from : title}: ${text}`);
       return;
     }
     if (!is_wanted || !this.is_on || app.kept.isResting(new Date())) return;
+    let is_deleted = false;
+    const unsubscribe = app.onFrame((frame) => (is_deleted ||= frame.type === 'deleted' && frame.message.id === message.id));
     await pause(WAIT_MS);
-    if (app.store.me !== me || isSeen() || one.read_upto >= message.seq || app.store.find(one.label, message.seq)?.deleted) return;
+    unsubscribe();
+    if (app.store.me !== me || isSeen() || isRead() || is_deleted || app.store.find(one.label, message.seq)?.deleted) return;
     await once(message.id, () => this.show(title, text, one.label, message.id));
   }
 

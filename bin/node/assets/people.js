@@ -28,6 +28,11 @@ export class People {
     return this.known.get(bare)?.display_name || bare;
   }
 
+  /** @param {string} name with or without `@` */
+  isSuspended(name) {
+    return this.known.get(name.replace(/^@/, ''))?.suspended === true;
+  }
+
   /** Where somebody's picture is, if they have one. */
   picture(name) {
     return this.known.get(name.replace(/^@/, ''))?.picture;

@@ -13,14 +13,11 @@
 /** The names that mention everyone in a channel. */
 export const ALL = ['all', 'here', 'channel', 'everyone'];
 
-/** The feature level at which every node can return formatted messages. */
-export const RICH_LEVEL = 8;
-
 const SUMMARY_CHARS_MAX = 200;
 const LARGE_EMOJI_MAX = 3;
 const EMOJI = /^\s*(?:(?:\p{RI}{2}|[0-9#*]\ufe0f?\u20e3|(?:\p{Emoji_Presentation}|\p{Extended_Pictographic}(?=\ufe0f|\p{EMod}))(?:\ufe0f|\p{EMod})?(?:[\u{e0020}-\u{e007f}]+|(?:\u200d\p{Extended_Pictographic}(?:\ufe0f|\p{EMod})?)*))\s*){1,3}$/u;
 /** The routes that accept `format=rich` and whose messages the web client shows. */
-const MESSAGE_ROUTES = /^\/v1\/(?:(?:channels|direct)\/[^/]+\/(?:messages|pins)|messages\/\d+|me\/saved|search)(?:\?|$)/;
+const MESSAGE_ROUTES = /^\/v1\/(?:(?:channels|direct)\/[^/]+\/(?:messages|pins)|messages\/\d+|me\/saved|search|threads|mentions)(?:\?|$)/;
 
 /**
  * Adds `format=rich` to the path of a request for messages.

@@ -1,16 +1,17 @@
 // Where in the page one is: the part of the address after `#`. It comes from outside, so anything
 // may stand there.
 
-const VIEWS = new Map([['cluster', 'cluster'], ['account', 'account'], ['channels', 'channels'], ['team', 'team']]);
+const VIEWS = new Map([['cluster', 'cluster'], ['account', 'account'], ['channels', 'channels'], ['team', 'team'], ['threads', 'threads'], ['activity', 'activity']]);
 const SIGNS = new Map([['c', '#'], ['d', '@']]);
 const NUMBER = /^[1-9]\d{0,15}$/;
 
 /**
  * @typedef {object} Route
- * @property {'list' | 'conversation' | 'cluster' | 'account' | 'channels' | 'team'} view
+ * @property {'list' | 'conversation' | 'cluster' | 'account' | 'channels' | 'team' | 'threads' | 'activity'} view
  * @property {string | null} label
  * @property {number} [seq] of the message that is looked for
  * @property {number} [thread] the place of what began the thread that is open beside the conversation
+ * @property {number} [reply] the seq of the reply to show in that thread
  * @property {string} [message] its id, where the conversation is not known yet
  */
 
@@ -19,11 +20,11 @@ const NUMBER = /^[1-9]\d{0,15}$/;
  * @returns {Route}
  */
 export function routeOf(hash) {
-  const [, kind = '', name = '', place = '', more = ''] = hash.split('/').map(plain);
+  const [, kind = '', name = '', place = '', more = '', reply = ''] = hash.split('/').map(plain);
   const sign = SIGNS.get(kind);
   // Names are lower case, however someone has written them.
   const label = sign + name.toLowerCase();
-  if (sign && name !== '') return { view: 'conversation', label, ...(NUMBER.test(place) && { [more === 'thread' ? 'thread' : 'seq']: Number(place) }) };
+  if (sign && name !== '') return { view: 'conversation', label, ...(NUMBER.test(place) && { [more === 'thread' ? 'thread' : 'seq']: Number(place) }), ...(more === 'thread' && NUMBER.test(reply) && { reply: Number(reply) }) };
   if (kind === 'm' && NUMBER.test(name)) return { view: 'list', label: null, message: name };
   return /** @type {Route} */ ({ view: VIEWS.get(kind) ?? 'list', label: null });
 }
@@ -31,12 +32,13 @@ export function routeOf(hash) {
 /** @typedef {{kind: string, token: string}} Ticket */
 
 /**
- * What a link lets somebody do who is not signed in: `invite` to come in, `reset` to set a new password.
+ * What a link lets somebody do who is not signed in: `invite` to come in, `reset` to set a new password, `setup` to
+ * become the owner.
  * @param {string} hash
  * @returns {Ticket | null}
  */
 export function ticketOf(hash) {
-  const [, kind, token] = /^#(invite|reset)=([\w-]+)$/.exec(hash) ?? [];
+  const [, kind, token] = /^#(invite|reset|setup)=([\w-]+)$/.exec(hash) ?? [];
   return kind ? { kind, token } : null;
 }
 
@@ -48,6 +50,11 @@ export function path(label, seq) {
 /** Where a thread is open beside its conversation. @param {string} label @param {number} seq of what began it */
 export function threadPath(label, seq) {
   return `${path(label, seq)}/thread`;
+}
+
+/** The address at which a message is shown: in its conversation, or in its thread. */
+export function placeOf({ conversation, seq, thread, thread_only }) {
+  return thread_only ? `${threadPath(conversation, thread)}/${seq}` : path(conversation, seq);
 }
 
 /** A link to a message that works for everybody: a direct conversation has another label for each of the two. */

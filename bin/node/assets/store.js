@@ -2,12 +2,13 @@
 // pure: frames and answers go in, state comes out; no network, no clock, no document.
 //
 // What always holds:
-// - The messages held of a conversation are one piece without a gap, in the order of `seq`.
+// - The messages held of a conversation are one piece in the order of `seq`; only thread-only replies are left out.
 // - A message is shown once: what comes twice, or as one's own and as an answer, is one.
 // - What is to be sent keeps its request id through every try, and its place behind what was written
 //   before it to the same conversation.
 // - A list of conversations undoes no joining or leaving that was learnt after it was asked for.
 
+import { continues, indexOfSeq, newConversation } from './conversation.js';
 import { answered, pinned, reacted, without } from './extras.js';
 
 /** After so many tries that left its fate open, whoever wrote a message is told why it waits. */
@@ -33,26 +34,9 @@ const IN_FLIGHT_MAX = 32;
  * @property {boolean} [pinned]
  * @property {any[]} [files]
  * @property {string} [request_id] of messages sent from this page
+ * @property {boolean} [thread_only] a reply that is shown only in its thread
  *
- * @typedef {object} Conversation
- * @property {string} label
- * @property {string} [id] the same under whatever name
- * @property {string[]} people the others of a group, by whom it is called
- * @property {number} unread
- * @property {number} mentions so many unread ones, at least, call the reader by name
- * @property {number} read_upto
- * @property {Message | null} last
- * @property {number} last_seq
- * @property {string} activity the index that it is ordered by
- * @property {number} place where it stood in the list that a node gave
- * @property {boolean} is_left it was made unread again, and stays so until it is opened anew
- * @property {boolean} is_member
- * @property {boolean} is_loaded
- * @property {boolean} is_stale something of it was missed: to be loaded again
- * @property {boolean} more_before
- * @property {boolean} more_after
- * @property {Message[]} messages
- * @property {Set<number>} begun places at which a loaded page began: they keep their author, and nothing moves
+ * @typedef {import('./conversation.js').Conversation} Conversation
  *
  * @typedef {object} Outgoing
  * @property {string} request_id
@@ -60,6 +44,8 @@ const IN_FLIGHT_MAX = 32;
  * @property {string} text
  * @property {string | undefined} reply_to
  * @property {any[]} files
+ * @property {boolean} thread_only
+ * @property {boolean} [is_adopted] its thread already shows it as sent
  * @property {string | undefined} after the request that it must follow
  * @property {'pending' | 'failed'} state
  * @property {boolean} is_in_flight
@@ -109,25 +95,7 @@ export class Store {
   conversation(label) {
     let found = this.conversations.get(label);
     if (!found) {
-      found = {
-        label,
-        people: [],
-        unread: 0,
-        mentions: 0,
-        read_upto: 0,
-        last: null,
-        last_seq: 0,
-        activity: '0',
-        place: 0,
-        is_left: false,
-        is_member: false,
-        is_loaded: false,
-        is_stale: false,
-        more_before: false,
-        more_after: false,
-        messages: [],
-        begun: new Set(),
-      };
+      found = newConversation(label);
       this.conversations.set(label, found);
     }
     return found;
@@ -185,9 +153,10 @@ export class Store {
         if (last_seq > one.last_seq && one.is_loaded && !one.more_after) one.is_stale = true;
         one.last_seq = last_seq;
         // A mark that is on its way counts already.
-        one.unread = one.read_upto > item.read_upto ? this.countUnread(one, item.unread) : item.unread;
+        const unread = item.unread_collapsed ?? item.unread;
+        one.unread = one.read_upto > item.read_upto ? this.countUnread(one, unread) : unread;
         const is_called = this.isNews(one, item.last ?? {}) && this.isCall(item.last);
-        const called = this.is_told ? item.mentions : Math.max(one.mentions, item.mentions ?? 0, is_called ? 1 : 0);
+        const called = item.mentions_collapsed ?? (this.is_told ? item.mentions : Math.max(one.mentions, item.mentions ?? 0, is_called ? 1 : 0));
         one.mentions = Math.min(called, one.unread);
       }
       // A channel without a message keeps the place that the node gave it.
@@ -201,7 +170,7 @@ export class Store {
   countUnread(one, otherwise) {
     if (one.read_upto >= one.last_seq) return 0;
     const first = one.messages[0]?.seq ?? Infinity;
-    if (!one.is_loaded || one.more_after || first > one.read_upto + 1) {
+    if (!one.is_loaded || one.more_after || (one.more_before && first > one.read_upto + 1)) {
       this.is_dirty = true;
       return otherwise;
     }
@@ -229,12 +198,13 @@ export class Store {
    * A piece of history, as a node gave it. One that does not join what is held, because that was
    * loaded afresh meanwhile, is dropped: whoever still looks there asks again.
    * @param {string} label
-   * @param {{items: Message[], more_before: boolean, more_after: boolean}} page
+   * @param {{items: Message[], more_before: boolean, more_after: boolean, last_seq?: number}} page
    * @param {'fresh' | 'before' | 'after'} how
+   * @param {number} [from] the `before` or `after` of the request
    */
-  history(label, page, how) {
+  history(label, page, how, from) {
     const one = this.conversation(label);
-    if (!joins(one, page.items, how)) return;
+    if (!continues(one, page.items, how, from)) return;
     for (const item of page.items) this.adopt(item);
     if (how === 'fresh' || one.messages.length === 0) {
       one.messages = page.items.slice();
@@ -255,13 +225,15 @@ export class Store {
       one.is_stale = false;
     }
     const newest = one.messages[one.messages.length - 1];
-    if (newest && !one.more_after && newest.seq >= one.last_seq) {
+    if (how !== 'before') one.loaded_upto = Math.max(newest?.seq ?? 0, one.more_after ? 0 : (page.last_seq ?? 0));
+    if (newest && !one.more_after && one.loaded_upto >= one.last_seq) {
       // What comes so before its event is never counted here: a node will say how many are unread.
-      if (one.is_member && newest.seq > one.last_seq) this.is_dirty = true;
+      if (one.is_member && one.loaded_upto > one.last_seq) this.is_dirty = true;
       this.isLast(one, newest);
+      one.last_seq = one.loaded_upto;
     }
     // Read before the last one came in, when it may have been empty.
-    if (!one.more_after && (newest?.seq ?? 0) < one.last_seq) one.is_stale = true;
+    if (!one.more_after && one.loaded_upto < one.last_seq) one.is_stale = true;
   }
 
   isLast(one, message) {
@@ -309,6 +281,10 @@ export class Store {
       case 'read':
         this.read(frame.conversation, frame.upto, frame);
         break;
+      case 'read_all':
+        // Newer messages may be known already, from a list or a page.
+        this.is_dirty = true;
+        break;
       case 'member':
         this.member(frame);
         break;
@@ -333,18 +309,19 @@ export class Store {
     // One's own may come before another's that it follows: how many are unread, a node will say.
     if (message.seq > one.last_seq + 1) this.is_dirty = true;
     if (message.seq > one.last_seq) {
-      if (message.author !== this.me?.name && !message.deleted) {
+      if (message.author !== this.me?.name && !message.deleted && !message.thread_only) {
         one.unread += 1;
         if (this.isCall(message)) one.mentions += 1;
       }
       this.isLast(one, message);
-      this.alter(one.label, message.thread, (root) => answered(root, 1));
+      const root = this.find(one.label, message.thread);
+      if (root && !message.deleted) this.replace(one, answered(root, 1, message));
     }
     if (!one.is_loaded || one.more_after) return;
-    const newest = one.messages[one.messages.length - 1]?.seq ?? 0;
-    if (message.seq === newest + 1) one.messages.push(message);
-    else if (message.seq > newest) one.is_stale = true;
-    else this.replace(one, message);
+    if (message.seq <= one.loaded_upto) this.replace(one, message);
+    else if (message.seq > one.loaded_upto + 1) one.is_stale = true;
+    else if (!message.thread_only) one.messages.push(message);
+    if (message.seq === one.loaded_upto + 1) one.loaded_upto = message.seq;
   }
 
   /** One's own message is the one on its way, if they say the same: it is shown once. */
@@ -356,14 +333,16 @@ export class Store {
       if (known.request_id) message.request_id = known.request_id;
       return;
     }
+    if (message.thread_only && message.seq <= this.conversation(message.conversation).last_seq) return;
     const taken = new Set(this.conversation(message.conversation).messages.map((it) => it.request_id));
     const alike = this.outbox.filter(
-      (it) => it.to === message.conversation && it.text === message.text && it.files[0]?.id === message.files?.[0]?.id && it.above < message.seq && !taken.has(it.request_id),
+      (it) => it.to === message.conversation && it.text === message.text && it.files[0]?.id === message.files?.[0]?.id && it.above < message.seq && !taken.has(it.request_id) && !it.is_adopted,
     );
     // What no node could say the fate of may well be this one.
     const mine = alike.find((it) => it.is_in_flight) ?? alike.find((it) => it.was_out && !it.is_refused);
     if (!mine) return;
-    message.request_id = mine.request_id;
+    if (message.thread_only) mine.is_adopted = true;
+    else message.request_id = mine.request_id;
     if (mine.state === 'failed') this.discard(mine.request_id);
   }
 
@@ -376,8 +355,7 @@ export class Store {
 
   find(label, seq) {
     const messages = this.conversations.get(label)?.messages ?? [];
-    const at = messages.length === 0 ? -1 : seq - messages[0].seq;
-    return at >= 0 && at < messages.length ? messages[at] : undefined;
+    return messages[indexOfSeq(messages, seq)];
   }
 
   /** A message that is held is different now. */
@@ -399,20 +377,18 @@ export class Store {
   }
 
   replace(one, message) {
-    const first = one.messages[0]?.seq;
-    if (first === undefined || message.seq < first) return;
-    const at = message.seq - first;
-    if (at >= one.messages.length) return;
+    const at = indexOfSeq(one.messages, message.seq);
+    if (at < 0) return;
     const { request_id } = one.messages[at];
     one.messages[at] = request_id && !message.request_id ? { ...message, request_id } : message;
   }
 
   /** @param {{unread?: number, mentions?: number}} [told] as a node counts them: the mark may go back, too */
-  read(label, upto, { unread, mentions } = {}) {
+  read(label, upto, { unread, mentions, unread_collapsed = unread, mentions_collapsed = mentions } = {}) {
     const one = this.conversations.get(label);
     if (one && unread !== undefined) {
       one.is_left = upto < one.read_upto || (one.is_left && upto === one.read_upto);
-      Object.assign(one, { read_upto: upto, unread, mentions });
+      Object.assign(one, { read_upto: upto, unread: unread_collapsed, mentions: mentions_collapsed });
       return;
     }
     if (!one || upto <= one.read_upto) return;
@@ -460,8 +436,9 @@ export class Store {
    * @param {number} time_ms
    * @param {string} [reply_to] the message that it answers
    * @param {any[]} [files] what it brings along
+   * @param {boolean} [thread_only]
    */
-  enqueue(to, text, request_id, time_ms, reply_to, files = []) {
+  enqueue(to, text, request_id, time_ms, reply_to, files = [], thread_only = false) {
     const before = this.outbox.filter((it) => it.to === to && it.state === 'pending');
     const item = {
       request_id,
@@ -469,6 +446,7 @@ export class Store {
       text,
       reply_to,
       files,
+      thread_only,
       after: before[before.length - 1]?.request_id,
       state: /** @type {'pending'} */ ('pending'),
       is_in_flight: false,
@@ -528,6 +506,7 @@ export class Store {
     const item = this.outgoing(request_id);
     if (!item) return;
     item.is_in_flight = false;
+    item.is_adopted &&= may_retry;
     item.error = error;
     if (error.code === 'out_of_order') {
       // What it must follow will come again, or never: then it follows nothing.
@@ -563,16 +542,8 @@ export class Store {
   /** What is not yet sent to a conversation, and not shown as sent already. */
   unsent(label) {
     const shown = new Set(this.conversations.get(label)?.messages.map((it) => it.request_id));
-    return this.outbox.filter((it) => it.to === label && !shown.has(it.request_id));
+    return this.outbox.filter((it) => it.to === label && !shown.has(it.request_id) && !it.is_adopted);
   }
-}
-
-/** Does a page go on, without a gap, where what is held of the conversation ends? */
-function joins({ messages }, items, how) {
-  if (how === 'fresh' || messages.length === 0 || items.length === 0) return true;
-  const [first, last] = [messages[0].seq, messages[messages.length - 1].seq];
-  const next = how === 'before' ? first - 1 : last + 1;
-  return items.some((it) => it.seq === next);
 }
 
 /**

@@ -3,7 +3,8 @@
 import { pinned, reacted } from './extras.js';
 import { Faces } from './faces.js';
 import { address } from './histories.js';
-import { path } from './route.js';
+import { loadPages } from './pagination.js';
+import { placeOf } from './route.js';
 import { Thread } from './thread.js';
 import { t } from './words.js';
 
@@ -37,7 +38,8 @@ export class Talk {
   async react({ id, conversation, seq }, emoji) {
     const { app } = this;
     const user = app.store.me?.name ?? '';
-    const given = !app.store.find(conversation, seq)?.reactions?.[emoji]?.includes(user);
+    const known = app.store.find(conversation, seq) ?? this.thread?.held.get(seq);
+    const given = !known?.reactions?.[emoji]?.includes(user);
     const show = (is_given) => (this.alter(conversation, seq, (message) => reacted(message, { user, emoji, given: is_given })), app.tell());
     show(given);
     try {
@@ -92,19 +94,15 @@ export class Talk {
 
   /** All that somebody has saved, newest first. */
   async allSaved() {
-    const found = [];
-    for (let after = '', page = 0; after !== null && page < SAVED_PAGES_MAX; page += 1) {
-      const { items, next } = await this.app.get(`/v1/me/saved?limit=200${after}`);
-      found.push(...items);
-      after = next ? `&after=${next}` : null;
-    }
+    const { items: found } = await loadPages(this.app, '/v1/me/saved', SAVED_PAGES_MAX);
     this.saved = new Set(found.map(({ id }) => id));
     return found;
   }
 
   /** The message that is answered, as soon as it is known. @param {string} label @param {string} id */
   original(label, id) {
-    const near = this.app.store.conversations.get(label)?.messages.find((it) => it.id === id);
+    const isIt = (it) => it.id === id;
+    const near = this.app.store.conversations.get(label)?.messages.find(isIt) ?? this.thread?.messages.find(isIt);
     if (near || this.held.has(id)) return near ?? this.held.get(id);
     this.hold(id, undefined);
     this.app.get(`/v1/messages/${id}`).then(
@@ -129,16 +127,25 @@ export class Talk {
   heard(frame) {
     this.faces.heard(frame);
     if (frame.type === 'saved') this.heardSaved(frame.id, frame.saved);
+    if (frame.type === 'deleted') this.refreshRoot(frame.message);
+    const is_expired = frame.type === 'expired' && frame.conversation === this.thread?.label;
+    if (frame.type === 'resync' || frame.type === 'account' || is_expired) this.thread?.load();
     if (this.thread?.label !== frame.conversation) return;
     if (frame.type === 'reaction') this.thread?.alter(frame.seq, (message) => reacted(message, frame));
     if (frame.type === 'pins') for (const seq of this.thread?.held.keys() ?? []) this.thread?.alter(seq, (message) => pinned(message, frame.pins));
   }
 
+  /** After a reply was deleted, only a node knows the thread's latest repliers. */
+  async refreshRoot({ conversation, thread }) {
+    const root = this.app.store.find(conversation, thread);
+    const fresh = root && (await this.app.get(`/v1/messages/${root.id}`).catch(() => null));
+    if (fresh) this.app.changed(fresh);
+  }
+
   /** Goes to a message, wherever it is. @param {string} id */
   async go(id) {
     try {
-      const { conversation, seq } = await this.app.get(`/v1/messages/${id}`);
-      location.replace(path(conversation, seq));
+      location.replace(placeOf(await this.app.get(`/v1/messages/${id}`)));
     } catch (error) {
       this.app.toast(error.status === 404 ? t('message.nowhere') : error);
       location.replace('#/');

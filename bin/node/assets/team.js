@@ -1,6 +1,9 @@
 // Looking after people and channels: who comes, who may do what. The nodes judge; what is offered here
 // follows their table of rights, so that nobody presses a button in vain.
 
+import { onChannel } from './directory.js';
+import { loadPages } from './pagination.js';
+
 /** Nodes of this feature level know all of it; with an older one among them none of it is offered. */
 const LEVEL = 4;
 const PAGES_MAX = 5;
@@ -11,6 +14,12 @@ export class Team {
     this.app = app;
     /** What was asked for already. @type {Set<string>} */
     this.asked = new Set();
+    /** The name that an owner or admin has set. @type {string | undefined} */
+    this.given_name = undefined;
+  }
+
+  get name() {
+    return this.given_name ?? this.app.pulse.cluster?.cluster ?? '';
   }
 
   /** Can the nodes do it? */
@@ -46,6 +55,7 @@ export class Team {
     const { app } = this;
     this.once('channels', (one) => app.channels.set(`#${one.name}`, one));
     app.talk.faces.meet();
+    app.followed.start();
     if (!this.is_there) return;
     this.once('users', (one) => app.people.learn(one));
     if (app.talk.can('saved') && !this.asked.has('saved')) {
@@ -61,14 +71,11 @@ export class Team {
     if (this.asked.has(kind)) return;
     this.asked.add(kind);
     try {
-      let after = '';
-      for (let page = 0; page < PAGES_MAX && after !== null; page += 1) {
-        const { items, next } = await this.app.get(`/v1/${kind}?limit=200${after}`);
-        // The user may have signed out meanwhile.
-        if (this.app.team !== this) return;
-        for (const item of items) learn(item);
-        after = next ? `&after=${encodeURIComponent(next)}` : null;
-      }
+      const { items, isComplete } = await loadPages(this.app, `/v1/${kind}`, PAGES_MAX);
+      // The user may have signed out meanwhile.
+      if (this.app.team !== this) return;
+      for (const item of items) learn(item);
+      if (kind === 'users') this.app.people.is_complete = isComplete;
       this.app.tell();
     } catch {
       this.asked.delete(kind);
@@ -128,7 +135,7 @@ export class Team {
   /** @param {string} label @param {{name?: string, topic?: string, archived?: boolean, newcomers?: boolean, retention?: string}} change */
   async setChannel(label, change) {
     const channel = await this.app.api.call('PATCH', `/v1/channels/${label.slice(1)}`, change);
-    this.app.channelTold(channel);
+    onChannel(this.app, channel);
     this.app.tell();
     return channel;
   }

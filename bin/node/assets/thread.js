@@ -1,5 +1,4 @@
-// A thread: what began it, and all answers, those to answers too. Its messages stand in the conversation as well;
-// here they are held together, however far apart they are there.
+// A thread: what began it, and all answers, those to answers too.
 
 import { address } from './histories.js';
 
@@ -23,13 +22,16 @@ export class Thread {
     const { app, label, seq } = this;
     try {
       let before = '';
+      // A reload replaces what was held, but not what arrives meanwhile.
+      const outdated = new Map(this.held);
       for (let page = 0; page < PAGES_MAX && before !== null; page += 1) {
         const { items, more_before } = await app.get(`${address(label)}/messages?thread=${seq}&limit=${PAGE}${before}`);
         app.people.hear(items);
         // What came meanwhile is newer.
-        for (const item of items) if (!this.held.has(item.seq)) this.held.set(item.seq, item);
+        for (const item of items) if (this.held.get(item.seq) === outdated.get(item.seq)) this.held.set(item.seq, item);
         before = more_before && items.length > 0 ? `&before=${items[0].seq}` : null;
       }
+      for (const [at, message] of outdated) if (this.held.get(at) === message) this.held.delete(at);
       this.is_loaded = true;
     } catch (error) {
       app.toast(error);

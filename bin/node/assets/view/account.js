@@ -1,6 +1,7 @@
 // One's account: password, sessions, the way out.
 
 import { h, icon, reconcile, say, show } from '../dom.js';
+import { hasFollowLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { LANGUAGES, keep, language, locale, maybe, t } from '../words.js';
 import { avatar } from './avatar.js';
@@ -16,6 +17,8 @@ export class AccountView {
     this.who = h('div', { class: 'who' });
     this.profile = new Profile(app);
     this.calling = new Calling(app);
+    this.offline = h('input', { type: 'checkbox', 'data-testid': 'appear-offline', onchange: () => app.kept.set('presence', this.offline.checked ? 'hidden' : '') });
+    this.hiding = h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('presence.hide')), h('small', { class: 'muted' }, t('presence.hide.text'))), this.offline);
     this.sessions = h('ul', { class: 'cards' });
     const field = (id, autocomplete, more = {}) =>
       h('input', { type: 'password', 'data-testid': id, required: true, autocomplete, maxlength: '128', ...more });
@@ -34,7 +37,7 @@ export class AccountView {
         h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back')),
         h('div', { class: 'titles' }, h('h1', {}, t('account.title'))),
       ),
-      h('div', { class: 'scroll' }, h('div', { class: 'narrow' }, this.who, this.profile.element, this.calling.element, this.languageChoice(), this.passwordForm(), this.sessionList(), this.settings, this.danger())),
+      h('div', { class: 'scroll' }, h('div', { class: 'narrow' }, this.who, this.profile.element, this.hiding, this.calling.element, this.languageChoice(), this.passwordForm(), this.sessionList(), this.settings, this.danger())),
     );
   }
 
@@ -110,10 +113,12 @@ export class AccountView {
     show(this.profile.element, this.app.team.is_there);
     this.profile.update();
     this.calling.update();
+    show(this.hiding, hasFollowLevel(this.app));
+    this.offline.checked = this.app.kept.items.get('presence') === 'hidden';
     if (this.who.dataset.name !== `${name} ${called}`) {
       this.who.dataset.name = `${name} ${called}`;
       this.name.value = name;
-      const out = () => this.app.signOut().catch((error) => this.app.toast(error));
+      const out = () => this.signOut().catch((error) => this.app.toast(error));
       this.who.replaceChildren(
         avatar(name, { size: 'large', called }),
         h('div', {}, h('h2', {}, h('bdi', {}, visible(called))), h('p', { class: 'muted' }, [called !== name && `@${name}`, role && t(`role.${role}`)].filter(Boolean).join(' \u00b7 '))),
@@ -126,6 +131,13 @@ export class AccountView {
       this.profile.fill();
       this.load();
     }
+  }
+
+  /** Signing out discards what is not sent yet, as somebody else may use this browser next. */
+  async signOut() {
+    const { drafts, store, files } = this.app;
+    const has_unsent = drafts.labels().size + store.outbox.length + files.uploads.length > 0;
+    if (!has_unsent || (await confirm({ title: t('account.out.ask'), text: t('account.out.text'), act: t('account.out') }))) await this.app.signOut();
   }
 
   /** For those who may see the settings. */
@@ -155,7 +167,7 @@ export class AccountView {
       h(
         'div',
         { class: 'card-text' },
-        h('span', {}, item.current ? t('account.session.this') : t('account.session.other', { id: item.id })),
+        h('span', {}, [visible(item.device ?? ''), item.current && t('account.session.this')].filter(Boolean).join(' \u00b7 ') || t('account.session.other', { id: item.id })),
         h('small', { class: 'muted' }, t('account.session.time', { from: time(item.opened), to: time(item.expires) })),
       ),
       !item.current && h('button', { type: 'button', class: 'push', 'data-testid': 'session-end', onclick: () => this.end(item) }, t('account.session.end')),

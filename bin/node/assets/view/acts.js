@@ -1,9 +1,11 @@
 // What is done with messages, wherever they stand: in a conversation, or in a thread beside it.
 
+import { hasFollowLevel } from '../levels.js';
 import { messagePath, threadPath } from '../route.js';
 import { t } from '../words.js';
 import { choose, confirm } from './dialogs.js';
 import { shown } from './files.js';
+import { openProfile } from './profile_card.js';
 import { toClipboard } from './written.js';
 
 /**
@@ -16,18 +18,23 @@ export function acts(app, composer, lead) {
   const take = async (text, told) => {
     if (await toClipboard(text)) app.toast(t(told));
   };
+  const thread = ({ conversation, thread, seq }) => (location.hash = threadPath(conversation, thread ?? seq));
+  const quote = (message) => rights(app, message.conversation).may_write && composer.startReply(message);
   return {
     lead,
     retry: (item) => app.retry(item.request_id),
     discard: (item) => app.discard(item.request_id),
     edit: (message) => composer.startEditing(message),
-    reply: (message) => composer.startReply(message),
+    reply: (message) => (hasFollowLevel(app) && composer.thread === undefined ? thread(message) : quote(message)),
+    quote,
+    follow: (message) => tried(app.followed.follow(message.id, !app.followed.get(message.conversation, message.thread ?? message.seq))),
+    profile: ({ author }) => openProfile(app, document.activeElement, author),
     remove: (message, is_mine) => tried(remove(app, message, is_mine)),
     link: ({ id }) => take(location.origin + location.pathname + messagePath(id), 'message.linked'),
     copy: ({ text }) => take(text, 'message.copied'),
     react: (message, emoji) => app.talk.react(message, emoji),
-    thread: ({ conversation, thread, seq }) => (location.hash = threadPath(conversation, thread ?? seq)),
-    unread: (message) => tried(app.talk.unread(message)),
+    thread,
+    unread: (message) => message.thread_only || tried(app.talk.unread(message)),
     pin: (message) => tried(app.talk.pin(message)),
     save: (message) => tried(app.talk.save(message)),
     files: (files) => shown(files, app),
@@ -46,8 +53,11 @@ async function remove(app, message, is_mine) {
 }
 
 /** What one may do with messages there. @param {import('../app.js').App} app @param {string} label */
-export function rights({ team, talk, channels, store }, label) {
+export function rights(app, label) {
+  const { team, talk, channels, store } = app;
   const channel = channels.get(label);
   const is_open = store.conversation(label).is_member && !channel?.archived;
-  return { may_remove: team.mayRun(channel), can: (what) => is_open && talk.can(what), saved: talk.saved };
+  const follows = (message) => app.followed.get(label, message.thread ?? message.seq) !== undefined;
+  const may_write = is_open && !app.gone.has(label);
+  return { may_remove: team.mayRun(channel), may_write, may_follow: is_open && hasFollowLevel(app), follows, can: (what) => is_open && talk.can(what), saved: talk.saved };
 }

@@ -51,6 +51,7 @@ export class AuditLog {
       channel: item.channel ? `#${visible(item.channel)}` : '',
       role: item.role ? t(`role.${item.role}`) : '',
       registration: item.registration ? t(`rules.${item.registration}`) : '',
+      name: visible(item.name ?? ''),
       time: kept(item.retention ?? item.erase_within),
     };
     if (item.act === 'delete_channel' && !item.channel) return t('audit.delete_private_channel', values);

@@ -13,7 +13,7 @@ let shown = '';
  * @param {number} calls so many are meant for whoever looks
  */
 export function showBadge(team, unread, calls) {
-  const title = unread > 0 ? `(${unread}) ${team}` : team;
+  const title = calls > 0 ? `(${calls}) ${team}` : unread > 0 ? `\u2022 ${team}` : team;
   if (document.title !== title) document.title = title;
   const text = calls > COUNT_MAX ? `${COUNT_MAX}+` : calls > 0 ? String(calls) : unread > 0 ? '\u2022' : '';
   if (text === shown) return;

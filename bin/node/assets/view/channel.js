@@ -7,6 +7,8 @@ import { t } from '../words.js';
 import { avatar } from './avatar.js';
 import { confirm, dialog, tellError } from './dialogs.js';
 import { isMeant, times } from './keeping.js';
+import { PersonPicker } from './person_picker.js';
+import { presenceText } from './presence.js';
 
 /**
  * @param {import('../app.js').App} app
@@ -21,20 +23,24 @@ class ChannelDialog {
     this.app = app;
     this.label = label;
     this.may_run = app.team.mayRun(app.channels.get(label));
+    const is_group = Boolean(app.channels.get(label)?.people);
+    /** @type {any[]} */
+    this.members = [];
     this.list = h('ul', { class: 'people members' });
     this.name = h('input', {
-      'data-testid': 'invite-name', required: true, maxlength: '33', placeholder: t('members.name'), 'aria-label': t('members.name.label'),
+      'data-testid': 'invite-name', required: true, maxlength: '64', placeholder: t('members.name'), 'aria-label': t('members.name.label'),
       autocapitalize: 'none', spellcheck: 'false',
     });
     this.error = h('p', { class: 'error', role: 'alert', 'data-testid': 'members-error' });
     const invite = h('button', { type: 'submit', class: 'primary', 'data-testid': 'invite-submit' }, t('members.invite'));
+    const picker = new PersonPicker(app, this.name, (name) => !this.members.some((one) => one.name === name));
     this.element = dialog(
       'members-dialog',
       t('members.title', { name: visible(app.called(label)) }),
-      h('form', { class: 'inline-form', onsubmit: (event) => this.invite(event) }, this.name, invite),
+      h('form', { class: 'inline-form', onsubmit: (event) => this.invite(event) }, this.name, invite, picker.element),
       this.error,
       this.list,
-      this.may_run && this.settings(),
+      this.may_run && !is_group && this.settings(),
       this.may_run && this.keeping(),
       this.may_run && supportsDeletion(app) && app.team.role !== 'owner' && h('small', { class: 'muted' }, t('keeping.capped')),
       (this.may_run || mayDelete(app, label)) && h('div', { class: 'dialog-foot' }, this.may_run && this.ending(), mayDelete(app, label) && this.deleteButton()),
@@ -43,6 +49,7 @@ class ChannelDialog {
     const id = app.channels.get(label)?.id;
     const is_it = ([, one]) => id !== undefined && one.id === id;
     const unwatch = app.watch(() => {
+      this.draw();
       if (version === app.members_version) return;
       // It may have another name by now.
       this.label = [...app.channels].find(is_it)?.[0] ?? this.label;
@@ -138,8 +145,14 @@ class ChannelDialog {
     return this.act(async () => {
       const { items } = await this.app.get(`${this.path}/members`);
       for (const item of items) this.app.people.learn(item);
-      reconcile(this.list, items, (item) => item.name, (item) => this.member(item), (row, item) => this.fill(row, item));
+      this.members = items;
+      this.draw();
+      this.app.tell();
     });
+  }
+
+  draw() {
+    reconcile(this.list, this.members, (item) => item.name, (item) => this.member(item), (row, item) => this.fill(row, item));
   }
 
   invite(event) {
@@ -154,14 +167,15 @@ class ChannelDialog {
   member(item) {
     const { app } = this;
     const is_me = item.name === app.store.me?.name;
-    const parts = { name: h('bdi', {}), status: h('small', { class: 'muted status' }), runs: h('small', { class: 'badge' }, t('members.runs')) };
+    const parts = { name: h('button', { type: 'button', class: 'person-name', dir: 'auto', 'data-profile': item.name }), presence: h('span', { class: 'unseen' }), status: h('small', { class: 'muted status' }), runs: h('small', { class: 'badge' }, t('members.runs')) };
     parts.share = !is_me && this.may_run && iconButton('crown', t('members.share', { name: item.name }), { 'data-testid': 'member-runs', onclick: () => this.share(item.name, parts) });
     const write = () => (this.element.close(), app.go(`@${item.name}`));
     const row = h(
       'li',
       { 'data-testid': 'member', 'data-user': item.name },
-      avatar(item.name, { called: app.people.called(item.name) }),
+      avatar(item.name, { called: app.people.called(item.name), has_presence: true }),
       parts.name,
+      parts.presence,
       is_me && h('small', { class: 'muted' }, t('you')),
       item.role !== 'member' && h('small', { class: 'badge' }, t(`role.${item.role}`)),
       parts.runs,
@@ -177,7 +191,9 @@ class ChannelDialog {
   fill({ parts }, item) {
     const { people, clock } = this.app;
     say(parts.name, visible(people.called(item.name)));
-    say(parts.status, visible(people.status(item.name, clock.now())));
+    const is_suspended = people.isSuspended(item.name);
+    say(parts.status, is_suspended ? t('team.suspended') : visible(people.status(item.name, clock.now())));
+    say(parts.presence, is_suspended ? '' : presenceText(this.app, item.name));
     // The control says it by itself.
     parts.runs.hidden = !item.runs || Boolean(parts.share);
     if (parts.share) parts.share.setAttribute('aria-pressed', String(item.runs === true));

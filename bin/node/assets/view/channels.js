@@ -87,9 +87,11 @@ export class ChannelsView {
 
   draw() {
     const make = (item) => this.make(item);
-    reconcile(this.list, this.items, (item) => item.name, make, (element, item) => this.fill(element, item));
+    // Group DMs are in the sidebar, under the names of their people.
+    const channels = this.items.filter((item) => !item.people);
+    reconcile(this.list, channels, (item) => item.name, make, (element, item) => this.fill(element, item));
     show(this.more, Boolean(this.next));
-    show(this.none, this.items.length === 0);
+    show(this.none, channels.length === 0 && !this.next);
     say(this.none, t(this.filter.value ? 'channels.unfound' : 'channels.none'));
   }
 

@@ -2,11 +2,13 @@
 // conversation.
 
 import { h, icon, iconButton, say, set, show } from '../dom.js';
+import { hasFollowLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { inLine } from '../rich.js';
 import { isInCode } from './field.js';
 import { Hints } from './hints.js';
+import { showTyping } from './presence.js';
 import { Tools } from './tools.js';
 import { Tray } from './tray.js';
 
@@ -20,7 +22,7 @@ const encoder = new TextEncoder();
 export class Composer {
   /**
    * @param {import('../app.js').App} app
-   * @param {{send: (text: string, reply_to: string | undefined, files: any[]) => void, edit: (message: any, text: string) => void, last: () => any, up: () => boolean, root?: () => string | undefined}} on
+   * @param {{send: (text: string, reply_to: string | undefined, files: any[]) => void, last: () => any, up: () => boolean, root?: () => string | undefined, isThreadOnly?: () => boolean}} on
    */
   constructor(app, on) {
     this.app = app;
@@ -29,9 +31,11 @@ export class Composer {
     this.label = null;
     /** What its draft is kept under. */
     this.draft = '';
-    /** The message being edited. @type {any} */
+    /** The seq of the thread's root, in a thread. @type {number | undefined} */
+    this.thread = undefined;
+    /** The message being edited. @type {{id: string, has_files: boolean} | null} */
     this.editing = null;
-    /** The message being answered. @type {any} */
+    /** The id of the message being answered. @type {string | null} */
     this.answering = null;
     this.input = h('textarea', {
       'data-testid': 'composer',
@@ -63,9 +67,11 @@ export class Composer {
       this.answered,
       iconButton('close', t('write.noreply'), { 'data-testid': 'cancel-reply', onclick: () => this.answer(null) }),
     );
+    this.typing = h('p', { class: 'typing', 'data-testid': 'typing' });
     this.element = h(
       'form',
       { class: 'composer', onsubmit: (event) => this.submit(event) },
+      this.typing,
       this.bar,
       this.reply,
       this.hints.element,
@@ -81,16 +87,45 @@ export class Composer {
     this.leave();
     this.label = label;
     this.draft = draft;
-    this.editing = null;
+    this.thread = thread;
     // A message that still waits for its uploads is this composer's again.
-    this.answering = this.app.files.waiting.get(draft)?.answering ?? null;
     this.is_waiting = this.app.files.waiting.delete(draft);
     this.tray.use(draft);
-    this.input.value = this.app.drafts.get(draft) ?? '';
-    const to = t(thread === undefined ? 'write.to' : 'write.thread', { name: visible(this.app.channels.get(label)?.people || !label.startsWith('#') ? this.app.called(label) : label) });
+    this.restore();
+  }
+
+  /** Shows the stored draft, with its pending reply or edit. */
+  restore() {
+    const { drafts } = this.app;
+    const edit = JSON.parse(drafts.get(`${this.draft}|edit`) ?? 'null');
+    this.editing = edit && { id: edit.id, has_files: edit.has_files };
+    this.answering = drafts.get(`${this.draft}|reply`) ?? null;
+    this.input.value = edit?.text ?? drafts.get(this.draft) ?? '';
+    this.changed();
+  }
+
+  /** Shows what may have changed elsewhere: names, the answered message, and who is typing. */
+  update() {
+    const { app, label, thread } = this;
+    if (label === null) return;
+    const to = t(thread === undefined ? 'write.to' : 'write.thread', { name: visible(app.placeName(label)) });
     set(this.input, 'aria-label', to);
     set(this.input, 'placeholder', to);
-    this.changed();
+    showTyping(this.typing, app, app.presence.typistsIn(label, thread));
+    // A draft may have followed a rename since the composer was opened.
+    if (this.editing === null && this.input.value === '' && (app.drafts.has(this.draft) || app.drafts.has(`${this.draft}|edit`))) this.restore();
+    const original = this.answering === null ? undefined : app.talk.original(label, this.answering);
+    if (original === null || original?.deleted) this.answering = null;
+    else say(this.answered, original ? t('write.reply', { name: visible(app.people.called(original.author)), text: visible(inLine(original)) }) : '\u2026');
+    show(this.reply, this.answering !== null && this.editing === null);
+  }
+
+  /** @param {string} old @param {string} label */
+  rename(old, label) {
+    if (this.label !== old) return;
+    this.label = label;
+    this.draft = label + this.draft.slice(old.length);
+    this.tray.use(this.draft);
   }
 
   /** Where there is a keyboard, whoever opens a conversation can write at once. */
@@ -99,15 +134,21 @@ export class Composer {
   }
 
   keep() {
-    if (this.label !== null && !this.editing) this.app.drafts.set(this.draft, this.input.value);
+    const { app, label, draft, editing } = this;
+    if (label === null) return;
+    if (!editing) app.drafts.set(draft, this.input.value);
+    app.drafts.set(`${draft}|edit`, editing ? JSON.stringify({ ...editing, text: this.input.value }) : '');
+    app.drafts.set(`${draft}|reply`, this.answering ?? '');
+    const id = app.store.conversations.get(label)?.id;
+    if (!app.drafts.labels().has(label)) app.drafts.delete(`${label}|id`);
+    else if (id) app.drafts.set(`${label}|id`, id);
   }
 
   /** The conversation is no longer shown. A message that waits for its uploads is still sent. */
   leave() {
-    this.keep();
     const { label: to, answering } = this;
     if (to !== null && this.is_waiting) {
-      this.app.files.waiting.set(this.draft, { to, text: this.input.value, reply_to: answering?.id ?? this.on.root?.(), answering });
+      this.app.files.waiting.set(this.draft, { to, text: this.input.value, reply_to: answering ?? this.on.root?.(), thread_only: this.on.isThreadOnly?.() ?? false });
       this.app.files.sendIfReady(this.draft);
     }
     this.label = null;
@@ -127,7 +168,7 @@ export class Composer {
   /** @param {any} message */
   startEditing(message) {
     this.keep();
-    this.editing = message;
+    this.editing = { id: message.id, has_files: message.files?.length > 0 };
     this.input.value = message.text;
     this.changed();
     this.input.focus();
@@ -142,7 +183,7 @@ export class Composer {
 
   /** The next message answers this one, or none. */
   answer(message) {
-    this.answering = message;
+    this.answering = message?.id ?? null;
     this.changed();
     this.input.focus();
   }
@@ -159,6 +200,7 @@ export class Composer {
   typed() {
     this.is_waiting = false;
     this.hints.typed();
+    if (this.label !== null && this.editing === null && this.input.value !== '') this.app.presence.typing(this.label, this.thread);
     this.changed();
   }
 
@@ -171,7 +213,8 @@ export class Composer {
 
   /** There is something to send, and not too much of it. */
   enable() {
-    const is_empty = this.input.value.trim() === '' && (this.editing !== null || this.tray.uploads.length === 0);
+    const has_files = this.editing ? this.editing.has_files && hasFollowLevel(this.app) : this.tray.uploads.length > 0;
+    const is_empty = this.input.value.trim() === '' && !has_files;
     const is_stuck = this.editing === null && this.tray.uploads.some(({ state }) => state === 'failed');
     this.button.disabled = is_empty || is_stuck || this.count.classList.contains('error');
     set(this.button, 'aria-busy', this.is_waiting ? 'true' : null);
@@ -180,9 +223,7 @@ export class Composer {
   changed() {
     this.keep();
     show(this.bar, this.editing !== null);
-    const { answering } = this;
-    show(this.reply, answering !== null && this.editing === null);
-    if (answering) say(this.answered, t('write.reply', { name: visible(this.app.people.called(answering.author)), text: visible(inLine(answering)) }));
+    this.update();
     const bytes = encoder.encode(this.input.value).length;
     const is_long = bytes > TEXT_BYTES_MAX;
     say(this.count, bytes > TEXT_BYTES_MAX * 0.9 ? t('write.bytes', { n: bytes, max: TEXT_BYTES_MAX }) : '');
@@ -216,6 +257,17 @@ export class Composer {
     }
   }
 
+  /** An edit that fails returns to its composer, so that the text is not lost. */
+  save(editing, text) {
+    const { app, draft } = this;
+    app.edit(editing.id, text).catch((error) => {
+      app.toast(error);
+      if (app.drafts.has(`${draft}|edit`) || app.screen !== 'main') return;
+      app.drafts.set(`${draft}|edit`, JSON.stringify({ ...editing, text }));
+      if (this.label !== null && this.draft === draft) this.restore();
+    });
+  }
+
   submit(event) {
     event?.preventDefault();
     const text = this.input.value;
@@ -230,9 +282,9 @@ export class Composer {
     if (editing) {
       this.editing = null;
       this.input.value = this.app.drafts.get(this.draft) ?? '';
-      this.on.edit(editing, text);
+      this.save(editing, text);
     } else {
-      const reply_to = this.answering?.id;
+      const reply_to = this.answering ?? undefined;
       this.answering = null;
       this.on.send(text, reply_to, this.app.files.take(this.draft));
     }

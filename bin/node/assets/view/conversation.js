@@ -3,7 +3,9 @@
 
 import { leavingDeletes, mayDelete } from '../deletion.js';
 import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
+import { placeOf } from '../route.js';
 import { visible } from '../text.js';
+import { markRead } from '../unread.js';
 import { t } from '../words.js';
 import { acts, rights } from './acts.js';
 import { Actions } from './actions.js';
@@ -13,8 +15,11 @@ import { Composer } from './composer.js';
 import { confirm } from './dialogs.js';
 import { openPins } from './found.js';
 import { make, rows, update } from './message.js';
+import { NotNotified } from './not_notified.js';
 import { Place } from './place.js';
 import { menu } from './popover.js';
+import { presenceText } from './presence.js';
+import { openProfile } from './profile_card.js';
 import { Steps } from './steps.js';
 import { ThreadView } from './thread.js';
 import { copied } from './written.js';
@@ -30,13 +35,13 @@ export class ConversationView {
     this.label = null;
     this.composer = new Composer(app, {
       send: (text, reply_to, files) => this.send(text, reply_to, files),
-      edit: (message, text) => app.edit(message.id, text).catch((error) => app.toast(error)),
       last: () => this.lastOwn(),
       up: () => this.steps.enter(),
     });
-    this.on = { ...acts(app, this.composer, (message) => this.lead(message.seq)), pick: () => this.actions.react() };
+    this.on = { ...acts(app, this.composer, (message) => (message.thread_only ? (location.hash = placeOf(message)) : this.lead(message.seq))), pick: () => this.actions.react() };
     this.sign = h('span', { class: 'title-avatar' });
-    this.title = h('h1', { 'data-testid': 'conversation-title' });
+    this.title = h('button', { type: 'button', class: 'title', 'data-testid': 'conversation-title', 'aria-haspopup': 'dialog', onclick: () => this.openDetails() });
+    this.missed = new NotNotified(app);
     this.under = h('p', { class: 'topic', dir: 'auto' });
     const own = () => app.store.conversation(this.label ?? '');
     this.star = iconButton('star', t('talk.favourite'), { 'data-testid': 'favourite', onclick: () => app.kept.setFavourite(own(), !app.kept.isFavourite(own())) });
@@ -67,7 +72,7 @@ export class ConversationView {
         { class: 'pane-head' },
         h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back')),
         this.sign,
-        h('div', { class: 'titles' }, this.title, this.under),
+        h('div', { class: 'titles' }, h('h1', {}, this.title), this.under),
         this.star,
         this.bell,
         this.pins,
@@ -76,6 +81,7 @@ export class ConversationView {
         this.rest,
       ),
       h('div', { class: 'stage' }, this.scroller, this.jump),
+      this.missed.element,
       this.composer.element,
       this.foot,
     );
@@ -113,6 +119,7 @@ export class ConversationView {
   forget() {
     this.thread.update(null);
     this.composer.forget();
+    this.missed.update(null);
     this.label = null;
     this.reset();
     this.clear();
@@ -141,14 +148,31 @@ export class ConversationView {
     const one = app.store.conversation(label);
     this.head(label, one);
     this.feet(label, one);
+    this.composer.update();
+    this.missed.update(label);
     if (one.is_loaded && app.listing.is_loaded) this.mark(label, one);
     const anchor = this.place.anchor();
     this.draw(label, one);
     this.place.settle(anchor);
     this.after();
     // Behind the drawing, or everything is laid out twice.
-    if (is_other) this.composer.focus();
+    const was_in_thread = this.thread.thread !== null && app.route.thread === undefined;
+    if (is_other || was_in_thread) this.composer.focus();
     this.thread.update(app.talk.open(label, app.route.thread));
+  }
+
+  /** Channel settings, or the other person's profile. */
+  openDetails() {
+    const label = this.label ?? '';
+    if (label.startsWith('@')) openProfile(this.app, this.title, label.slice(1));
+    else if (this.app.channels.has(label)) openMembers(this.app, label);
+  }
+
+  /** Marks the whole conversation as read, and removes the "New messages" line. */
+  markRead() {
+    if (this.label === null) return;
+    this.marker = null;
+    markRead(this.app, this.label);
   }
 
   begin(label) {
@@ -203,13 +227,13 @@ export class ConversationView {
     const channel = this.app.channels.get(label);
     const is_channel = label.startsWith('#');
     set(this.pane, 'data-conversation', label);
-    set(this.pane, 'aria-label', t('talk.label', { name: visible(label) }));
+    set(this.pane, 'aria-label', t('talk.label', { name: visible(label.startsWith('#') ? this.app.placeName(label) : label) }));
     const called = this.app.called(label);
     const is_group = one.people.length > 0;
     const sign = `${label} ${called} ${channel?.private} ${is_group}`;
     if (this.sign.dataset.sign !== sign) {
       this.sign.dataset.sign = sign;
-      this.sign.replaceChildren(avatar(label, { is_private: channel?.private, is_group, called }));
+      this.sign.replaceChildren(avatar(label, { is_private: channel?.private, is_group, called, has_presence: true }));
     }
     say(this.title, visible(called));
     const count = channel ? t('members', { n: channel.members }) : '';
@@ -238,14 +262,15 @@ export class ConversationView {
     const favourite = { sign: 'star', text: t('talk.favourite'), testid: 'rest-favourite', is_on: kept.isFavourite(one), act: () => this.star.click() };
     const pins = { sign: 'pin', text: t('pins.title'), testid: 'rest-pins', act: () => this.pins.click() };
     const leave = { sign: 'leave', text: t('talk.leave'), testid: 'rest-leave', act: () => this.quit() };
-    menu(this.rest, t('more'), [...(this.star.hidden ? [] : [...this.notifying(one), favourite]), ...(this.pins.hidden ? [] : [pins]), ...(this.leave.hidden ? [] : [leave])]);
+    const read = { sign: 'check', text: t('read.one'), testid: 'rest-read', act: () => this.markRead() };
+    menu(this.rest, t('more'), [...(one.unread > 0 ? [read] : []), ...(this.star.hidden ? [] : [...this.notifying(one), favourite]), ...(this.pins.hidden ? [] : [pins]), ...(this.leave.hidden ? [] : [leave])]);
   }
 
   /** The line about the other person of a direct conversation: name and status. */
   about(label) {
     const { people, clock } = this.app;
     const name = people.called(label) === label.slice(1) ? t('talk.direct') : label;
-    return [name, people.status(label, clock.now())].filter(Boolean).map(visible).join(' \u00b7 ');
+    return [name, presenceText(this.app, label.slice(1)), people.status(label, clock.now())].filter(Boolean).map(visible).join(' \u00b7 ');
   }
 
   /** What stands below the messages: where one writes, or why one cannot. */
@@ -275,7 +300,7 @@ export class ConversationView {
     const is_held_up = this.app.pulse.state !== 'connected';
     const original = (id) => this.app.talk.original(label, id);
     const how = { app: this.app, me, on: this.on, people: this.app.people, target: this.target, editing: this.composer.editing?.id ?? null, is_held_up, original, isCall: (message) => this.app.store.isCall(message) };
-    const found = rows(one, this.app.store.unsent(label), { me, marker: this.marker ?? null });
+    const found = rows(one, this.app.store.unsent(label).filter((item) => !item.thread_only || item.state === 'failed'), { me, marker: this.marker ?? null });
     reconcile(this.list, found, (row) => row.key, make, (element, row) => update(element, row, how) && this.actions.renewed(element));
     set(this.scroller, 'data-first', one.messages[0]?.seq);
     set(this.scroller, 'data-last', one.messages[one.messages.length - 1]?.seq);
@@ -310,7 +335,9 @@ export class ConversationView {
     const is_away = !place.is_at_end || one.more_after;
     show(this.jump, is_away);
     say(this.jump.lastElementChild, one.unread > 0 ? t('talk.jump', { n: one.unread }) : t('talk.newest'));
-    if (!document.hidden && scroller.clientHeight > 0) this.see(label, one);
+    // On a narrow screen an open thread covers the conversation.
+    const is_covered = app.route.thread !== undefined && matchMedia('(max-width: 1099px)').matches;
+    if (!document.hidden && !is_covered && scroller.clientHeight > 0) this.see(label, one);
   }
 
   see(label, one) {

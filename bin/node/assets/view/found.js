@@ -1,7 +1,7 @@
 // Messages from here and there in a list, each of which leads to where it stands.
 
 import { h, say } from '../dom.js';
-import { path } from '../route.js';
+import { placeOf } from '../route.js';
 import { clockTime, dayName, visible } from '../text.js';
 import { t } from '../words.js';
 import { inLine } from '../rich.js';
@@ -34,16 +34,16 @@ async function open(app, testid, title, none, asked) {
 }
 
 function row(app, message, onTake) {
-  const { conversation, seq, author, time } = message;
+  const { conversation, author, time } = message;
   const when = new Date(time);
   const called = app.people.called(author);
-  const place = visible(conversation.startsWith('#') && !app.channels.get(conversation)?.people ? conversation : app.called(conversation));
+  const place = visible(app.placeName(conversation));
   return h(
     'li',
     {},
     h(
       'a',
-      { href: path(conversation, seq), 'data-testid': 'found', 'data-id': message.id, onclick: onTake },
+      { href: placeOf(message), 'data-testid': 'found', 'data-id': message.id, onclick: onTake },
       avatar(author, { called }),
       h('span', { class: 'card-text' }, h('b', {}, visible(called)), h('span', { class: 'gist', dir: 'auto' }, visible(inLine(message))), h('small', { class: 'muted' }, [place, dayName(when), clockTime(when)].join(' \u00b7 '))),
     ),

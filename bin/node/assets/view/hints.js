@@ -2,7 +2,8 @@
 // Esc lets it be.
 
 import { h, set, show } from '../dom.js';
-import { emojiLike } from '../emoji.js';
+import { emojiLike, loadEmoji } from '../emoji.js';
+import { findPeople, knownPeople } from '../people_search.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { ALL } from '../rich.js';
@@ -11,7 +12,7 @@ import { ownEmoji, teamEmoji } from './faces.js';
 import { isInCode, put } from './field.js';
 
 const LIMIT = 8;
-const BEGUN = /(?:^|[^a-z0-9.+/@:#&=[-])([@:#])([\w.+-]*)$/i;
+const BEGUN = /(?:^|[^a-z0-9.+/@:#&=[-])([@:#])([\p{L}\p{M}\p{N}_.+-]*)$/iu;
 
 /** @typedef {{text: string, sign: any, name: string, note: string}} Hint */
 
@@ -48,21 +49,29 @@ export class Hints {
     const [, kind, begun] = (caret === selectionEnd && !is_code && BEGUN.exec(line)) || [];
     this.length = (begun ?? '').length + 1;
     this.chosen = 0;
-    this.items = kind === '@' ? this.people(begun.toLowerCase()) : kind === ':' && begun.length > 1 ? emoji(begun) : [];
-    if (kind === '#' && /^[a-z]/i.test(begun)) this.channels(begun.toLowerCase(), value);
+    this.items = [];
+    const { app } = this;
+    if (kind === '@') this.suggest(() => this.people(begun.toLowerCase()), () => findPeople(app, begun, LIMIT));
+    if (kind === ':' && /^[\w.+-]{2,}$/.test(begun)) this.suggest(() => emoji(begun), loadEmoji);
+    if (kind === '#' && /^[a-z]/i.test(begun)) this.suggest(() => this.channels(begun.toLowerCase()), () => app.channelNames.loaded);
     this.draw();
   }
 
-  /** Suggests channels, and again when their list has arrived, unless the text has changed by then. */
-  channels(begun, value) {
-    const { channelNames } = this.app;
-    const find = () => channelNames.matching(begun).slice(0, LIMIT).map((name) => ({ text: `#${name} `, sign: '', name: `#${name}`, note: '' }));
-    this.items = find();
-    channelNames.loaded.then(() => {
-      if (this.input.value !== value || document.activeElement !== this.input) return;
+  /** Suggests at once, and again when more data has arrived, unless the text has changed or the list was closed. */
+  suggest(find, load) {
+    const { value } = this.input;
+    const first = (this.items = find());
+    const again = () => {
+      if (this.input.value !== value || this.items !== first || this.chosen !== 0 || document.activeElement !== this.input) return;
       this.items = find();
       this.draw();
-    });
+    };
+    load().then(again, () => {});
+  }
+
+  /** @returns {Hint[]} */
+  channels(begun) {
+    return this.app.channelNames.matching(begun).slice(0, LIMIT).map((name) => ({ text: `#${name} `, sign: '', name: `#${name}`, note: '' }));
   }
 
   /** People to mention, the latest authors of this conversation first. @returns {Hint[]} */
@@ -71,10 +80,10 @@ export class Hints {
     const label = this.label();
     const authors = (store.conversations.get(label)?.messages ?? []).map((it) => it.author);
     const rank = (name) => authors.lastIndexOf(name);
-    const fits = (name) => name.startsWith(begun) || people.called(name).toLowerCase().split(/\s+/).some((word) => word.startsWith(begun));
-    const found = [...people.known.keys()].filter((name) => name !== store.me?.name && name !== 'deleted user' && fits(name));
-    found.sort((one, other) => rank(other) - rank(one) || one.localeCompare(other));
-    const make = (name) => ({ text: `@${name} `, sign: avatar(name, { called: people.called(name), size: 'tiny' }), name: visible(people.called(name)), note: `@${name}` });
+    const found = knownPeople(this.app, begun).map(({ name }) => name).filter((name) => name !== store.me?.name);
+    found.sort((one, other) => Number(people.isSuspended(one)) - Number(people.isSuspended(other)) || rank(other) - rank(one));
+    const note = (name) => (people.isSuspended(name) ? `@${name} \u00b7 ${t('team.suspended')}` : `@${name}`);
+    const make = (name) => ({ text: `@${name} `, sign: avatar(name, { called: people.called(name), size: 'tiny' }), name: visible(people.called(name)), note: note(name) });
     const all = label.startsWith('#') && begun !== '' ? ALL.filter((word) => word.startsWith(begun)).slice(0, 1) : [];
     return [...found.slice(0, LIMIT).map(make), ...all.map((word) => ({ text: `@${word} `, sign: '', name: `@${word}`, note: t('write.all') }))];
   }

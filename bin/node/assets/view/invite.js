@@ -52,7 +52,7 @@ export function openInvite(app) {
 /** The channels that newcomers could be in from the start; some are in any case. */
 async function offer(app, place) {
   const { items } = await app.get('/v1/channels?limit=200');
-  const open = items.filter((one) => !one.archived);
+  const open = items.filter((one) => !one.archived && !one.people);
   place.replaceChildren(
     ...open.map(({ name, newcomers }) =>
       h('label', { class: 'check' }, h('input', { type: 'checkbox', value: name, checked: newcomers, disabled: newcomers }), h('bdi', {}, `#${visible(name)}`)),

@@ -1,14 +1,15 @@
 // What keys do, wherever one is; and a list of all that keys do.
 
 import { h } from '../dom.js';
+import { markAllRead } from '../unread.js';
 import { t } from '../words.js';
 import { dialog } from './dialogs.js';
 import { openFinder } from './finder.js';
 
 /** Keys as they are named on them, and what they do. */
 const HELP = {
-  around: [['Alt+↓', 'next'], ['Alt+↑', 'previous'], ['Ctrl+K', 'find'], ['Ctrl+Shift+F', 'search'], ['?', 'help']],
-  messages: [['Shift+Tab', 'messages'], ['↑ ↓', 'choose'], ['R', 'reply'], ['+', 'react'], ['E', 'edit'], ['L', 'link'], ['T', 'thread'], ['U', 'unread'], ['Del', 'delete'], ['Esc', 'write']],
+  around: [['Alt+↓', 'next'], ['Alt+↑', 'previous'], ['Esc', 'read'], ['Shift+Esc', 'read_all'], ['Ctrl+K', 'find'], ['Ctrl+Shift+F', 'search'], ['?', 'help']],
+  messages: [['Shift+Tab', 'messages'], ['↑ ↓', 'choose'], ['R', 'reply'], ['+', 'react'], ['E', 'edit'], ['L', 'link'], ['T', 'thread'], ['U', 'unread'], ['P', 'profile'], ['Del', 'delete'], ['Esc', 'write']],
   write: [['Enter', 'send'], ['Shift+Enter', 'line'], ['↑', 'mend'], ['Ctrl+B', 'bold'], ['Ctrl+I', 'italic'], ['Ctrl+E', 'code'], ['@', 'names'], [':', 'emoji']],
 };
 
@@ -16,11 +17,13 @@ const HELP = {
  * @param {any} event
  * @param {import('../app.js').App} app
  * @param {import('./sidebar.js').Sidebar} sidebar
+ * @param {import('./conversation.js').ConversationView} conversation
  */
-export function globalKey(event, app, sidebar) {
+export function globalKey(event, app, sidebar, conversation) {
   if (app.screen !== 'main') return;
+  if (event.key === 'Escape' && isUnclaimed(event)) return event.shiftKey ? markAllRead(app) : conversation.markRead();
   const is_command = (event.ctrlKey || event.metaKey) && !event.altKey;
-  if (is_command && event.shiftKey && event.code === 'KeyF') {
+  if (is_command && event.shiftKey && event.key.toLowerCase() === 'f') {
     event.preventDefault();
     return app.searchPanel.open();
   }
@@ -31,6 +34,11 @@ export function globalKey(event, app, sidebar) {
   if (by) sidebar.toUnread(by);
   else if (is_help) openHelp();
   else openFinder(app);
+}
+
+/** Esc first belongs to an input method, a dialog, a popover or a search field. */
+function isUnclaimed({ defaultPrevented, isComposing, keyCode, target }) {
+  return !defaultPrevented && !isComposing && keyCode !== 229 && target.tagName !== 'INPUT' && !document.querySelector('dialog[open], .popover');
 }
 
 function isTyping({ tagName, type }) {

@@ -9,6 +9,7 @@ import { inLine } from '../rich.js';
 import { avatar } from './avatar.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { messageText } from './rich.js';
+import { threadSummary } from './thread_summary.js';
 
 const GROUP_MS = 5 * 60_000;
 /** The author's name for a deleted account: no account can be called so. */
@@ -29,10 +30,10 @@ const DELETED = 'deleted user';
  * The lines of a conversation.
  * @param {any} one
  * @param {any[]} unsent
- * @param {{me: string, marker: number | null}} how
+ * @param {{me: string, marker: number | null, may_group?: boolean}} how
  * @returns {Row[]}
  */
-export function rows(one, unsent, { me, marker }) {
+export function rows(one, unsent, { me, marker, may_group = true }) {
   /** @type {Row[]} */
   const found = [];
   let day = '';
@@ -51,7 +52,7 @@ export function rows(one, unsent, { me, marker }) {
       found.push({ key: 'marker', kind: 'marker' });
       before = null;
     }
-    const is_grouped = before !== null && before.author === author && time_ms - before.time_ms < GROUP_MS && !one.begun?.has(message?.seq);
+    const is_grouped = may_group && before !== null && before.author === author && time_ms - before.time_ms < GROUP_MS && !one.begun?.has(message?.seq);
     before = author === undefined ? null : { author, time_ms };
     const key = item?.request_id ?? message.request_id ?? `s${message.seq}`;
     found.push({ key, kind: 'message', message, item, is_grouped, is_mine: author === me });
@@ -99,7 +100,10 @@ export function update(element, row, how) {
   const state = item ? item.state : 'sent';
   const reply_to = (message ?? item).reply_to === how.root ? null : (message ?? item).reply_to;
   const original = reply_to ? how.original(reply_to) : null;
+  const has_summary = message?.replies > 0 && how.root === undefined;
+  const unread_replies = has_summary ? (how.app.followed.get(message.conversation, message.seq)?.unread ?? 0) : 0;
   const signature = JSON.stringify([
+    has_summary && [message.repliers, message.last_reply, unread_replies], message?.author && how.people.isSuspended(message.author),
     state, row.is_grouped, message?.seq, message?.text, message?.edited, message?.deleted, message?.author,
     message?.author && how.people.called(message.author), original && inLine(original), original && how.people.called(original.author ?? ''), how.target === message?.seq,
     item?.error?.code, item && held(item)?.code, item && how.is_held_up, how.editing === message?.id,
@@ -129,8 +133,9 @@ export function update(element, row, how) {
   element.classList.toggle('editing', message !== null && how.editing === message?.id);
   const [files, ...gone] = is_deleted ? [] : brought(message ?? item, how);
   const note = is_deleted && h('p', { class: 'text', 'data-testid': 'message-text' }, t('message.deleted'));
+  const summary = has_summary && threadSummary(how.app, message, unread_replies, () => how.on.thread(message));
   if (is_deleted && author === '') {
-    element.replaceChildren(note);
+    element.replaceChildren(note, summary || '');
     return true;
   }
   const time = new Date(message ? message.time : item.time_ms);
@@ -140,6 +145,7 @@ export function update(element, row, how) {
     note || text(message, item, how, files),
     files,
     ...gone,
+    summary,
     fate(item, how),
   ];
   element.replaceChildren(
@@ -157,9 +163,8 @@ function brought({ files = [], files_gone = 0 }, { on }) {
 /** What is said, and behind it in the same line what became of it: so nothing moves when that comes. */
 function text(message, item, how, files) {
   const element = messageText(message ?? item, how);
-  const { replies = 0, pinned = false } = message ?? {};
-  const thread = replies > 0 && how.root === undefined && h('button', { type: 'button', class: 'reaction replies', 'data-testid': 'replies', 'data-count': t('message.replies', { n: replies }), 'aria-label': t('message.replies', { n: replies }), onclick: () => how.on.thread(message) }, icon('thread', 13));
-  const marks = [pinned && h('span', { class: 'pinned', role: 'img', 'aria-label': t('message.pinned'), title: t('message.pinned'), 'data-testid': 'pinned' }, icon('pin', 14)), thread].filter(Boolean);
+  const { pinned = false } = message ?? {};
+  const marks = [pinned && h('span', { class: 'pinned', role: 'img', 'aria-label': t('message.pinned'), title: t('message.pinned'), 'data-testid': 'pinned' }, icon('pin', 14))].filter(Boolean);
   const note = message?.edited ? t('message.edited') : item?.state === 'pending' && !how.is_held_up && held(item) === null ? t('message.sending') : '';
   const reactions = Object.entries(message?.reactions ?? {}).map(([emoji, users]) => reaction(message, emoji, users, how));
   // Their words are drawn and no text of the document: who copies the message has the message.
@@ -179,7 +184,8 @@ function head(author, time, is_mine, people) {
   return h(
     'p',
     { class: 'head' },
-    h('bdi', { class: is_mine ? 'author mine' : 'author', 'data-testid': 'message-author' }, visible(author === DELETED ? t('message.by.deleted') : people.called(author))),
+    h('bdi', { class: is_mine ? 'author mine' : 'author', 'data-testid': 'message-author', 'data-profile': author !== DELETED && author }, visible(author === DELETED ? t('message.by.deleted') : people.called(author))),
+    people.isSuspended(author) && h('small', { class: 'badge suspended', 'data-testid': 'suspended' }, t('team.suspended')),
     stamp(time),
   );
 }

@@ -2,6 +2,8 @@
 // beside what is open.
 
 import { h, set, show } from '../dom.js';
+import { visible } from '../text.js';
+import { totals } from '../unread.js';
 import { AccountView } from './account.js';
 import { showBadge } from './badge.js';
 import { Banner } from './banner.js';
@@ -10,8 +12,12 @@ import { ClusterView } from './cluster.js';
 import { ConversationView } from './conversation.js';
 import { closeAll } from './dialogs.js';
 import { beginFaces } from './faces.js';
+import { activityView, threadsView } from './feeds.js';
 import { globalKey } from './keys.js';
+import { showPresence } from './presence.js';
+import { openClickedProfile } from './profile_card.js';
 import { SearchPanel } from './search_panel.js';
+import { openSetup } from './setup.js';
 import { Sidebar } from './sidebar.js';
 import { SignView } from './sign.js';
 import { Start } from './start.js';
@@ -36,6 +42,8 @@ export class Page {
       account: new AccountView(app),
       channels: new ChannelsView(app),
       team: new TeamView(app),
+      threads: threadsView(app),
+      activity: activityView(app),
     };
     this.main = h('div', { class: 'main' }, ...Object.values(this.views).map((view) => view.element));
     app.searchPanel = new SearchPanel(app);
@@ -44,11 +52,22 @@ export class Page {
     const told = h('div', { class: 'unseen', 'aria-live': 'polite', 'data-testid': 'told' });
     app.notices.onSay = (text) => told.replaceChildren(h('p', {}, text));
     this.element = h('div', { class: 'page' }, this.sign.element, this.frame, this.toasts.element, told);
-    this.ends.push(app.watch(() => this.update()));
-    const key = (event) => globalKey(event, app, this.sidebar);
+    this.ends.push(app.watch(() => this.update()), showPresence(app), app.onFrame((frame) => this.receive(frame)));
+    app.entry.onSetup = () => openSetup(app);
+    const key = (event) => globalKey(event, app, this.sidebar, this.views.conversation);
+    const click = (event) => openClickedProfile(app, event);
     document.addEventListener('keydown', key);
-    this.ends.push(() => document.removeEventListener('keydown', key));
+    document.addEventListener('click', click);
+    this.ends.push(() => document.removeEventListener('keydown', key), () => document.removeEventListener('click', click));
     this.update();
+  }
+
+  receive(frame) {
+    const { conversation, threads, activity } = this.views;
+    threads.receive(frame);
+    activity.receive(frame);
+    if (frame.type !== 'renamed') return;
+    for (const { composer } of [conversation, conversation.thread]) composer.rename(frame.conversation, frame.label);
   }
 
   /** Makes room for another page. */
@@ -84,15 +103,14 @@ export class Page {
       if (name === app.route.view) view.update();
       else view.hidden();
     }
-    const list = app.store.list();
-    const unread = list.reduce((sum, one) => sum + (app.kept.isQuiet(one) ? one.mentions : one.unread), 0);
-    const calls = list.reduce((sum, one) => sum + ({ all: one.unread, mentions: one.mentions }[app.kept.notifies(one)] ?? 0), 0);
-    showBadge(app.pulse.cluster?.cluster ?? PRODUCT, unread, calls);
+    const { unread, urgent } = totals(app);
+    showBadge(visible(app.team.name) || PRODUCT, unread, urgent);
   }
 
   /** Nothing of whoever was here is left for the next. */
   forget() {
     closeAll();
+    for (const popover of document.querySelectorAll('.popover')) popover.remove();
     for (const view of Object.values(this.views)) view.forget?.();
     this.app.searchPanel.forget();
     this.sidebar.update();

@@ -19,14 +19,15 @@ export function popover(anchor, attributes, ...children) {
   if (last.anchor === anchor && performance.now() - last.at_ms < SAME_CLICK_MS) return null;
   const element = h('div', { popover: 'auto', ...attributes }, ...children);
   element.classList.add('popover');
-  document.body.append(element);
+  // Outside an open modal dialog it would be inert.
+  (anchor.closest('dialog') ?? document.body).append(element);
   element.addEventListener('toggle', (event) => {
     if (event.newState !== 'closed') return;
     Object.assign(last, { anchor, at_ms: performance.now() });
     anchor.removeAttribute('aria-expanded');
     element.remove();
   });
-  anchor.setAttribute('aria-expanded', 'true');
+  if (anchor.matches('button, a')) anchor.setAttribute('aria-expanded', 'true');
   element.showPopover();
   place(element, anchor.getBoundingClientRect());
   return element;

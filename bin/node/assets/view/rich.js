@@ -91,8 +91,8 @@ function render(node, context) {
     case 'markup':
       return markup(text);
     case 'mention':
-      if (value !== context.me && value !== 'all') return h('span', { class: 'name' }, text);
-      return h('mark', { class: 'mention', 'data-testid': 'mention' }, text);
+      if (value !== context.me && value !== 'all') return h('span', { class: 'name', 'data-profile': value }, text);
+      return h('mark', { class: 'mention', 'data-testid': 'mention', 'data-profile': value !== 'all' && value }, text);
     case 'channel':
       if (!context.app.channelNames.has(value)) return text;
       return h('a', { href: path(`#${value}`), 'data-testid': 'channel-link' }, text);

@@ -1,11 +1,13 @@
 // What holds for everybody: who may join, how soon a deleted text is gone from all disks, and how long messages stay.
 
 import { h, say, set, show } from '../dom.js';
+import { hasFollowLevel } from '../levels.js';
 import { maybe, t } from '../words.js';
 import { within } from './audit.js';
 import { tellError } from './dialogs.js';
 import { isMeant, times } from './keeping.js';
 import { Room } from './room.js';
+import { TEAM_NAME_MAX } from './setup.js';
 
 const WAYS = ['invite', 'open', 'closed'];
 const ERASING_S = [3_600, 86_400, 7 * 86_400, 30 * 86_400];
@@ -14,6 +16,10 @@ export class Rules {
   /** @param {import('../app.js').App} app */
   constructor(app) {
     this.app = app;
+    this.name = h('input', { 'data-testid': 'team-name', required: true, maxlength: TEAM_NAME_MAX, dir: 'auto', id: 'team-name' });
+    const rename = (event) => (event.preventDefault(), this.put({ name: this.name.value.trim() }));
+    const save = h('button', { type: 'submit', 'data-testid': 'team-name-save' }, t('channel.save'));
+    this.naming = h('form', { class: 'panel', onsubmit: rename }, h('label', { for: 'team-name' }, h('b', {}, t('setup.name'))), h('div', { class: 'inline-form' }, this.name, save));
     this.joining = h('fieldset', { class: 'panel ways' }, h('legend', {}, t('account.joining')), ...WAYS.map((way) => this.way(way)));
     this.erasing = h('select', { 'data-testid': 'erase-within', onchange: ({ target }) => this.put({ erase_within: Number(target.value) }) });
     this.keeping = h('select', { 'data-testid': 'retention', onchange: () => this.keep() });
@@ -24,6 +30,7 @@ export class Rules {
     this.element = h(
       'div',
       { class: 'stack' },
+      this.naming,
       this.joining,
       this.notice,
       h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('rules.erasing')), h('small', { class: 'muted' }, t('rules.erasing.text'))), this.erasing),
@@ -50,9 +57,12 @@ export class Rules {
     tellError(this.error, null);
   }
 
-  update() {}
+  update() {
+    show(this.naming, hasFollowLevel(this.app));
+  }
 
   load() {
+    this.name.value = this.app.team.name;
     this.room.load();
     this.app.team.usage().then((items) => this.count(items), () => this.count([]));
     return this.take(() => this.app.team.settings());

@@ -1,20 +1,27 @@
 // The team's name, the conversations in three sections, and the ways to everything else. A conversation
-// keeps its place by its name; what is unread stands above, and stays there while it is open.
+// keeps its place by its name. If the user groups by unread, it stands above, and stays there while it is open.
 
 import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
+import { labelOf } from '../drafts.js';
+import { hasFollowLevel } from '../levels.js';
 import { path } from '../route.js';
 import { isServed, isWhole, standsHow } from '../standing.js';
 import { visible } from '../text.js';
+import { markAllRead, markRead, threadCounts, urgentIn } from '../unread.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
 import { openChannelDialog } from './dialogs.js';
 import { openFinder } from './finder.js';
 import { openSaved } from './found.js';
+import { menu } from './popover.js';
+import { presenceText } from './presence.js';
 import { Beginnings } from './start.js';
 
 /** Conversations of a section that are shown at first: the latest. */
 const ROWS_MAX = 200;
 const COUNT_MAX = 999;
+/** The preference that groups unread conversations at the top. */
+const GROUPING = 'sidebar';
 
 export class Sidebar {
   /** @param {import('../app.js').App} app */
@@ -56,6 +63,10 @@ export class Sidebar {
     );
     this.look = h('a', { class: 'icon-button', href: '#/team', 'data-testid': 'open-team', 'aria-label': t('team.title'), title: t('team.title') }, icon('people'));
     this.saved = iconButton('save', t('saved.title'), { 'data-testid': 'open-saved', onclick: () => openSaved(app) });
+    this.options = iconButton('more', t('side.options'), { 'data-testid': 'sidebar-menu', 'aria-haspopup': 'menu', onclick: () => this.openOptions() });
+    this.feeds = { threads: feed('threads', 'thread'), activity: feed('activity', 'at') };
+    /** The conversations with a draft. @type {Set<string>} */
+    this.drafted = new Set();
     const { notices } = app;
     this.offer = h(
       'div',
@@ -73,8 +84,9 @@ export class Sidebar {
         this.team,
         this.saved,
         iconButton('search', t('side.find'), { 'data-testid': 'open-finder', onclick: () => openFinder(app) }),
+        this.options,
       ),
-      h('div', { class: 'sidebar-body' }, this.empty, ...Object.values(this.sections).map((one) => one.element), this.loading),
+      h('div', { class: 'sidebar-body' }, this.feeds.threads.link, this.feeds.activity.link, this.empty, ...Object.values(this.sections).map((one) => one.element), this.loading),
       this.offer,
       h('footer', { class: 'sidebar-foot' }, this.me, this.look, this.cluster),
     );
@@ -91,6 +103,8 @@ export class Sidebar {
     show(this.offer, items.length > 0 && app.notices.is_open);
     show(this.loading, items.length === 0 && !app.listing.is_loaded);
     this.foot();
+    this.showFeeds(items);
+    this.drafted = new Set([...app.drafts.labels(), ...app.files.uploads.map(({ draft }) => labelOf(draft))]);
     const make = (one) => this.make(one);
     for (const [name, { element, list, more }] of Object.entries(this.sections)) {
       // The latest come first.
@@ -104,9 +118,47 @@ export class Sidebar {
     }
   }
 
+  /** The links to the Threads and Activity views. */
+  showFeeds(items) {
+    const { app } = this;
+    const threads = threadCounts(app);
+    const mentions = items.reduce((sum, one) => sum + one.mentions, threads.mentions);
+    for (const [name, unread, urgent] of [['threads', threads.unread, threads.urgent], ['activity', mentions, mentions]]) {
+      const { link, badge } = this.feeds[name];
+      // Shown before the level is known, so that the rows below do not move.
+      show(link, hasFollowLevel(app) || app.pulse.cluster === null);
+      set(link, 'aria-current', app.route.view === name ? 'page' : null);
+      set(link, 'data-unread', unread);
+      set(link, 'data-called', urgent > 0);
+      link.classList.toggle('has-unread', unread > 0);
+      say(badge, counted(urgent || unread));
+      show(badge, unread > 0);
+    }
+  }
+
+  openOptions() {
+    const { app } = this;
+    const is_grouped = app.kept.items.has(GROUPING);
+    menu(this.options, t('side.options'), [
+      { sign: 'check', text: t('read.all'), testid: 'mark-all-read', act: () => markAllRead(app) },
+      { sign: 'list', text: t(is_grouped ? 'side.ungroup' : 'side.group'), testid: 'group-unread', act: () => app.kept.set(GROUPING, is_grouped ? '' : 'unread') },
+    ]);
+  }
+
+  /** The context menu of an unread conversation. */
+  openRowMenu(event, label) {
+    if (this.app.store.conversation(label).unread === 0) return;
+    event.preventDefault();
+    const link = event.currentTarget;
+    const open = () => menu(link, t('more'), [{ sign: 'check', text: t('read.one'), testid: 'mark-read', act: () => markRead(this.app, label) }]);
+    // Releasing the button outside a popover would close it.
+    if (event.buttons === 0) open();
+    else addEventListener('pointerup', () => setTimeout(open), { once: true });
+  }
+
   /** Opens the next unread conversation below the open one, or above it. @param {number} by 1 or -1 */
   toUnread(by) {
-    const rows = [...this.element.querySelectorAll('.row-link')];
+    const rows = [...this.element.querySelectorAll('.row-link[data-conversation]')];
     const at = rows.findIndex((row) => row.dataset.conversation === this.app.route.label);
     const ordered = [...rows.slice(at + 1), ...rows.slice(0, Math.max(at, 0))];
     const isNew = ({ classList, dataset }) => classList.contains('has-unread') || (dataset.unread !== '0' && dataset.called !== undefined);
@@ -119,11 +171,12 @@ export class Sidebar {
   foot() {
     const { app } = this;
     const { cluster } = app.pulse;
-    say(this.team, visible(cluster?.cluster ?? ''));
+    say(this.team, visible(app.team.name));
     const name = app.store.me?.name ?? '';
-    if (this.sign.dataset.name !== name) {
-      this.sign.dataset.name = name;
-      this.sign.replaceChildren(avatar(name));
+    const called = app.people.called(name);
+    if (this.sign.dataset.name !== `${name} ${called}`) {
+      this.sign.dataset.name = `${name} ${called}`;
+      this.sign.replaceChildren(avatar(name, { called, has_presence: true }));
     }
     say(this.who, visible(app.people.called(name)));
     show(this.look, app.team.is_mine);
@@ -146,10 +199,11 @@ export class Sidebar {
 
   /** @param {import('../store.js').Conversation} one */
   section(one) {
-    if (one.label === this.open.label && this.open.was_unread) return 'unread';
     const { kept } = this.app;
+    const is_grouped = kept.items.has(GROUPING);
+    if (is_grouped && one.label === this.open.label && this.open.was_unread) return 'unread';
     // What is to be quiet calls nobody away.
-    if (one.unread > 0 && one.label !== this.open.label && (!kept.isQuiet(one) || one.mentions > 0)) return 'unread';
+    if (is_grouped && one.unread > 0 && one.label !== this.open.label && (!kept.isQuiet(one) || one.mentions > 0)) return 'unread';
     if (kept.isFavourite(one)) return 'favourites';
     return isChannel(one) ? 'channels' : 'people';
   }
@@ -165,38 +219,45 @@ export class Sidebar {
     const name = h('bdi', { class: 'row-name' });
     const status = h('small', { class: 'row-status', dir: 'auto' });
     const told = h('span', { class: 'unseen' });
+    const presence = h('span', { class: 'unseen' });
+    const draft = h('span', { role: 'img', 'aria-label': t('side.draft'), title: t('side.draft'), 'data-testid': 'draft', hidden: true }, icon('edit', 14));
     const link = h(
       'a',
-      { class: 'row-link', href: path(label), 'data-testid': 'conversation', 'data-conversation': label },
+      { class: 'row-link', href: path(label), 'data-testid': 'conversation', 'data-conversation': label, oncontextmenu: (event) => this.openRowMenu(event, label) },
       sign,
       name,
+      presence,
       status,
+      draft,
     );
     const element = h('li', {}, link);
-    element.parts = { link, sign, name, status, unread, told };
+    element.parts = { link, sign, name, presence, status, draft, unread, told };
     return element;
   }
 
   fill(element, one) {
-    const { link, sign, name, status, unread, told } = element.parts;
+    const { link, sign, name, presence, status, draft, unread, told } = element.parts;
     const { people, channels, clock, kept } = this.app;
     const is_private = channels.get(one.label)?.private === true;
     const called = this.app.called(one.label);
     if (sign.dataset.sign !== `${called} ${is_private}`) {
       sign.dataset.sign = `${called} ${is_private}`;
-      sign.replaceChildren(avatar(one.label, { is_private, called, size: 'tiny', is_group: one.people.length > 0 }));
+      sign.replaceChildren(avatar(one.label, { is_private, called, size: 'tiny', is_group: one.people.length > 0, has_presence: true }));
       say(name, visible(called));
     }
-    say(status, visible(people.status(one.label, clock.now())));
-    // A direct message counts like a mention.
+    const is_suspended = people.isSuspended(one.label);
+    say(status, is_suspended ? t('team.suspended') : visible(people.status(one.label, clock.now())));
+    say(presence, one.label.startsWith('@') && !is_suspended ? presenceText(this.app, one.label.slice(1)) : '');
+    show(draft, this.drafted.has(one.label) && this.app.route.label !== one.label);
     const is_quiet = kept.isQuiet(one);
-    const is_called = one.unread > 0 && (one.mentions > 0 || (!isChannel(one) && !is_quiet));
+    const urgent = urgentIn(this.app, one);
     set(link, 'aria-current', this.app.route.label === one.label ? 'page' : null);
     set(link, 'data-unread', one.unread);
-    set(link, 'data-called', is_called);
+    set(link, 'data-called', urgent > 0);
+    set(link, 'data-badge', urgent || one.unread);
     link.classList.toggle('has-unread', one.unread > 0 && !is_quiet);
     link.classList.toggle('quiet', is_quiet);
-    say(unread, one.unread > COUNT_MAX ? `${COUNT_MAX}+` : String(one.unread));
+    say(unread, counted(urgent || one.unread));
     say(told, t(one.mentions > 0 ? 'side.mentioned' : 'side.count'));
     if (one.unread > 0 && !unread.parentElement) link.append(unread, told);
     if (one.unread === 0 && unread.parentElement) {
@@ -204,6 +265,16 @@ export class Sidebar {
       told.remove();
     }
   }
+}
+
+function counted(count) {
+  return count > COUNT_MAX ? `${COUNT_MAX}+` : String(count);
+}
+
+function feed(name, sign) {
+  const badge = h('span', { class: 'unread', 'data-testid': `${name}-badge` });
+  const link = h('a', { class: 'row-link', href: `#/${name}`, 'data-testid': `open-${name}` }, h('span', { class: 'row-sign feed-sign' }, icon(sign, 16)), h('span', { class: 'row-name' }, t(`feed.${name}`)), badge);
+  return { link, badge };
 }
 
 function section(title, ...buttons) {

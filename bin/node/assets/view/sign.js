@@ -18,6 +18,9 @@ export class SignView {
     this.mode = 'in';
     this.is_busy = false;
     this.name = field('sign-name', t('sign.name'), { name: 'username', autocomplete: 'username', required: true, maxlength: '32' });
+    this.display = field('sign-display-name', t('profile.name'), { name: 'name', autocomplete: 'name', autocapitalize: 'words', maxlength: '64', dir: 'auto' }, t('sign.display.note'));
+    /** Whether the team is known to have no owner. */
+    this.is_ownerless = false;
     this.password = field('sign-password', t('sign.password'), {
       name: 'password', type: 'password', autocomplete: 'current-password', required: true, maxlength: '128',
     });
@@ -30,7 +33,7 @@ export class SignView {
     this.form = h(
       'form',
       { class: 'sign-form', 'data-testid': 'sign-form', onsubmit: (event) => this.go(event) },
-      this.tab_list, this.name, this.password, this.invite, this.error, this.submit,
+      this.tab_list, this.name, this.display, this.password, this.invite, this.error, this.submit,
     );
     this.notice = h('p', { class: 'notice', role: 'status', 'data-testid': 'sign-notice' });
     this.element = h(
@@ -63,6 +66,8 @@ export class SignView {
     show(this.tab_list, this.mode !== 'reset');
     show(this.name, this.mode !== 'reset');
     this.input(this.name).required = this.mode !== 'reset';
+    show(this.display, this.mode === 'up');
+    say(this.invite.lastElementChild, t(this.is_ownerless ? 'sign.invite.ownerless' : 'sign.invite.note'));
     show(this.invite, this.mode === 'up' && app.ticket === null);
     set(this.submit, 'data-testid', testid);
     say(this.submit, t(this.is_busy ? 'moment' : act));
@@ -96,6 +101,14 @@ export class SignView {
     this.mode = mode;
     this.fail(null);
     this.update();
+    if (mode === 'up') this.askForOwner();
+  }
+
+  /** A founder who signs up without the owner token would become an ordinary member. */
+  async askForOwner() {
+    const setup = await this.app.api.call('GET', '/v1/setup', undefined, { open: true }).catch(() => null);
+    this.is_ownerless = setup?.has_owner === false;
+    this.update();
   }
 
   fail(error) {
@@ -113,7 +126,7 @@ export class SignView {
     const [name, password, invite] = [this.name, this.password, this.invite].map((one) => this.input(one).value);
     try {
       if (this.mode === 'reset') await app.resetPassword(password);
-      else if (this.mode === 'up') await app.signUp(name.trim(), password, app.ticket?.token ?? invite.trim());
+      else if (this.mode === 'up') await app.signUp(name.trim(), password, app.ticket?.token ?? invite.trim(), this.input(this.display).value.trim());
       else await app.signIn(name.trim(), password);
       for (const one of [this.password, this.invite]) this.input(one).value = '';
     } catch (error) {

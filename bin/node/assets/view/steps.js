@@ -1,6 +1,6 @@
 // Reading by the keyboard: arrows go from message to message, letters do something with the one that is reached.
 
-const KEYS = new Map([['r', 'reply'], ['+', 'pick'], ['e', 'edit'], ['l', 'link'], ['t', 'thread'], ['u', 'unread'], ['Delete', 'remove']]);
+const KEYS = new Map([['r', 'reply'], ['+', 'pick'], ['e', 'edit'], ['l', 'link'], ['t', 'thread'], ['u', 'unread'], ['p', 'profile'], ['Delete', 'remove']]);
 
 export class Steps {
   /**
@@ -27,7 +27,7 @@ export class Steps {
   key(event) {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
     const line = event.target.closest('.message');
-    if (event.key === 'Escape') {
+    if (event.key === 'Escape' && !event.shiftKey) {
       event.preventDefault();
       this.on.leave(null, false);
       return;

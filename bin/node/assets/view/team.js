@@ -1,6 +1,7 @@
 // The team, for who looks after it: its people, who may join, who did what, and the cluster's settings.
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
+import { hasFollowLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { AuditLog } from './audit.js';
@@ -104,12 +105,13 @@ class People {
   }
 
   async load(after = null) {
-    const bare = this.filter.value.trim().toLowerCase().replace(/^@/, '').replace(/[^a-z0-9._-]/g, '');
-    const match = encodeURIComponent(bare ? `*${bare}*` : '*');
+    const typed = this.filter.value.trim().toLowerCase().replace(/^@/, '');
+    const bare = typed.replace(/[^a-z0-9._-]/g, '');
+    const query = typed && hasFollowLevel(this.app) ? `q=${encodeURIComponent(typed)}` : `match=${encodeURIComponent(bare ? `*${bare}*` : '*')}`;
     const turn = (this.turn += 1);
     this.version = this.app.members_version;
     try {
-      const page = await this.app.get(`/v1/users?match=${match}&limit=50${after ? `&after=${encodeURIComponent(after)}` : ''}`);
+      const page = await this.app.get(`/v1/users?${query}&limit=50${after ? `&after=${encodeURIComponent(after)}` : ''}`);
       if (turn !== this.turn) return;
       this.items = after ? [...this.items, ...page.items] : page.items;
       this.next = page.next;
@@ -117,6 +119,7 @@ class People {
       this.app.toast(error);
     }
     this.draw();
+    this.app.tell();
   }
 
   update() {
@@ -132,7 +135,7 @@ class People {
   make({ name }) {
     const { app } = this;
     const parts = {
-      name: h('bdi', {}),
+      name: h('bdi', { 'data-profile': name }),
       note: h('small', { class: 'muted' }),
       role: h('select', { 'data-testid': 'role', 'aria-label': t('team.role', { name }), onchange: ({ target }) => this.give(name, target) }),
       badge: h('small', { class: 'badge' }),
@@ -143,7 +146,7 @@ class People {
     const row = h(
       'li',
       { class: 'card person', 'data-testid': 'person', 'data-user': name },
-      avatar(name, { called: app.people.called(name) }),
+      avatar(name, { called: app.people.called(name), has_presence: true }),
       h('div', { class: 'card-text' }, parts.name, parts.note),
       h('div', { class: 'push acts' }, parts.badge, parts.role, parts.reset, parts.suspend),
     );

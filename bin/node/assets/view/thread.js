@@ -1,6 +1,7 @@
 // A thread beside its conversation; where there is little room, in its place.
 
-import { h, icon, reconcile, say, set, show } from '../dom.js';
+import { h, icon, iconButton, reconcile, say, set, show } from '../dom.js';
+import { hasFollowLevel } from '../levels.js';
 import { path } from '../route.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
@@ -8,6 +9,7 @@ import { acts, rights } from './acts.js';
 import { Actions } from './actions.js';
 import { Composer } from './composer.js';
 import { make, rows, update } from './message.js';
+import { NotNotified } from './not_notified.js';
 import { Place } from './place.js';
 import { Steps } from './steps.js';
 import { copied } from './written.js';
@@ -20,11 +22,17 @@ export class ThreadView {
     this.thread = null;
     this.composer = new Composer(app, {
       send: (text, reply_to, files) => this.send(text, reply_to, files),
-      edit: (message, text) => app.edit(message.id, text).catch((error) => app.toast(error)),
       last: () => this.thread?.messages.filter((one) => one.author === app.store.me?.name && !one.deleted).pop(),
       up: () => this.steps.enter(),
-      root: () => this.thread?.root?.id,
+      root: () => this.parent(),
+      isThreadOnly: () => this.is_thread_only,
     });
+    this.also = h('input', { type: 'checkbox', 'data-testid': 'also-send' });
+    this.also_text = h('span', {});
+    this.also_row = h('label', { class: 'check also-send' }, this.also, this.also_text);
+    this.composer.element.append(this.also_row);
+    this.missed = new NotNotified(app);
+    this.follow = iconButton('bell', t('thread.follow'), { 'data-testid': 'follow-thread', onclick: () => this.on.follow(this.thread?.root) });
     this.on = {
       ...acts(app, this.composer, (message) => this.list.querySelector(`[data-seq="${message.seq}"]`)?.scrollIntoView({ block: 'center' })),
       pick: () => this.actions.react(),
@@ -34,11 +42,11 @@ export class ThreadView {
     this.actions = new Actions(this.list, this.on, () => ({ ...rights(app, this.thread?.label ?? ''), is_thread: true }));
     this.scroller = h('div', { class: 'messages', role: 'log', 'aria-live': 'off', 'aria-label': t('thread.title'), tabindex: '0' }, this.list);
     this.steps = new Steps(this.scroller, this.list, this.on);
-    this.place = new Place(this.scroller, this.list, () => {});
+    this.place = new Place(this.scroller, this.list, () => this.see());
     this.under = h('p', { class: 'topic' });
     this.close = h('a', { class: 'icon-button', 'data-testid': 'close-thread', 'aria-label': t('close'), title: t('close') }, icon('close'));
     /** They are in the document while there is a thread to be seen. */
-    this.parts = [h('header', { class: 'pane-head' }, h('div', { class: 'titles' }, h('h2', {}, t('thread.title')), this.under), this.close), this.scroller, this.composer.element];
+    this.parts = [h('header', { class: 'pane-head' }, h('div', { class: 'titles' }, h('h2', {}, t('thread.title')), this.under), this.follow, this.close), this.scroller, this.missed.element, this.composer.element];
     this.element = h('aside', { class: 'conversation thread', 'data-testid': 'thread', 'aria-label': t('thread.title'), hidden: true, onkeydown: (event) => this.key(event) });
     this.composer.tray.catch(this.element);
     new ResizeObserver(() => this.place.settle(null)).observe(this.scroller);
@@ -59,22 +67,54 @@ export class ThreadView {
       this.list.replaceChildren();
       this.place.reset();
       this.composer.use(label, seq);
+      this.also.checked = false;
       set(this.close, 'href', path(label));
-      say(this.under, visible(label.startsWith('#') ? label : app.called(label)));
     }
+    if (this.route !== app.route && app.route.reply) this.place.hold(app.route.reply);
+    this.route = app.route;
+    const { may_write, may_follow } = rights(app, label);
+    const name = visible(app.placeName(label));
+    const is_shown = may_write && root !== undefined;
+    const appears = is_shown && (is_other || this.composer.element.hidden);
+    say(this.under, name);
+    say(this.also_text, t(name.startsWith('#') ? 'thread.also' : 'thread.also.direct', { name }));
+    show(this.also_row, hasFollowLevel(app));
+    show(this.composer.element, is_shown);
+    show(this.follow, may_follow && root !== undefined);
+    set(this.follow, 'aria-pressed', String(app.followed.get(label, seq) !== undefined));
+    this.composer.update();
+    this.missed.update(label, seq);
     const me = app.store.me?.name ?? '';
     const ids = new Set(thread.messages.map(({ id }) => id));
     const unsent = app.store.unsent(label).filter((item) => ids.has(item.reply_to ?? ''));
     const how = {
-      app, me, on: this.on, people: app.people, target: null, root: root?.id, editing: this.composer.editing?.id ?? null,
+      app, me, on: this.on, people: app.people, target: app.route.reply ?? null, root: root?.id ?? '', editing: this.composer.editing?.id ?? null,
       is_held_up: app.pulse.state !== 'connected', original: (id) => app.talk.original(label, id), isCall: (message) => app.store.isCall(message),
     };
     const anchor = this.place.anchor();
-    const shown = rows({ messages: thread.messages, more_before: false, more_after: false }, unsent, { me, marker: null });
+    const shown = rows({ messages: thread.messages, more_before: false, more_after: false }, unsent, { me, marker: null, may_group: false });
     reconcile(this.list, shown, (row) => row.key, make, (element, row) => update(element, row, how) && this.actions.renewed(element));
     set(this.scroller, 'aria-busy', String(!thread.is_loaded));
     this.place.settle(anchor);
-    if (is_other) this.composer.focus();
+    if (appears) this.composer.focus();
+    this.see();
+  }
+
+  /** Marks the thread as read while its end is on the screen. */
+  see() {
+    const { thread } = this;
+    if (!thread?.is_loaded || document.hidden || !this.place.is_at_end || this.scroller.clientHeight === 0) return;
+    this.app.followed.markRead(thread.label, thread.seq, thread.messages.at(-1)?.seq ?? 0);
+  }
+
+  get is_thread_only() {
+    return hasFollowLevel(this.app) && !this.also.checked;
+  }
+
+  /** The message that a reply answers: the root or, if that was deleted, the last reply. */
+  parent() {
+    const { root, messages = [] } = this.thread ?? {};
+    return (root?.deleted ? messages.at(-1) : root)?.id;
   }
 
   /** Nothing of it is left. */
@@ -90,7 +130,8 @@ export class ThreadView {
 
   /** What answers nothing else answers what began it. */
   send(text, reply_to, files) {
-    if (this.thread) this.app.send(this.thread.label, text, reply_to ?? this.thread.root?.id, files);
+    if (this.thread) this.app.send(this.thread.label, text, reply_to ?? this.parent(), files, this.is_thread_only);
+    this.also.checked = false;
     this.place.toEnd();
   }
 
@@ -103,7 +144,7 @@ export class ThreadView {
 
   /** Esc closes it, unless something in it took that. */
   key(event) {
-    if (event.key !== 'Escape' || event.defaultPrevented || this.thread === null) return;
+    if (event.key !== 'Escape' || event.shiftKey || event.isComposing || event.defaultPrevented || this.thread === null) return;
     event.preventDefault();
     this.app.go(this.thread.label);
   }

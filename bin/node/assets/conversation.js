@@ -1,0 +1,90 @@
+// A conversation as the store holds it: its counts, and one contiguous range of its messages.
+
+/**
+ * @typedef {import('./store.js').Message} Message
+ *
+ * @typedef {object} Conversation
+ * @property {string} label
+ * @property {string} [id] unchanged by a rename
+ * @property {string[]} people the other members of a group DM
+ * @property {number} unread without thread-only replies
+ * @property {number} mentions the unread messages that mention the user
+ * @property {number} read_upto
+ * @property {Message | null} last
+ * @property {number} last_seq
+ * @property {number} loaded_upto `messages` is complete up to this seq, which may be a thread-only reply's
+ * @property {string} activity the log index by which the list is ordered
+ * @property {number} place its position in the list that a node returned
+ * @property {boolean} is_left marked as unread; it stays unread until it is opened again
+ * @property {boolean} is_member
+ * @property {boolean} is_loaded
+ * @property {boolean} is_stale an event was missed, so it must be reloaded
+ * @property {boolean} more_before
+ * @property {boolean} more_after
+ * @property {Message[]} messages
+ * @property {Set<number>} begun the first seq of each loaded page; those keep their header, so that nothing moves
+ */
+
+/**
+ * @param {string} label
+ * @returns {Conversation}
+ */
+export function newConversation(label) {
+  return {
+    label,
+    people: [],
+    unread: 0,
+    mentions: 0,
+    read_upto: 0,
+    last: null,
+    last_seq: 0,
+    loaded_upto: 0,
+    activity: '0',
+    place: 0,
+    is_left: false,
+    is_member: false,
+    is_loaded: false,
+    is_stale: false,
+    more_before: false,
+    more_after: false,
+    messages: [],
+    begun: new Set(),
+  };
+}
+
+/**
+ * Whether it is a direct conversation or a group DM.
+ * @param {Conversation} conversation
+ */
+export function isDirect({ label, people }) {
+  return label.startsWith('@') || people.length > 0;
+}
+
+/**
+ * Binary search. Returns -1 if the message is not there.
+ * @param {Message[]} messages
+ * @param {number | undefined} seq
+ */
+export function indexOfSeq(messages, seq = 0) {
+  let [low, high] = [0, messages.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (messages[middle].seq < seq) low = middle + 1;
+    else high = middle;
+  }
+  return messages[low]?.seq === seq ? low : -1;
+}
+
+/**
+ * Whether a page continues the loaded messages without a gap. Thread-only replies leave gaps in `seq`, so a page
+ * also continues them if it was requested from their edge.
+ * @param {Conversation} conversation
+ * @param {Message[]} items
+ * @param {'fresh' | 'before' | 'after'} how
+ * @param {number} [from]
+ */
+export function continues({ messages }, items, how, from) {
+  if (how === 'fresh' || messages.length === 0 || items.length === 0) return true;
+  const [edge, step] = how === 'before' ? [messages[0].seq, -1] : [messages[messages.length - 1].seq, 1];
+  return from === edge || items.some(({ seq }) => seq === edge + step);
+}

@@ -1,0 +1,68 @@
+// Applies changes of channels, members and users to what the app has cached.
+
+import { path, threadPath } from './route.js';
+
+/** @typedef {import('./app.js').App} App */
+
+/**
+ * A channel was created or changed.
+ * @param {App} app
+ * @param {{id: string, name: string, member: boolean}} channel
+ */
+export function onChannel(app, channel) {
+  const label = `#${channel.name}`;
+  const old = [...app.channels].find(([, known]) => known.id !== undefined && known.id === channel.id)?.[0];
+  app.channels_version += 1;
+  app.members_version += 1;
+  if (old !== undefined && old !== label) rename(app, old, label);
+  app.channels.set(label, channel);
+  if (channel.member) app.store.is_dirty = true;
+}
+
+/**
+ * Moves everything that is cached under a channel's name. Frame listeners get a `renamed` event of our own.
+ * @param {App} app
+ * @param {string} old
+ * @param {string} label
+ */
+function rename(app, old, label) {
+  app.store.rename(old, label);
+  for (const cache of [app.channels, app.closed]) {
+    if (cache.has(old)) cache.set(label, cache.get(old));
+    cache.delete(old);
+  }
+  app.drafts.rename(old, label);
+  app.files.rename(old, label);
+  app.dispatch({ type: 'renamed', conversation: old, label });
+  if (app.route.label === old) app.entry.replace(app.route.thread ? threadPath(label, app.route.thread) : path(label));
+}
+
+/**
+ * A user registered or changed.
+ * @param {App} app
+ * @param {any} person
+ */
+export function onPerson(app, person) {
+  app.people.learn(person);
+  app.members_version += 1;
+  const { me } = app.store;
+  if (me && person.name === me.name) me.role = person.role;
+  // The user may have taken over as moderator of the open channel.
+  if (person.suspended && app.route.label?.startsWith('#')) app.histories.learnChannel(app.route.label);
+}
+
+/**
+ * A user joined or left a channel.
+ * @param {App} app
+ * @param {{conversation: string, user: string, change: string}} frame
+ */
+export function onMember(app, { conversation, user, change }) {
+  app.members_version += 1;
+  const channel = app.channels.get(conversation);
+  const [isMe, hasJoined] = [user === app.store.me?.name, change === 'joined'];
+  if (channel) {
+    channel.members += hasJoined ? 1 : -1;
+    if (isMe) channel.member = hasJoined;
+  }
+  if (isMe && hasJoined) app.closed.delete(conversation);
+}

@@ -1,0 +1,121 @@
+// What happens right after signing in: links are redeemed, interrupted work resumes, and a conversation opens.
+
+import { hasFollowLevel } from './levels.js';
+import { path } from './route.js';
+import { t } from './words.js';
+
+const LAST_CONVERSATION = 'holdfast-conversation';
+
+export class Entry {
+  /** @param {import('./app.js').App} app */
+  constructor(app) {
+    this.app = app;
+    /** The user whose session ended unexpectedly, and their unsent messages. @type {{name: string, outbox: any[]} | null} */
+    this.interrupted = null;
+    /** Opens the team's set-up. */
+    this.onSetup = () => {};
+  }
+
+  /**
+   * Called when a session ends. Unless the user signed out, their work is kept for their next sign-in.
+   * @param {boolean} isDeliberate
+   */
+  left(isDeliberate) {
+    const { store, drafts, route } = this.app;
+    if (!isDeliberate) {
+      if (store.me) this.interrupted = { name: store.me.name, outbox: store.afresh().outbox };
+      drafts.close();
+      return;
+    }
+    this.interrupted = null;
+    drafts.clear();
+    remember(null);
+    if (route.view !== 'list') location.hash = '#/';
+  }
+
+  /**
+   * Called before the main screen is shown.
+   * @param {string} name
+   */
+  entering(name) {
+    const { app, interrupted } = this;
+    this.interrupted = null;
+    // They keep their request ids, so none is sent twice.
+    if (interrupted?.name === name) app.store.outbox = interrupted.outbox;
+    else app.files.clear();
+    app.drafts.open(name);
+    const last = remembered();
+    // The address still names the previous user's conversation.
+    if (interrupted && interrupted.name !== name && app.route.label === last?.label) this.replace('#/');
+    else if (location.hash === '' && last?.name === name) this.replace(path(last.label));
+  }
+
+  /** Remembers the open conversation for the next visit. */
+  navigated() {
+    const { store, route } = this.app;
+    if (store.me && route.label) remember({ name: store.me.name, label: route.label });
+  }
+
+  /** @param {string} hash */
+  replace(hash) {
+    history.replaceState(null, '', hash);
+    this.app.follow();
+  }
+
+  /**
+   * Gives a new account its display name, and opens the set-up or a default channel.
+   * @param {string} displayName
+   * @param {boolean} isSetup
+   */
+  async registered(displayName, isSetup) {
+    const { app } = this;
+    if (isSetup) this.onSetup();
+    if (displayName !== '') await app.team.introduce({ display_name: displayName }).catch((error) => app.toast(error));
+    await app.listing.loaded();
+    const labels = app.store.list().map(({ label }) => label);
+    if (app.route.view === 'list' && !app.route.message) this.openOneOf(labels);
+  }
+
+  /**
+   * Uses an invite or the owner link with an existing account.
+   * @param {import('./route.js').Ticket} ticket
+   */
+  async redeem({ kind, token }) {
+    const { app } = this;
+    if (app.pulse.cluster && !hasFollowLevel(app)) return app.toast(t('ticket.already', { name: app.store.me?.name }));
+    try {
+      const { role, channels = [] } = await app.api.post('/v1/me/invites', { token });
+      if (app.store.me) app.store.me.role = role;
+      if (kind === 'setup') this.onSetup();
+      else this.openOneOf(channels);
+      app.tell();
+    } catch (error) {
+      app.toast(error);
+    }
+  }
+
+  /** @param {string[]} labels */
+  openOneOf(labels) {
+    const channels = labels.filter((label) => label.startsWith('#')).sort();
+    if (channels.length > 0) this.app.go(channels.includes('#general') ? '#general' : channels[0]);
+  }
+}
+
+/** @returns {{name: string, label: string} | null} */
+function remembered() {
+  try {
+    return JSON.parse(localStorage.getItem(LAST_CONVERSATION) ?? 'null');
+  } catch {
+    return null;
+  }
+}
+
+/** @param {{name: string, label: string} | null} last */
+function remember(last) {
+  try {
+    if (last) localStorage.setItem(LAST_CONVERSATION, JSON.stringify(last));
+    else localStorage.removeItem(LAST_CONVERSATION);
+  } catch {
+    // The browser may forbid storage.
+  }
+}

@@ -1,0 +1,173 @@
+// The threads that the user follows, with their unread counts.
+//
+// A new reply is counted locally. The list is reloaded only when a frame may have added or removed one of this
+// user's threads, so a reply in a large channel causes no request from its other members.
+
+import { isDirect } from './conversation.js';
+import { hasFollowLevel } from './levels.js';
+import { Marks } from './marks.js';
+import { loadPages } from './pagination.js';
+
+/** An account follows at most 1,000 threads. */
+const PAGES_MAX = 5;
+const RELOAD_MS = 100;
+const RETRY_MS = 2_000;
+
+/**
+ * @typedef {object} FollowedThread
+ * @property {string} id the root's id
+ * @property {string} conversation
+ * @property {number} seq the root's seq
+ * @property {number} unread
+ * @property {number} mentions
+ * @property {number} read_upto
+ * @property {number} last_seq
+ */
+
+export class Followed {
+  /** @param {import('./app.js').App} app */
+  constructor(app) {
+    this.app = app;
+    /** By conversation and root seq. @type {Map<string, FollowedThread>} */
+    this.threads = new Map();
+    /** Increases with every change. */
+    this.version = 0;
+    this.isStarted = false;
+    this.isReloadDue = false;
+    /** Frames that arrive during a load; they are applied again to its result. @type {any[] | null} */
+    this.during = null;
+    /** Resolves when no load is due. @type {Promise<void>} */
+    this.loaded = Promise.resolve();
+    this.marks = new Marks((id, upto) => app.api.post(`/v1/threads/${id}/read`, { upto }), () => {});
+  }
+
+  /** Loads the list once the cluster is known to support it. */
+  start() {
+    if (this.isStarted || !hasFollowLevel(this.app)) return;
+    this.isStarted = true;
+    this.reload();
+  }
+
+  stop() {
+    this.isStarted = false;
+    this.marks.drop();
+  }
+
+  /**
+   * @param {string} conversation
+   * @param {number | undefined} seq
+   */
+  get(conversation, seq) {
+    return this.threads.get(`${conversation}/${seq}`);
+  }
+
+  reload(delayMs = RELOAD_MS) {
+    if (!this.isStarted || this.isReloadDue) return;
+    this.isReloadDue = true;
+    this.loaded = this.loaded.then(() => new Promise((resolve) => setTimeout(resolve, delayMs))).then(() => this.load());
+  }
+
+  async load() {
+    this.isReloadDue = false;
+    if (!this.isStarted) return;
+    /** @type {any[]} */
+    const during = [];
+    this.during = during;
+    const list = await loadPages(this.app, '/v1/threads?messages=false', PAGES_MAX).catch(() => null);
+    this.during = null;
+    if (list === null) return this.reload(RETRY_MS);
+    this.threads = new Map(list.items.map((thread) => [`${thread.conversation}/${thread.seq}`, thread]));
+    for (const frame of during) this.receive(frame);
+    this.changed();
+  }
+
+  changed() {
+    this.version += 1;
+    this.app.tell();
+  }
+
+  /** @param {any} frame */
+  receive(frame) {
+    const { type, message } = frame;
+    if (type === 'thread' || (type === 'message' && message.thread)) {
+      this.during?.push(frame);
+      if (type === 'thread') this.update(frame);
+      else this.countReply(message);
+    } else if (this.isOutdatedBy(frame)) {
+      this.reload();
+    }
+  }
+
+  /** @param {any} frame */
+  isOutdatedBy({ type, message, conversation, user }) {
+    if (type === 'deleted') return this.get(message.conversation, message.thread ?? message.seq) !== undefined;
+    if (type === 'resync') return true;
+    const isMine = type === 'member' && user === this.app.store.me?.name;
+    if (isMine || ['renamed', 'expired', 'channel_deleted'].includes(type)) {
+      return [...this.threads.values()].some((thread) => thread.conversation === conversation);
+    }
+    return (type === 'read_all' || type === 'account') && this.threads.size > 0;
+  }
+
+  /** @param {FollowedThread & {following: boolean}} frame */
+  update(frame) {
+    const key = `${frame.conversation}/${frame.seq}`;
+    if (frame.following) this.threads.set(key, { ...frame });
+    else this.threads.delete(key);
+    this.changed();
+  }
+
+  /** @param {any} reply */
+  countReply(reply) {
+    const thread = this.get(reply.conversation, reply.thread);
+    const me = this.app.store.me?.name;
+    if (!thread) {
+      if (this.mayStartFollowing(reply)) this.reload();
+      return;
+    }
+    if (reply.seq <= thread.last_seq || reply.deleted) return;
+    thread.last_seq = reply.seq;
+    if (reply.author === me) {
+      Object.assign(thread, { unread: 0, mentions: 0, read_upto: reply.seq });
+    } else {
+      thread.unread += 1;
+      if (reply.thread_only && reply.mentions?.includes(me)) thread.mentions += 1;
+    }
+    this.changed();
+  }
+
+  /**
+   * Whether this reply may have made the user follow its thread.
+   * @param {any} reply
+   */
+  mayStartFollowing({ conversation: label, thread, author, thread_author, mentions = [] }) {
+    const { store } = this.app;
+    const me = store.me?.name ?? '';
+    const conversation = store.conversation(label);
+    const root = store.find(label, thread);
+    const mayMentionMe = root ? root.mentions?.includes(me) : conversation.mentions > 0;
+    return [author, thread_author, ...mentions].includes(me) || isDirect(conversation) || Boolean(mayMentionMe);
+  }
+
+  /**
+   * Marks a thread as read up to a reply, if it is followed.
+   * @param {string} conversation
+   * @param {number} seq the root's
+   * @param {number} upto
+   */
+  markRead(conversation, seq, upto) {
+    const thread = this.get(conversation, seq);
+    if (!thread || thread.unread === 0 || upto <= thread.read_upto) return;
+    Object.assign(thread, { unread: 0, mentions: 0, read_upto: upto });
+    this.marks.add(thread.id, upto);
+    this.changed();
+  }
+
+  /**
+   * @param {string} id any message of the thread
+   * @param {boolean} isFollowing
+   */
+  async follow(id, isFollowing) {
+    await this.app.api.call(isFollowing ? 'PUT' : 'DELETE', `/v1/messages/${id}/follow`);
+  }
+}

@@ -1,0 +1,68 @@
+// What the badges count, and marking conversations as read.
+
+import { isDirect } from './conversation.js';
+import { hasFollowLevel } from './levels.js';
+
+/** @typedef {import('./app.js').App} App */
+
+/**
+ * The number on a conversation's red badge: its direct messages or its mentions.
+ * @param {App} app
+ * @param {import('./conversation.js').Conversation} conversation
+ */
+export function urgentIn(app, conversation) {
+  return isDirect(conversation) && !app.kept.isQuiet(conversation) ? conversation.unread : conversation.mentions;
+}
+
+/**
+ * Counts the followed threads with unread replies, and the replies in them that are direct messages or mentions.
+ * @param {App} app
+ */
+export function threadCounts(app) {
+  const counts = { unread: 0, urgent: 0, mentions: 0 };
+  for (const thread of app.followed.threads.values()) {
+    if (thread.unread === 0) continue;
+    const conversation = app.store.conversation(thread.conversation);
+    const isAllUrgent = isDirect(conversation) && !app.kept.isQuiet(conversation);
+    counts.unread += 1;
+    counts.urgent += isAllUrgent ? thread.unread : thread.mentions;
+    counts.mentions += thread.mentions;
+  }
+  return counts;
+}
+
+/**
+ * The totals for the tab's title and icon.
+ * @param {App} app
+ */
+export function totals(app) {
+  let { unread, urgent } = threadCounts(app);
+  for (const conversation of app.store.conversations.values()) {
+    if (!conversation.is_member) continue;
+    unread += app.kept.isQuiet(conversation) ? conversation.mentions : conversation.unread;
+    urgent += urgentIn(app, conversation);
+  }
+  return { unread, urgent };
+}
+
+/**
+ * @param {App} app
+ * @param {string} label
+ */
+export function markRead(app, label) {
+  const conversation = app.store.conversation(label);
+  conversation.is_left = false;
+  app.seen(label, conversation.last_seq);
+  app.tell();
+}
+
+/**
+ * Marks every conversation and followed thread as read.
+ * @param {App} app
+ */
+export async function markAllRead(app) {
+  const conversations = app.store.list();
+  for (const conversation of conversations) conversation.is_left = false;
+  if (hasFollowLevel(app)) await app.api.post('/v1/read-all').catch((error) => app.toast(error));
+  else for (const { label } of conversations) markRead(app, label);
+}
