@@ -70,6 +70,21 @@ async fn reactions_threads_and_pins_survive_failover() {
     on_three_nodes("threads").await;
 }
 
+/// Three people set up a team and use threads, mentions, presence and search while the leader is killed.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_team_works_through_a_failover() {
+    on_three_nodes("teamwork").await;
+}
+
+/// Drafts, replies and edits survive switching, renames and signing in again. Links work after signing in.
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_typed_is_lost() {
+    if can_run_scenarios().await {
+        let mut cluster = Cluster::start(PROGRAMS, 1).await;
+        run_scenario(&mut cluster, "drafts", Value::Null).await;
+    }
+}
+
 /// Files and images are selected, pasted and dropped while the receiving node dies.
 #[tokio::test(flavor = "multi_thread")]
 async fn attachments_survive_node_failure() {

@@ -38,9 +38,9 @@ async function byKeys(ann, ben) {
   await keyboard.press("ArrowUp");
   await keyboard.press("ArrowDown");
   await keyboard.press("r");
-  await ann.at("replying").getByText("look here").waitFor();
+  await ann.at("thread").getByTestId("composer").and(ann.page.locator(":focus")).waitFor();
   await keyboard.press("Escape");
-  await ann.at("replying").waitFor({ state: "hidden" });
+  await ann.at("thread").waitFor({ state: "hidden" });
   await keyboard.press("Control+/");
   await ann.at("keys-dialog").getByText("Next unread conversation").waitFor();
   assert.deepEqual(await violations(ann, "the keys"), []);

@@ -92,7 +92,7 @@ async function answers(ann, ben) {
   const { id } = await ben.send("#talk", "Coffee at **three**?");
   for (let number = 1; number <= LATER; number += 1) await ben.send("#talk", `later ${number}`);
   await ann.sees(`later ${LATER}`);
-  await ann.act("Coffee at **three**?", "reply");
+  await ann.act("Coffee at **three**?", "quote-reply");
   await ann.at("replying").getByText("Reply to ben: Coffee at three?").waitFor();
   await ann.say("Gladly.");
   await ann.seesSent("Gladly.");

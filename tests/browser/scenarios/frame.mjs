@@ -72,6 +72,9 @@ async function ordered(ann, ben) {
   assert.deepEqual(before, [...before].sort(), "channels, then people, by name");
   await ben.send("#topic-07", "look");
   await ann.unread("#topic-07", 1);
+  assert.deepEqual(await order(), before, "rows stay in place by default");
+  await ann.at("sidebar-menu").click();
+  await ann.at("group-unread").click();
   await eventually("it stands above", async () => (await order())[0] === "#topic-07");
   const weight = (label) => ann.row(label).evaluate((row) => Number(getComputedStyle(row).fontWeight));
   assert.ok((await weight("#topic-07")) > (await weight("#topic-08")), "what is read is not bold");

@@ -10,8 +10,12 @@ export async function play(stage) {
   const { director } = stage;
   const ann = await stage.person(1);
   await ann.signUp("ann", director.password, director.ownerToken);
-  await ann.at("join-invite").click();
-  await ann.at("who-joins").waitFor({ state: "hidden" });
+  await ann.page.locator(".welcome").getByTestId("start-setup").click();
+  await ann.at("setup-name").fill("Acme");
+  await ann.at("setup-invite").check();
+  await ann.at("setup-general").uncheck();
+  await ann.at("setup-finish").click();
+  await ann.page.locator(".welcome").getByTestId("start-setup").waitFor({ state: "hidden" });
   await ann.createChannel("welcome");
   const link = await invites(ann);
   await isInAlready(ann, link);
@@ -113,7 +117,7 @@ async function talksToSeveral(stage, ann, ben, cleo) {
   await cleo.open("#welcome");
   await ann.say("psst");
   await cleo.page.locator(".quiet[data-unread='1']").waitFor();
-  assert.ok(!(await cleo.page.title()).startsWith("("), "what is quiet calls nobody");
+  assert.ok(!/^[(\u2022]/.test(await cleo.page.title()), "what is quiet calls nobody");
 }
 
 /** For everyone, as the other views are. */

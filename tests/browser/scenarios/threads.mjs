@@ -72,6 +72,7 @@ async function threads(ann, ben, cleo) {
   await ann.message("Who brings the cake?").getByTestId("replies").click();
   const thread = ann.at("thread");
   await eventually("all of it is there", async () => (await said(thread)).length === 3);
+  await thread.getByTestId("also-send").check();
   await thread.getByTestId("composer").fill("I do.");
   await thread.getByTestId("composer").press("Enter");
   await ben.sees("I do.");

@@ -78,7 +78,8 @@ async function followed(ann, ben) {
   await ann.page.evaluate(() => (location.hash = "#/d/ben"));
   await ann.isAt("@ben");
   const first = await ben.says(3);
-  await eventually("they are counted", async () => (await ann.page.title()).startsWith("(3)"));
+  await ann.unread("#long", 3);
+  assert.ok((await ann.page.title()).startsWith("\u2022"), "the title counts only mentions and direct messages");
   await ann.page.evaluate(() => (location.hash = "#/c/long"));
   await beginsAt(ann, first);
   await readsOn(ann, ben);
@@ -109,7 +110,7 @@ async function returned(ann, ben) {
   await cover(ann, true);
   const first = await ben.says(MANY);
   await ann.sees(`line ${ben.count}`);
-  assert.ok((await ann.page.title()).startsWith(`(${MANY})`), "what nobody looks at is not read");
+  assert.equal(await ann.row("#long").getAttribute("data-unread"), String(MANY), "what nobody looks at is not read");
   await cover(ann, false);
   await beginsAt(ann, first);
   await readsOn(ann, ben);
@@ -187,7 +188,7 @@ async function beginsAt(ann, first) {
 async function readsOn(ann, ben) {
   await ann.at("messages").hover();
   await eventually("all is read", async () => {
-    if (!(await ann.page.title()).startsWith("(")) return true;
+    if (!/^[(\u2022]/.test(await ann.page.title())) return true;
     await ann.page.mouse.wheel(0, 600);
     return false;
   });
