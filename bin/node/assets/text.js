@@ -86,12 +86,12 @@ function format(name, form) {
 
 /** @param {Date} date */
 export function clockTime(date) {
-  return format('clock', { hour: '2-digit', minute: '2-digit' }).format(date);
+  return format('clock', { timeStyle: 'short' }).format(date);
 }
 
 /** Without the half of the day, where there is little room. */
 export function bareTime(date) {
-  const kept = format('clock', { hour: '2-digit', minute: '2-digit' }).formatToParts(date).filter((part) => part.type !== 'dayPeriod');
+  const kept = format('clock', { timeStyle: 'short' }).formatToParts(date).filter((part) => part.type !== 'dayPeriod');
   return kept.map((part) => part.value).join('').trim();
 }
 
