@@ -165,8 +165,8 @@ export class App {
 
   async signUp(name, password, invite, display_name = '') {
     const is_setup = this.ticket?.kind === 'setup';
-    await this.begin('/v1/register', invite ? { name, password, invite } : { name, password });
-    await this.entry.registered(display_name, is_setup);
+    await this.begin('/v1/register', invite ? { name, password, invite } : { name, password }, display_name);
+    await this.entry.registered(is_setup);
   }
 
   /** By the link for who has forgotten the old one. */
@@ -174,12 +174,13 @@ export class App {
     await this.begin('/v1/reset', { token: this.ticket?.token ?? '', new_password });
   }
 
-  async begin(path, body) {
+  async begin(path, body, display_name = '') {
     // Only where the page came from may the browser be given the cookie: that node is asked first.
     this.nodes.current = this.nodes.own;
     const opened = await this.api.call('POST', path, body, { open: true });
     this.useTicket();
     await this.api.open(opened.token);
+    if (display_name !== '') await this.api.call('PATCH', '/v1/me', { display_name }).catch((error) => this.toast(error));
     await this.enter();
   }
 

@@ -43,12 +43,13 @@ function rename(app, old, label) {
  * @param {any} person
  */
 export function onPerson(app, person) {
+  const isNew = !app.people.known.has(person.name);
   app.people.learn(person);
   app.members_version += 1;
   const { me } = app.store;
   if (me && person.name === me.name) me.role = person.role;
-  // The user may have taken over as moderator of the open channel.
-  if (person.suspended && app.route.label?.startsWith('#')) app.histories.learnChannel(app.route.label);
+  // The user may have taken over as moderator of the open channel, or a new account may have joined it.
+  if ((person.suspended || isNew) && app.route.label?.startsWith('#')) app.histories.learnChannel(app.route.label);
 }
 
 /**

@@ -63,14 +63,12 @@ export class Entry {
   }
 
   /**
-   * Gives a new account its display name, and opens the set-up or a default channel.
-   * @param {string} displayName
+   * Opens the set-up or a default channel for a new account.
    * @param {boolean} isSetup
    */
-  async registered(displayName, isSetup) {
+  async registered(isSetup) {
     const { app } = this;
     if (isSetup) this.onSetup();
-    if (displayName !== '') await app.team.introduce({ display_name: displayName }).catch((error) => app.toast(error));
     await app.listing.loaded();
     const labels = app.store.list().map(({ label }) => label);
     if (app.route.view === 'list' && !app.route.message) this.openOneOf(labels);

@@ -17,8 +17,9 @@ export class People {
 
   /** Messages tell how their authors are called now. */
   hear(messages) {
-    for (const { author, author_name } of messages) {
-      if (author) this.known.set(author, { ...this.known.get(author), display_name: author_name });
+    for (const { author, author_name, deleted } of messages) {
+      // A deleted message has no `author_name`, even if its author has one.
+      if (author && !deleted) this.known.set(author, { ...this.known.get(author), display_name: author_name });
     }
   }
 

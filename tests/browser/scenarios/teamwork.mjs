@@ -16,6 +16,7 @@ export async function play(stage) {
   const ben = await joins(stage, 2, `#invite=${token}`, "ben", "Борис Петров");
   const cleo = await joins(stage, 3, `#invite=${token}`, "cleo", "李小龙");
   for (const person of [ben, cleo]) await person.isAt("#general");
+  await ben.at("conversation-pane").getByText("3 members").waitFor();
   await seeEachOther(ann, ben, cleo);
   await startAThread(ann, ben, cleo);
 

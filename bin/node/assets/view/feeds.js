@@ -96,7 +96,7 @@ class Feed {
     try {
       const { items, next } = await this.app.get(`${this.kind.path}?${query}`);
       if (request !== this.request) return;
-      this.app.people.hear(items.flatMap(this.kind.messages).filter((/** @type {any} */ message) => !message.deleted));
+      this.app.people.hear(items.flatMap(this.kind.messages));
       this.items = after ? [...this.items, ...items] : items;
       this.next = next;
       this.showNote(this.items.length === 0 ? t(`feed.${this.name}.none`) : '');
