@@ -51,10 +51,7 @@ use engine::{
     service::{Gateway, GatewayError, Service},
 };
 use futures_util::FutureExt as _;
-use replication::{
-    CheckpointHeader,
-    quic::{self, Transport},
-};
+use replication::quic::{self, Transport};
 use tokio::{
     sync::{mpsc, watch},
     task::{JoinHandle, JoinSet},
@@ -294,11 +291,9 @@ impl Core {
         let (draining, draining_out) = watch::channel(false);
         let (fetches, fetched) = start_fetches(&store.reader)?;
         let (writer, durability) = spawn_writer(boot.log, metrics.disk.clone())?;
-        let head = boot.start.head.clone();
         let parts = history_parts(&store, &writer, &transport, &reports);
-        let (history, checkpoint_worker) = History::new(parts, boot.start);
+        let (history, checkpoint_worker, turn) = start_history(parts, boot.start);
         let scrub = ScrubThread::start(&store, &history, &config.storage, &metrics.disk)?;
-        let turn = turn(&store, &history, head);
         let driver = Driver::new(Parts {
             me: boot.me,
             replica: boot.replica,
@@ -438,10 +433,15 @@ fn spawn_writer(
     Ok((wal::Writer::spawn(log, Box::new(notify))?, receiver))
 }
 
-/// The lock that serializes folding, with the fold's inputs.
-fn turn(store: &Store, history: &History, head: CheckpointHeader) -> ApplyLock {
-    let (reader, history) = (store.reader.clone(), history.clone());
-    Arc::new(Mutex::new(ApplyContext { reader, history, head }))
+/// Creates the history, its worker, and the lock that serializes folding and holds the fold's inputs.
+fn start_history(
+    parts: history::Parts,
+    start: history::Start,
+) -> (History, CheckpointWorker, ApplyLock) {
+    let (reader, head) = (parts.store.reader.clone(), start.head.clone());
+    let (history, worker) = History::new(parts, start);
+    let context = ApplyContext { reader, history: history.clone(), head };
+    (history, worker, Arc::new(Mutex::new(context)))
 }
 
 fn start_fetches(reader: &wal::Reader) -> Result<(Fetches, mpsc::Receiver<Fetched>), NodeError> {

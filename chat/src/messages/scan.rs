@@ -7,12 +7,13 @@
 use alloc::{collections::BinaryHeap, string::String, sync::Arc, vec::Vec};
 use core::{
     cmp::{Ordering, Reverse},
-    ops::RangeInclusive,
+    ops::{Bound, RangeInclusive},
 };
 
 use crate::{
     command::Target,
     conversations::Conversation,
+    files::Files,
     id::{AccountId, ConversationId, MessageId},
     messages::{history::MessageMeta, packed::Post},
     persistent_map::Map,
@@ -59,6 +60,9 @@ pub struct MessageScan {
     left: BinaryHeap<Cursor>,
     /// The messages that the reader has hidden.
     hidden: Map<(ConversationId, u64), ()>,
+    /// The snapshot in which the names of attachments are looked up.
+    conversations: Map<ConversationId, Arc<Conversation>>,
+    files: Files,
     /// The ordinal of the author to filter by.
     author: Option<u32>,
     from_us: u64,
@@ -107,6 +111,8 @@ impl State {
             before: (before.map_or(u64::MAX, |before| before.0), filter.until_us),
             left: BinaryHeap::new(),
             hidden: self.account_known(reader).hidden.clone(),
+            conversations: self.conversations.clone(),
+            files: self.files.clone(),
             author: author.map(|author| self.account_known(author).ordinal),
             from_us: filter.from_us,
             has_file: filter.has_file,
@@ -124,6 +130,7 @@ impl State {
         scan.unopened = current.collect();
         scan.before.0 = scan.before.0.min(index + 1);
         scan.hidden = self.account_known(reader).hidden.clone();
+        (scan.conversations, scan.files) = (self.conversations.clone(), self.files.clone());
         scan
     }
 
@@ -155,7 +162,18 @@ impl MessageScan {
     pub fn step(
         &mut self,
         entries: u64,
+        may_hold: impl FnMut(RangeInclusive<u64>) -> bool,
+    ) -> Option<Vec<ScannedMessage>> {
+        self.step_with_files(entries, may_hold, |_| false)
+    }
+
+    /// Like [`step`](Self::step), but also returns the messages with an attachment whose name `is_wanted_file`
+    /// accepts.
+    pub fn step_with_files(
+        &mut self,
+        entries: u64,
         mut may_hold: impl FnMut(RangeInclusive<u64>) -> bool,
+        is_wanted_file: impl Fn(&str) -> bool,
     ) -> Option<Vec<ScannedMessage>> {
         self.open();
         let first = self.left.peek()?.newest.saturating_sub(entries.max(1));
@@ -171,17 +189,17 @@ impl MessageScan {
                 }
                 for post in chunk.posts(start).filter(|post| before < post.seq && post.seq <= last)
                 {
-                    let Some(body) = post.text else { continue };
-                    if post.time_us >= self.from_us
-                        && self.author.is_none_or(|author| author == post.author)
-                        && may_hold(body..=body)
-                        && (!self.has_file
-                            || conversation.annotations.files_of(post.seq).next().is_some())
-                        && !self.hidden.contains_key(&(id, post.seq))
-                    {
-                        let (message, seq) = (MessageId(post.index), post.seq);
-                        found.push(ScannedMessage { id: message, conversation: id, seq, body });
+                    if post.text.is_some_and(|body| may_hold(body..=body)) {
+                        found.extend(self.filtered(id, conversation, post));
                     }
+                }
+            }
+            let files = conversation.annotations.files.after(Bound::Included(&(before + 1, 0)));
+            for (&(seq, _), file) in files.take_while(|((seq, _), _)| *seq <= last) {
+                if self.files.get(*file).is_some_and(|file| is_wanted_file(&file.name)) {
+                    found.extend(
+                        posts.get(seq).and_then(|post| self.filtered(id, conversation, post)),
+                    );
                 }
             }
             let next = posts.get(before).filter(|post| post.time_us >= self.from_us);
@@ -190,7 +208,35 @@ impl MessageScan {
             }
         }
         found.sort_unstable_by_key(|passed| Reverse(passed.id));
+        found.dedup();
         Some(found)
+    }
+
+    /// Returns the message if it is readable and matches the filter.
+    fn filtered(
+        &self,
+        id: ConversationId,
+        conversation: &Conversation,
+        post: Post,
+    ) -> Option<ScannedMessage> {
+        let (body, seq) = (post.text?, post.seq);
+        let is_match = post.time_us >= self.from_us
+            && self.author.is_none_or(|author| author == post.author)
+            && (!self.has_file || conversation.annotations.files_of(seq).next().is_some())
+            && !self.hidden.contains_key(&(id, seq));
+        is_match.then_some(ScannedMessage {
+            id: MessageId(post.index),
+            conversation: id,
+            seq,
+            body,
+        })
+    }
+
+    /// The names of a scanned message's attachments, without those that have expired.
+    pub fn file_names(&self, message: &ScannedMessage) -> impl Iterator<Item = &str> {
+        let conversation = self.conversations.get(&message.conversation).into_iter();
+        let files = conversation.flat_map(|it| it.annotations.files_of(message.seq));
+        files.filter_map(|id| Some(self.files.get(id)?.name.as_str()))
     }
 
     /// Finds the starting position in each conversation. Deferred to the first step, so that the state's lock is

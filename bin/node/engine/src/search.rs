@@ -6,8 +6,11 @@
 //! many bodies    ──► terms ──► index segments: candidate messages
 //! ```
 //!
-//! Invariant: whether a message matches depends only on its body and the query. The index is an optimisation:
-//! without it, or parts of it, a search returns the same results more slowly.
+//! Invariant: whether a message matches depends only on its body, the names of its attachments and the query. The
+//! index is an optimisation: without it, or parts of it, a search returns the same results more slowly.
+//!
+//! File names are not indexed. They are matched in the chat state, so a deleted or expired file leaves nothing to
+//! erase here.
 
 mod builder;
 mod excerpt;

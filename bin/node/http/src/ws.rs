@@ -358,7 +358,7 @@ impl Connection<'_> {
             ClientFrame::Watch { users } => self.presence.watch(users)?,
             ClientFrame::Viewing { conversation } => self.presence.view(conversation.as_deref()),
             ClientFrame::Typing { conversation, thread } => {
-                self.presence.typing(&conversation, thread)
+                self.presence.typing(&conversation, thread);
             }
             ClientFrame::Idle { idle } => self.presence.set_idle(idle),
         }

@@ -83,7 +83,7 @@ impl TextIndex {
 
     /// Returns the candidate filter for these words.
     pub(crate) fn candidate_filter(&self, words: &Words) -> CandidateFilter {
-        let segments = if words.is_empty() { Segments::default() } else { self.segments() };
+        let segments = if words.has_required() { self.segments() } else { Segments::default() };
         let end = segments.last().map_or(0, |segment| segment.range.upto.saturating_add(1));
         let bit_count = usize::try_from(end.div_ceil(ENTRIES_PER_BIT)).unwrap_or(usize::MAX);
         let candidates = vec![0; bit_count.div_ceil(64)];

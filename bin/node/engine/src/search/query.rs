@@ -7,10 +7,11 @@
 //!
 //! Invariants:
 //! - a message matches if it contains every word, or one of its `OR` alternatives, and no excluded word;
+//! - each word or phrase may be in the body or in the name of any attachment;
 //! - a word matches as a prefix, and also as a substring if it has at least `SUBSTRING_CHARS_MIN` letters;
 //! - an invalid query is rejected with a hint on the correct syntax.
 
-use std::ops::Range;
+use std::{iter, ops::Range};
 
 use chat::{MessageFilter, Target, limits};
 
@@ -37,7 +38,7 @@ pub struct Query {
     pub(crate) is_from_caller: bool,
 }
 
-/// The conditions on a message's text. Without any, every message matches.
+/// The conditions on a message's text and file names. Without any, every message matches.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Words {
     /// The text must contain one needle of each list.
@@ -174,7 +175,7 @@ impl Query {
         }
         let is_from_caller =
             filters.author.take_if(|name| name.eq_ignore_ascii_case("me")).is_some();
-        let filter = MessageFilter { has_file, ..filters.into_message_filter()? };
+        let filter = filters.into_message_filter(has_file)?;
         let has_filter = filter != MessageFilter::default() || is_from_caller || words.needs_link;
         // Exclusions alone would match nearly everything, so `-verbose` alone searches for that word.
         if !has_filter && terms.iter().all(|(_, is_excluded)| *is_excluded) {
@@ -219,7 +220,7 @@ impl<'a> Filters<'a> {
         if slot.replace(value).is_some() { Err(QueryError::Twice(name)) } else { Ok(()) }
     }
 
-    fn into_message_filter(self) -> Result<MessageFilter, QueryError> {
+    fn into_message_filter(self, has_file: bool) -> Result<MessageFilter, QueryError> {
         let non_empty = |name, value: Option<&'a str>| match value.map(str::trim) {
             Some("") => Err(QueryError::Missing(name)),
             value => Ok(value),
@@ -241,7 +242,7 @@ impl<'a> Filters<'a> {
             author: author.transpose()?,
             from_us: date("after", self.after)?.max(day).unwrap_or(0),
             until_us: date("before", self.before)?.unwrap_or(u64::MAX).min(day_end),
-            has_file: false,
+            has_file,
         })
     }
 }
@@ -256,6 +257,8 @@ impl Words {
     /// Adds the terms that have searchable characters, and returns how many were new.
     fn add_all(&mut self, terms: &[(Token<'_>, bool)]) -> usize {
         let (mut count, mut is_alternative) = (0, false);
+        // Whether the last list in `required` belongs to the current chain of `OR` terms.
+        let mut has_list = false;
         for (at, (token, is_excluded)) in terms.iter().enumerate() {
             let is_required =
                 |at: usize| terms.get(at).is_some_and(|(_, is_excluded)| !is_excluded);
@@ -266,8 +269,10 @@ impl Words {
             }
             let needles = needles(token);
             count += usize::from(!needles.is_empty() && !self.required.contains(&needles));
+            let extends_list = is_alternative && has_list;
+            has_list = extends_list || !needles.is_empty();
             match self.required.last_mut() {
-                Some(last) if is_alternative => last.extend(needles),
+                Some(last) if extends_list => last.extend(needles),
                 Some(_) | None if *is_excluded => self.excluded.extend(needles),
                 Some(_) | None if needles.is_empty() => {}
                 Some(_) | None => self.required.push(needles),
@@ -282,25 +287,39 @@ impl Words {
         self.required.iter().map(Vec::as_slice)
     }
 
-    /// Whether no word is required, so that the index cannot narrow the search.
-    pub(crate) const fn is_empty(&self) -> bool {
-        self.required.is_empty()
+    /// Whether any word is required, so that the index can narrow the search.
+    pub(crate) const fn has_required(&self) -> bool {
+        !self.required.is_empty()
     }
 
     /// Whether every text matches.
     pub(crate) const fn accepts_all(&self) -> bool {
-        self.is_empty() && self.excluded.is_empty() && !self.needs_link
+        !self.has_required() && self.excluded.is_empty() && !self.needs_link
     }
 
-    /// Whether `text` meets all conditions.
+    /// Whether a message without attachments meets all conditions.
+    #[cfg(test)]
     pub(crate) fn all_match(&self, text: &str) -> bool {
+        self.matches(text, &[])
+    }
+
+    /// Whether `text` contains at least one required word.
+    pub(crate) fn any_match(&self, text: &str) -> bool {
+        self.has_required() && {
+            let normalized = Normalized::of(text);
+            self.required.iter().flatten().any(|needle| needle.is_in(text, &normalized))
+        }
+    }
+
+    /// Whether a message with this body and these attachments meets all conditions.
+    pub(crate) fn matches(&self, text: &str, file_names: &[&str]) -> bool {
         if self.accepts_all() {
             return true;
         }
-        let normalized = Normalized::of(text);
+        let body = (text, Normalized::of(text));
+        let names: Vec<_> = file_names.iter().map(|name| (*name, Normalized::of(name))).collect();
         let is_in = |needle: &Needle| {
-            normalized.spellings().any(|text| text.contains(&needle.normalized))
-                && needle.literal.as_ref().is_none_or(|literal| has_word(text, literal))
+            iter::once(&body).chain(&names).any(|(text, normalized)| needle.is_in(text, normalized))
         };
         self.required.iter().all(|needles| needles.iter().any(is_in))
             && !self.excluded.iter().any(is_in)
@@ -333,6 +352,13 @@ impl Words {
             }
         }
         merged
+    }
+}
+
+impl Needle {
+    fn is_in(&self, text: &str, normalized: &Normalized) -> bool {
+        normalized.spellings().any(|spelling| spelling.contains(&self.normalized))
+            && self.literal.as_ref().is_none_or(|literal| has_word(text, literal))
     }
 }
 

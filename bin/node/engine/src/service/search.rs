@@ -1,7 +1,8 @@
 //! Message search across all conversations that the caller can read.
 //!
 //! Invariants:
-//! - a message matches by its current body, or its body when the search began, and only for users who may read it;
+//! - a message matches by its current body and file names, or those when the search began, and only for users who
+//!   may read it;
 //! - the scan limit counts only the caller's own messages, so the pagination cursor reveals nothing about other
 //!   conversations;
 //! - searches read on the blocking pool in small steps, taking turns.
@@ -69,7 +70,8 @@ pub struct Search {
 pub struct SearchHit {
     /// The message as its reader sees it.
     pub message: MessageView,
-    /// An excerpt, as strings that alternate between context and match.
+    /// An excerpt, as strings that alternate between context and match. It is made from a file name if the body
+    /// contains none of the words.
     pub excerpt: Vec<String>,
 }
 
@@ -133,8 +135,13 @@ impl SearchCursor {
             if self.scan.passed() >= SCANNED_MAX {
                 return Ok(true);
             }
-            let Self { scan, candidates, .. } = self;
-            let scanned = scan.step(self.entries, |indexes| candidates.may_match(&indexes));
+            let Self { scan, candidates, words, .. } = self;
+            // The index knows only bodies. A file name with one of the words may supply what the body lacks.
+            let scanned = scan.step_with_files(
+                self.entries,
+                |indexes| candidates.may_match(&indexes),
+                |name| words.any_match(name),
+            );
             self.entries = STEP_ENTRIES_MAX.min(self.entries * 2);
             let Some(scanned) = scanned else { return Ok(true) };
             self.pending = scanned.into();
@@ -150,7 +157,7 @@ impl SearchCursor {
         Ok(self.matches.len() == self.limit)
     }
 
-    /// Returns the indexes of the bodies that contain all words, ascending.
+    /// Returns the indexes of the bodies whose messages match, ascending.
     fn matching_indexes(&self, scanned: &[ScannedMessage]) -> Result<Vec<u64>, ReadError> {
         let mut indexes: Vec<u64> = scanned.iter().map(|scanned| scanned.body).collect();
         if self.words.accepts_all() {
@@ -159,10 +166,15 @@ impl SearchCursor {
         }
         let bodies = bodies_at(&self.store, &self.history, indexes);
         let bodies = bodies.map_err(|error| ReadError::Log(chain(&error)))?;
-        let matches = bodies
-            .iter()
-            .filter(|(_, command)| command.text().is_some_and(|text| self.words.all_match(text)));
-        Ok(matches.map(|(index, _)| *index).collect())
+        let is_match = |message: &&ScannedMessage| {
+            let at = bodies.binary_search_by_key(&message.body, |(index, _)| *index).ok();
+            let names: Vec<&str> = self.scan.file_names(message).collect();
+            at.and_then(|at| bodies.get(at)?.1.text())
+                .is_some_and(|text| self.words.matches(text, &names))
+        };
+        let mut matching: Vec<u64> = scanned.iter().filter(is_match).map(|it| it.body).collect();
+        matching.sort_unstable();
+        Ok(matching)
     }
 
     /// Returns the cursor of the next page, or `None` at the end.
@@ -286,15 +298,26 @@ impl RequestContext {
         });
         let messages = self.messages(caller.account, &metas).await?;
         let matches = messages.into_iter().filter_map(|message| {
-            let text = &message.content.as_ref()?.text;
-            let text = chat::normalize::strip_bom(text.clone());
-            words.all_match(&text).then_some(())?;
-            let plain =
-                without_markup.then(|| markdown::plain_text(&markdown::parse_sent(&text, &[])));
-            // The match may be in hidden text, such as the URL of a labelled link.
-            let text = plain.filter(|plain| words.all_match(plain)).unwrap_or(text);
-            Some(SearchHit { excerpt: excerpt(words, &text), message })
+            Some(SearchHit { excerpt: excerpt_of(&message, words, without_markup)?, message })
         });
         Ok(matches.collect())
     }
+}
+
+/// Returns a message's excerpt, or `None` if the message does not match.
+fn excerpt_of(message: &MessageView, words: &Words, without_markup: bool) -> Option<Vec<String>> {
+    let text = chat::normalize::strip_bom(message.content.as_ref()?.text.clone());
+    let names: Vec<&str> = message.details.files.iter().map(|file| file.name.as_str()).collect();
+    words.matches(&text, &names).then_some(())?;
+    let is_in_text = words.any_match(&text);
+    // Prefer a name that matches the whole query by itself.
+    let matching = names.iter().filter(|name| !is_in_text && words.any_match(name));
+    if let Some(name) = matching.min_by_key(|name| !words.matches("", &[name])) {
+        return Some(excerpt(words, name));
+    }
+    let plain = without_markup.then(|| markdown::plain_text(&markdown::parse_sent(&text, &[])));
+    // The match may be in hidden text, such as the URL of a labelled link.
+    let shows_match =
+        |plain: &String| words.matches(plain, &names) && words.any_match(plain) == is_in_text;
+    Some(excerpt(words, &plain.filter(shows_match).unwrap_or(text)))
 }

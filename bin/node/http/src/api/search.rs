@@ -23,8 +23,8 @@ super::table! {
 
 /// Search messages.
 ///
-/// Searches your conversations and all public channels, newest first. A page may have fewer items than requested,
-/// or none, and still have a `next` cursor. Only a page without `next` is the last one.
+/// Searches the messages and file names in your conversations and all public channels, newest first. A page may have
+/// fewer items than requested, or none, and still have a `next` cursor. Only a page without `next` is the last one.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/search", tag = "message", params(Fresh, SearchQuery),
     responses((status = 200, description = "A page of results", body = Page<SearchResult>)),
@@ -92,6 +92,7 @@ pub(crate) struct SearchResult {
     #[serde(flatten)]
     message: Message,
     /// An excerpt of the message, as strings that alternate between context and match, starting with context.
+    /// If only a file name matches, the excerpt is made from that name.
     excerpt: Vec<String>,
 }
 

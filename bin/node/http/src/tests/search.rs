@@ -8,7 +8,11 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::{runtime::Runtime, time::Instant};
 
-use super::harness::{Node, two_users};
+use super::{
+    admin::{patch, start_with_owner},
+    files::upload,
+    harness::{Node, two_users},
+};
 
 /// Returns the bodies of all results, across all pages.
 async fn found(node: &Node, token: &str, query: &str) -> Vec<String> {
@@ -46,6 +50,80 @@ async fn operators_and_content_filters_select_messages() {
     ] {
         assert_eq!(found(&node, &ann, &format!("q={query}")).await, expected, "{query}");
     }
+}
+
+/// Sends a message with attachments of these names, and returns its id.
+async fn send_files(node: &Node, token: &str, to: &str, text: &str, names: &[&str]) -> String {
+    let mut files = Vec::new();
+    for name in names {
+        files.push(upload(node, token, name, vec![1]).await.json["id"].clone());
+    }
+    let sent =
+        node.post("/v1/messages", token, json!({"to": to, "text": text, "files": files})).await;
+    assert_eq!(sent.status, StatusCode::CREATED, "{}", sent.json);
+    sent.json["id"].as_str().unwrap().to_owned()
+}
+
+#[tokio::test]
+async fn file_names_are_found_with_and_without_the_index() {
+    let (node, olga) = start_with_owner().await;
+    send_files(&node, &olga, "#general", "", &["report.pdf"]).await;
+    node.send_many(&olga, "#general", (0..600).map(|n| format!("filler {n}"))).await;
+    let names = ["q3.png", "Q3_report-final.pdf"];
+    let edited = send_files(&node, &olga, "#general", "draft", &names).await;
+    patch(&node, &format!("/v1/messages/{edited}"), &olga, json!({"text": "numbers"})).await;
+    node.send_many(&olga, "#general", (0..600).map(|n| format!("filler {n}"))).await;
+    node.send(&olga, "#general", "a report").await;
+    let check = async || {
+        for (query, expected) in [
+            ("report", &["a report", "numbers", ""][..]),
+            ("report&limit=1", &["a report", "numbers", ""]),
+            ("report.pdf", &[""]),
+            ("Q3_report-final.pdf", &["numbers"]),
+            ("numbers+pdf", &["numbers"]),
+            ("report+-final", &["a report", ""]),
+            ("report+has:file", &["numbers", ""]),
+            ("png+OR+nothing", &["numbers"]),
+            ("report+before:2001-01-01", &[]),
+        ] {
+            assert_eq!(found(&node, &olga, &format!("q={query}")).await, expected, "{query}");
+        }
+    };
+    check().await;
+    let dir = tempfile::tempdir().unwrap();
+    let _index = node.service.start_index(dir.path().to_owned(), 1).unwrap();
+    let indexed = async {
+        while !dir.path().join("search/1.part").exists() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), indexed).await.unwrap();
+    check().await;
+    for (query, excerpt) in [
+        ("q3+final", json!(["", "Q3", "_report-", "final", ".pdf"])),
+        ("numbers+final", json!(["", "numbers", ""])),
+    ] {
+        let page = node.get(&format!("/v1/search?q={query}&format=rich"), &olga).await;
+        assert_eq!(page.json["items"][0]["excerpt"], excerpt, "{query}");
+    }
+}
+
+#[tokio::test]
+async fn names_of_unreadable_files_are_not_found() {
+    let (node, olga) = start_with_owner().await;
+    let ann = node.register("ann").await;
+    channel(&node, &olga, "secret", true).await;
+    node.post("/v1/channels/secret/invites", &olga, json!({"user": "ann"})).await;
+    upload(&node, &ann, "plan-unsent.txt", vec![1]).await;
+    send_files(&node, &olga, "#secret", "private", &["plan.txt"]).await;
+    let public = send_files(&node, &olga, "#general", "public", &["plan.txt"]).await;
+    assert_eq!(found(&node, &ann, "q=plan").await, ["public", "private"]);
+    assert!(found(&node, &ann, "q=plan+from:me").await.is_empty());
+    node.call(Method::DELETE, "/v1/channels/secret/members/ann", Some(&olga), None).await;
+    assert_eq!(found(&node, &ann, "q=plan").await, ["public"]);
+    node.call(Method::DELETE, &format!("/v1/messages/{public}"), Some(&olga), None).await;
+    assert!(found(&node, &ann, "q=plan").await.is_empty());
+    assert_eq!(found(&node, &olga, "q=plan").await, ["private"]);
 }
 
 async fn channel(node: &Node, token: &str, name: &str, private: bool) {

@@ -28,6 +28,28 @@ fn every_emoji_is_searchable() {
 }
 
 #[test]
+fn term_without_searchable_characters_does_not_extend_or_to_its_neighbour() {
+    let query = "now ?! OR coffee";
+    assert!(finds(query, "coffee now") && !finds(query, "coffee") && !finds(query, "now"));
+    assert!(finds("tea OR ?! OR coffee", "tea") && finds("tea OR ?! OR coffee", "coffee"));
+    assert!(!finds("tea OR ?! coffee", "coffee"));
+    assert!(finds("?! OR tea OR coffee", "coffee"));
+}
+
+#[test]
+fn file_names_count_as_parts_of_the_message() {
+    let matches = |query| {
+        parse(query).unwrap().words.matches("the numbers", &["Q3_report-final.pdf", "Größe.png"])
+    };
+    for query in ["report", "q3", ".pdf", "final.pdf", "Q3_report-final.pdf", "numbers groesse"] {
+        assert!(matches(query), "{query}");
+    }
+    for query in ["report.png", "numbers -report", "\"numbers q3\"", "\"pdf größe\""] {
+        assert!(!matches(query), "{query}");
+    }
+}
+
+#[test]
 fn queries_match_the_expected_texts() {
     for (query, text) in [
         ("hello", "Hello, World!"),
@@ -174,7 +196,7 @@ proptest! {
         let Ok(Query { words, .. }) = parse(&query) else { return Ok(()) };
         let match_ranges = words.match_ranges(&text);
         prop_assert!(match_ranges.iter().all(|range| text.get(range.clone()).is_some_and(|it| !it.is_empty())));
-        if words.all_match(&text) && !words.is_empty() {
+        if words.all_match(&text) && words.has_required() {
             prop_assert!(!match_ranges.is_empty());
         }
     }
