@@ -35,6 +35,7 @@ export async function play(stage) {
   await keepsResults(ann);
   await dropsWithdrawnHits(ann, ben, sent);
   await completesFilters(ann);
+  await opensAThreadReply(ann, ben, sent);
   await returnsOnAPhone(stage);
   await ann.signOut();
   assert.equal(await ann.at("search-hit").count(), 0, "signing out leaves no results");
@@ -128,6 +129,15 @@ async function completesFilters(ann) {
   await ann.at("finder-input").fill("final");
   await ann.page.keyboard.press("Control+Shift+F");
   await showsHits(ann, ["budget final"]);
+}
+
+async function opensAThreadReply(ann, ben, sent) {
+  await ben.send("#general", "quiet reply", { reply_to: sent.draft.id, thread_only: true });
+  await ann.at("search-input").fill("quiet");
+  await ann.at("search-input").press("Enter");
+  await showsHits(ann, ["quiet reply"]);
+  await ann.at("search-hit").filter({ hasText: "#general in a thread" }).click();
+  await ann.sees("quiet reply");
 }
 
 async function returnsOnAPhone(stage) {
