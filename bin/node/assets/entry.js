@@ -54,6 +54,7 @@ export class Entry {
   navigated() {
     const { store, route } = this.app;
     if (store.me && route.label) remember({ name: store.me.name, label: route.label });
+    else if (store.me && location.hash === '#/') remember(null);
   }
 
   /** @param {string} hash */

@@ -7,6 +7,8 @@ import { t } from '../words.js';
 import { openPicker } from './picker.js';
 import { menu } from './popover.js';
 
+const PHONE_WIDTH_PX = 760;
+
 /** @typedef {{message: any, is_mine: boolean}} Row */
 
 export class Actions {
@@ -21,7 +23,10 @@ export class Actions {
     /** The line that they stand at. @type {any} */
     this.at = null;
     this.element = h('div', { class: 'actions', role: 'toolbar', 'aria-label': t('message.actions') });
-    for (const kind of ['pointerover', 'focusin']) list.addEventListener(kind, ({ target }) => this.move(target.closest('.message')));
+    const move = ({ target }) => this.move(target.closest('.message'));
+    list.addEventListener('focusin', move);
+    // On a phone the toolbar belongs to the tapped message.
+    list.addEventListener('pointerover', (event) => innerWidth >= PHONE_WIDTH_PX && move(event));
   }
 
   /** @param {any} line */

@@ -36,7 +36,7 @@ class ChannelDialog {
     const picker = new PersonPicker(app, this.name, (name) => !this.members.some((one) => one.name === name));
     this.element = dialog(
       'members-dialog',
-      t('members.title', { name: visible(app.called(label)) }),
+      visible(app.placeName(label)),
       h('form', { class: 'inline-form', onsubmit: (event) => this.invite(event) }, this.name, invite, picker.element),
       this.error,
       this.list,
@@ -82,7 +82,7 @@ class ChannelDialog {
       await this.act(async () => {
         if (Object.keys(change).length > 0) channel = await app.team.setChannel(this.label, change);
         this.label = `#${channel.name}`;
-        say(this.element.querySelector('h2'), t('members.title', { name: visible(this.label) }));
+        say(this.element.querySelector('h2'), visible(this.label));
         say(done, t('channel.saved'));
       });
     };
@@ -169,18 +169,20 @@ class ChannelDialog {
     const is_me = item.name === app.store.me?.name;
     const parts = { name: h('button', { type: 'button', class: 'person-name', dir: 'auto', 'data-profile': item.name }), presence: h('span', { class: 'unseen' }), status: h('small', { class: 'muted status' }), runs: h('small', { class: 'badge' }, t('members.runs')) };
     parts.share = !is_me && this.may_run && iconButton('crown', t('members.share', { name: item.name }), { 'data-testid': 'member-runs', onclick: () => this.share(item.name, parts) });
-    const write = () => (this.element.close(), app.go(`@${item.name}`));
     const row = h(
       'li',
       { 'data-testid': 'member', 'data-user': item.name },
       avatar(item.name, { called: app.people.called(item.name), has_presence: true }),
-      parts.name,
-      parts.presence,
-      is_me && h('small', { class: 'muted' }, t('you')),
-      item.role !== 'member' && h('small', { class: 'badge' }, t(`role.${item.role}`)),
-      parts.runs,
-      parts.status,
-      !is_me && h('button', { type: 'button', class: 'link push', onclick: write }, t('members.write')),
+      h(
+        'div',
+        { class: 'member-text' },
+        parts.name,
+        parts.presence,
+        is_me && h('small', { class: 'muted' }, t('you')),
+        item.role !== 'member' && h('small', { class: 'badge' }, t(`role.${item.role}`)),
+        parts.runs,
+        parts.status,
+      ),
       parts.share,
       !is_me && this.may_run && iconButton('close', t('members.remove', { name: item.name }), { 'data-testid': 'member-remove', onclick: () => this.putOut(item) }),
     );

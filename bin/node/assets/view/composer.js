@@ -15,6 +15,7 @@ import { Tray } from './tray.js';
 /** A message's text, in bytes of UTF-8. */
 const TEXT_BYTES_MAX = 16 << 10;
 const HEIGHT_MAX_PX = 220;
+const SHRINK_MS = 250;
 /** Does a field grow with its text by itself? To measure it takes a layout for every letter. */
 const GROWS = globalThis.CSS?.supports('field-sizing', 'content') ?? false;
 const encoder = new TextEncoder();
@@ -67,6 +68,11 @@ export class Composer {
       this.answered,
       iconButton('close', t('write.noreply'), { 'data-testid': 'cancel-reply', onclick: () => this.answer(null) }),
     );
+    const box = h('div', { class: 'composer-box' }, this.tray.element, this.input, h('div', { class: 'composer-row' }, this.tray.button, this.tools.element, this.button));
+    // On a phone the box shrinks without the focus. Doing so at once would move what is being tapped.
+    const resize = () => box.classList.toggle('active', box.contains(document.activeElement));
+    box.addEventListener('focusin', resize);
+    box.addEventListener('focusout', () => setTimeout(resize, SHRINK_MS));
     this.typing = h('p', { class: 'typing', 'data-testid': 'typing' });
     this.element = h(
       'form',
@@ -75,7 +81,7 @@ export class Composer {
       this.bar,
       this.reply,
       this.hints.element,
-      h('div', { class: 'composer-box' }, this.tray.element, this.input, h('div', { class: 'composer-row' }, this.tray.button, this.tools.element, this.button)),
+      box,
       this.count,
     );
   }

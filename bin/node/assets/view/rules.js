@@ -62,7 +62,6 @@ export class Rules {
   }
 
   load() {
-    this.name.value = this.app.team.name;
     this.room.load();
     this.app.team.usage().then((items) => this.count(items), () => this.count([]));
     return this.take(() => this.app.team.settings());
@@ -95,7 +94,8 @@ export class Rules {
     }
   }
 
-  draw({ registration, erase_within, retention, notice }) {
+  draw({ name, registration, erase_within, retention, notice }) {
+    if (document.activeElement !== this.name) this.name.value = name || this.app.team.name;
     for (const input of this.joining.querySelectorAll('input')) input.checked = input.value === registration;
     const choices = [...new Set([...ERASING_S, erase_within])].sort((one, other) => one - other);
     this.erasing.replaceChildren(...choices.map((seconds) => h('option', { value: seconds, selected: seconds === erase_within }, within(seconds))));

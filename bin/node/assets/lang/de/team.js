@@ -51,7 +51,6 @@ export const TEAM = {
   'channel.delete.text': 'Alle Nachrichten und Dateien in diesem Kanal werden für alle dauerhaft gelöscht. Das kann nicht rückgängig gemacht werden.',
   'channel.deleted': '{name} wurde gelöscht.',
 
-  'members.title': 'Mitglieder von {name}',
   'members.name': 'Name oder Benutzername',
   'members.name.label': 'Person hinzufügen',
   'members.invite': 'Hinzufügen',

@@ -51,7 +51,6 @@ export const TEAM = {
   'channel.delete.text': 'All messages and files in this channel are permanently deleted for everyone. This cannot be undone.',
   'channel.deleted': '{name} was deleted.',
 
-  'members.title': 'Members of {name}',
   'members.name': 'Name or username',
   'members.name.label': 'Person to add',
   'members.invite': 'Add',
