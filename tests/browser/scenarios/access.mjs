@@ -31,7 +31,21 @@ export async function play(stage) {
     await seat.isAt("#general");
     await seat.say("mine");
     await seat.seesSent("mine");
+    const { id: mine } = (await ben.history("#general")).at(-1);
+    await ben.send("#general", `@${name} a reply`, { reply_to: mine, thread_only: true });
+    await seat.at("replies").getByText("1 new").waitFor();
     await check("a conversation");
+    for (const view of ["threads", "activity"]) {
+      await seat.page.goto(`${seat.url}/#/${view}`);
+      await seat.at(`${view}-view`).getByTestId("feed-item").waitFor();
+      await check(view);
+    }
+    await seat.at("feed-item").click();
+    await seat.at("thread").getByTestId("message-author").last().click();
+    await seat.at("profile-card").waitFor();
+    await check("a thread and a profile card");
+    await seat.page.keyboard.press("Escape");
+    await seat.at("close-thread").click();
     await seat.at("members").click();
     await seat.at("member").first().waitFor();
     await check("the members");

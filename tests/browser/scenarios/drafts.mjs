@@ -122,11 +122,7 @@ async function offersNoReplyWhenArchived(ann, api, root) {
 
 /** Signing out warns, and then leaves nothing in the browser. */
 async function signsOut(ann) {
-  await ann.at("me").click();
-  await ann.at("session-row").first().waitFor();
-  await ann.at("sign-out").click();
-  await ann.confirm();
-  await ann.at("sign-form").waitFor();
+  await ann.signOut({ hasDrafts: true });
   assert.doesNotMatch(await ann.page.evaluate(() => JSON.stringify(localStorage)), /typo|answer|aims/);
 }
 

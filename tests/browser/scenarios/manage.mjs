@@ -108,7 +108,7 @@ async function twoScreens(stage, ann, ben) {
 /** A user who signs in after another finds nothing of the first one's. */
 async function handOver(stage, seat) {
   await seat.at("composer").fill("never sent");
-  await seat.signOut();
+  await seat.signOut({ hasDrafts: true });
   await seat.signUp("cara", stage.director.password);
   await seat.row("@ben").waitFor({ state: "detached" });
   await seat.find("@ben");

@@ -18,6 +18,11 @@ const TALK = [
   ["ines", "Node 2 is back and has caught up. For the notes: https://wiki.example.org/disks"],
   ["mira", "Same again with node 3 after lunch. @jonas, will you pull the plug?"],
 ];
+const REPLIES = [
+  ["jonas", "Yes. My checklist:\n- [x] take a backup\n- [ ] drain node 3\n- [ ] swap the disk"],
+  ["mira", "Good. Start at 14:00?"],
+  ["ines", "I'll bring the cake."],
+];
 /** Reactions: the person, the number of the message, the emoji. */
 const REACTIONS = [["ines", 0, "\u{1f389}"], ["jonas", 0, "\u{1f389}"], ["mira", 3, "\u{1f440}"], ["mira", 6, "\u{1f44d}"], ["jonas", 6, "\u{1f44d}"], ["ines", 7, "\u2705"]];
 
@@ -27,6 +32,9 @@ export async function play(stage) {
   const people = { mira: await stage.account("mira").register(ownerToken) };
   for (const name of ["jonas", "ines"]) people[name] = await stage.account(name).register();
   const { mira, jonas, ines } = people;
+  const names = { mira: "Mira Haddad", jonas: "Jonas Berg", ines: "Inês Costa" };
+  for (const [name, display_name] of Object.entries(names)) await people[name].must("PATCH", "/v1/me", { display_name });
+  await mira.must("PATCH", "/v1/admin/settings", { name: "Example Labs" });
   const channels = [
     ["announcements", "Once a week, at most"],
     ["operations", "What runs, what is down, who is on call"],
@@ -43,7 +51,7 @@ export async function play(stage) {
   await jonas.send("@ines", "Gladly.");
   const said = [];
   for (const [name, text] of TALK) said.push(await people[name].send("#operations", text));
-  await ines.send("#operations", "I'll bring the cake.", { reply_to: said.at(-1).id });
+  for (const [name, text] of REPLIES) await people[name].send("#operations", text, { reply_to: said.at(-1).id, thread_only: true });
   for (const [name, place, emoji] of REACTIONS) {
     await people[name].must("PUT", `/v1/messages/${said[place].id}/reactions/${encodeURIComponent(emoji)}`);
   }
@@ -52,9 +60,13 @@ export async function play(stage) {
   }
   await mira.send("@jonas", "Could you take the pager on Friday?");
 
+  const online = await stage.person(2);
+  await online.signIn("ines", password);
   await shoot(stage, 1, { dark: false }, join(settings.folder, "conversation.png"), async (seat) => {
     await seat.open("#operations");
+    await seat.at("replies").click();
     await seat.sees("I'll bring the cake.");
+    await seat.row("@ines").locator('[data-presence="online"]').waitFor();
   });
   await shoot(stage, 3, { dark: true }, join(settings.folder, "cluster.png"), async (seat) => {
     await seat.at("open-cluster").click();

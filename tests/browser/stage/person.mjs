@@ -60,11 +60,12 @@ export class Person {
     });
   }
 
-  async signOut() {
+  async signOut({ hasDrafts = false } = {}) {
     await this.at("me").click();
     // A request for the sessions that is still in flight would get 401.
     await this.at("session-row").first().waitFor();
     await this.at("sign-out").click();
+    if (hasDrafts) await this.confirm();
     await this.at("sign-form").waitFor();
   }
 
