@@ -28,4 +28,7 @@ mod revocation;
 mod scan;
 mod sessions;
 mod team;
+mod team_setup;
+mod thread_model;
+mod threads;
 mod transcripts;

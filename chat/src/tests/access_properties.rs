@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use crate::{
     AccountId, Action, AffectedAccounts, Body, Command, RequestId, RetentionPolicy, Role,
     SessionId, SetChannel, State, TeamAction,
-    limits::{ACCESS_LEVEL, FILES_LEVEL},
+    limits::{ACCESS_LEVEL, FILES_LEVEL, FOLLOW_LEVEL},
     permissions::Permission,
     state::SECTIONS,
     tests::{
@@ -25,6 +25,8 @@ use crate::{
 
 /// The tag of the last checkpoint section that release 0.2.0 reads.
 const LAST_TAG_OF_LEVEL_6: u8 = 25;
+/// The tag of the last checkpoint section that a node of feature level 8 reads.
+const LAST_TAG_OF_LEVEL_8: u8 = 32;
 
 /// An owner, an admin and two members (accounts 1 to 4), with a public and a private channel.
 fn founding() -> Vec<Command> {
@@ -145,5 +147,21 @@ proptest! {
         raise(&mut restored, ACCESS_LEVEL);
         state.skip(state.applied() + 1);
         prop_assert_eq!(restored, state);
+    }
+
+    #[test]
+    fn follows_end_with_memberships(old in commands(40), new in commands(120)) {
+        let (mut state, mut model) = (start().at_level(FOLLOW_LEVEL - 1), Model::default());
+        for command in founding().iter().chain(&old).filter(|it| it.level() < FOLLOW_LEVEL) {
+            apply(&mut state, &mut model, command);
+        }
+        let mut newer = SECTIONS.iter().filter(|section| section.tag > LAST_TAG_OF_LEVEL_8);
+        prop_assert!(newer.all(|it| (it.items)(&state).next().is_none()), "older nodes write the same");
+        raise(&mut state, FOLLOW_LEVEL);
+        for command in &new {
+            apply(&mut state, &mut model, command);
+        }
+        // A checkpoint with a follow by someone who is not a member cannot be read.
+        check_invariants(&state);
     }
 }

@@ -109,6 +109,7 @@ fn try_permission(
         Permission::SetRegistration => {
             Action::SetRegistration { registration: Registration::Invite }
         }
+        Permission::RenameTeam => Action::Team(TeamAction::SetTeamName { name: "Acme".into() }),
         Permission::SetErasureDeadline => Action::SetEraseWithin { within_us: DAY_US },
         Permission::SetRetention => {
             Action::Team(TeamAction::Set(Setting::KeepFor { within_us: DAY_US }))

@@ -245,6 +245,10 @@ impl Play {
             Event::Reaction { seq, .. } => format!("reaction to {seq}"),
             Event::AccountChanged { account, .. } => format!("{} changed", name(*account)),
             Event::ChannelDeleted { conversation, .. } => format!("channel {conversation} deleted"),
+            Event::Thread { seq, .. } => format!("thread {seq} changed"),
+            Event::ReadAll { account, .. } => format!("{} read everything", name(*account)),
+            Event::TeamRenamed { .. } => "team renamed".into(),
+            Event::InviteAccepted { account, .. } => format!("{} used an invite", name(*account)),
             Event::Emoji { .. } => "custom emoji changed".into(),
         };
         let recipients: Vec<_> = state
