@@ -18,6 +18,7 @@ pub(crate) mod messages;
 pub(crate) mod password_resets;
 pub(crate) mod pins;
 pub(crate) mod preferences;
+pub(crate) mod presence;
 pub(crate) mod profiles;
 pub(crate) mod quotas;
 pub(crate) mod reactions;
@@ -41,7 +42,7 @@ use super::{
     error::ErrorBody,
     schema::{
         DecimalId, EraseWithin, FileBytes, Glob, Limit, Name, NodeNumber, PreferenceKey,
-        SearchText, Seq, UploadMetadata,
+        SearchText, Seq, Text, UploadMetadata,
     },
 };
 
@@ -114,6 +115,7 @@ const TABLES: &[Table] = &[
     password_resets::TABLE,
     pins::TABLE,
     preferences::TABLE,
+    presence::TABLE,
     profiles::TABLE,
     quotas::TABLE,
     reactions::TABLE,
@@ -151,6 +153,7 @@ pub(crate) fn description() -> Description {
         PreferenceKey,
         SearchText,
         Seq,
+        Text,
         UploadMetadata
     )))]
     struct Shared;

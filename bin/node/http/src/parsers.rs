@@ -89,6 +89,7 @@ pub const PARSERS: &[Parser] = &[
     query::<wire::Listing>("Listing"),
     query::<api::users::UsersQuery>("UsersQuery"),
     query::<api::threads::ThreadsQuery>("ThreadsQuery"),
+    query::<api::presence::PresenceQuery>("PresenceQuery"),
     query::<wire::Paging>("Paging"),
     query::<wire::InboxQuery>("InboxQuery"),
     query::<wire::EventsQuery>("EventsQuery"),

@@ -11,6 +11,7 @@ export const ERRORS = {
   'error.not_allowed': 'Du hast dafür keine Berechtigung.',
   'error.name_invalid': 'Namen dürfen höchstens 32 Zeichen lang sein, nur a–z, 0–9, Punkte, Bindestriche und Unterstriche enthalten und müssen mit einem Buchstaben oder einer Ziffer beginnen.',
   'error.password_invalid': 'Das Passwort muss 8 bis 128 Zeichen lang sein.',
+  'error.team_name_invalid': 'Der Teamname ist zu lang oder hat mehr als eine Zeile.',
   'error.topic_invalid': 'Das Thema ist zu lang oder enthält Steuerzeichen.',
   'error.name_taken': 'Dieser Name ist vergeben. Wähle einen anderen.',
   'error.registration_closed': 'Die Registrierung ist geschlossen. Wende dich an einen Eigentümer oder Admin.',

@@ -11,6 +11,7 @@ export const ERRORS = {
   'error.not_allowed': 'You do not have permission to do this.',
   'error.name_invalid': '{said}',
   'error.password_invalid': '{said}',
+  'error.team_name_invalid': 'The team name is too long or has more than one line.',
   'error.topic_invalid': '{said}',
   'error.name_taken': 'That name is taken. Choose another.',
   'error.registration_closed': 'Sign-ups are closed. Ask an owner or admin to open them.',

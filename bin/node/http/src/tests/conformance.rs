@@ -65,6 +65,7 @@ impl Route {
             .replace("{emoji}", "%F0%9F%91%8D");
         let query = match self.path {
             "/v1/cluster/hash" => "?index=1",
+            "/v1/presence" => "?users=bob",
             "/v1/search" => "?q=hello",
             _ => "",
         };

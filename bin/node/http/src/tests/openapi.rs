@@ -132,8 +132,15 @@ fn every_operation_is_fully_documented() {
         }
         let is_write = !matches!(method, "get" | "options");
         assert_eq!(responses.contains_key("504"), is_write, "{at}");
-        let open =
-            ["/healthz", "/readyz", "/v1/openapi.json", "/v1/register", "/v1/login", "/v1/reset"];
+        let open = [
+            "/healthz",
+            "/readyz",
+            "/v1/openapi.json",
+            "/v1/register",
+            "/v1/login",
+            "/v1/reset",
+            "/v1/setup",
+        ];
         let is_open = open.contains(&path) || method == "options";
         assert_eq!(operation["security"].is_null(), !is_open && path != "/v1/events", "{at}");
     }

@@ -83,8 +83,8 @@ async fn mentions_are_detected_counted_and_marked_read() {
     };
     assert_eq!((counts(&bob).await, counts(&ann).await), ((3, 2), (0, 0)));
     node.post("/v1/channels/general/read", &bob, json!({"upto": 1})).await;
-    let frame =
-        json!({"type": "read", "conversation": "#general", "upto": 1, "unread": 2, "mentions": 1});
+    let frame = json!({"type": "read", "conversation": "#general", "upto": 1, "unread": 2, "mentions": 1,
+            "unread_collapsed": 2, "mentions_collapsed": 1});
     assert_eq!(recv_without_cursor(&mut of_bob).await, frame);
 
     // A reply notifies the author of its parent.
@@ -137,8 +137,8 @@ async fn marking_unread_moves_the_read_marker_back() {
     let path = format!("/v1/messages/{first}/unread");
     let marked = node.call(Method::POST, &path, Some(&bob), None).await;
     assert_eq!(marked.status, StatusCode::NO_CONTENT, "{}", marked.json);
-    let frame =
-        json!({"type": "read", "conversation": "#general", "upto": 0, "unread": 2, "mentions": 1});
+    let frame = json!({"type": "read", "conversation": "#general", "upto": 0, "unread": 2, "mentions": 1,
+            "unread_collapsed": 2, "mentions_collapsed": 1});
     assert_eq!(recv_without_cursor(&mut of_bob).await, frame);
     let inbox = node.get("/v1/conversations", &bob).await;
     assert_eq!(inbox.json["items"][0]["read_upto"], 0);

@@ -83,6 +83,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/mentions", "", Needs::Session),
     ("/v1/messages/{id}", "", Needs::Channel),
     ("/v1/messages/{id}/highlights", "", Needs::Channel),
+    ("/v1/presence", "?users=cat", Needs::Session),
     ("/v1/search", "?q=secret", Needs::Session),
     ("/v1/search", "?q=secret&format=rich", Needs::Session),
     ("/v1/setup", "", Needs::Nothing),

@@ -1,9 +1,12 @@
-//! Setting up a team, its name, invites for existing accounts, devices, and finding people.
+//! Setting up a team, its name, invites for existing accounts, devices, finding people, and their presence.
 
+use engine::service::presence::WATCHED_USERS_MAX;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::harness::{Node, OWNER_TOKEN, PASSWORD, TestResponse, recv_frame, two_users};
+use super::harness::{
+    Node, OWNER_TOKEN, PASSWORD, TestResponse, recv_frame, send_frame, two_users,
+};
 
 /// A node on which Ann registered as a member and then used the owner link, and Bob is a member.
 async fn team() -> (Node, String, String) {
@@ -105,5 +108,22 @@ async fn users_are_found_by_the_beginning_of_either_name() {
             .map(|it| it["name"].as_str().unwrap())
             .collect();
         assert_eq!(names, expected, "{query}");
+    }
+}
+
+#[tokio::test]
+async fn presence_is_listed_in_the_given_order() {
+    let node = Node::at_newest_level();
+    let (ann, bob) = two_users(&node).await;
+    let (mut socket, _) = node.follow(&ann, None).await;
+    send_frame(&mut socket, &json!({"type": "watch", "users": ["ann"]})).await;
+    while recv_frame(&mut socket).await["users"]["ann"] != "online" {}
+    let items =
+        json!([{"name": "bob", "presence": "offline"}, {"name": "ann", "presence": "online"}]);
+    let listed = node.get("/v1/presence?users=bob,nobody,Ann", &bob).await;
+    assert_eq!(listed.json, json!({"items": items, "next": null}));
+    for (count, status) in [(WATCHED_USERS_MAX, 200), (WATCHED_USERS_MAX + 1, 400)] {
+        let path = format!("/v1/presence?users={}", vec!["x"; count].join(","));
+        assert_eq!(node.get(&path, &bob).await.status, status);
     }
 }
