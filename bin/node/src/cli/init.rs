@@ -86,11 +86,14 @@ pub(crate) fn command(args: &InitArgs) -> Result<String, NodeError> {
     let registration = args.registration.into();
     let plan = Plan { name: args.name.clone(), nodes, registration };
     let layout = Layout::new(&args.dir);
-    create(&layout, &plan)?;
+    let token = create(&layout, &plan)?;
+    let url = args.public.clone().or_else(|| plan.nodes.first().map(PlannedNode::client));
+    let url = url.map(|url| url.to_string()).unwrap_or_default();
     let dir = args.dir.display();
     Ok(format!(
         "Created cluster \"{}\" of {} node{} in {dir}.\n\n{}\
-         Sign up as the owner:           chatctl --config {dir}/chatctl.toml register NAME --invite \
+         Set up the team in a browser:   {url}/#setup={token}\n\
+         Or sign up as the owner:        chatctl --config {dir}/chatctl.toml register NAME --invite \
          \"$(cat {dir}/owner-token)\"\n\n{}",
         plan.name,
         plan.nodes.len(),

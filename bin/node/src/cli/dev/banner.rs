@@ -34,6 +34,7 @@ pub(super) fn text(cluster: &Cluster, pids: &BTreeMap<NodeId, u32>, chatctl: &st
         r#"
 {nodes}
   web client and API                    {url}
+  set up the team (works once)          {url}/#setup={token}
   owner's sign-up token (works once)    {token}
 
 In a second terminal, in this directory, sign up as alice and watch for messages:

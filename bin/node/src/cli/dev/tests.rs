@@ -126,6 +126,7 @@ fn the_banner_shows_addresses_and_the_owner_token() {
     for expected in [
         &*format!("node 1   http://127.0.0.1:{}   pid 41\n", base + 11),
         &format!("node 2   http://127.0.0.1:{}   pid 42\n", base + 21),
+        &format!("http://127.0.0.1:{}/#setup={}\n", base + 11, cluster.owner_token),
         &format!("chatctl register alice --invite {}\n", cluster.owner_token),
         "it'\\''s here/chatctl.toml' HOLDFAST_PROFILE=bob\n",
         "chatctl() { target/release/chatctl \"$@\"; }\n",

@@ -35,8 +35,9 @@ fn all_files_are_created_and_secrets_are_private() {
 fn every_node_gets_the_same_genesis_and_a_configuration_that_loads() {
     let dir = tempfile::tempdir().unwrap();
     let layout = Layout::new(&dir.path().join("deeper").join("chat"));
-    command(&args(layout.dir(), "a.example.org,10.0.0.2,[::1]:7500")).unwrap();
+    let output = command(&args(layout.dir(), "a.example.org,10.0.0.2,[::1]:7500")).unwrap();
     let token = fs::read_to_string(layout.owner_token()).unwrap();
+    assert!(output.contains(&format!(" https://a.example.org:7411/#setup={token}")), "{output}");
     let mut seen = Vec::new();
     for node_dir in layout.node_dirs().unwrap() {
         let config = Config::load(&node_dir.join("node.toml")).unwrap();
