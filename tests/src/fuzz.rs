@@ -8,6 +8,8 @@
 mod archive_files;
 mod checkpoint;
 mod checksums;
+#[cfg(feature = "node-parsers")]
+mod markdown;
 mod mutate;
 #[cfg(feature = "node-parsers")]
 mod node;
@@ -71,4 +73,6 @@ pub const TARGETS: &[Target] = &[
     node::CLIENT_QUERIES,
     #[cfg(feature = "node-parsers")]
     node::CLIENT_HEADERS,
+    #[cfg(feature = "node-parsers")]
+    markdown::TARGET,
 ];
