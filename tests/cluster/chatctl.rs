@@ -17,9 +17,9 @@ use crate::{PROGRAMS, chatctl_of};
 const LINES_KEPT_MAX: usize = 1024;
 
 /// Runs `chatctl` with one profile per user.
-struct Profiles<'a> {
-    cluster: &'a Cluster,
-    home: TempDir,
+pub(crate) struct Profiles<'a> {
+    pub(crate) cluster: &'a Cluster,
+    pub(crate) home: TempDir,
 }
 
 impl Profiles<'_> {
@@ -30,12 +30,12 @@ impl Profiles<'_> {
         command
     }
 
-    fn run(&self, user: &str, arguments: &[&str]) -> Output {
+    pub(crate) fn run(&self, user: &str, arguments: &[&str]) -> Output {
         self.command(user, arguments).output().unwrap()
     }
 
     /// Runs a command that must succeed and returns its stdout.
-    fn stdout(&self, user: &str, arguments: &[&str]) -> String {
+    pub(crate) fn stdout(&self, user: &str, arguments: &[&str]) -> String {
         let output = self.run(user, arguments);
         let error = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(0), "{arguments:?}: {error}");
@@ -43,7 +43,7 @@ impl Profiles<'_> {
     }
 
     /// Runs a command that must succeed with `-o json` and returns one object per line.
-    fn json(&self, user: &str, arguments: &[&str]) -> Vec<Value> {
+    pub(crate) fn json(&self, user: &str, arguments: &[&str]) -> Vec<Value> {
         let text = self.stdout(user, &[arguments, &["-o", "json"]].concat());
         text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }
@@ -57,14 +57,14 @@ impl Profiles<'_> {
         (output.status.code().unwrap(), code["error"]["code"].as_str().unwrap().to_owned())
     }
 
-    fn with_input(&self, user: &str, arguments: &[&str], input: &str) -> Output {
+    pub(crate) fn with_input(&self, user: &str, arguments: &[&str], input: &str) -> Output {
         let mut child = self.command(user, arguments).stdin(Stdio::piped()).spawn().unwrap();
         child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
         child.wait_with_output().unwrap()
     }
 }
 
-fn texts(messages: &[Value]) -> Vec<&str> {
+pub(crate) fn texts(messages: &[Value]) -> Vec<&str> {
     messages.iter().map(|message| message["text"].as_str().unwrap_or("-")).collect()
 }
 
@@ -109,7 +109,8 @@ fn accounts(cli: &Profiles<'_>) {
 }
 
 fn settings(cli: &Profiles<'_>) {
-    let shown = "registration  open\nerase-within  24h\nretention     forever\n";
+    let shown =
+        "registration  open\nerase-within  24h\nretention     forever\nname          team\n";
     assert_eq!(cli.stdout("alice", &["admin", "settings"]), shown);
     let set = ["admin", "settings", "--erase-within", "1d", "--registration", "closed"];
     assert_eq!(cli.json("alice", &set)[0]["registration"], "closed");

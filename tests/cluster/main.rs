@@ -6,6 +6,7 @@
 //! - `chatctl`: every command of the command-line client
 //! - `clock_gaps`: a clock that jumps by months deletes nothing until it is confirmed
 //! - `clocks`: clock jumps and a wrong first start lose no message
+//! - `collapsed_threads`: threads, mentions and team setup across an upgrade, a failover, a restart and a restore
 //! - `corruption`: corruption on up to f nodes is repaired from the peers
 //! - `crashes`: SIGKILL of the leader, a follower, every pair of five, or all; nothing is lost or duplicated
 //! - `dev`: the commands that `node dev` prints work through the loss of two nodes
@@ -47,6 +48,7 @@ mod certificates;
 mod chatctl;
 mod clock_gaps;
 mod clocks;
+mod collapsed_threads;
 mod corruption;
 mod crashes;
 mod dev;

@@ -4,9 +4,9 @@
 mod frames;
 
 use chatctl::{
-    Attachment, Audited, Channel, ClusterStatus, Conversation, Found, History, Invitation, Login,
-    LoginResponse, Me, Message, Outgoing, Page, Person, ResetLink, Settings, StateHash, Target,
-    TeamEmoji, Usage, User,
+    Attachment, Audited, Channel, ClusterStatus, CollapsedHistory, Conversation, Found, History,
+    Invitation, Login, LoginResponse, Me, Mention, Message, Outgoing, Page, Person, ResetLink,
+    StateHash, Target, TeamEmoji, TeamSettings, Thread, Usage, User,
 };
 use reqwest::RequestBuilder;
 use serde::{Serialize, de::DeserializeOwned};
@@ -35,7 +35,7 @@ async fn core_responses_round_trip() {
     reader.reads::<History>("/v1/channels/general/messages").await;
     reader.reads::<Message>(&format!("/v1/messages/{}", first.id)).await;
     reader.reads::<Page<Conversation>>("/v1/conversations").await;
-    reader.reads::<Settings>("/v1/admin/settings").await;
+    reader.reads::<TeamSettings>("/v1/admin/settings").await;
     reader.reads::<ClusterStatus>("/v1/cluster").await;
 }
 
@@ -93,6 +93,14 @@ async fn file_thread_and_search_responses_round_trip() {
     assert_eq!(began.files, [file]);
     let answered: Message = reader.reads(&format!("/v1/messages/{}", reply.id)).await;
     assert_eq!((answered.reply_to, answered.thread), (Some(first.id), Some(first.seq)));
+    let bob = cluster.client(&[1]);
+    bob.register("bob", PASSWORD, None).await.unwrap();
+    bob.join("general").await.unwrap();
+    let quiet = Outgoing { reply_to: Some(first.id), ..outgoing(&general, "@owner look") };
+    bob.send_thread_only(&quiet, &[]).await.unwrap();
+    reader.lists::<Thread>("/v1/threads").await;
+    reader.lists::<Mention>("/v1/mentions").await;
+    reader.reads::<CollapsedHistory>("/v1/channels/general/messages?collapsed=true").await;
     reader.lists::<Found>("/v1/search?q=harbour").await;
     reader.reads::<StateHash>(&format!("/v1/cluster/hash?index={}", reply.id)).await;
 }

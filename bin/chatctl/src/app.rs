@@ -12,6 +12,7 @@ use crate::{
     session::{Session, Store},
 };
 
+const USER_AGENT: &str = concat!("chatctl/", env!("CARGO_PKG_VERSION"));
 /// Requests fail immediately during an outage, unless `--timeout` is longer than this.
 const FAIL_FAST_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -43,13 +44,16 @@ impl App {
         let config = Config::load(global)?;
         let store = Store::new(&config.profile)?;
         let session = store.load()?.filter(|session| session.belongs_to(&config.endpoints));
-        let client = Client::new(Options {
-            endpoints: endpoints(&config, session.as_ref()),
-            ca: config.ca.clone(),
-            token: session.as_ref().map(|session| session.token.clone()),
-            timeout: global.timeout,
-            read: global.read,
-        })?;
+        let client = Client::with_user_agent(
+            Options {
+                endpoints: endpoints(&config, session.as_ref()),
+                ca: config.ca.clone(),
+                token: session.as_ref().map(|session| session.token.clone()),
+                timeout: global.timeout,
+                read: global.read,
+            },
+            USER_AGENT,
+        )?;
         if global.timeout <= FAIL_FAST_TIMEOUT {
             client.enable_fail_fast();
         }

@@ -17,15 +17,18 @@ mod follow;
 mod group_dm;
 mod inbox;
 mod login;
+mod mentions;
 mod messages;
 mod passwords;
 mod pins;
+mod presence;
 mod reactions;
 mod read;
 mod read_markers;
 mod saved;
 mod search;
 mod send;
+mod threads;
 mod users;
 
 use clap::Subcommand;
@@ -61,14 +64,19 @@ pub(crate) enum Command {
     )]
     Passwd(passwords::NewPasswordArgs),
     /// List users
-    #[command(after_help = "Example:\n  chatctl users 'al*' --limit 20")]
+    #[command(
+        after_help = "Example:\n  chatctl users 'al*' --limit 20\n  chatctl users --find smith"
+    )]
     Users(users::UsersArgs),
+    /// Show whether users are online, away or offline
+    #[command(after_help = "Example:\n  chatctl presence bob carol")]
+    Presence(presence::PresenceArgs),
     /// Send a message
     #[command(after_help = send::HELP)]
     Send(send::SendArgs),
     /// Read a conversation, or all unread messages
     #[command(
-        after_help = "Example:\n  chatctl read\n  chatctl read @bob --limit 20\n  chatctl read '#general' --unread --mark\n  chatctl read '#general' --thread 4711"
+        after_help = "Example:\n  chatctl read\n  chatctl read @bob --limit 20\n  chatctl read '#general' --unread --mark\n  chatctl read '#general' --thread 4711\n  chatctl read '#general' --collapsed"
     )]
     Read(read::ReadArgs),
     /// Show new messages as they arrive, until Ctrl-C
@@ -82,8 +90,19 @@ pub(crate) enum Command {
     /// List conversations with unread and mention counts
     #[command(after_help = "Example:\n  chatctl inbox")]
     Inbox,
-    /// Mark a conversation as read
-    #[command(after_help = "Example:\n  chatctl mark @bob\n  chatctl mark '#general' --upto 42")]
+    /// List the messages that mention you, newest first
+    #[command(after_help = "Example:\n  chatctl mentions --limit 20")]
+    Mentions(mentions::MentionsArgs),
+    /// List the threads that you follow, most recently active first
+    #[command(after_help = "Example:\n  chatctl threads\n  chatctl threads --unread")]
+    Threads(threads::ThreadsArgs),
+    /// Follow or unfollow a thread, or mark it as read
+    #[command(subcommand, after_help = "Example:\n  chatctl thread follow 4711")]
+    Thread(threads::ThreadCommand),
+    /// Mark a conversation, or everything, as read
+    #[command(
+        after_help = "Example:\n  chatctl mark @bob\n  chatctl mark '#general' --upto 42\n  chatctl mark --all"
+    )]
     Mark(read_markers::MarkArgs),
     /// Mark a message and all later ones as unread
     #[command(after_help = "Example:\n  chatctl unread 4711")]
@@ -174,11 +193,15 @@ pub(crate) async fn run(app: &mut App, command: Command) -> Result<(), ClientErr
         Command::Whoami => login::whoami(app).await,
         Command::Passwd(args) => passwords::passwd(app, &args).await,
         Command::Users(args) => users::list(app, args).await,
+        Command::Presence(args) => presence::show(app, args).await,
         Command::Send(args) => send::send(app, args).await,
         Command::Read(args) => read::read(app, args).await,
         Command::Follow(args) => follow::follow(app, args).await,
         Command::Search(args) => search::search(app, args).await,
         Command::Inbox => inbox::inbox(app).await,
+        Command::Mentions(args) => mentions::list(app, args).await,
+        Command::Threads(args) => threads::list(app, args).await,
+        Command::Thread(command) => threads::run(app, command).await,
         Command::Mark(args) => read_markers::mark(app, args).await,
         Command::Unread(args) => read_markers::unread(app, args).await,
         Command::Edit(args) => messages::edit(app, args).await,

@@ -139,7 +139,7 @@ impl Output {
     }
 }
 
-/// Formats a message's reactions, attachments, reply count and pin.
+/// Formats a message's reactions, attachments, thread and pin.
 fn notes(message: &Message) -> String {
     let reactions = message.reactions.iter();
     let mut notes: String = reactions
@@ -154,6 +154,7 @@ fn notes(message: &Message) -> String {
         1 => notes.push_str(" (1 reply)"),
         many => notes.push_str(&format!(" ({many} replies)")),
     }
+    notes.push_str(if message.thread_only { " (in thread)" } else { "" });
     notes.push_str(if message.pinned { " (pinned)" } else { "" });
     notes
 }

@@ -43,6 +43,9 @@ async fn every_frame_round_trips() {
     owner.pin(other.id, true).await.unwrap();
     owner.save(other.id, true).await.unwrap();
     owner.mark_read(&general, sent.seq).await.unwrap();
+    owner.follow_thread(other.id, true).await.unwrap();
+    owner.mark_all_read().await.unwrap();
+    owner.change_team_settings(json!({"name": "Acme"})).await.unwrap();
     bob.delete_account(PASSWORD, false).await.unwrap();
     subscriber.read_until("account").await;
     owner.delete_channel("random").await.unwrap();
@@ -138,8 +141,19 @@ impl Subscriber {
 }
 
 /// Frames that only the web client uses. The library parses them as `Other` and takes only their cursor.
-const NOT_KNOWN: [&str; 8] =
-    ["alive", "channel_deleted", "emoji", "expired", "person", "pins", "preference", "saved"];
+const NOT_KNOWN: [&str; 11] = [
+    "alive",
+    "channel_deleted",
+    "emoji",
+    "expired",
+    "person",
+    "pins",
+    "preference",
+    "read_all",
+    "saved",
+    "team",
+    "thread",
+];
 
 fn assert_round_trip(name: &str, frame: &Value) {
     let event: Event = read(name, frame);
@@ -157,7 +171,27 @@ fn assert_round_trip(name: &str, frame: &Value) {
         "preference" => &["type", "key", "value"],
         "saved" => &["type", "id", "saved"],
         "member" => &["conversation", "change"],
-        "read" => &["conversation", "upto", "unread", "mentions"],
+        "read" => &[
+            "conversation",
+            "upto",
+            "unread",
+            "mentions",
+            "unread_collapsed",
+            "mentions_collapsed",
+        ],
+        "read_all" => &["type"],
+        "team" => &["type", "name"],
+        "thread" => &[
+            "type",
+            "conversation",
+            "id",
+            "seq",
+            "following",
+            "unread",
+            "mentions",
+            "read_upto",
+            "last_seq",
+        ],
         "reaction" => &["conversation", "id", "seq", "emoji", "given"],
         _ => &[],
     };

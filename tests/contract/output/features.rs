@@ -63,6 +63,15 @@ impl Recorder {
         self.run("dave", "saved", &[]);
         self.run("dave", "unread", &[id]);
         self.run("dave", "read", &["#general", "--thread", id]);
+        self.run("dave", "send --thread-only", &["#general", "for @alice", "--reply-to", id]);
+        self.run("alice", "read --collapsed", &["#general"]);
+        self.run("alice", "presence", &["dave"]);
+        self.run("alice", "mentions", &[]);
+        self.run("alice", "threads", &[]);
+        for command in ["thread read", "thread unfollow", "thread follow"] {
+            self.run("alice", command, &[id]);
+        }
+        self.run("alice", "mark --all", &[]);
         self.run("dave", "search", &["plan"]);
         self.run("alice", "account picture", &["dot.gif"]);
         self.run("alice", "emoji add", &["dot", "dot.gif"]);

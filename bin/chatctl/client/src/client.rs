@@ -39,6 +39,7 @@ pub use self::{
 };
 use crate::ClientError;
 
+const USER_AGENT: &str = concat!("holdfast-client/", env!("CARGO_PKG_VERSION"));
 /// TCP connect timeout.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Minimum and maximum backoff between retry rounds.
@@ -120,15 +121,24 @@ impl Client {
     /// # Errors
     /// Fails if there is no endpoint or the CA file is unusable.
     pub fn new(options: Options) -> Result<Self, ClientError> {
+        Self::with_user_agent(options, USER_AGENT)
+    }
+
+    /// Like [`new`](Self::new), but with the program's own `User-Agent` header.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new), and if `user_agent` is not a valid header value.
+    pub fn with_user_agent(options: Options, user_agent: &str) -> Result<Self, ClientError> {
         let endpoints = Endpoints::new(options.endpoints.clone())?;
         let resolver = Resolver::of(&endpoints, BTreeMap::new());
-        Self::with_resolver(options, endpoints, resolver)
+        Self::with_resolver(options, endpoints, resolver, user_agent)
     }
 
     fn with_resolver(
         options: Options,
         endpoints: Endpoints,
         resolver: Resolver,
+        user_agent: &str,
     ) -> Result<Self, ClientError> {
         let tls = tls::config(options.ca.as_deref(), endpoints.any_tls())?;
         let http = reqwest::Client::builder()
@@ -138,7 +148,7 @@ impl Client {
             .no_proxy()
             .dns_resolver(resolver.clone())
             .tcp_nodelay(true)
-            .user_agent(concat!("chatctl/", env!("CARGO_PKG_VERSION")))
+            .user_agent(user_agent)
             .build()
             .map_err(|error| {
                 ClientError::usage(format!("cannot create the HTTP client: {error}"))

@@ -168,8 +168,9 @@ impl Follow {
         let Some(new) = event.cursor.filter(|_| event.kind != EventKind::Resync) else {
             return true;
         };
-        // A `channel_deleted` frame has the cursor of the `member` frame before it.
-        let may_share_cursor = event.kind == EventKind::Other;
+        // A `channel_deleted` frame has the cursor of the `member` frame before it, and one invite can cause several
+        // `member` frames.
+        let may_share_cursor = matches!(event.kind, EventKind::Other | EventKind::Member);
         let is_new =
             self.cursor.is_none_or(|known| known < new || (known == new && may_share_cursor));
         self.cursor = self.cursor.max(Some(new));

@@ -197,7 +197,7 @@ impl Client {
         message: &Outgoing,
         files: &[u64],
     ) -> Result<Message, ClientError> {
-        self.post(message, files).await
+        self.post(message, files, false).await
     }
 
     /// Discards an unused upload.

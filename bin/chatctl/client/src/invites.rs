@@ -1,4 +1,4 @@
-//! Invite links for new users.
+//! Invite links.
 
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,27 @@ pub struct Invitation {
     pub more: Map<String, Value>,
 }
 
+/// The result of using an invite with an existing account.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct AcceptedInvite {
+    /// The account's role afterwards.
+    pub role: String,
+    /// The invite's channels that the account is now in, as `#channel`.
+    #[serde(default)]
+    pub channels: Vec<String>,
+}
+
 impl Client {
+    /// Joins the channels of an invite, or becomes the owner with the unused owner token. Takes a token or a link.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn accept_invite(&self, token: &str) -> Result<AcceptedInvite, ClientError> {
+        let body = Some(json!({"token": token}));
+        self.write(Method::POST, vec!["me", "invites"], body, IdempotencyKey::Fresh).await?.json()
+    }
+
     /// Creates an invite link.
     ///
     /// # Errors

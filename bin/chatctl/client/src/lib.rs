@@ -41,6 +41,7 @@
 //! `Backed`, `Check` and `Signed` are former names, kept as aliases for compatibility.
 
 mod account;
+mod activity;
 mod audit;
 mod avatars;
 mod backup;
@@ -63,6 +64,7 @@ mod pagination;
 mod passwords;
 mod pins;
 mod preferences;
+mod presence;
 mod probe;
 mod reactions;
 mod read_markers;
@@ -82,11 +84,11 @@ mod users;
     reason = "some features have no types of their own yet"
 )]
 pub use self::{
-    account::*, audit::*, avatars::*, backup::*, channels::*, client::*, cluster::*,
+    account::*, activity::*, audit::*, avatars::*, backup::*, channels::*, client::*, cluster::*,
     conversations::*, digests::*, emoji::*, error::*, events::*, file_quota::*, files::*,
     group_dms::*, invites::*, load::*, messages::*, pagination::*, passwords::*, pins::*,
-    preferences::*, probe::*, reactions::*, read_markers::*, saved::*, search::*, sessions::*,
-    settings::*, stream::*, threads::*, usage::*, users::*,
+    preferences::*, presence::*, probe::*, reactions::*, read_markers::*, saved::*, search::*,
+    sessions::*, settings::*, stream::*, threads::*, usage::*, users::*,
 };
 // Former names.
 pub use self::{

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use reqwest::Method;
-use serde::{Deserialize, Serialize, Serializer, ser::SerializeStruct};
+use serde::{Deserialize, Serialize, Serializer, de::DeserializeOwned, ser::SerializeStruct};
 use serde_json::{Map, Value, json};
 use uuid::Uuid;
 
@@ -53,6 +53,18 @@ pub struct Message {
     /// The sequence number of its thread's root message.
     #[serde(default)]
     pub thread: Option<u64>,
+    /// Up to three of the latest repliers, latest first.
+    #[serde(default)]
+    pub repliers: Vec<String>,
+    /// The time of the last reply.
+    #[serde(default)]
+    pub last_reply: Option<String>,
+    /// Whether it is a reply that appears only in its thread.
+    #[serde(default)]
+    pub thread_only: bool,
+    /// The author of its thread's root message.
+    #[serde(default)]
+    pub thread_author: Option<String>,
     /// Whether it is pinned to its conversation.
     #[serde(default)]
     pub pinned: bool,
@@ -62,6 +74,9 @@ pub struct Message {
     /// The number of expired attachments.
     #[serde(default)]
     pub files_gone: u64,
+    /// The people mentioned by name who are not members or are suspended; present only in the response to a send.
+    #[serde(default)]
+    pub not_notified: Vec<String>,
     /// The request id; present only in the response to a send.
     #[serde(default)]
     pub request_id: Option<Uuid>,
@@ -69,7 +84,7 @@ pub struct Message {
 
 impl Serialize for Message {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut out = serializer.serialize_struct("Message", 17)?;
+        let mut out = serializer.serialize_struct("Message", 22)?;
         out.serialize_field("id", &self.id.to_string())?;
         out.serialize_field("conversation", &self.conversation)?;
         out.serialize_field("seq", &self.seq)?;
@@ -81,9 +96,7 @@ impl Serialize for Message {
             }
             out.serialize_field("deleted", &true)?;
             out.serialize_field("text", &None::<String>)?;
-            if self.replies > 0 {
-                out.serialize_field("replies", &self.replies)?;
-            }
+            self.serialize_thread(&mut out)?;
             return out.end();
         }
         out.serialize_field("author", &self.author)?;
@@ -98,12 +111,7 @@ impl Serialize for Message {
         if !self.mentions.is_empty() {
             out.serialize_field("mentions", &self.mentions)?;
         }
-        if self.replies > 0 {
-            out.serialize_field("replies", &self.replies)?;
-        }
-        if let Some(thread) = self.thread {
-            out.serialize_field("thread", &thread)?;
-        }
+        self.serialize_thread(&mut out)?;
         if self.pinned {
             out.serialize_field("pinned", &true)?;
         }
@@ -113,10 +121,38 @@ impl Serialize for Message {
         if self.files_gone > 0 {
             out.serialize_field("files_gone", &self.files_gone)?;
         }
+        if !self.not_notified.is_empty() {
+            out.serialize_field("not_notified", &self.not_notified)?;
+        }
         if let Some(request_id) = &self.request_id {
             out.serialize_field("request_id", request_id)?;
         }
         out.end()
+    }
+}
+
+impl Message {
+    /// Serializes the fields about its thread, which a deleted message has too.
+    fn serialize_thread<S: SerializeStruct>(&self, out: &mut S) -> Result<(), S::Error> {
+        if self.replies > 0 {
+            out.serialize_field("replies", &self.replies)?;
+        }
+        if !self.repliers.is_empty() {
+            out.serialize_field("repliers", &self.repliers)?;
+        }
+        if let Some(time) = &self.last_reply {
+            out.serialize_field("last_reply", time)?;
+        }
+        if let Some(thread) = self.thread {
+            out.serialize_field("thread", &thread)?;
+        }
+        if self.thread_only {
+            out.serialize_field("thread_only", &true)?;
+        }
+        if let Some(author) = &self.thread_author {
+            out.serialize_field("thread_author", author)?;
+        }
+        Ok(())
     }
 }
 
@@ -171,13 +207,14 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn send(&self, message: &Outgoing) -> Result<Message, ClientError> {
-        self.post(message, &[]).await
+        self.post(message, &[], false).await
     }
 
     pub(crate) async fn post(
         &self,
         message: &Outgoing,
         files: &[u64],
+        thread_only: bool,
     ) -> Result<Message, ClientError> {
         let mut body = Map::new();
         body.insert("to".to_owned(), message.to.to_string().into());
@@ -188,7 +225,10 @@ impl Client {
         if let Some(id) = message.after_request {
             body.insert("after_request".to_owned(), id.to_string().into());
         }
-        // Older nodes reject this field.
+        // Older nodes reject these fields.
+        if thread_only {
+            body.insert("thread_only".to_owned(), true.into());
+        }
         if !files.is_empty() {
             let ids: Vec<String> = files.iter().map(u64::to_string).collect();
             body.insert("files".to_owned(), ids.into());
@@ -208,19 +248,20 @@ impl Client {
         self.history_page(of, None, query).await
     }
 
-    /// Returns a page of a conversation, or of the thread that contains the message `thread`.
-    pub(crate) async fn history_page(
+    /// Returns a page of a conversation. `view` is the query parameter that selects a thread or the collapsed view.
+    pub(crate) async fn history_page<T: DeserializeOwned>(
         &self,
         of: &Target,
-        thread: Option<u64>,
+        view: Option<(&'static str, String)>,
         query: HistoryQuery,
-    ) -> Result<History, ClientError> {
+    ) -> Result<T, ClientError> {
         let HistoryQuery { before, after, limit } = query;
         let [kind, name] = of.path();
-        let parts = [("before", before), ("after", after), ("limit", limit), ("thread", thread)];
+        let parts = [("before", before), ("after", after), ("limit", limit)];
         let query = parts
             .into_iter()
             .filter_map(|(name, value)| Some((name, value?.to_string())))
+            .chain(view)
             .collect();
         self.get(vec![kind, name, "messages"], query).await
     }

@@ -17,6 +17,15 @@ impl Client {
         Ok(())
     }
 
+    /// Marks all conversations and followed threads as read.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn mark_all_read(&self) -> Result<(), ClientError> {
+        self.write(Method::POST, vec!["read-all"], None, IdempotencyKey::Fresh).await?;
+        Ok(())
+    }
+
     /// Marks a message and all later ones in its conversation as unread.
     ///
     /// # Errors

@@ -52,6 +52,9 @@ pub struct Login {
     /// Whether this is the requesting session.
     #[serde(default)]
     pub current: bool,
+    /// The client that logged in, such as `Firefox on Linux`, if the node knows it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub device: Option<String>,
 }
 
 impl Client {

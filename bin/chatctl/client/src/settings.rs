@@ -44,6 +44,9 @@ pub struct Settings {
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct TeamSettings {
+    /// The team's name, or the cluster's if the team has none. Older nodes omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
     /// The registration rule and the erasure deadline.
     #[serde(flatten)]
     pub basic: Settings,

@@ -58,6 +58,21 @@ impl Client {
         self.get(vec!["users"], page_query(glob, after, Some(limit))).await
     }
 
+    /// Lists users whose username, or a word of whose display name, begins with `text`.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn find_people(
+        &self,
+        text: &str,
+        after: Option<&str>,
+        limit: u64,
+    ) -> Result<Page<Person>, ClientError> {
+        let mut query = page_query(None, after, Some(limit));
+        query.push(("q", text.to_owned()));
+        self.get(vec!["users"], query).await
+    }
+
     /// Changes an account: `{"role": …}` or `{"suspended": …}`.
     ///
     /// # Errors

@@ -2,6 +2,7 @@
 
 mod avatar;
 mod delete;
+mod invite;
 mod preferences;
 mod profile;
 mod sessions;
@@ -36,6 +37,9 @@ pub(crate) enum AccountCommand {
         after_help = "Example:\n  chatctl account quiet 22:00-07:00\n  chatctl account quiet off"
     )]
     Quiet(preferences::QuietArgs),
+    /// Use an invite to join its channels, or the owner's one-time token to become the owner
+    #[command(after_help = invite::HELP)]
+    AcceptInvite,
     /// List your sessions, or log one out
     #[command(
         after_help = "Example:\n  chatctl account sessions\n  chatctl account sessions --end 4711"
@@ -54,6 +58,7 @@ pub(super) async fn run(app: &mut App, command: AccountCommand) -> Result<(), Cl
         AccountCommand::Favourite(args) => preferences::favorite(app, args).await,
         AccountCommand::Notify(args) => preferences::notify(app, args).await,
         AccountCommand::Quiet(args) => preferences::quiet(app, args).await,
+        AccountCommand::AcceptInvite => invite::accept(app).await,
         AccountCommand::Sessions(args) => sessions::run(app, args).await,
         AccountCommand::Delete(args) => delete::delete(app, args).await,
     }

@@ -9,6 +9,7 @@ use crate::{
     Channel, ClientError,
     app::{App, Pagination},
     args::{ChannelName, Name, RetentionPeriod},
+    command::group_dm::participants,
     confirm::confirm_name,
     output::{format_retention, visible_line},
 };
@@ -159,7 +160,11 @@ fn text(channel: &Channel) -> String {
     let retention = retention.map_or(String::new(), |retention| {
         format!(" (retention {})", format_retention(Some(retention)))
     });
-    format!("#{}{private}{archived}{retention}{topic}", visible_line(&channel.name))
+    let name = participants(&channel.more).map_or_else(
+        || format!("#{}{private}", visible_line(&channel.name)),
+        |people| format!("{people} (group DM)"),
+    );
+    format!("{name}{archived}{retention}{topic}")
 }
 
 async fn create(

@@ -1,6 +1,7 @@
 //! `group`: opens a group DM.
 
 use clap::Args;
+use serde_json::{Map, Value};
 
 use crate::{ClientError, app::App, args::Name, output::visible_line};
 
@@ -19,4 +20,12 @@ pub(super) async fn open(app: &App, args: GroupArgs) -> Result<(), ClientError> 
     app.output.item(&group, &format!("#{name}"))?;
     app.output.note(&format!("send a message with: chatctl send '#{name}' 'hello'"));
     Ok(())
+}
+
+/// The other participants of a group DM, as `chatctl group` takes them. `fields` are those of a channel or
+/// conversation.
+pub(super) fn participants(fields: &Map<String, Value>) -> Option<String> {
+    let people = fields.get("people")?.as_array()?.iter().filter_map(Value::as_str);
+    let people: Vec<_> = people.map(|name| format!("@{}", visible_line(name))).collect();
+    (!people.is_empty()).then(|| people.join(" "))
 }

@@ -1,11 +1,11 @@
 //! `inbox`: the list of conversations, with unread and mention counts.
 
 use comfy_table::{Table, presets};
-use serde_json::Value;
 
 use crate::{
     Client, ClientError, Conversation, Message,
     app::App,
+    command::group_dm::participants,
     output::{columns, visible, visible_line},
 };
 
@@ -47,15 +47,12 @@ pub(super) async fn all_conversations(client: &Client) -> Result<Vec<Conversatio
     }
 }
 
-/// The conversation's label; for a group DM, followed by its participants.
-fn display_label(conversation: &Conversation) -> String {
-    let people = conversation.more.get("people").and_then(Value::as_array).into_iter().flatten();
-    let people: Vec<_> = people.filter_map(Value::as_str).map(visible_line).collect();
-    let label = visible_line(&conversation.conversation);
-    if people.is_empty() { label } else { format!("{label} ({})", people.join(", ")) }
+/// The conversation's label, or for a group DM its participants.
+pub(super) fn display_label(conversation: &Conversation) -> String {
+    participants(&conversation.more).unwrap_or_else(|| visible_line(&conversation.conversation))
 }
 
-fn excerpt(message: Option<&Message>) -> String {
+pub(super) fn excerpt(message: Option<&Message>) -> String {
     let Some(message) = message else { return String::new() };
     let author = visible_line(&message.author);
     let Some(text) = message.text.as_deref() else {

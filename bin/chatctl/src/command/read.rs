@@ -33,6 +33,9 @@ pub(crate) struct ReadArgs {
     /// Show only the thread that contains this message
     #[arg(long, value_name = "ID", requires = "to", conflicts_with_all = ["unread", "mark"])]
     thread: Option<u64>,
+    /// Omit replies that were sent only to their thread
+    #[arg(long, requires = "to", conflicts_with_all = ["unread", "thread"])]
+    collapsed: bool,
     /// Mark the messages shown as read
     #[arg(long)]
     mark: bool,
@@ -46,6 +49,16 @@ pub(super) async fn read(app: &App, args: ReadArgs) -> Result<(), ClientError> {
         Some(to) => print_history(app, to, &args, &mut printer).await?,
     }
     printer.mark_read().await
+}
+
+/// The part of a conversation to read.
+#[derive(Clone, Copy, Debug)]
+enum View {
+    All,
+    /// Without thread-only replies.
+    Collapsed,
+    /// The thread that contains this sequence number.
+    Thread(u64),
 }
 
 /// Prints messages and tracks the last one shown per conversation.
@@ -81,13 +94,16 @@ async fn print_history(
     printer: &mut Printer<'_>,
 ) -> Result<(), ClientError> {
     let client = app.client()?;
-    let thread = match args.thread {
-        Some(id) => Some(client.message(id).await.map_err(|error| with_message_id(id, error))?.seq),
-        None => None,
+    let view = match args.thread {
+        Some(id) => {
+            View::Thread(client.message(id).await.map_err(|error| with_message_id(id, error))?.seq)
+        }
+        None if args.collapsed => View::Collapsed,
+        None => View::All,
     };
     let mut left = args.limit.unwrap_or(LIMIT_DEFAULT);
     if let Some(after) = args.after {
-        let mut pages = Pages { thread, ..Pages::new(client, to.clone(), after) };
+        let mut pages = Pages { view, ..Pages::new(client, to.clone(), after) };
         while left > 0 {
             let Some(message) = pages.next().await? else { break };
             printer.message(&message)?;
@@ -100,7 +116,7 @@ async fn print_history(
     while left > 0 {
         let limit = Some(left.min(PAGE_ITEMS_MAX));
         let page =
-            fetch_page(client, to, thread, HistoryQuery { before, after: None, limit }).await?;
+            fetch_page(client, to, view, HistoryQuery { before, after: None, limit }).await?;
         before = page.items.first().map(|message| message.seq);
         left = left.saturating_sub(u64::try_from(page.items.len()).unwrap_or(u64::MAX));
         page.items.into_iter().rev().for_each(|message| newest_last.push_front(message));
@@ -109,9 +125,11 @@ async fn print_history(
         }
     }
     newest_last.iter().try_for_each(|message| printer.message(message))?;
-    let older = before.filter(|before| *before > 1 && thread.is_none());
+    let older = before.filter(|before| *before > 1 && args.thread.is_none());
     if let Some(before) = older.filter(|_| app.output.is_terminal()) {
-        app.output.note(&format!("older messages: chatctl read '{to}' --before {before}"));
+        let collapsed = if args.collapsed { " --collapsed" } else { "" };
+        app.output
+            .note(&format!("older messages: chatctl read '{to}'{collapsed} --before {before}"));
     }
     Ok(())
 }
@@ -155,8 +173,7 @@ async fn unread(
 struct Pages<'a> {
     client: &'a Client,
     of: Target,
-    /// The sequence number of a message in the thread to read.
-    thread: Option<u64>,
+    view: View,
     after: u64,
     items: VecDeque<Message>,
     more: bool,
@@ -164,14 +181,14 @@ struct Pages<'a> {
 
 impl<'a> Pages<'a> {
     fn new(client: &'a Client, of: Target, after: u64) -> Self {
-        Self { client, of, thread: None, after, items: VecDeque::new(), more: true }
+        Self { client, of, view: View::All, after, items: VecDeque::new(), more: true }
     }
 
     async fn next(&mut self) -> Result<Option<Message>, ClientError> {
         if self.items.is_empty() && self.more {
             let query =
                 HistoryQuery { before: None, after: Some(self.after), limit: Some(PAGE_ITEMS_MAX) };
-            let page = fetch_page(self.client, &self.of, self.thread, query).await?;
+            let page = fetch_page(self.client, &self.of, self.view, query).await?;
             self.more = page.more_after;
             self.items = page.items.into();
         }
@@ -183,15 +200,15 @@ impl<'a> Pages<'a> {
     }
 }
 
-/// Fetches a page of a conversation, or of the thread that contains the sequence number `thread`.
 async fn fetch_page(
     client: &Client,
     of: &Target,
-    thread: Option<u64>,
+    view: View,
     query: HistoryQuery,
 ) -> Result<History, ClientError> {
-    match thread {
-        Some(seq) => client.thread(of, seq, query).await,
-        None => client.history(of, query).await,
+    match view {
+        View::All => client.history(of, query).await,
+        View::Collapsed => Ok(client.collapsed_history(of, query).await?.page),
+        View::Thread(seq) => client.thread(of, seq, query).await,
     }
 }

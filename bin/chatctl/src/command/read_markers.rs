@@ -11,7 +11,11 @@ use crate::{
 #[derive(Args, Debug)]
 pub(crate) struct MarkArgs {
     /// @user or '#channel'
-    to: Target,
+    #[arg(required_unless_present = "all")]
+    to: Option<Target>,
+    /// Mark all conversations and followed threads as read
+    #[arg(long, conflicts_with_all = ["to", "upto"])]
+    all: bool,
     /// Mark only up to this sequence number, instead of the whole conversation
     #[arg(long, value_name = "SEQ")]
     upto: Option<u64>,
@@ -19,8 +23,11 @@ pub(crate) struct MarkArgs {
 
 /// Marks a conversation as read and prints the read marker, which never moves back or past the newest message.
 pub(super) async fn mark(app: &App, args: MarkArgs) -> Result<(), ClientError> {
-    let MarkArgs { to, upto } = args;
     let client = app.client()?;
+    let MarkArgs { to: Some(to), all: false, upto } = args else {
+        client.mark_all_read().await?;
+        return app.output.done(&json!({"all": true}), "everything is marked as read");
+    };
     let query = HistoryQuery { limit: Some(1), ..HistoryQuery::default() };
     let newest = client.history(&to, query).await?.items.last().map_or(0, |message| message.seq);
     let upto = upto.unwrap_or(newest);

@@ -12,7 +12,11 @@ use clap::Args;
 use uuid::Uuid;
 
 use super::files;
-use crate::{ClientError, Outgoing, Target, app::App, output::format_size};
+use crate::{
+    ClientError, Outgoing, Target,
+    app::App,
+    output::{format_size, visible_line},
+};
 
 /// Maximum bytes read from stdin for one message; the cluster's limit is lower.
 const STDIN_BYTES_MAX: usize = 64 << 10;
@@ -23,6 +27,7 @@ Examples:
  chatctl send '#general' 'quote the # in a shell'
  git log -1 | chatctl send @bob                        # stdin is the message
  chatctl send '#general' 'the harbour' --file a.png --file plan.pdf
+ chatctl send '#general' 'done' --reply-to 4711 --thread-only
  tail -f app.log | chatctl send '#logs' --lines        # one message per line, in order
  chatctl send @bob 'again' --request-id 01946e4c-…     # retry after an unknown outcome
  chatctl send '#logs' --lines --request-id 01946e4c-… < app.log    # resume a stream
@@ -48,6 +53,9 @@ pub(crate) struct SendArgs {
     /// Reply to the message with this id
     #[arg(long, value_name = "ID")]
     pub(crate) reply_to: Option<u64>,
+    /// Show the reply only in its thread, and notify only the people that it mentions by name
+    #[arg(long, requires = "reply_to", conflicts_with = "lines")]
+    pub(crate) thread_only: bool,
 }
 
 pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
@@ -60,24 +68,35 @@ pub(super) async fn send(app: &App, args: SendArgs) -> Result<(), ClientError> {
         None if !args.files.is_empty() => String::new(),
         None => from_stdin(app)?,
     };
-    let outgoing = Outgoing {
+    let mut outgoing = Outgoing {
         to: args.to,
         text,
         reply_to: args.reply_to,
         after_request: None,
         request_id: args.request_id,
     };
-    let sent = if args.files.is_empty() {
-        client.send(&outgoing).await?
+    let file_ids = if args.files.is_empty() {
+        Vec::new()
     } else {
         // A retry with this id reuses the same uploads.
         let id = match args.request_id {
             Some(id) => id,
             None => client.synced_request_id().await,
         };
-        let file_ids = files::upload(app, &args.files, id).await?;
-        client.send_files(&Outgoing { request_id: Some(id), ..outgoing }, &file_ids).await?
+        outgoing.request_id = Some(id);
+        files::upload(app, &args.files, id).await?
     };
+    let sent = if args.thread_only {
+        client.send_thread_only(&outgoing, &file_ids).await?
+    } else {
+        client.send_files(&outgoing, &file_ids).await?
+    };
+    if !sent.not_notified.is_empty() {
+        let names = visible_line(&sent.not_notified.join(", "));
+        app.output.note(&format!(
+            "warning: not notified (not in this conversation, or suspended): {names}"
+        ));
+    }
     let text = format!("id {} seq {} time {}", sent.id, sent.seq, app.output.time(&sent.time));
     app.output.done(&sent, &text)
 }

@@ -14,6 +14,9 @@ use crate::{
 pub(crate) struct UsersArgs {
     /// Username pattern: * matches any text, ? any one character
     glob: Option<String>,
+    /// Find users by the beginning of their username, or of a word of their display name
+    #[arg(long, value_name = "TEXT", conflicts_with = "glob")]
+    find: Option<String>,
     /// Maximum number of users
     #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u64).range(1..))]
     limit: u64,
@@ -23,11 +26,13 @@ pub(crate) struct UsersArgs {
 }
 
 pub(super) async fn list(app: &App, args: UsersArgs) -> Result<(), ClientError> {
-    let UsersArgs { glob, limit, after } = args;
+    let UsersArgs { glob, find, limit, after } = args;
     let pagination = Pagination { limit, after: after.map(|name| name.0) };
     let client = app.client()?;
-    let fetch =
-        async |after: Option<&str>, limit| client.people(glob.as_deref(), after, limit).await;
+    let fetch = async |after: Option<&str>, limit| match &find {
+        Some(text) => client.find_people(text, after, limit).await,
+        None => client.people(glob.as_deref(), after, limit).await,
+    };
     let text = |Person { user, more }: &Person| {
         let field = |key: &str| more.get(key).and_then(Value::as_str).map(visible_line);
         let is_suspended = more.get("suspended") == Some(&Value::Bool(true));

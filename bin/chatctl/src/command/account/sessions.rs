@@ -4,7 +4,11 @@ use clap::Args;
 use comfy_table::{Table, presets};
 use serde_json::json;
 
-use crate::{ClientError, app::App, output::columns};
+use crate::{
+    ClientError,
+    app::App,
+    output::{columns, visible_line},
+};
 
 #[derive(Args, Debug)]
 pub(crate) struct SessionsArgs {
@@ -27,13 +31,14 @@ async fn list_sessions(app: &App) -> Result<(), ClientError> {
         return logins.iter().try_for_each(|login| app.output.item(login, ""));
     }
     let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_header(["id", "since", "until", ""]);
+    table.load_style(presets::NOTHING).set_header(["id", "since", "until", "device", ""]);
     for login in &logins {
         let marker = if login.current { "current" } else { "" };
         table.add_row([
             login.id.to_string(),
             app.output.time(&login.opened),
             app.output.time(&login.expires),
+            visible_line(login.device.as_deref().unwrap_or("-")),
             marker.to_owned(),
         ]);
     }

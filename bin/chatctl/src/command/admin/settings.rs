@@ -15,6 +15,9 @@ use crate::{
 // The field names are the request's JSON keys.
 #[derive(Args, Debug, Serialize)]
 pub(crate) struct SettingsArgs {
+    /// The team's name; an empty name resets it to the cluster's
+    #[arg(long, value_name = "NAME")]
+    name: Option<String>,
     /// Registration: for everyone (open), for people with an invite, or for no one (closed)
     #[arg(long, value_name = "WHO")]
     registration: Option<Registration>,
@@ -29,6 +32,7 @@ pub(crate) struct SettingsArgs {
 pub(super) const HELP: &str = "\
 Example:
  chatctl admin settings
+ chatctl admin settings --name 'Acme Inc.'
  chatctl admin settings --registration closed
  chatctl admin settings --erase-within 12h
  chatctl admin settings --retention 365d
@@ -47,7 +51,10 @@ pub(super) async fn settings(app: &App, args: &SettingsArgs) -> Result<(), Clien
     if !is_query && !app.output.confirms() {
         return Ok(());
     }
-    app.output.item(&current, &text(&current.basic, current.retention))?;
+    let name =
+        current.name.as_deref().map(|name| format!("\nname          {}", visible_line(name)));
+    app.output
+        .item(&current, &(text(&current.basic, current.retention) + &name.unwrap_or_default()))?;
     if let Some(notice) = current.notice.filter(|_| !app.output.is_json()) {
         app.output.note(&format!("note: {}", visible_line(&notice)));
     }
@@ -69,6 +76,7 @@ mod tests {
     fn only_the_given_settings_are_changed() {
         let retention = "1d".parse().ok();
         let args = SettingsArgs {
+            name: None,
             registration: Some(Registration::Closed),
             erase_within: None,
             retention,

@@ -27,7 +27,7 @@ fn client_with_dead_addresses(endpoint: &Endpoint) -> Client {
         ["127.0.0.2", "127.0.0.3", "127.0.0.1"].map(|ip| ip.parse().unwrap()).to_vec();
     let resolver = Resolver::of(&endpoints, [("localhost".to_owned(), addresses)].into());
     let options = Options { token: Some("t".to_owned()), ..Options::new(vec![endpoint]) };
-    Client::with_resolver(options, endpoints, resolver).unwrap()
+    Client::with_resolver(options, endpoints, resolver, "test").unwrap()
 }
 
 #[tokio::test]

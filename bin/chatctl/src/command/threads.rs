@@ -1,0 +1,121 @@
+//! Followed threads: `threads`, and `thread` with its subcommands.
+
+use std::collections::BTreeMap;
+
+use clap::{Args, Subcommand};
+use comfy_table::{Table, presets};
+use serde_json::json;
+
+use crate::{
+    Client, ClientError, PAGE_ITEMS_MAX, Thread,
+    app::App,
+    command::{
+        inbox::{all_conversations, display_label, excerpt},
+        messages::with_message_id,
+    },
+    output::{columns, visible_line},
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct ThreadsArgs {
+    /// Show only threads with unread replies
+    #[arg(long)]
+    unread: bool,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ThreadCommand {
+    /// Follow a thread; its existing replies count as read
+    #[command(after_help = "Example:\n  chatctl thread follow 4711")]
+    Follow {
+        /// The id of any message of the thread
+        id: u64,
+    },
+    /// Unfollow a thread, until you reply or are mentioned in it
+    #[command(after_help = "Example:\n  chatctl thread unfollow 4711")]
+    Unfollow {
+        /// The id of any message of the thread
+        id: u64,
+    },
+    /// Mark a followed thread as read
+    #[command(
+        after_help = "Example:\n  chatctl thread read 4711\n\nTo show its messages, use: chatctl read '#general' --thread 4711"
+    )]
+    Read {
+        /// The id of any message of the thread
+        id: u64,
+        /// Mark only up to this sequence number, instead of the whole thread
+        #[arg(long, value_name = "SEQ")]
+        upto: Option<u64>,
+    },
+}
+
+pub(super) async fn run(app: &App, command: ThreadCommand) -> Result<(), ClientError> {
+    let (id, following) = match command {
+        ThreadCommand::Follow { id } => (id, true),
+        ThreadCommand::Unfollow { id } => (id, false),
+        ThreadCommand::Read { id, upto } => return mark_read(app, id, upto).await,
+    };
+    app.client()?.follow_thread(id, following).await.map_err(|error| with_message_id(id, error))?;
+    let verb = if following { "following" } else { "no longer following" };
+    let object = json!({"id": id.to_string(), "following": following});
+    app.output.done(&object, &format!("{verb} the thread of {id}"))
+}
+
+async fn mark_read(app: &App, id: u64, upto: Option<u64>) -> Result<(), ClientError> {
+    let marked = app.client()?.mark_thread_read(id, upto.unwrap_or(u64::MAX)).await;
+    marked.map_err(|error| with_message_id(id, error))?;
+    app.output.done(
+        &json!({"id": id.to_string(), "read": true}),
+        &format!("marked the thread of {id} as read"),
+    )
+}
+
+pub(super) async fn list(app: &App, args: ThreadsArgs) -> Result<(), ClientError> {
+    let client = app.client()?;
+    let threads = all_threads(client, args.unread).await?;
+    if app.output.is_json() {
+        return threads.iter().try_for_each(|thread| app.output.item(thread, ""));
+    }
+    if threads.is_empty() {
+        app.output.note(if args.unread { "no unread threads" } else { "you follow no threads" });
+        return Ok(());
+    }
+    let conversations = all_conversations(client).await?;
+    let labels: BTreeMap<_, _> =
+        conversations.iter().map(|it| (&it.conversation, display_label(it))).collect();
+    let mut table = Table::new();
+    table.load_style(presets::NOTHING).set_header([
+        "id",
+        "conversation",
+        "replies",
+        "unread",
+        "mentions",
+        "thread",
+    ]);
+    for thread in &threads {
+        let label = labels.get(&thread.conversation).cloned();
+        table.add_row([
+            thread.id.to_string(),
+            label.unwrap_or_else(|| visible_line(&thread.conversation)),
+            thread.root.replies.to_string(),
+            thread.unread.to_string(),
+            thread.mentions.to_string(),
+            excerpt(Some(&thread.root)),
+        ]);
+    }
+    app.output.line(&columns(&table))
+}
+
+async fn all_threads(client: &Client, unread_only: bool) -> Result<Vec<Thread>, ClientError> {
+    let (mut all, mut after) = (Vec::new(), None);
+    loop {
+        // Each item has two messages, and half a page keeps the response as small as a page of history.
+        let page = client.threads(unread_only, after.as_deref(), Some(PAGE_ITEMS_MAX / 2)).await?;
+        all.extend(page.items);
+        after = page.next;
+        if after.is_none() {
+            return Ok(all);
+        }
+    }
+}
