@@ -6,8 +6,8 @@
 //!
 //! Invariants:
 //! - a script passes only if it sends `done` and then exits successfully;
-//! - script and browser end with the test: the script is killed or exits on EOF, and Chromium exits when its pipe
-//!   closes;
+//! - script and browser end with the test: the script is killed or exits on EOF, Chromium exits when its pipe
+//!   closes, and Firefox gets the parent-death signal;
 //! - the packages in `tests/browser/package-lock.json` are installed before a script starts. `npm ci` runs whenever
 //!   that file changes.
 

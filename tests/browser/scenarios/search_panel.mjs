@@ -35,6 +35,7 @@ export async function play(stage) {
   await keepsResults(ann);
   await dropsWithdrawnHits(ann, ben, sent);
   await completesFilters(ann);
+  await findsAFileName(ann);
   await opensAThreadReply(ann, ben, sent);
   await returnsOnAPhone(stage);
   await ann.signOut();
@@ -129,6 +130,13 @@ async function completesFilters(ann) {
   await ann.at("finder-input").fill("final");
   await ann.page.keyboard.press("Control+Shift+F");
   await showsHits(ann, ["budget final"]);
+}
+
+async function findsAFileName(ann) {
+  await ann.at("search-input").fill("figures");
+  await ann.at("search-input").press("Enter");
+  await showsHits(ann, ["figures.csv"]);
+  assert.equal(await ann.at("hit-file").locator("mark").textContent(), "figures");
 }
 
 async function opensAThreadReply(ann, ben, sent) {

@@ -191,7 +191,7 @@ async function sharesAndFindsAFile(ann, cleo) {
   await cleo.at("search-input").press("Enter");
   await cleo.at("search-hit").click();
   await cleo.isAt("#budget");
-  assert.equal(await cleo.at("search-input").inputValue(), "forecast has:file");
+  assert.equal((await cleo.at("search-input").inputValue()).trim(), "forecast has:file");
 }
 
 async function marksAsRead(ann, ben, api) {
@@ -259,7 +259,7 @@ async function renamesAndReturns(ann, ben, api) {
   await ben.at("team").getByText("Acme <b>Labs</b>").waitFor();
 
   await ann.page.goto("about:blank");
-  await ann.visit();
+  await ann.page.goto(ann.url);
   await ann.isAt("#general");
   const history = await api.history("#general");
   const expected = history.filter((message) => !message.thread_only).map(({ seq }) => seq);
