@@ -108,4 +108,14 @@ async function isCalled(stage, ben) {
   await eventually("she is notified again", () => shown.at(-1) === "ben in #talk: @cleo, this one");
   for (const page of [cleo.page, other]) await page.evaluate(() => window.lastNotice?.onclick());
   await eventually("it is opened", () => [cleo.page, other].some((page) => page.url().endsWith(`#/c/talk/${seq}`)));
+
+  // A reply notifies the followers of its thread, and opens there.
+  for (const page of [cleo.page, other]) await page.evaluate(() => delete window.lastNotice);
+  const [foreign, own] = [await ben.send("#talk", "his"), await account.send("#talk", "hers")];
+  await ben.send("#talk", "not for her", { reply_to: foreign.id, thread_only: true });
+  const reply = await ben.send("#talk", "for her", { reply_to: own.id, thread_only: true });
+  await eventually("she is notified of the reply", () => shown.at(-1) === "ben in #talk: for her");
+  assert.equal(shown.length, 4);
+  for (const page of [cleo.page, other]) await page.evaluate(() => window.lastNotice?.onclick());
+  await eventually("its thread is opened", () => [cleo.page, other].some((page) => page.url().endsWith(`/${own.seq}/thread/${reply.seq}`)));
 }
