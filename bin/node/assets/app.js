@@ -432,7 +432,7 @@ export class App {
     const is_rich = !cluster || hasFollowLevel(this);
     if (is_rich === this.api.is_rich) return;
     this.api.is_rich = is_rich;
-    if (!is_rich) return;
+    if (!is_rich) return this.histories.reopen();
     this.store.missed();
     this.live.renew();
   }

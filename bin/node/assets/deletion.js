@@ -101,9 +101,9 @@ function cachedId(app, label) {
 function dropCache(app, label) {
   for (const cache of [app.store.conversations, app.channels, app.closed]) cache.delete(label);
   app.marks.forget(label);
-  for (const [id, message] of app.talk.held) {
-    if (message?.conversation === label) app.talk.held.delete(id);
-  }
-  if (app.talk.thread?.label === label) app.talk.thread = null;
+  app.talk.forget(label);
+  app.drafts.discard(label);
+  app.files.discard(label);
   app.channels_version += 1;
+  app.dispatch({ type: 'discarded', conversation: label });
 }

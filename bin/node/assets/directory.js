@@ -1,6 +1,7 @@
 // Applies changes of channels, members and users to what the app has cached.
 
 import { path, threadPath } from './route.js';
+import { t } from './words.js';
 
 /** @typedef {import('./app.js').App} App */
 
@@ -65,5 +66,20 @@ export function onMember(app, { conversation, user, change }) {
     channel.members += hasJoined ? 1 : -1;
     if (isMe) channel.member = hasJoined;
   }
-  if (isMe && hasJoined) app.closed.delete(conversation);
+  if (!isMe) return;
+  if (!hasJoined && channel?.private) hideMessages(app, conversation);
+  if (hasJoined && app.closed.delete(conversation)) app.store.conversation(conversation).is_stale = true;
+}
+
+/**
+ * The user may no longer read a conversation.
+ * @param {App} app
+ * @param {string} label
+ */
+function hideMessages(app, label) {
+  const empty = { messages: [], last: null, is_loaded: false, is_stale: false, more_before: false, more_after: false };
+  Object.assign(app.store.conversation(label), empty);
+  app.closed.set(label, t('talk.hidden'));
+  app.talk.forget(label);
+  if (app.route.label === label && app.route.thread) app.entry.replace(path(label));
 }

@@ -2,7 +2,8 @@
 // alone, until it signs out.
 //
 // A draft's key is a conversation's label, with `/SEQ` for a thread. `KEY|reply` holds the id of the message being
-// answered, `KEY|edit` an unfinished edit, and `LABEL|id` the conversation's id, which reveals a missed rename.
+// answered, `KEY|edit` an unfinished edit, `KEY|saving` an edit that no node has confirmed, and `LABEL|id` the
+// conversation's id, which reveals a missed rename.
 
 const KEPT = 'holdfast-drafts';
 const WAIT_MS = 300;
@@ -51,6 +52,11 @@ export class Drafts extends Map {
   /** The conversations that have a draft. @returns {Set<string>} */
   labels() {
     return new Set([...this.keys()].filter((key) => !key.endsWith('|id')).map(labelOf));
+  }
+
+  /** @param {string} label */
+  discard(label) {
+    for (const key of [...this.keys()]) if (labelOf(key) === label) this.delete(key);
   }
 
   /** Moves a channel's drafts to its new name. @param {string} old @param {string} label */

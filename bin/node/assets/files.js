@@ -179,6 +179,12 @@ export class Files {
     return taken.map(({ file }) => file);
   }
 
+  /** A channel was deleted. @param {string} label */
+  discard(label) {
+    for (const upload of this.uploads) if (labelOf(upload.draft) === label) this.drop(upload);
+    for (const draft of this.waiting.keys()) if (labelOf(draft) === label) this.waiting.delete(draft);
+  }
+
   /** A channel has another name. */
   rename(old, label) {
     const renamed = (draft) => (labelOf(draft) === old ? label + draft.slice(old.length) : draft);

@@ -50,6 +50,14 @@ export class Histories {
     });
   }
 
+  /** Opens the conversation again, in case an older node has refused the first request. */
+  async reopen() {
+    const { label } = this.app.route;
+    if (!label) return;
+    await this.loading.get(`open ${label}`);
+    this.open(label);
+  }
+
   /** Loads a message with what is around it, if it is not there. @param {string} label @param {number} seq */
   openAt(label, seq) {
     return this.once(`at ${label}`, async () => {

@@ -285,6 +285,10 @@ export class Store {
         // Newer messages may be known already, from a list or a page.
         this.is_dirty = true;
         break;
+      case 'expired':
+        this.is_dirty = true;
+        this.conversation(frame.conversation).is_stale = true;
+        break;
       case 'member':
         this.member(frame);
         break;
@@ -410,7 +414,8 @@ export class Store {
     const rewrite = (it) => {
       if (it?.author !== user) return without(it, user);
       if (!erased && !it.deleted) return { ...it, author: 'deleted user' };
-      return { id: it.id, conversation: it.conversation, seq: it.seq, time: it.time, deleted: true, text: null };
+      const thread = it.replies > 0 && { replies: it.replies, last_reply: it.last_reply };
+      return { id: it.id, conversation: it.conversation, seq: it.seq, time: it.time, deleted: true, text: null, ...thread };
     };
     for (const one of this.conversations.values()) {
       one.messages = one.messages.map(rewrite);

@@ -112,6 +112,12 @@ export class Talk {
     return undefined;
   }
 
+  /** Drops the messages of a conversation that are held here. @param {string} label */
+  forget(label) {
+    for (const [id, message] of this.held) if (message?.conversation === label) this.held.delete(id);
+    if (this.thread?.label === label) this.thread = null;
+  }
+
   hold(id, message) {
     this.held.set(id, message);
     if (this.held.size > HELD_MAX) this.held.delete(this.held.keys().next().value ?? id);
@@ -128,8 +134,10 @@ export class Talk {
     this.faces.heard(frame);
     if (frame.type === 'saved') this.heardSaved(frame.id, frame.saved);
     if (frame.type === 'deleted') this.refreshRoot(frame.message);
+    if (['resync', 'account', 'expired'].includes(frame.type)) this.held.clear();
     const is_expired = frame.type === 'expired' && frame.conversation === this.thread?.label;
-    if (frame.type === 'resync' || frame.type === 'account' || is_expired) this.thread?.load();
+    const has_failed = frame.type === 'ready' && this.thread?.has_failed;
+    if (frame.type === 'resync' || frame.type === 'account' || is_expired || has_failed) this.thread?.load();
     if (this.thread?.label !== frame.conversation) return;
     if (frame.type === 'reaction') this.thread?.alter(frame.seq, (message) => reacted(message, frame));
     if (frame.type === 'pins') for (const seq of this.thread?.held.keys() ?? []) this.thread?.alter(seq, (message) => pinned(message, frame.pins));
@@ -139,7 +147,9 @@ export class Talk {
   async refreshRoot({ conversation, thread }) {
     const root = this.app.store.find(conversation, thread);
     const fresh = root && (await this.app.get(`/v1/messages/${root.id}`).catch(() => null));
-    if (fresh) this.app.changed(fresh);
+    // Its text may be older than what a frame has brought meanwhile.
+    const known = fresh && this.app.store.find(conversation, thread);
+    if (known) this.app.changed({ ...known, replies: fresh.replies, repliers: fresh.repliers, last_reply: fresh.last_reply });
   }
 
   /** Goes to a message, wherever it is. @param {string} id */

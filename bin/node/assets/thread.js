@@ -20,6 +20,7 @@ export class Thread {
 
   async load() {
     const { app, label, seq } = this;
+    this.has_failed = false;
     try {
       let before = '';
       // A reload replaces what was held, but not what arrives meanwhile.
@@ -34,6 +35,7 @@ export class Thread {
       for (const [at, message] of outdated) if (this.held.get(at) === message) this.held.delete(at);
       this.is_loaded = true;
     } catch (error) {
+      this.has_failed = true;
       app.toast(error);
     }
     app.tell();

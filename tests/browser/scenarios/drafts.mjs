@@ -31,7 +31,10 @@ export async function play(stage) {
   await hasDrafts(ann, "goals", "minutes", root);
 
   await sendsAnUploadAfterARename(ann, api, root);
+  await editsWhileAnUploadWaits(ann, api);
+  await keepsAFailedEdit(stage, ann);
   await loadsPastThreadReplies(ann, api);
+  await dropsDraftsOfADeletedChannel(ann, api);
   await offersNoReplyWhenArchived(ann, api, root);
   await signsOut(ann);
   await followsLinks(stage, api);
@@ -80,11 +83,54 @@ async function endsTheSession(ann, api) {
   await ann.at("sign-form").waitFor();
 }
 
-async function sendsAnUploadAfterARename(ann, api, root) {
+/** Attaches a file whose upload does not start until the returned function is called. */
+async function attachSlowly(person, pane) {
   let release;
   const released = new Promise((resolve) => (release = resolve));
-  await ann.page.route("**/v1/files", (route) => released.then(() => route.continue()), { times: 1 });
-  await ann.at("thread").getByTestId("attach-input").setInputFiles({ name: "plan.txt", mimeType: "text/plain", buffer: Buffer.from("plan") });
+  await person.page.route("**/v1/files", (route) => released.then(() => route.continue()), { times: 1 });
+  await person.at(pane).getByTestId("attach-input").setInputFiles({ name: "plan.txt", mimeType: "text/plain", buffer: Buffer.from("plan") });
+  return release;
+}
+
+async function editsWhileAnUploadWaits(ann, api) {
+  await ann.say("earlier");
+  await ann.seesSent("earlier");
+  const release = await attachSlowly(ann, "conversation-pane");
+  await ann.say("the caption");
+  await ann.act("earlier", "edit");
+  await composer(ann).fill("earlier, edited");
+  release();
+  await ann.seesSent("the caption");
+  await composer(ann).press("Enter");
+  await ann.sees("earlier, edited");
+  await holds(composer(ann), "");
+  assert.deepEqual((await api.history("#other")).map(({ text, files = [] }) => [text, files.length]), [["earlier, edited", 0], ["the caption", 1]]);
+}
+
+async function keepsAFailedEdit(stage, ann) {
+  stage.mayBeRefused(403);
+  const refusal = { status: 403, json: { error: { code: "not_allowed", message: "refused" } } };
+  await ann.page.route(/\/v1\/messages\/\d+$/, (route) => route.fulfill(refusal), { times: 1 });
+  await ann.act("the caption", "edit");
+  await ann.say("a refused edit");
+  await ann.at("toast").waitFor();
+  await holds(composer(ann), "a refused edit");
+  await composer(ann).press("Escape");
+  await holds(composer(ann), "");
+}
+
+/** The next channel with its name does not inherit them. */
+async function dropsDraftsOfADeletedChannel(ann, api) {
+  await composer(ann).fill("for the old channel");
+  await api.must("DELETE", "/v1/channels/busy");
+  await ann.row("#busy").waitFor({ state: "detached" });
+  await api.must("POST", "/v1/channels", { name: "busy" });
+  await ann.open("#busy");
+  assert.equal(await composer(ann).inputValue(), "");
+}
+
+async function sendsAnUploadAfterARename(ann, api, root) {
+  const release = await attachSlowly(ann, "thread");
   await composer(ann, "thread").press("Enter");
   await api.must("PATCH", "/v1/channels/goals", { name: "aims" });
   await ann.isAt("#aims");
@@ -142,4 +188,12 @@ async function followsLinks(stage, api) {
     await person.signIn("ben", password);
     await person.message(text).and(person.page.locator(".target")).waitFor();
   }
+
+  // Nothing of a private channel stays on the screen of a member who is removed.
+  await invited.at("replies").click();
+  await invited.sees("linked reply");
+  await api.must("DELETE", "/v1/channels/secret/members/ben");
+  await eventually("its messages are gone", async () => (await invited.at("message").count()) === 0);
+  await api.must("POST", "/v1/channels/secret/invites", { user: "ben" });
+  await invited.sees("linked");
 }

@@ -111,3 +111,11 @@ test("people are found by any word of their name, in any script", () => {
   }
   assert.ok(!finds("Joanna", "ann"));
 });
+
+test("expired messages are loaded again, and an erased root keeps the way into its thread", () => {
+  const store = storeWith([message(1, { replies: 3 })], 4);
+  store.receive({ type: "account", cursor: "200", user: "bob", erased: true });
+  assert.deepEqual([store.find(LABEL, 1).text, store.find(LABEL, 1).replies], [null, 3]);
+  store.receive({ type: "expired", cursor: "201", conversation: LABEL, upto: 1 });
+  assert.ok(store.conversation(LABEL).is_stale);
+});

@@ -19,11 +19,13 @@ const SHRINK_MS = 250;
 /** Does a field grow with its text by itself? To measure it takes a layout for every letter. */
 const GROWS = globalThis.CSS?.supports('field-sizing', 'content') ?? false;
 const encoder = new TextEncoder();
+/** The drafts whose `|saving` edit is on its way to a node. @type {Set<string>} */
+const saving = new Set();
 
 export class Composer {
   /**
    * @param {import('../app.js').App} app
-   * @param {{send: (text: string, reply_to: string | undefined, files: any[]) => void, last: () => any, up: () => boolean, root?: () => string | undefined, isThreadOnly?: () => boolean}} on
+   * @param {{send: (text: string, reply_to: string | undefined, files: any[]) => void, last: () => any, up: () => boolean, root?: () => string | undefined, isThreadOnly?: () => boolean, setThreadOnly?: (is_so: boolean) => void}} on
    */
   constructor(app, on) {
     this.app = app;
@@ -94,16 +96,21 @@ export class Composer {
     this.label = label;
     this.draft = draft;
     this.thread = thread;
-    // A message that still waits for its uploads is this composer's again.
-    this.is_waiting = this.app.files.waiting.delete(draft);
     this.tray.use(draft);
     this.restore();
   }
 
   /** Shows the stored draft, with its pending reply or edit. */
   restore() {
-    const { drafts } = this.app;
-    const edit = JSON.parse(drafts.get(`${this.draft}|edit`) ?? 'null');
+    const { drafts, files } = this.app;
+    // An edit that was never saved is offered again.
+    const unsaved = saving.has(this.draft) || drafts.has(`${this.draft}|edit`) ? undefined : drafts.get(`${this.draft}|saving`);
+    if (unsaved) drafts.delete(`${this.draft}|saving`);
+    const edit = JSON.parse(unsaved ?? drafts.get(`${this.draft}|edit`) ?? 'null');
+    // A message that still waits for its uploads is this composer's again.
+    const waiting = edit ? undefined : files.waiting.get(this.draft);
+    this.is_waiting = waiting !== undefined && files.waiting.delete(this.draft);
+    if (waiting) this.on.setThreadOnly?.(waiting.thread_only);
     this.editing = edit && { id: edit.id, has_files: edit.has_files };
     this.answering = drafts.get(`${this.draft}|reply`) ?? null;
     this.input.value = edit?.text ?? drafts.get(this.draft) ?? '';
@@ -126,6 +133,11 @@ export class Composer {
     show(this.reply, this.answering !== null && this.editing === null);
   }
 
+  /** The conversation's drafts were discarded. @param {string} label */
+  discard(label) {
+    if (this.label === label) this.restore();
+  }
+
   /** @param {string} old @param {string} label */
   rename(old, label) {
     if (this.label !== old) return;
@@ -144,7 +156,7 @@ export class Composer {
     if (label === null) return;
     if (!editing) app.drafts.set(draft, this.input.value);
     app.drafts.set(`${draft}|edit`, editing ? JSON.stringify({ ...editing, text: this.input.value }) : '');
-    app.drafts.set(`${draft}|reply`, this.answering ?? '');
+    if (!editing) app.drafts.set(`${draft}|reply`, this.answering ?? '');
     const id = app.store.conversations.get(label)?.id;
     if (!app.drafts.labels().has(label)) app.drafts.delete(`${label}|id`);
     else if (id) app.drafts.set(`${label}|id`, id);
@@ -152,12 +164,18 @@ export class Composer {
 
   /** The conversation is no longer shown. A message that waits for its uploads is still sent. */
   leave() {
+    this.sendInBackground();
+    this.label = null;
+  }
+
+  /** Hands over a message that waits for its uploads, as the composer is needed for something else. */
+  sendInBackground() {
     const { label: to, answering } = this;
     if (to !== null && this.is_waiting) {
       this.app.files.waiting.set(this.draft, { to, text: this.input.value, reply_to: answering ?? this.on.root?.(), thread_only: this.on.isThreadOnly?.() ?? false });
+      this.is_waiting = false;
       this.app.files.sendIfReady(this.draft);
     }
-    this.label = null;
   }
 
   /** Clears the composer: the user has signed out. */
@@ -174,6 +192,7 @@ export class Composer {
   /** @param {any} message */
   startEditing(message) {
     this.keep();
+    this.sendInBackground();
     this.editing = { id: message.id, has_files: message.files?.length > 0 };
     this.input.value = message.text;
     this.changed();
@@ -196,9 +215,8 @@ export class Composer {
 
   stopEditing() {
     if (!this.editing) return;
-    this.editing = null;
-    this.input.value = this.app.drafts.get(this.draft) ?? '';
-    this.changed();
+    this.app.drafts.delete(`${this.draft}|edit`);
+    this.restore();
     this.input.focus();
     this.app.tell();
   }
@@ -266,11 +284,13 @@ export class Composer {
   /** An edit that fails returns to its composer, so that the text is not lost. */
   save(editing, text) {
     const { app, draft } = this;
-    app.edit(editing.id, text).catch((error) => {
-      app.toast(error);
-      if (app.drafts.has(`${draft}|edit`) || app.screen !== 'main') return;
-      app.drafts.set(`${draft}|edit`, JSON.stringify({ ...editing, text }));
-      if (this.label !== null && this.draft === draft) this.restore();
+    saving.add(draft);
+    app.drafts.set(`${draft}|saving`, JSON.stringify({ ...editing, text }));
+    const saved = () => app.drafts.delete(`${draft}|saving`);
+    app.edit(editing.id, text).then(saved, (error) => app.toast(error)).then((is_saved) => {
+      saving.delete(draft);
+      if (!is_saved && this.label !== null && this.draft === draft && this.editing === null && !this.is_waiting) this.restore();
+      app.tell();
     });
   }
 
@@ -286,9 +306,8 @@ export class Composer {
     }
     this.input.value = '';
     if (editing) {
-      this.editing = null;
-      this.input.value = this.app.drafts.get(this.draft) ?? '';
       this.save(editing, text);
+      this.stopEditing();
     } else {
       const reply_to = this.answering ?? undefined;
       this.answering = null;

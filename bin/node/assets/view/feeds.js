@@ -17,7 +17,7 @@ const PAGE = 30;
 const RELOAD_MAX = 200;
 const RELOAD_MS = 300;
 /** After these frames, a listed message may be read, or no longer readable. */
-const OUTDATING = ['read', 'read_all', 'thread', 'expired', 'channel_deleted', 'renamed', 'account', 'resync'];
+const OUTDATING = ['read', 'read_all', 'thread', 'expired', 'channel_deleted', 'renamed', 'account', 'resync', 'ready'];
 
 class Feed {
   /**
@@ -154,8 +154,8 @@ function card(app, { id, conversation, href, thread_only }, messages) {
   const lines = messages.map((message) => {
     if (message.deleted) return h('p', { class: 'muted' }, t('message.deleted'));
     const called = app.people.called(message.author);
-    const head = h('span', { class: 'head' }, h('b', {}, visible(called)), h('time', { class: 'stamp', datetime: message.time }, shortTime(message.time)));
-    return h('div', { class: 'feed-message' }, avatar(message.author, { called }), h('div', { class: 'card-text' }, head, h('span', { class: 'gist', dir: 'auto' }, visible(inLine(message)))));
+    const head = h('span', { class: 'head' }, h('b', { 'data-profile': message.author }, visible(called)), h('time', { class: 'stamp', datetime: message.time }, shortTime(message.time)));
+    return h('div', { class: 'feed-message' }, h('span', { 'data-profile': message.author }, avatar(message.author, { called })), h('div', { class: 'card-text' }, head, h('span', { class: 'gist', dir: 'auto' }, visible(inLine(message)))));
   });
   const title = h('p', { class: 'feed-place' }, h('bdi', {}, thread_only ? t('feed.in_thread', { name }) : name));
   return h('a', { class: 'card', href, 'data-testid': 'feed-item', 'data-id': id }, title, ...lines);

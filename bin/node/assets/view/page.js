@@ -25,6 +25,7 @@ import { TeamView } from './team.js';
 import { Toasts } from './toasts.js';
 
 const PRODUCT = 'Holdfast';
+const ANNOUNCED_MS = 5_000;
 
 export class Page {
   /** @param {import('../app.js').App} app */
@@ -50,7 +51,13 @@ export class Page {
     this.frame = h('main', { class: 'frame' }, this.banner.frame, this.sidebar.element, this.main, app.searchPanel.element);
     // New messages, for whoever has the page read out.
     const told = h('div', { class: 'unseen', 'aria-live': 'polite', 'data-testid': 'told' });
-    app.notices.onSay = (text) => told.replaceChildren(h('p', {}, text));
+    this.told = told;
+    app.notices.onSay = (text) => {
+      const line = h('p', {}, text);
+      told.replaceChildren(line);
+      // Once it has been read out, it must not outlive its message.
+      setTimeout(() => line.remove(), ANNOUNCED_MS);
+    };
     this.element = h('div', { class: 'page' }, this.sign.element, this.frame, this.toasts.element, told);
     this.ends.push(app.watch(() => this.update()), showPresence(app), app.onFrame((frame) => this.receive(frame)));
     app.entry.onSetup = () => openSetup(app);
@@ -66,8 +73,10 @@ export class Page {
     const { conversation, threads, activity } = this.views;
     threads.receive(frame);
     activity.receive(frame);
-    if (frame.type !== 'renamed') return;
-    for (const { composer } of [conversation, conversation.thread]) composer.rename(frame.conversation, frame.label);
+    for (const { composer } of [conversation, conversation.thread]) {
+      if (frame.type === 'renamed') composer.rename(frame.conversation, frame.label);
+      if (frame.type === 'discarded') composer.discard(frame.conversation);
+    }
   }
 
   /** Makes room for another page. */
@@ -114,6 +123,7 @@ export class Page {
     for (const view of Object.values(this.views)) view.forget?.();
     this.app.searchPanel.forget();
     this.sidebar.update();
+    this.told.replaceChildren();
     showBadge(PRODUCT, 0, 0);
   }
 }

@@ -21,7 +21,10 @@ export function openClickedProfile(app, event) {
   const isControl = target.closest('a, button, [role="option"], .popover') !== null;
   const anchor = named ?? (isControl ? null : /** @type {HTMLElement | null} */ (target.closest('.avatar[data-person]')));
   const name = anchor?.dataset.profile ?? anchor?.dataset.person;
-  if (anchor && name) openProfile(app, anchor, name);
+  if (!anchor || !name) return;
+  // The name may be inside a link to its message.
+  event.preventDefault();
+  openProfile(app, anchor, name);
 }
 
 /**

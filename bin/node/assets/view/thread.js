@@ -26,6 +26,7 @@ export class ThreadView {
       up: () => this.steps.enter(),
       root: () => this.parent(),
       isThreadOnly: () => this.is_thread_only,
+      setThreadOnly: (is_so) => (this.also.checked = !is_so),
     });
     this.also = h('input', { type: 'checkbox', 'data-testid': 'also-send' });
     this.also_text = h('span', {});
@@ -66,8 +67,8 @@ export class ThreadView {
       this.list.held = new Map();
       this.list.replaceChildren();
       this.place.reset();
+      if (this.composer.draft !== `${label}/${seq}`) this.also.checked = false;
       this.composer.use(label, seq);
-      this.also.checked = false;
       set(this.close, 'href', path(label));
     }
     if (this.route !== app.route && app.route.reply) this.place.hold(app.route.reply);
@@ -123,6 +124,7 @@ export class ThreadView {
     this.composer.leave();
     this.thread = null;
     this.composer.forget();
+    this.also.checked = false;
     this.list.held = new Map();
     this.list.replaceChildren();
     this.element.replaceChildren();
