@@ -87,8 +87,7 @@ fn samples() -> Vec<(&'static str, Command)> {
     samples.extend(actions.chain(acts_of_level_7()).map(|(name, action)| {
         (name, Body::Act { account: AccountId(5), session: SessionId(200), action })
     }));
-    samples.extend(bodies_of_level_9());
-    samples.into_iter().map(|(name, body)| (name, Command::new(request(2), body))).collect()
+    samples.into_iter().chain(bodies_of_level_9()).map(with_request).collect()
 }
 
 fn later_actions() -> Vec<(&'static str, Action)> {
@@ -221,6 +220,10 @@ fn acts_of_level_7() -> [(&'static str, Action); 2] {
         ("revoke_reset", Action::Team(TeamAction::RevokeReset { user: "bob".into() })),
         ("delete_channel", Action::Team(TeamAction::DeleteChannel { channel: "ops".into() })),
     ]
+}
+
+fn with_request((name, body): (&str, Body)) -> (&str, Command) {
+    (name, Command::new(request(2), body))
 }
 
 fn bodies_of_level_9() -> impl Iterator<Item = (&'static str, Body)> {

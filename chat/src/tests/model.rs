@@ -47,13 +47,13 @@ impl Model {
         let Ok(Accepted { response, repeated }) = outcome else { return };
         match command.body() {
             Body::Register(register) => {
-                self.learn_sign_in(&SignIn::Register(register.clone()), response, repeated)
+                self.learn_sign_in(&SignIn::Register(register.clone()), response, repeated);
             }
             Body::Login(login) => {
-                self.learn_sign_in(&SignIn::Login(login.clone()), response, repeated)
+                self.learn_sign_in(&SignIn::Login(login.clone()), response, repeated);
             }
             Body::Reset(reset) => {
-                self.learn_sign_in(&SignIn::Reset(reset.clone()), response, repeated)
+                self.learn_sign_in(&SignIn::Reset(reset.clone()), response, repeated);
             }
             Body::DeviceSignIn(it) => self.learn_sign_in(&it.sign_in, response, repeated),
             Body::Tick(_) | Body::FileTick(_) => panic!("the model does not support retention"),

@@ -202,6 +202,7 @@ impl From<SendMessage> for Draft {
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(untagged)]
+#[expect(clippy::large_enum_variant, reason = "nearly every message is the larger variant")]
 pub(crate) enum Message {
     /// A readable message.
     Visible(VisibleMessage),

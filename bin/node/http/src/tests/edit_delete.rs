@@ -65,6 +65,8 @@ async fn own_message_is_permanently_deleted_for_everyone() {
     let reply = node.post("/v1/messages", &bob, reply).await.json;
     let with_reply = |mut tombstone: Value| {
         tombstone["replies"] = 1.into();
+        tombstone["repliers"] = json!(["bob"]);
+        tombstone["last_reply"] = reply["time"].clone();
         tombstone
     };
     for _ in 0..2 {

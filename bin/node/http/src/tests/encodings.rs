@@ -103,6 +103,7 @@ fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         ),
         ("SetPreference", vec![("value", json!("all"))]),
         ("OpenGroup", vec![("users", json!(["bob"]))]),
+        ("AcceptInvite", vec![("token", json!("AAAA"))]),
         ("SetFace", vec![("file", json!("42"))]),
     ]
 }
