@@ -105,9 +105,9 @@ fn a_password_is_changed_from_two_lines() {
 fn sessions_are_listed_and_logged_out() {
     let fixture = fixture();
     let list = stdout(&fixture.run(&["account", "sessions"]));
-    let wanted = "id    since                until\n\
-                 3     2026-01-31 12:00:00  2026-03-01 00:00:00  current\n\
-                 4711  2026-01-31 12:00:00  2026-03-01 00:00:00\n";
+    let wanted = "id    since                until                device\n\
+                 3     2026-01-31 12:00:00  2026-03-01 00:00:00  -       current\n\
+                 4711  2026-01-31 12:00:00  2026-03-01 00:00:00  -\n";
     assert_eq!(list, wanted);
     assert_eq!(
         stdout(&fixture.run(&["account", "sessions", "--end", "4711"])),
