@@ -140,13 +140,9 @@ export class Followed {
    * Whether this reply may have made the user follow its thread.
    * @param {any} reply
    */
-  mayStartFollowing({ conversation: label, thread, author, thread_author, mentions = [] }) {
+  mayStartFollowing({ conversation, author, thread_author, thread_mentions = [], mentions = [] }) {
     const { store } = this.app;
-    const me = store.me?.name ?? '';
-    const conversation = store.conversation(label);
-    const root = store.find(label, thread);
-    const mayMentionMe = root ? root.mentions?.includes(me) : conversation.mentions > 0;
-    return [author, thread_author, ...mentions].includes(me) || isDirect(conversation) || Boolean(mayMentionMe);
+    return [author, thread_author, ...thread_mentions, ...mentions].includes(store.me?.name) || isDirect(store.conversation(conversation));
   }
 
   /**

@@ -25,10 +25,20 @@ export function threadCounts(app) {
     const conversation = app.store.conversation(thread.conversation);
     const isAllUrgent = isDirect(conversation) && !app.kept.isQuiet(conversation);
     counts.unread += 1;
-    counts.urgent += isAllUrgent ? thread.unread : thread.mentions;
+    counts.urgent += isAllUrgent ? Math.max(thread.mentions, thread.unread - alsoSent(conversation, thread)) : thread.mentions;
     counts.mentions += thread.mentions;
   }
   return counts;
+}
+
+/**
+ * Counts a thread's unread replies that are known to be in the conversation too, whose badge counts them.
+ * @param {import('./conversation.js').Conversation} conversation
+ * @param {import('./followed.js').FollowedThread} thread
+ */
+function alsoSent({ messages, last }, { seq, read_upto }) {
+  const known = last && last.seq !== messages.at(-1)?.seq ? [...messages, last] : messages;
+  return known.filter((message) => message.thread === seq && message.seq > read_upto && !message.thread_only && !message.deleted).length;
 }
 
 /**

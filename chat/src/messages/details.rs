@@ -23,6 +23,8 @@ pub struct Details {
     pub last_reply_us: Option<u64>,
     /// For a reply, the username of its root's author, unless that account is deleted.
     pub thread_author: Option<String>,
+    /// For a thread's first reply, the usernames that its root mentions. That reply makes them follow the thread.
+    pub thread_mentions: Vec<String>,
     /// It is a reply that the collapsed view omits.
     pub thread_only: bool,
     /// It is pinned to its conversation.
@@ -54,6 +56,11 @@ impl State {
         let summary = threads.summary(at.seq).unwrap_or_default();
         let thread = threads.root_of(at.seq);
         let post = |seq: Option<u64>| conversation.posts.get(seq?);
+        let is_first = |root: &u64| threads.replies(*root).next().is_some_and(|it| it.0 == at.seq);
+        let root_mentions = thread.filter(is_first).into_iter();
+        let root_mentions =
+            root_mentions.flat_map(|root| conversation.annotations.mentions.of(root));
+        let by_name = root_mentions.filter(|ordinal| *ordinal != EVERYONE);
         Details {
             files,
             expired_files,
@@ -64,6 +71,7 @@ impl State {
             last_reply_us: post(summary.last()).map(|last| last.time_us),
             thread,
             thread_author: post(thread).and_then(|root| self.name_by_ordinal(root.author)),
+            thread_mentions: by_name.filter_map(|it| self.name_by_ordinal(it)).collect(),
             thread_only: threads.thread_only.contains(at.seq),
             pinned: conversation.annotations.pins.contains_key(&at.seq),
         }

@@ -8,6 +8,7 @@ import { notesAfter } from "../../../bin/node/assets/not_notified.js";
 import { matchesPerson } from "../../../bin/node/assets/people_search.js";
 import { Presence, WATCHED_MAX } from "../../../bin/node/assets/presence.js";
 import { Store } from "../../../bin/node/assets/store.js";
+import { totals } from "../../../bin/node/assets/unread.js";
 
 const LABEL = "#general";
 const message = (seq, more = {}) => ({ id: String(100 + seq), conversation: LABEL, seq, author: "bob", time: "2026-01-31T12:00:00Z", text: "text", ...more });
@@ -77,7 +78,7 @@ test("only a reply that concerns the user reloads the followed threads", async (
   const followed = new Followed(appWith(storeWith([message(1)], 4), async () => ((requests += 1), { items: [], next: null })));
   followed.start();
   await followed.loaded;
-  for (const [sent, expected] of [[reply(5), 1], [reply(6, { thread_author: "ann" }), 2], [reply(7, { mentions: ["ann"] }), 3]]) {
+  for (const [sent, expected] of [[reply(5), 1], [reply(6, { thread_author: "ann" }), 2], [reply(7, { mentions: ["ann"] }), 3], [reply(8, { thread_mentions: ["ann"] }), 4]]) {
     followed.receive(frame(sent));
     await followed.loaded;
     assert.equal(requests, expected);
@@ -118,4 +119,14 @@ test("expired messages are loaded again, and an erased root keeps the way into i
   assert.deepEqual([store.find(LABEL, 1).text, store.find(LABEL, 1).replies], [null, 3]);
   store.receive({ type: "expired", cursor: "201", conversation: LABEL, upto: 1 });
   assert.ok(store.conversation(LABEL).is_stale);
+});
+
+test("a direct reply counts once, whether or not it is thread-only", () => {
+  for (const thread_only of [true, false]) {
+    const store = new Store();
+    store.me = { name: "ann", role: "member" };
+    store.receive(frame(reply(2, { conversation: "@bob", thread_only })));
+    const threads = new Map([["@bob/1", { conversation: "@bob", seq: 1, unread: 1, mentions: 0, read_upto: 1 }]]);
+    assert.equal(totals({ store, followed: { threads }, kept: { isQuiet: () => false } }).urgent, 1);
+  }
 });

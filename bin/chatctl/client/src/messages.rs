@@ -65,6 +65,9 @@ pub struct Message {
     /// The author of its thread's root message.
     #[serde(default)]
     pub thread_author: Option<String>,
+    /// For a thread's first reply, the usernames that its root mentions.
+    #[serde(default)]
+    pub thread_mentions: Vec<String>,
     /// Whether it is pinned to its conversation.
     #[serde(default)]
     pub pinned: bool,
@@ -151,6 +154,9 @@ impl Message {
         }
         if let Some(author) = &self.thread_author {
             out.serialize_field("thread_author", author)?;
+        }
+        if !self.thread_mentions.is_empty() {
+            out.serialize_field("thread_mentions", &self.thread_mentions)?;
         }
         Ok(())
     }

@@ -261,6 +261,9 @@ pub(crate) struct VisibleMessage {
     /// The author of the thread's first message; absent if the message is not a reply or that account is deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
     thread_author: Option<String>,
+    /// For a thread's first reply, the usernames that its root mentions; absent if empty.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    thread_mentions: Vec<String>,
     /// True if the message is pinned; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     pinned: bool,
@@ -401,6 +404,7 @@ impl From<MessageView> for Message {
                 thread: details.thread,
                 thread_only: details.thread_only,
                 thread_author: details.thread_author,
+                thread_mentions: details.thread_mentions,
                 unread: false,
                 not_notified: Vec::new(),
                 pinned: details.pinned,

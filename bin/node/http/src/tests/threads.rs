@@ -87,6 +87,16 @@ async fn thread_only_replies_stay_out_of_the_collapsed_view() {
 }
 
 #[tokio::test]
+async fn the_first_reply_names_those_whom_the_root_mentions() {
+    let Channel { node, ann, .. } = Channel::start().await;
+    let send = async |body| node.write(&ann, "POST /v1/messages", body).await;
+    let root = send(json!({"to": "#ops", "text": "@bob @all a question"})).await;
+    let reply = json!({"to": "#ops", "text": "more", "reply_to": root["id"], "thread_only": true});
+    assert_eq!(send(reply.clone()).await["thread_mentions"], json!(["bob"]));
+    assert_eq!(send(reply).await["thread_mentions"], Value::Null);
+}
+
+#[tokio::test]
 async fn a_followed_thread_has_its_own_read_marker() {
     let ops = Channel::start().await;
     let Channel { node, ann, bob, root } = &ops;
