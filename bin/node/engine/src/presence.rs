@@ -6,7 +6,7 @@
 //!    └───── subscribers: which socket watches which user or conversation
 //! ```
 //!
-//! `roster` and `subscribers` are deterministic state machines. [`Hub`] adds the lock, the clock and the wakeups.
+//! `roster` and `subscribers` are deterministic state machines. `Hub` adds the lock, the clock and the wakeups.
 //! The service layer checks permissions.
 
 mod packet;
