@@ -1,7 +1,8 @@
-// Three people set up a team and use threads, mentions, presence, search and attachments. The leader is killed
-// halfway.
+// Three people set up a team and use threads, mentions, presence, formatting, search and attachments. The leader
+// is killed halfway.
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 
 import { eventually } from "../stage/wait.mjs";
 import { violations } from "./access.mjs";
@@ -32,6 +33,7 @@ export async function play(stage) {
   await seeEachOther(ann, ben, cleo);
   await addsAMentionedPerson(ann, ben, cleo);
   await sharesAndFindsAFile(ann, cleo);
+  await formatsReactsAndViews(ann, cleo);
   await marksAsRead(ann, ben, api);
   await hidesAndIsSuspended(stage, ann, ben, cleo, api);
   await director.start(leader);
@@ -192,6 +194,31 @@ async function sharesAndFindsAFile(ann, cleo) {
   await cleo.at("search-hit").click();
   await cleo.isAt("#budget");
   assert.equal((await cleo.at("search-input").inputValue()).trim(), "forecast has:file");
+  await cleo.at("search-hit").getByText("Ann Müller").click();
+  await cleo.at("profile-card").getByText("owner").waitFor();
+  await cleo.page.keyboard.press("Escape");
+  await cleo.at("search-close").click();
+}
+
+async function formatsReactsAndViews(ann, cleo) {
+  await ann.say("SELECT a.*, b.* FROM t\n\nitem | cost\n--- | ---\ndisks | **400**");
+  await cleo.at("messages").getByText("SELECT a.*, b.* FROM t").waitFor();
+  await cleo.at("messages").getByRole("cell", { name: "400" }).waitFor();
+
+  await ann.at("attach-input").setInputFiles(fileURLToPath(new URL("../images/square.jpg", import.meta.url)));
+  await ann.say("the rack");
+  await cleo.message("the rack").getByTestId("picture").click();
+  await cleo.at("picture-dialog").waitFor();
+  await cleo.page.keyboard.press("Escape");
+  await cleo.act("the rack", "react");
+  await cleo.at("skin-tone").selectOption("4");
+  await cleo.at("emoji-search").fill("thumbs up");
+  await cleo.at("picker").locator('[data-emoji="👍🏾"]:visible').first().click();
+  await ann.message("the rack").locator('[data-testid="reaction"][data-emoji="👍🏾"]').waitFor();
+
+  await ann.at("composer").fill("not yet");
+  await ann.open("#general");
+  await ann.row("#budget").getByTestId("draft").waitFor();
 }
 
 async function marksAsRead(ann, ben, api) {

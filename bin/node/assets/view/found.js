@@ -44,8 +44,8 @@ function row(app, message, onTake) {
     h(
       'a',
       { href: placeOf(message), 'data-testid': 'found', 'data-id': message.id, onclick: onTake },
-      avatar(author, { called }),
-      h('span', { class: 'card-text' }, h('b', {}, visible(called)), h('span', { class: 'gist', dir: 'auto' }, visible(inLine(message))), h('small', { class: 'muted' }, [place, dayName(when), clockTime(when)].join(' \u00b7 '))),
+      h('span', { 'data-profile': author }, avatar(author, { called })),
+      h('span', { class: 'card-text' }, h('span', {}, h('b', { 'data-profile': author }, visible(called))), h('span', { class: 'gist', dir: 'auto' }, visible(inLine(message))), h('small', { class: 'muted' }, [place, dayName(when), clockTime(when)].join(' \u00b7 '))),
     ),
   );
 }

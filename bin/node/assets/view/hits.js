@@ -18,8 +18,8 @@ export function hitPlace(app, { conversation }) {
   return conversation.startsWith('#') && !isGroup ? conversation : app.called(conversation);
 }
 
-/** @param {import('../app.js').App} app @param {any} message @returns {HTMLElement[]} */
-export function hitContent(app, message) {
+/** @param {import('../app.js').App} app @param {any} message @param {boolean} [hasProfile] @returns {HTMLElement[]} */
+export function hitContent(app, message, hasProfile = false) {
   const { author, time, excerpt, files = [] } = message;
   const when = new Date(time);
   const called = app.people.called(author);
@@ -29,12 +29,13 @@ export function hitContent(app, message) {
   // If only a file name matches, the excerpt is that name, and is not shown twice.
   const matched = files.find(({ name }) => name === excerpt.join(''));
   const attachment = (file) => h('span', { class: 'hit-file', 'data-testid': 'hit-file' }, icon('clip', 14), file === matched ? h('bdi', { class: 'gist' }, ...parts) : fileName(file.name));
+  const profile = { 'data-profile': hasProfile && author };
   return [
-    avatar(author, { called }),
+    h('span', profile, avatar(author, { called })),
     h(
       'span',
       { class: 'card-text' },
-      h('small', { class: 'muted' }, h('b', {}, h('bdi', {}, visible(called))), ' \u00b7 ', h('bdi', { class: 'hit-place' }, place), ` \u00b7 ${dayName(when)} \u00b7 ${clockTime(when)}`),
+      h('small', { class: 'muted' }, h('b', profile, h('bdi', {}, visible(called))), ' \u00b7 ', h('bdi', { class: 'hit-place' }, place), ` \u00b7 ${dayName(when)} \u00b7 ${clockTime(when)}`),
       !matched && h('span', { class: 'gist', dir: 'auto' }, ...parts),
       ...files.map(attachment),
     ),

@@ -64,8 +64,8 @@ export class Page {
     const key = (event) => globalKey(event, app, this.sidebar, this.views.conversation);
     const click = (event) => openClickedProfile(app, event);
     document.addEventListener('keydown', key);
-    document.addEventListener('click', click);
-    this.ends.push(() => document.removeEventListener('keydown', key), () => document.removeEventListener('click', click));
+    document.addEventListener('click', click, true);
+    this.ends.push(() => document.removeEventListener('keydown', key), () => document.removeEventListener('click', click, true));
     this.update();
   }
 

@@ -24,6 +24,7 @@ export function openClickedProfile(app, event) {
   if (!anchor || !name) return;
   // The name may be inside a link to its message.
   event.preventDefault();
+  event.stopPropagation();
   openProfile(app, anchor, name);
 }
 

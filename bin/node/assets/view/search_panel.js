@@ -120,7 +120,7 @@ export class SearchPanel {
       if (this.origin === href) this.origin = null;
       this.update();
     };
-    return h('li', {}, h('a', { class: 'search-hit', href, 'data-testid': 'search-hit', 'data-id': hit.id, onclick: open }, ...hitContent(this.app, hit)));
+    return h('li', {}, h('a', { class: 'search-hit', href, 'data-testid': 'search-hit', 'data-id': hit.id, onclick: open }, ...hitContent(this.app, hit, true)));
   }
 
   /** @returns {HTMLElement[]} */
