@@ -84,6 +84,7 @@ fn apply(state: &mut State, model: &mut Model, command: &Command) {
     let (index, before) = (state.applied() + 1, state.clone());
     let applied = state.apply(index, START_US, command);
     model.learn(index, command, applied.outcome);
+    model.learn_invite_joins(state, applied.event);
     let live: BTreeSet<u64> = before.live().collect();
     assert!(
         state.live().all(|at| at == index || live.contains(&at)),

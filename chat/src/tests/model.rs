@@ -9,8 +9,8 @@ use std::{
 
 use crate::{
     Accepted, AccountId, Action, Body, Command, CommandResponse, Content, ConversationId,
-    DELETED_USER, FileAction, InboxItem, MessageAction, MessageId, MessageMeta, Outcome, Posting,
-    SessionId, SignIn, State, Target, TeamAction, TokenHash, Window,
+    DELETED_USER, Event, FileAction, InboxItem, MessageAction, MessageId, MessageMeta, Outcome,
+    Posting, SessionId, SignIn, State, Target, TeamAction, TokenHash, Window,
     limits::{ACCESS_TOKEN_LIFETIME_US, PAGE_MAX},
 };
 
@@ -203,6 +203,15 @@ impl Model {
                 self.messages.retain(|message| message.conversation != conversation);
             }
             _ => {}
+        }
+    }
+
+    /// Records the channels that an invite has added an account to, as its outcome does not name them.
+    pub(super) fn learn_invite_joins(&mut self, state: &State, event: Option<Event>) {
+        let Some(Event::InviteAccepted { index, account }) = event else { return };
+        for join in state.invite_joins(account, index) {
+            let Event::Member { conversation, .. } = join else { panic!("{join:?}") };
+            self.join(conversation, account);
         }
     }
 

@@ -273,6 +273,7 @@ proptest! {
             let index = state.applied() + 1;
             let applied = state.apply(index, *stamp_us, command);
             model.learn(index, command, applied.outcome);
+            model.learn_invite_joins(&state, applied.event);
             // Check often enough to observe short-lived states.
             if at % 16 == 0 {
                 model.check(&state);

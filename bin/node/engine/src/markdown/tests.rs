@@ -69,6 +69,11 @@ fn emphasis_and_code_nest() {
 }
 
 #[test]
+fn a_tab_after_code_in_a_heading_is_not_part_of_the_code() {
+    assert_blocks(&[("# `a`\t", "<Heading=1 <Code a>>")]);
+}
+
+#[test]
 fn ordinary_text_stays_as_typed() {
     let texts = [
         "SELECT a.*, b.* FROM t",

@@ -64,9 +64,13 @@ impl Builder<'_> {
             return Some(());
         }
         self.skip_to(range.start)?;
-        let source = self.take_to(range.end)?.to_owned();
+        let is_code = matches!(event, Event::Code(_));
+        // The library counts a tab at the end of a heading as part of the code span before it.
+        let span = self.text.get(range.clone())?;
+        let end = if is_code { range.start + span.trim_end().len() } else { range.end };
+        let source = self.take_to(end)?.to_owned();
         let children = &mut self.open.last_mut()?.node.children;
-        if let Event::Code(_) = event {
+        if is_code {
             let code = source.trim_matches('`');
             let ticks = Node::leaf(Kind::Markup, source.get(..(source.len() - code.len()) / 2)?);
             let parts = vec![ticks.clone(), Node::leaf(Kind::Text, code), ticks];

@@ -1,5 +1,7 @@
 //! The WebSocket: subscriptions without gaps or duplicates, and ordered sends.
 
+use std::time::Duration;
+
 use engine::{
     config::Limits, fold::event_buffer::BUFFERED_EVENTS_MAX, service::subscription::REPLAY_PAGE,
 };
@@ -9,9 +11,11 @@ use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{
+    super::{Options, WebSocketTimeouts},
     fresh_key,
     harness::{
-        Node, numbers, recv_frame, recv_until_close, send_frame, texts, texts_and_others, two_users,
+        Node, numbers, options, recv_frame, recv_until_close, send_frame, texts, texts_and_others,
+        two_users,
     },
 };
 
@@ -97,7 +101,11 @@ async fn cursor_older_than_the_event_buffer_is_replayed_from_the_log() {
 
 #[tokio::test]
 async fn slow_subscriber_is_closed_with_a_resume_cursor() {
-    let node = Node::start();
+    // The event buffer must overflow before any timeout, however long the sends take.
+    let long = Duration::from_secs(600);
+    let sockets =
+        WebSocketTimeouts { write_timeout: long, ping_interval: long, idle_timeout: long };
+    let node = Node::with(&Options { sockets, ..options() });
     let (ann, bob) = two_users(&node).await;
     let (mut slow, _) = node.follow(&bob, None).await;
     // More than the socket buffers and the event buffer hold together.
