@@ -174,13 +174,22 @@ pub(super) fn heading_marker(line: &str) -> Option<usize> {
 
 /// Whether this is the line under a table's header, such as `|---|:-:|`.
 pub(super) fn is_table_rule(line: &str) -> bool {
-    line.contains('|') && line.contains('-') && line.chars().all(|c| "|-: \n".contains(c))
+    let is_rule_cell = |cell: &str| {
+        let dashes = cell.strip_prefix(':').unwrap_or(cell);
+        let dashes = dashes.strip_suffix(':').unwrap_or(dashes);
+        !dashes.is_empty() && dashes.chars().all(|c| c == '-')
+    };
+    let row = line.trim_matches([' ', '\n']);
+    let inner = row.strip_prefix('|').unwrap_or(row);
+    let inner = inner.strip_suffix('|').unwrap_or(inner);
+    row.contains('|') && inner.split('|').all(|cell| is_rule_cell(cell.trim_matches(' ')))
 }
 
 /// Returns the number of table cells in a line, or 0 if it is no table row.
 fn cells(line: &str) -> usize {
     let line = line.replace("\\|", "");
-    let row = line.trim();
+    // Indentation is text, so before a `|` it is a cell.
+    let row = line.trim_end();
     let inner = row.strip_prefix('|').unwrap_or(row);
     let inner = inner.strip_suffix('|').unwrap_or(inner);
     if row.contains('|') { inner.matches('|').count() + 1 } else { 0 }

@@ -1,7 +1,7 @@
 //! Tests of the Markdown parser. Trees are written as `<kind=value children>`, without their markup.
 
 use chat::limits::TEXT_BYTES_MAX;
-use proptest::prelude::*;
+use proptest::{prelude::*, test_runner::RngSeed};
 
 use super::*;
 
@@ -71,6 +71,16 @@ fn emphasis_and_code_nest() {
 #[test]
 fn a_tab_after_code_in_a_heading_is_not_part_of_the_code() {
     assert_blocks(&[("# `a`\t", "<Heading=1 <Code a>>")]);
+}
+
+#[test]
+fn a_table_rule_needs_a_dash_in_every_cell() {
+    assert_eq!(plain_text(&parsed("a|b\n-|:")), "a|b\n-|:");
+}
+
+#[test]
+fn an_indented_table_row_hides_no_cell() {
+    assert!(plain_text(&parsed("|a|b|\n|-|-|\n |c|d|")).ends_with("|c|d|"));
 }
 
 #[test]
@@ -329,7 +339,8 @@ fn texts() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(20_000))]
+    // Every run checks the same texts. Set `PROPTEST_RNG_SEED` to a number to check others.
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(20_000) })]
 
     /// The generated texts use `Q`, `é` and `中` as their words. Only a labelled link's URL may hide letters.
     #[test]
@@ -339,7 +350,11 @@ proptest! {
         for parent in descendants(&nodes).into_iter().chain([&Node::parent(Kind::Paragraph, nodes.clone())]) {
             let url = parent.value.as_ref().map(|url| format!("]({url})")).unwrap_or_default();
             for markup in parent.children.iter().filter(|node| node.kind == Kind::Markup) {
-                let hidden = markup.text.replace(&url, "");
+                let mut hidden = markup.text.replace(&url, "");
+                if parent.kind == Kind::Table {
+                    // A colon beside a dash aligns a column.
+                    hidden = hidden.replace(":-", "-").replace("-:", "-");
+                }
                 prop_assert!(hidden.chars().all(is_syntax), "{:?} in {:?}", hidden, text);
             }
         }
