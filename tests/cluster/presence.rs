@@ -13,14 +13,17 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async, tungsten
 
 use crate::PROGRAMS;
 
-struct Socket(WebSocketStream<MaybeTlsStream<TcpStream>>);
+/// A socket, and the cursor of its `ready` frame, which is the log's end as of a linearizable read.
+struct Socket(WebSocketStream<MaybeTlsStream<TcpStream>>, Value);
 
 impl Socket {
     async fn open(cluster: &Cluster, node: u64, token: &str) -> Self {
         let url = format!("{}/v1/events", cluster.url(node).replace("http://", "ws://"));
-        let mut socket = Self(connect_async(url).await.unwrap().0);
+        let mut socket = Self(connect_async(url).await.unwrap().0, Value::Null);
         socket.send(json!({"type": "hello", "token": token})).await;
-        assert_eq!(socket.next().await["type"], "ready");
+        let ready = socket.next().await;
+        assert_eq!(ready["type"], "ready");
+        socket.1 = ready["cursor"].clone();
         socket
     }
 
@@ -58,13 +61,10 @@ async fn presence_crosses_nodes_outlives_the_leader_and_stays_out_of_the_log() {
     let (ann, bob) = (register("ann").await, register("bob").await);
     let leader = cluster.leader(&owner).await;
     let (second, third) = (leader % 3 + 1, (leader + 1) % 3 + 1);
-    let commit =
-        async || cluster.converged(&owner).await.nodes.iter().map(|node| node.commit).max();
     crate::membership::wait_for_status(&owner, "the newest level is reached", |status| {
         status.level == Some(chat::limits::NEWEST_LEVEL)
     })
     .await;
-    let before = commit().await;
 
     let mut watcher = Socket::open(&cluster, second, &owner.token().unwrap()).await;
     watcher.send(json!({"type": "viewing", "conversation": "@ann"})).await;
@@ -77,7 +77,7 @@ async fn presence_crosses_nodes_outlives_the_leader_and_stays_out_of_the_log() {
     of_ann.send(json!({"type": "typing", "conversation": "@owner"})).await;
     let typing = json!({"type": "typing", "conversation": "@ann", "user": "ann"});
     assert_eq!(watcher.next().await, typing);
-    assert_eq!(commit().await, before);
+    assert_eq!(Socket::open(&cluster, third, &owner.token().unwrap()).await.1, watcher.1);
 
     // Ann fails over and never appears offline. Bob does not return.
     cluster.kill(leader);

@@ -4,12 +4,17 @@ use std::{
     fs::File,
     path::Path,
     process::{Child, Stdio},
+    thread,
+    time::{Duration, Instant},
 };
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use super::{Cluster, FEATURE_LEVEL_VAR, eventually, hosts, node_index};
 use crate::kill_on_exit;
+
+/// The longest wait for a pause to take effect. A thread that is stuck in a disk operation stops only after it.
+const STOP_TIME_MAX: Duration = Duration::from_secs(2);
 
 impl Cluster {
     /// Starts a node's process without waiting for it to be ready.
@@ -120,6 +125,16 @@ impl Cluster {
     /// When the node is not running.
     pub fn pause(&self, id: u64) {
         self.signal(id, Signal::STOP);
+        // Until every thread has stopped, the node may still acknowledge an entry.
+        let child = self.nodes[node_index(id)].child.as_ref().expect("the node is running");
+        let changed = WaitIdOptions::STOPPED | WaitIdOptions::EXITED;
+        let options = changed | WaitIdOptions::NOWAIT | WaitIdOptions::NOHANG;
+        let deadline = Instant::now() + STOP_TIME_MAX;
+        while matches!(waitid(WaitId::Pid(Pid::from_child(child)), options), Ok(None))
+            && Instant::now() < deadline
+        {
+            thread::yield_now();
+        }
     }
 
     /// Resumes a paused node with SIGCONT.
