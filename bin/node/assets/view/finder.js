@@ -272,7 +272,7 @@ class Finder {
   }
 }
 
-/** What bears the very name comes first, and suspended users come last. */
+/** An exact match comes first, and suspended users come last. */
 function rank(item, text) {
   return item.label.slice(1) === text ? 0 : item.is_suspended ? 2 : 1;
 }

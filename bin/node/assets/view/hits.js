@@ -12,18 +12,12 @@ export function hitPath({ id, conversation, seq, thread_only }) {
   return thread_only ? messagePath(id) : path(conversation, seq);
 }
 
-/** Returns the name of a hit's conversation. A group DM is named by its people. */
-export function hitPlace(app, { conversation }) {
-  const isGroup = app.store.conversations.get(conversation)?.people.length > 0 || app.channels.get(conversation)?.people;
-  return conversation.startsWith('#') && !isGroup ? conversation : app.called(conversation);
-}
-
 /** @param {import('../app.js').App} app @param {any} message @param {boolean} [hasProfile] @returns {HTMLElement[]} */
 export function hitContent(app, message, hasProfile = false) {
   const { author, time, excerpt, files = [] } = message;
   const when = new Date(time);
   const called = app.people.called(author);
-  const place = [visible(hitPlace(app, message)), message.thread_only && t('search.thread')].filter(Boolean).join(' ');
+  const place = [visible(app.placeName(message.conversation)), message.thread_only && t('search.thread')].filter(Boolean).join(' ');
   // Every second part was looked for.
   const parts = excerpt.map((part) => part.replace(/\s+/g, ' ')).map((part, at) => (at % 2 === 1 ? h('mark', {}, visible(part)) : visible(part)));
   // If only a file name matches, the excerpt is that name, and is not shown twice.
