@@ -53,6 +53,7 @@ impl State {
             ),
             Body::Reset(reset) => self.reset(entry, request, reset),
             Body::DeviceSignIn(sign_in) => self.sign_in_on_device(entry, request, sign_in),
+            Body::System(action) => self.apply_system(entry, action),
             Body::Tick(tick) => self.tick(entry, tick),
             Body::FileChunk(chunk) => self.add_chunk(entry, chunk),
             Body::FileTick(tick) => self.file_tick(entry, *tick),

@@ -68,9 +68,14 @@ impl State {
                     AffectedAccounts::Only([*account; 2])
                 }
             },
-            (None, Body::Register(_) | Body::Tick(_) | Body::FileChunk(_) | Body::FileTick(_)) => {
-                AffectedAccounts::Nobody
-            }
+            (
+                None,
+                Body::Register(_)
+                | Body::Tick(_)
+                | Body::FileChunk(_)
+                | Body::FileTick(_)
+                | Body::System(_),
+            ) => AffectedAccounts::Nobody,
             (
                 None,
                 Body::Login(Login { account, .. })

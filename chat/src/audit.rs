@@ -22,6 +22,11 @@ use crate::{
 pub const AUDIT_MAX: usize = 10_000;
 /// Channel moderation entries of one account with the member role: its share of [`AUDIT_MAX`].
 pub const AUDIT_PER_MEMBER_MAX: usize = 1_000;
+/// Entries for scheduled backups: their share of [`AUDIT_MAX`].
+pub const AUDIT_SCHEDULED_BACKUPS_MAX: usize = 1_000;
+
+/// The actor of an entry that no user caused. No account has this id, because the log starts at index 1.
+const NO_ACCOUNT: AccountId = AccountId(0);
 
 /// An audit log entry.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -116,6 +121,13 @@ pub enum AuditAction {
     },
     /// The team was renamed.
     TeamRenamed,
+    /// A backup was taken, by an owner or on a schedule.
+    BackupTaken {
+        /// The node that wrote it.
+        node: u64,
+        /// The last entry that it covers.
+        index: u64,
+    },
 }
 
 impl AuditAction {
@@ -146,6 +158,7 @@ impl AuditAction {
             | Self::RegistrationSet { .. }
             | Self::Set(_)
             | Self::TeamRenamed
+            | Self::BackupTaken { .. }
             | Self::FileLimitsSet { .. }
             | Self::EraseWithinSet { .. } => (None, None),
         }
@@ -159,7 +172,7 @@ pub struct AuditView {
     pub index: u64,
     /// Its log time.
     pub time_us: u64,
-    /// The name of the user who did it.
+    /// The name of the user who did it; empty for a scheduled backup.
     pub by: String,
     /// The action.
     pub action: AuditAction,
@@ -175,15 +188,33 @@ impl State {
     pub(crate) fn audit(&mut self, entry: Entry, by: AccountId, action: AuditAction) {
         let is_member = self.account_known(by).role == Role::Member;
         if self.level >= ACCESS_LEVEL && is_member && action.is_moderation() {
-            self.trim_audit_of(by);
+            self.trim_audit(AUDIT_PER_MEMBER_MAX, |it| it.by == by && it.action.is_moderation());
         }
-        let evicted =
-            self.append_audit(entry.index, AuditEntry { by, time_us: entry.time_us, action });
-        if let Some(AuditEntry { action: AuditAction::ChannelDeleted { conversation }, .. }) =
-            evicted
-        {
-            self.tombstones.names.remove(&conversation);
+        self.append_audit(entry, by, action);
+    }
+
+    /// Records a backup, unless it is already recorded because its command was retried.
+    pub(crate) fn audit_backup(
+        &mut self,
+        entry: Entry,
+        by: Option<AccountId>,
+        node: u64,
+        index: u64,
+    ) -> Result<(), Rejection> {
+        if by.is_some_and(|by| self.accounts.get(by).is_none()) {
+            return Err(Rejection::SessionEnded);
         }
+        let (by, action) = (by.unwrap_or(NO_ACCOUNT), AuditAction::BackupTaken { node, index });
+        let mut since = self.audit.iter().rev().take_while(|(at, _)| **at > index);
+        if since.any(|(_, it)| it.by == by && it.action == action) {
+            return Ok(());
+        }
+        drop(since);
+        if by == NO_ACCOUNT {
+            self.trim_audit(AUDIT_SCHEDULED_BACKUPS_MAX, |it| it.by == NO_ACCOUNT);
+        }
+        self.append_audit(entry, by, action);
+        Ok(())
     }
 
     /// Records an action in the audit log, unless the channel is private.
@@ -201,23 +232,25 @@ impl State {
         }
     }
 
-    /// Appends to the audit log. Returns the entry that was evicted, if any.
-    fn append_audit(&mut self, index: u64, audited: AuditEntry) -> Option<AuditEntry> {
-        self.audit.insert(index, audited);
+    /// Appends to the audit log, and evicts the oldest entry if it is full.
+    fn append_audit(&mut self, entry: Entry, by: AccountId, action: AuditAction) {
+        self.audit.insert(entry.index, AuditEntry { by, time_us: entry.time_us, action });
         if self.audit.len() <= AUDIT_MAX {
-            return None;
+            return;
         }
-        let (index, evicted) = self.audit.pop_first()?;
+        let Some((index, evicted)) = self.audit.pop_first() else { return };
         self.team_names.audited.remove(&index);
-        Some(evicted)
+        if let AuditAction::ChannelDeleted { conversation } = evicted.action {
+            self.tombstones.names.remove(&conversation);
+        }
     }
 
-    /// Evicts a member's oldest moderation entry if they have used their share of the audit log.
-    fn trim_audit_of(&mut self, member: AccountId) {
-        let own = self.audit.iter().filter(|(_, it)| it.by == member && it.action.is_moderation());
-        let mut indexes = own.map(|(index, _)| *index);
+    /// Evicts the oldest of the selected entries if they have used their share of the audit log.
+    fn trim_audit(&mut self, share: usize, is_selected: impl Fn(&AuditEntry) -> bool) {
+        let selected = self.audit.iter().filter(|(_, it)| is_selected(it));
+        let mut indexes = selected.map(|(index, _)| *index);
         if let Some(oldest) = indexes.next()
-            && 1 + indexes.count() >= AUDIT_PER_MEMBER_MAX
+            && 1 + indexes.count() >= share
         {
             self.audit.remove(&oldest);
         }

@@ -14,6 +14,7 @@
 mod action;
 mod image_action;
 mod message_action;
+mod system_action;
 mod team_action;
 
 use alloc::{borrow::ToOwned, format, string::String, vec::Vec};
@@ -24,7 +25,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     action::Action, image_action::ImageAction, message_action::MessageAction,
-    team_action::TeamAction,
+    system_action::SystemAction, team_action::TeamAction,
 };
 use crate::{
     accounts::registration::Register,
@@ -84,6 +85,8 @@ pub enum Body {
     FileTick(FileTick),
     /// Register, log in or reset a password, and name the new session's device.
     DeviceSignIn(DeviceSignIn),
+    /// An action of a node, without a session.
+    System(SystemAction),
 }
 
 impl Body {
@@ -98,7 +101,8 @@ impl Body {
             | Self::Tick(_)
             | Self::FileChunk(_)
             | Self::FileTick(_)
-            | Self::DeviceSignIn(_) => None,
+            | Self::DeviceSignIn(_)
+            | Self::System(_) => None,
         }
     }
 }
@@ -160,6 +164,7 @@ impl Command {
             Body::Reset(_) | Body::Tick(_) => limits::TEAM_LEVEL,
             Body::FileChunk(_) | Body::FileTick(_) => limits::FILES_LEVEL,
             Body::DeviceSignIn(_) => limits::FOLLOW_LEVEL,
+            Body::System(_) => limits::SYSTEM_LEVEL,
             Body::Act { action, .. } => action.level(),
         }
     }

@@ -44,11 +44,13 @@ mod sweep;
 
 // The features. They are public, so a new type or limit needs no re-export.
 pub mod accounts;
+pub mod acme;
 pub mod activity;
 pub mod audit;
 pub mod avatars;
 pub mod channels;
 pub mod conversations;
+pub mod delivery;
 pub mod emoji;
 pub mod erasure;
 pub mod files;
@@ -65,6 +67,7 @@ pub mod reactions;
 pub mod retention;
 pub mod revocation;
 pub mod saved;
+pub mod sealed;
 pub mod sessions;
 pub mod settings;
 pub mod team;
@@ -93,7 +96,8 @@ pub use audit::{AuditAction, AuditView};
 pub use channels::{ChannelPage, ChannelView, MemberPage, SetChannel};
 pub use checkpoint::CheckpointError;
 pub use command::{
-    Action, Body, Command, CommandV1, DecodeError, ImageAction, MessageAction, Target, TeamAction,
+    Action, Body, Command, CommandV1, DecodeError, ImageAction, MessageAction, SystemAction,
+    Target, TeamAction,
 };
 pub use emoji::EmojiView;
 pub use files::{

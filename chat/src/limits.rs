@@ -135,8 +135,10 @@ pub const EMOJI_LEVEL: u16 = 8;
 /// The feature level that adds thread-only replies, followed threads, marking everything as read, the team's name,
 /// the devices of sessions, and invites for existing accounts.
 pub const FOLLOW_LEVEL: u16 = 9;
+/// The level that adds the ACME record, delivery cursors, and backups in the audit log.
+pub const SYSTEM_LEVEL: u16 = 10;
 /// The newest feature level, and so the one that a node of this build understands.
-pub const NEWEST_LEVEL: u16 = FOLLOW_LEVEL;
+pub const NEWEST_LEVEL: u16 = SYSTEM_LEVEL;
 
 /// Minimum retention period.
 pub const RETENTION_US_MIN: u64 = 5 * SECOND_US;

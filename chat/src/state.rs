@@ -12,12 +12,14 @@ use core::ops::{Bound, Deref, DerefMut};
 
 use crate::{
     accounts::{self, Accounts, registration::Registration},
+    acme::{self, AcmeRecord},
     apply::Entry,
     audit::{self, AuditEntry},
     avatars, channels,
     channels::{deletion::Tombstones, quota::Quotas},
     checkpoint::section::Section,
     conversations::Conversation,
+    delivery::{self, StreamId},
     emoji,
     erasure::Erasure,
     files::{self, Files, images::Images},
@@ -93,6 +95,8 @@ pub struct State {
     pub(crate) quotas: Quotas,
     pub(crate) tombstones: Tombstones,
     pub(crate) team_names: TeamNames,
+    pub(crate) acme: Arc<AcmeRecord>,
+    pub(crate) delivery_cursors: Map<StreamId, u64>,
 }
 
 impl State {
@@ -128,6 +132,8 @@ impl State {
             quotas: Quotas::default(),
             tombstones: Tombstones::default(),
             team_names: TeamNames::default(),
+            acme: Arc::default(),
+            delivery_cursors: Map::new(),
         }
     }
 
@@ -324,4 +330,6 @@ pub(crate) const SECTIONS: &[Section] = &[
     sessions::devices::DEVICES,
     team::TEAM_NAME,
     team::AUDITED_TEAM_NAMES,
+    acme::ACME,
+    delivery::DELIVERY_CURSORS,
 ];

@@ -27,6 +27,7 @@ mod retention;
 mod revocation;
 mod scan;
 mod sessions;
+mod system;
 mod team;
 mod team_setup;
 mod thread_model;

@@ -9,7 +9,8 @@ use crate::{
     DeviceSignIn, FileAction, FileChunk, FileId, FileRetention, FileTick, ImageAction, ImageFormat,
     InviteId, Login, MessageAction, MessageId, NewFile, Posting, Register, Registration, RequestId,
     Reset, RetentionPolicy, Role, SessionId, SetChannel, SetFileLimits, SetProfile, Setting,
-    SignIn, Status, Target, TeamAction, Tick,
+    SignIn, Status, SystemAction, Target, TeamAction, Tick,
+    delivery::{Delivered, StreamId},
     limits::{
         CHUNK_BYTES_MAX, CHUNK_COMMAND_BYTES_MAX, COMMAND_BYTES_MAX, NEWEST_LEVEL, TEXT_BYTES_MAX,
     },
@@ -87,7 +88,12 @@ fn samples() -> Vec<(&'static str, Command)> {
     samples.extend(actions.chain(acts_of_level_7()).map(|(name, action)| {
         (name, Body::Act { account: AccountId(5), session: SessionId(200), action })
     }));
-    samples.into_iter().chain(bodies_of_level_9()).map(with_request).collect()
+    samples
+        .into_iter()
+        .chain(bodies_of_level_9())
+        .chain(bodies_of_level_10())
+        .map(with_request)
+        .collect()
 }
 
 fn later_actions() -> Vec<(&'static str, Action)> {
@@ -265,6 +271,16 @@ fn bodies_of_level_9() -> impl Iterator<Item = (&'static str, Body)> {
     }))
 }
 
+fn bodies_of_level_10() -> impl Iterator<Item = (&'static str, Body)> {
+    let delivered = Delivered { as_of: 400, cursors: vec![(StreamId(200), 300)] };
+    let actions = [
+        ("acme", SystemAction::Acme(super::system::record(1, vec![vec![7, 8]]).into())),
+        ("delivered", SystemAction::Delivered(delivered)),
+        ("backup_taken", SystemAction::BackupTaken { by: Some(AccountId(5)), node: 2, index: 300 }),
+    ];
+    actions.into_iter().map(|(name, action)| (name, Body::System(action)))
+}
+
 fn chunk(position: ChunkPosition, bytes: &[u8]) -> FileChunk {
     let (account, session, file) = (AccountId(5), SessionId(200), FileId(300));
     FileChunk { account, session, file, position, bytes: Bytes(bytes.into()) }
@@ -308,7 +324,7 @@ fn an_unknown_version_or_variant_requires_an_upgrade() {
     // The version, then sixteen bytes of request id, then the body's kind.
     for at in [0, 17] {
         let mut newer = bytes.clone();
-        newer[at] = 9;
+        newer[at] = 99;
         assert_eq!(Command::decode(&newer), Err(DecodeError::UpgradeNeeded), "{at}");
     }
     // Account 5 and session 200 take one and two bytes; then comes the action.

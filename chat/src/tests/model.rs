@@ -57,7 +57,7 @@ impl Model {
             }
             Body::DeviceSignIn(it) => self.learn_sign_in(&it.sign_in, response, repeated),
             Body::Tick(_) | Body::FileTick(_) => panic!("the model does not support retention"),
-            Body::FileChunk(_) => {}
+            Body::FileChunk(_) | Body::System(_) => {}
             Body::Act { account, session, action } => {
                 if let (
                     Action::OpenToken { token_hash },

@@ -132,6 +132,7 @@ impl From<AuditView> for AuditEntry {
                 let seconds = within_us / chat::limits::SECOND_US;
                 Self { act: "retention", retention: Some(seconds), ..entry }
             }
+            AuditAction::BackupTaken { .. } => Self { act: "backup", ..entry },
             AuditAction::TeamRenamed => Self { act: "team_name", ..entry },
             AuditAction::FileLimitsSet { .. } => Self { act: "file_limits", ..entry },
             AuditAction::EmojiRemoved { .. } => Self { act: "remove_emoji", ..entry },

@@ -1,0 +1,49 @@
+//! Actions that a node proposes on its own behalf, without a session.
+
+use alloc::boxed::Box;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    acme::AcmeRecord,
+    apply::Entry,
+    delivery::Delivered,
+    id::AccountId,
+    outcome::{Applied, CommandResponse},
+    state::State,
+};
+
+/// An action of a node. None has an event, and each may be applied twice without harm, because its request id is not
+/// remembered.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub enum SystemAction {
+    /// Replace the ACME record, if this is its next revision.
+    Acme(Box<AcmeRecord>),
+    /// Advance the delivery cursors.
+    Delivered(Delivered),
+    /// Add a backup to the audit log.
+    BackupTaken {
+        /// The owner who requested it, or `None` for a scheduled backup.
+        by: Option<AccountId>,
+        /// The node that wrote it.
+        node: u64,
+        /// The last entry that it covers.
+        index: u64,
+    },
+}
+
+impl State {
+    pub(crate) fn apply_system(&mut self, entry: Entry, action: &SystemAction) -> Applied {
+        let result = match action {
+            SystemAction::Acme(record) => self.replace_acme(record),
+            SystemAction::Delivered(delivered) => {
+                self.record_delivered(entry, delivered);
+                Ok(())
+            }
+            SystemAction::BackupTaken { by, node, index } => {
+                self.audit_backup(entry, *by, *node, *index)
+            }
+        };
+        Applied::fresh(result.map(|()| (CommandResponse::SettingChanged, None)))
+    }
+}

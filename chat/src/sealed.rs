@@ -1,0 +1,31 @@
+//! Sealed values: secrets that the cluster needs again, encrypted by a node before they enter the log.
+//!
+//! The fold treats them as opaque bytes. The key is a file on each node and is never part of the state.
+
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::state::State;
+
+/// A fingerprint of a seal key.
+pub type SealKeyId = [u8; 8];
+
+/// An encrypted secret.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct Sealed {
+    /// The key that encrypted it.
+    pub key: SealKeyId,
+    /// A random nonce.
+    pub nonce: [u8; 12],
+    /// The ChaCha20-Poly1305 ciphertext and tag.
+    pub ciphertext: Vec<u8>,
+}
+
+impl State {
+    /// The key of the state's sealed values, or `None` if it has none.
+    #[must_use]
+    pub fn sealed_with(&self) -> Option<SealKeyId> {
+        self.acme.sealed_values().next().map(|sealed| sealed.key)
+    }
+}
