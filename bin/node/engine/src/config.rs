@@ -4,9 +4,13 @@
 //! line, key and allowed values; nothing is guessed or clamped. Every [`Config`] is valid: its paths are resolved
 //! against the file's directory, and every number is within its [`NumericSetting`].
 
+mod acme;
 mod address;
+mod backup;
 mod check;
+mod error;
 mod limits;
+mod network;
 mod raw;
 #[cfg(test)]
 mod tests;
@@ -18,11 +22,15 @@ use std::{
 };
 
 use election::NodeId;
+pub use ipnet::IpNet;
 
 pub use self::{
+    acme::{ACME_TEXT_BYTES_MAX, Acme, LETS_ENCRYPT},
     address::{ClientUrl, HostPort, PEER_PORT_DEFAULT},
-    check::ConfigError,
+    backup::Backup,
+    error::ConfigError,
     limits::{Limits, size},
+    network::{NETWORKS_MAX, Outbound, parse_network},
 };
 
 /// A validated configuration.
@@ -38,6 +46,12 @@ pub struct Config {
     pub listen: Listen,
     /// Certificates and keys.
     pub tls: Tls,
+    /// The authority that issues the public certificate.
+    pub acme: Acme,
+    /// Requests to other servers.
+    pub outbound: Outbound,
+    /// Scheduled backups.
+    pub backup: Backup,
     /// Timers.
     pub timing: Timing,
     /// The log on disk.
@@ -96,6 +110,8 @@ pub struct Listen {
     pub client: SocketAddr,
     /// Host names under which clients reach this node, besides those of the client URLs.
     pub names: Vec<String>,
+    /// Reverse proxies, which may use plain HTTP and supply the client's address.
+    pub trusted_proxies: Vec<IpNet>,
     /// The metrics-only loopback listener, if enabled.
     pub metrics: Option<SocketAddr>,
 }
@@ -118,8 +134,10 @@ pub struct Tls {
 pub enum TlsClient {
     /// The node's own certificate, under the cluster's CA.
     Cluster,
-    /// Plain HTTP; on a loopback address only.
+    /// Plain HTTP; only on a loopback address or for trusted proxies.
     Off,
+    /// A certificate for `cluster.public` that the cluster obtains by ACME.
+    Acme,
     /// An external certificate.
     Files {
         /// The certificate chain, PEM.
@@ -225,7 +243,9 @@ pub fn numeric_settings() -> impl Iterator<Item = &'static NumericSetting> {
     NUMERIC_SETTINGS.into_iter().chain(limits::TABLE)
 }
 
-const NUMERIC_SETTINGS: [&NumericSetting; 13] = [
+const NUMERIC_SETTINGS: [&NumericSetting; 15] = [
+    &acme::RETRY_S,
+    &backup::KEEP,
     &HEARTBEAT_MS,
     &ELECTION_MS,
     &REQUEST_MS,
@@ -308,7 +328,7 @@ impl Config {
     pub fn load(file: &Path) -> Result<Self, ConfigError> {
         let text = read_bounded(file).map_err(|problem| ConfigError::unreadable(file, problem))?;
         let (config, raw) = Self::parse_raw(file, &text)?;
-        check::files_present(&check::Source::new(file, &text), &raw, &config)?;
+        check::files_present(&error::Source::new(file, &text), &raw, &config)?;
         Ok(config)
     }
 
@@ -356,7 +376,7 @@ impl Config {
     }
 
     fn parse_raw(file: &Path, text: &str) -> Result<(Self, raw::RawConfig), ConfigError> {
-        let source = check::Source::new(file, text);
+        let source = error::Source::new(file, text);
         let raw: raw::RawConfig =
             toml::from_str(text).map_err(|error| source.parse_error(&error))?;
         let config = check::check(&source, &raw)?;

@@ -1,7 +1,6 @@
 //! Validates `node.toml`. Errors name the file, line and key.
 
 use std::{
-    fmt,
     net::SocketAddr,
     path::{Path, PathBuf},
 };
@@ -12,27 +11,11 @@ use toml::Spanned;
 use super::{
     CLUSTER_NAME_ALLOWED, CLUSTER_NODES_MAX, ClientUrl, Cluster, ClusterNode, Config, HostPort,
     LISTEN_NAMES_MAX, Listen, Log, LogFormat, LogLevel, METRICS_TOKEN_FILE, Metrics, NODE_ID_MAX,
-    Node, SEGMENT_ALIGN_BYTES, Storage, Timing, Tls, TlsClient, is_cluster_name, limits,
-    numeric_settings,
+    Node, SEGMENT_ALIGN_BYTES, Storage, Timing, Tls, TlsClient, acme, backup,
+    error::{ConfigError, Source},
+    is_cluster_name, limits, network, numeric_settings,
     raw::{RawClusterNode, RawConfig, RawLog, RawMetrics, RawStorage, RawTiming, RawTlsClient},
 };
-
-/// An invalid configuration: the location, the problem and the allowed values.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct ConfigError {
-    file: PathBuf,
-    line: Option<usize>,
-    key: Option<String>,
-    problem: String,
-    allowed: Option<String>,
-}
-
-/// A file's name and text, for turning byte offsets into errors.
-#[derive(Debug)]
-pub(super) struct Source<'a> {
-    file: &'a Path,
-    text: &'a str,
-}
 
 pub(super) fn check(source: &Source<'_>, raw: &RawConfig) -> Result<Config, ConfigError> {
     let base_dir = source.file.parent().unwrap_or_else(|| Path::new(""));
@@ -47,6 +30,7 @@ pub(super) fn check(source: &Source<'_>, raw: &RawConfig) -> Result<Config, Conf
             peer: listen(source, "listen.peer", raw.listen.peer.as_ref(), 7410)?,
             client: listen(source, "listen.client", raw.listen.client.as_ref(), 7411)?,
             names: names(source, raw.listen.names.as_ref())?,
+            trusted_proxies: network::trusted_proxies(source, raw.listen.trusted_proxies.as_ref())?,
             metrics: listen_metrics(source, raw.listen.metrics.as_ref())?,
         },
         tls: Tls {
@@ -55,6 +39,9 @@ pub(super) fn check(source: &Source<'_>, raw: &RawConfig) -> Result<Config, Conf
             key: path(source, "tls.key", &raw.tls.key, base_dir)?,
             client: tls_client(source, raw, base_dir)?,
         },
+        acme: acme::check(source, &raw.acme, base_dir)?,
+        outbound: network::outbound(source, &raw.outbound, base_dir)?,
+        backup: backup::check(source, &raw.backup, base_dir)?,
         timing: timing(source, &raw.timing)?,
         storage: storage(source, &raw.storage)?,
         limits: limits::check(source, &raw.limits)?,
@@ -62,7 +49,8 @@ pub(super) fn check(source: &Source<'_>, raw: &RawConfig) -> Result<Config, Conf
         log: log(source, &raw.log)?,
     };
     own_node_listed(source, raw, &config)?;
-    plain_only_on_loopback(source, raw, &config)?;
+    check_plaintext(source, raw, &config)?;
+    acme::check_public(source, raw, &config)?;
     Ok(config)
 }
 
@@ -77,7 +65,14 @@ pub(super) fn files_present(
         ("tls.cert", &raw.tls.cert, &config.tls.cert),
         ("tls.key", &raw.tls.key, &config.tls.key),
     ];
-    for (key, raw_value, path) in tls {
+    let optional = [
+        ("acme.ca_file", &raw.acme.ca_file, &config.acme.ca_file),
+        ("outbound.ca_file", &raw.outbound.ca_file, &config.outbound.ca_file),
+    ];
+    let optional = optional
+        .into_iter()
+        .filter_map(|(key, raw_value, path)| Some((key, raw_value.as_ref()?, path.as_ref()?)));
+    for (key, raw_value, path) in tls.into_iter().chain(optional) {
         if !path.is_file() {
             return Err(source.at(
                 raw_value,
@@ -124,7 +119,7 @@ fn node_id(source: &Source<'_>, key: &str, id: &Spanned<u64>) -> Result<NodeId, 
     }
 }
 
-fn path(
+pub(super) fn path(
     source: &Source<'_>,
     key: &str,
     raw_value: &Spanned<String>,
@@ -297,9 +292,10 @@ fn tls_client(
             key: base_dir.join(&files.key),
         }),
         RawTlsClient::Keyword(keyword) if keyword == "cluster" => Ok(TlsClient::Cluster),
+        RawTlsClient::Keyword(keyword) if keyword == "acme" => Ok(TlsClient::Acme),
         RawTlsClient::Keyword(keyword) if keyword == "off" => Ok(TlsClient::Off),
         RawTlsClient::Keyword(keyword) => {
-            let allowed = "\"cluster\", \"off\" or { cert = FILE, key = FILE }";
+            let allowed = "\"cluster\", \"acme\", \"off\" or { cert = FILE, key = FILE }";
             Err(source.at(raw_value, "tls.client", format!("{keyword:?} is unknown"), allowed))
         }
     }
@@ -420,24 +416,24 @@ fn own_node_listed(
     Err(source.at(&raw.node.id, "node.id", problem, &format!("one of {}", listed.join(", "))))
 }
 
-/// Passwords and tokens must never cross a network in plaintext.
-fn plain_only_on_loopback(
+/// Passwords and tokens cross a network in plaintext only from a proxy that the operator has named.
+fn check_plaintext(
     source: &Source<'_>,
     raw: &RawConfig,
     config: &Config,
 ) -> Result<(), ConfigError> {
     let off = config.tls.client == TlsClient::Off;
-    if off && !config.listen.client.ip().is_loopback() {
+    if off && !config.listen.client.ip().is_loopback() && config.listen.trusted_proxies.is_empty() {
         let span = raw.tls.client.as_ref().map(Spanned::span);
         let problem = format!("clients of {} would be served without TLS", config.listen.client);
-        let allowed = "\"off\" with listen.client on 127.0.0.1 or [::1] only; else \"cluster\" or \
-                       { cert = FILE, key = FILE }";
+        let allowed = "\"off\" with listen.client on 127.0.0.1 or [::1], or with listen.trusted_proxies; \
+                       else \"cluster\", \"acme\" or { cert = FILE, key = FILE }";
         return Err(source.error_at(span, "tls.client", problem, allowed));
     }
     let raw_value =
         raw.cluster.nodes.get_ref().iter().find(|entry| *entry.id.get_ref() == config.node.id.0);
     let own = config.own();
-    // A TLS proxy may front a node that serves plaintext on loopback.
+    // A TLS proxy may front a node that serves plaintext.
     if !own.client.https && !off {
         let problem = format!("{} does not match tls.client", own.client);
         let allowed = "https://, or http:// with tls.client = \"off\"";
@@ -452,124 +448,3 @@ fn plain_only_on_loopback(
     }
     Ok(())
 }
-
-impl<'a> Source<'a> {
-    pub(super) fn new(file: &'a Path, text: &'a str) -> Self {
-        Self { file, text }
-    }
-
-    /// Converts a TOML parser error.
-    pub(super) fn parse_error(&self, error: &toml::de::Error) -> ConfigError {
-        let message = error.message();
-        let (problem, allowed) = match message.split_once(", expected ") {
-            Some((problem, allowed)) if message.starts_with("unknown field") => {
-                (problem.replacen("unknown field", "unknown key", 1), Some(allowed))
-            }
-            Some((problem, allowed)) => (problem.to_owned(), Some(allowed)),
-            None => match message.strip_prefix("expected ") {
-                Some(allowed) => ("invalid value".to_owned(), Some(allowed)),
-                None => (message.replacen("missing field", "missing key", 1), None),
-            },
-        };
-        let allowed = allowed.map(|allowed| match allowed.trim_start_matches("one of ") {
-            "u64" => "a whole number, without quotes".to_owned(),
-            other => other.to_owned(),
-        });
-        let span = error.span();
-        let line =
-            span.as_ref().and_then(|span| self.text.lines().nth(self.line_of(span.start) - 1));
-        let (problem, allowed) = match line.and_then(chat::normalize::typographic_character) {
-            Some(sign) => (sign, None),
-            None => (problem, allowed),
-        };
-        ConfigError {
-            file: self.file.to_path_buf(),
-            line: span.as_ref().map(|span| self.line_of(span.start)),
-            key: span.and_then(|span| self.key_at(span.start)),
-            problem,
-            allowed,
-        }
-    }
-
-    fn at<T>(
-        &self,
-        raw_value: &Spanned<T>,
-        key: &str,
-        problem: impl Into<String>,
-        allowed: &str,
-    ) -> ConfigError {
-        self.error_at(Some(raw_value.span()), key, problem, allowed)
-    }
-
-    fn error_at(
-        &self,
-        span: Option<std::ops::Range<usize>>,
-        key: &str,
-        problem: impl Into<String>,
-        allowed: &str,
-    ) -> ConfigError {
-        ConfigError {
-            file: self.file.to_path_buf(),
-            line: span.map(|span| self.line_of(span.start)),
-            key: Some(key.to_owned()),
-            problem: problem.into(),
-            allowed: Some(allowed.to_owned()),
-        }
-    }
-
-    fn line_of(&self, offset: usize) -> usize {
-        let before = self.text.as_bytes().get(..offset).unwrap_or(self.text.as_bytes());
-        1 + before.iter().filter(|byte| **byte == b'\n').count()
-    }
-
-    /// Guesses the `section.key` at this offset from the text.
-    fn key_at(&self, offset: usize) -> Option<String> {
-        let mut section = "";
-        for line in self.text.lines().take(self.line_of(offset)) {
-            if let Some(header) = line.trim_start().strip_prefix('[') {
-                section = header.trim_start_matches('[').split(']').next().unwrap_or("").trim();
-            }
-        }
-        let line = self.text.lines().nth(self.line_of(offset) - 1)?.trim();
-        let key = match line.split_once('=') {
-            Some((key, _)) if !line.starts_with('[') => key.trim(),
-            Some(_) | None => "",
-        };
-        match (section, key) {
-            ("", "") => None,
-            ("", only) | (only, "") => Some(only.to_owned()),
-            (section, key) => Some(format!("{section}.{key}")),
-        }
-    }
-}
-
-impl ConfigError {
-    pub(super) fn unreadable(file: &Path, problem: String) -> Self {
-        Self {
-            file: file.to_path_buf(),
-            line: None,
-            key: None,
-            problem: format!("cannot read it: {problem}"),
-            allowed: Some("a node.toml as written by `node init`".to_owned()),
-        }
-    }
-}
-
-impl fmt::Display for ConfigError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.file.display())?;
-        if let Some(line) = self.line {
-            write!(f, ":{line}")?;
-        }
-        if let Some(key) = &self.key {
-            write!(f, ": {key}")?;
-        }
-        write!(f, ": {}", self.problem)?;
-        match &self.allowed {
-            Some(allowed) => write!(f, "; allowed: {allowed}"),
-            None => Ok(()),
-        }
-    }
-}
-
-impl std::error::Error for ConfigError {}

@@ -4,11 +4,7 @@
 use serde::Deserialize;
 use toml::Spanned;
 
-use super::{
-    ConfigError, NumericSetting,
-    check::{Source, number},
-    setting,
-};
+use super::{ConfigError, NumericSetting, check::number, error::Source, setting};
 
 /// Size of the longest message as JSON, with every byte escaped as `\u00XX`.
 const TEXT_JSON_BYTES_MAX: u64 = 6 * 16_384 + 4_096;

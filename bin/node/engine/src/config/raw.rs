@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use toml::Spanned;
 
-use super::limits::RawLimits;
+use super::{acme::RawAcme, backup::RawBackup, limits::RawLimits, network::RawOutbound};
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -13,6 +13,12 @@ pub(super) struct RawConfig {
     #[serde(default)]
     pub(super) listen: RawListen,
     pub(super) tls: RawTls,
+    #[serde(default)]
+    pub(super) acme: RawAcme,
+    #[serde(default)]
+    pub(super) outbound: RawOutbound,
+    #[serde(default)]
+    pub(super) backup: RawBackup,
     #[serde(default)]
     pub(super) timing: RawTiming,
     #[serde(default)]
@@ -57,6 +63,7 @@ pub(super) struct RawListen {
     pub(super) peer: Option<Spanned<String>>,
     pub(super) client: Option<Spanned<String>>,
     pub(super) names: Option<Spanned<Vec<String>>>,
+    pub(super) trusted_proxies: Option<Spanned<Vec<String>>>,
     pub(super) metrics: Option<Spanned<String>>,
 }
 
@@ -70,7 +77,10 @@ pub(super) struct RawTls {
 }
 
 #[derive(Debug, Deserialize)]
-#[serde(untagged, expecting = "expected \"cluster\", \"off\" or { cert = FILE, key = FILE }")]
+#[serde(
+    untagged,
+    expecting = "expected \"cluster\", \"acme\", \"off\" or { cert = FILE, key = FILE }"
+)]
 pub(super) enum RawTlsClient {
     Keyword(String),
     Files(RawTlsFiles),

@@ -114,7 +114,7 @@ fn broken_syntax_wrong_types_and_missing_keys_are_named_with_their_line() {
     );
     assert_eq!(
         message(&format!("{MINIMAL}client = 7\n")),
-        "node.toml:14: tls.client: invalid value; allowed: \"cluster\", \"off\" or { cert = FILE, key = FILE }"
+        "node.toml:14: tls.client: invalid value; allowed: \"cluster\", \"acme\", \"off\" or { cert = FILE, key = FILE }"
     );
 }
 
