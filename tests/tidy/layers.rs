@@ -13,7 +13,7 @@ const LAYERS: [&[&str]; 10] = [
     &["history"],
     &["metrics"],
     &["peers"],
-    &["datadir", "genesis"],
+    &["datadir", "genesis", "seal"],
     &["backup", "durable_fs"],
     &["allocator", "clock", "config", "file_error", "feature_level", "markdown", "pem", "units"],
 ];

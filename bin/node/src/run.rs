@@ -246,6 +246,9 @@ impl Node {
             gateways.spawn(gateway.serve(core.service.clone(), close_out.clone()));
         }
         gateways.spawn(core.service.clone().delete_expired(close_out.clone()));
+        let backups =
+            core.service.clone().take_scheduled_backups(config.clone(), close_out.clone());
+        gateways.spawn(backups.map(Ok));
         gateways.spawn(core.service.clone().exchange_presence(presence_peers, close_out).map(Ok));
         log_started(config);
         let drain = Duration::from_millis(config.timing.drain_ms);

@@ -18,6 +18,7 @@ pub mod backup;
 pub mod config;
 pub mod datadir;
 pub mod genesis;
+pub mod seal;
 
 pub mod allocator;
 pub mod clock;

@@ -3,6 +3,8 @@
 //! Reports are informational: no write or commit depends on them. Each also carries the sender's durable watermark,
 //! which the other nodes persist (`driver/watermarks.rs`).
 
+pub(crate) mod acme;
+pub(crate) mod backup;
 pub(crate) mod certificate;
 mod core_status;
 mod divergence;
@@ -10,6 +12,7 @@ pub(crate) mod failover;
 mod forks;
 pub(crate) mod health;
 mod health_summary;
+mod view;
 mod voter_view;
 
 use std::{
@@ -19,23 +22,23 @@ use std::{
 };
 
 use bytes::Bytes;
+use chat::sealed::SealKeyId;
 use election::{Index, NodeId, StoreId, Term, VoterId};
 use replication::{ClusterConfig, DiskSpace, Member, Role, Watermark};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    core_status::CoreStatus, divergence::HashComparison, forks::ForkView, voter_view::Votes,
+    core_status::CoreStatus,
+    divergence::HashComparison,
+    forks::ForkView,
+    view::{ClusterView, NodeView},
+    voter_view::Votes,
 };
 use self::{
-    divergence::compare_hashes,
-    failover::{FailoverReport, FenceStatus},
-    forks::ReportedFork,
+    divergence::compare_hashes, failover::FailoverReport, forks::ReportedFork,
     health::ClusterHealth,
 };
-use crate::{
-    clock::{ClockGap, FrozenTimestamps},
-    feature_level,
-};
+use crate::{feature_level, seal::key_name};
 
 /// Number of recent state hashes that a node keeps for comparison with its peers.
 pub(crate) const HASH_SAMPLES_MAX: usize = 32;
@@ -86,9 +89,12 @@ struct ReportExtension {
     /// Sent since release 0.3.0, after `spare`.
     #[serde(skip)]
     failover: Option<FailoverReport>,
-    /// The stores that the node found to have a forked history. Encoded last.
+    /// The stores that the node found to have a forked history. Encoded after `failover`.
     #[serde(skip)]
     forks: Vec<ReportedFork>,
+    /// The id of the node's seal key. Encoded last.
+    #[serde(skip)]
+    seal_key: Option<SealKeyId>,
 }
 
 /// The node's free disk space level.
@@ -126,6 +132,8 @@ pub struct Reports {
     nodes: Mutex<BTreeMap<NodeId, PeerRecord>>,
     /// The nodes that requested admission, with their stores and the time of their last request.
     join_requested: Mutex<BTreeMap<NodeId, (StoreId, Instant)>>,
+    /// The id of this node's seal key.
+    seal_key: Mutex<Option<SealKeyId>>,
 }
 
 #[derive(Debug, Default)]
@@ -138,118 +146,6 @@ struct PeerRecord {
     last: Option<Instant>,
     /// The state hashes that the node reported, by ascending index.
     hash_samples: VecDeque<(u64, u64)>,
-}
-
-/// The cluster status as one node sees it: the response of `GET /v1/cluster`.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
-pub struct ClusterView {
-    /// The cluster's name.
-    pub cluster: String,
-    /// The leader's node id, if known.
-    pub leader: Option<u64>,
-    /// The newest term known.
-    pub term: u64,
-    /// The quorum mode: `majority`; `pair`; `armed` (a designated one of two voters may continue alone); `fenced`
-    /// (either may, with proof that the other is down); or `solo`.
-    pub mode: &'static str,
-    /// The feature level that every node is known to support.
-    pub level: u16,
-    /// The maximal sets of voters whose simultaneous failure is currently tolerated.
-    pub survives: Vec<Vec<u64>>,
-    /// Seconds until unresponsive voters are removed and another failure is tolerated. Present only while none is
-    /// tolerated.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub ready_in_s: Option<u64>,
-    /// Whether chat is available: there is a leader with a responsive quorum.
-    pub serves: bool,
-    /// The minimal sets of nodes that restore chat when started. Empty while chat is available, or while the
-    /// running nodes can recover by themselves.
-    pub needs: Vec<Vec<u64>>,
-    /// Voters that run with an empty or foreign data directory. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub lost_disks: Vec<u64>,
-    /// Chat is down and a lost disk is needed to elect a leader: see `node recover`. Absent otherwise.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub needs_recovery: bool,
-    /// The minimum number of disks that hold an acknowledged write.
-    pub copies: usize,
-    /// One sentence on the failures that are tolerated, or on how to restore chat while it is down.
-    pub summary: String,
-    /// Every node of the configuration.
-    pub nodes: Vec<NodeView>,
-    /// Nodes that have the cluster's certificate and wait to be admitted.
-    pub joiners: Vec<u64>,
-    /// Members whose history has forked from that of the responding node. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub forks: Vec<ForkView>,
-    /// Present while message timestamps are frozen: clocks were wrong, and real time has yet to catch up with log
-    /// time.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub times_stand: Option<FrozenTimestamps>,
-    /// The team's public URL, which resolves to all nodes and is the base of links. Absent if there is none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub public: Option<String>,
-    /// A problem with the responding node's certificate files. If new files are unusable, the previous certificates
-    /// stay in use. Absent if there is no problem.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub certificate_fault: Option<String>,
-    /// The responding node's public certificate. Absent if it has none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub public_certificate: Option<certificate::PublicCertificate>,
-    /// The build id of the responding node's web client. An open client with another build id is outdated.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub page: Option<&'static str>,
-}
-
-/// One node of a [`ClusterView`].
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
-pub struct NodeView {
-    /// The node id.
-    pub id: u64,
-    /// `leader`, `follower`, `candidate`, `learner` or `absent`.
-    pub role: &'static str,
-    /// Its membership: `voter`, `learner`, or `known` (rejoins when it returns).
-    pub part: &'static str,
-    /// Whether it is drained and so does not lead.
-    pub draining: bool,
-    /// Whether it has reported within the last second.
-    pub reachable: bool,
-    /// The newest term it knows.
-    pub term: u64,
-    /// Its commit index.
-    pub commit: u64,
-    /// Its applied index.
-    pub applied: u64,
-    /// The newest index of its log that is fsynced.
-    pub durable: u64,
-    /// The number of unreadable entries in its log, which it repairs from other nodes.
-    pub faulty: u64,
-    /// Its free disk space relative to `storage.reserve_bytes`: `enough`; `low` (it does not lead, but accepts
-    /// entries from a leader); or `none` (it accepts no entries). Null if unknown.
-    pub room: Option<&'static str>,
-    /// The difference between the cluster's commit index and its applied index.
-    pub lag: u64,
-    /// Its version.
-    pub version: String,
-    /// The highest feature level that its version supports; 0 while it is absent.
-    pub level: u16,
-    /// The running hash of its state, in hex, at `hash_index`.
-    pub hash: String,
-    /// The log index of `hash`.
-    pub hash_index: u64,
-    /// The random id of its data directory, in hex; null if unknown. With another id it counts as a different
-    /// voter, and the old one's votes and acknowledgements no longer apply.
-    pub disk: Option<String>,
-    /// Its public address.
-    pub client: String,
-    /// The state of its fence command. Absent if it has none, is unreachable, or is older than 0.3.0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub fence: Option<FenceStatus>,
-    /// An unconfirmed jump of its clock. Absent if there is none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub clock_gap: Option<ClockGap>,
 }
 
 impl Report {
@@ -303,6 +199,12 @@ impl Report {
         self
     }
 
+    /// Adds the id of the node's seal key.
+    pub(crate) const fn with_seal_key(mut self, id: Option<SealKeyId>) -> Self {
+        self.extension.seal_key = id;
+        self
+    }
+
     /// Adds the number of unreadable log entries.
     pub(crate) fn with_faulty(self, faulty: u64) -> Self {
         Self { faulty, ..self }
@@ -318,7 +220,12 @@ impl Report {
                     bytes,
                 )?;
                 postcard::to_extend(
-                    &(&self.extension.failover, volatile.own_clock_us, &self.extension.forks),
+                    &(
+                        &self.extension.failover,
+                        volatile.own_clock_us,
+                        &self.extension.forks,
+                        self.extension.seal_key,
+                    ),
                     bytes,
                 )
             });
@@ -338,9 +245,11 @@ impl Report {
         let unreachable = rest.and_then(|rest| postcard::take_from_bytes(rest).ok());
         let (unreachable, rest) = unreachable.unwrap_or_default();
         let (spare, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let ((failover, own_clock_us, forks), _newer) =
+        let ((failover, own_clock_us, forks), rest) =
             postcard::take_from_bytes(rest).unwrap_or_default();
-        let extension = ReportExtension { unreachable, spare, failover, forks, ..extension };
+        let (seal_key, _newer) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let extension =
+            ReportExtension { unreachable, spare, failover, forks, seal_key, ..extension };
         Some((Self { extension, ..report }, VolatileStats { clock_us, disk, own_clock_us }))
     }
 }
@@ -349,7 +258,26 @@ impl Reports {
     /// Creates an empty set of reports for this node.
     pub fn new(me: NodeId) -> Self {
         let started = Instant::now();
-        Self { me, started, nodes: Mutex::default(), join_requested: Mutex::default() }
+        Self {
+            me,
+            started,
+            nodes: Mutex::default(),
+            join_requested: Mutex::default(),
+            seal_key: Mutex::default(),
+        }
+    }
+
+    /// Sets the id of this node's seal key.
+    pub(crate) fn set_seal_key(&self, id: Option<SealKeyId>) {
+        *self.seal_key.lock().unwrap_or_else(PoisonError::into_inner) = id;
+    }
+
+    /// The id of a node's seal key, if it has reported one.
+    pub(crate) fn seal_key(&self, node: NodeId) -> Option<SealKeyId> {
+        if node == self.me {
+            return *self.seal_key.lock().unwrap_or_else(PoisonError::into_inner);
+        }
+        self.nodes().get(&node)?.report.as_ref()?.0.extension.seal_key
     }
 
     /// Stores this node's own report.
@@ -492,6 +420,9 @@ impl Reports {
             public: None,
             certificate_fault: None,
             public_certificate: None,
+            acme: None,
+            sealed_with: None,
+            backup: None,
             page: None,
         }
     }
@@ -560,6 +491,7 @@ fn node_view(member: &Member, report: Option<&Report>, term: Term, commit: u64) 
         client: member.client.clone(),
         fence: failover.and_then(|failover| failover.fence.clone()),
         clock_gap: failover.and_then(|failover| failover.clock_gap.clone()),
+        seal_key: report.and_then(|report| report.extension.seal_key.as_ref()).map(key_name),
     }
 }
 

@@ -14,6 +14,7 @@
 //! - resource limits are enforced here, once for all gateways.
 
 mod account;
+mod acme;
 pub mod activity;
 mod audit;
 mod avatars;
@@ -47,6 +48,8 @@ mod read;
 mod read_markers;
 mod retention;
 mod saved;
+mod scheduled_backup;
+mod sealing;
 mod search;
 mod session;
 mod settings;
@@ -54,6 +57,7 @@ pub mod shares;
 mod staleness;
 mod submit;
 pub mod subscription;
+mod system;
 pub mod team;
 pub mod threads;
 mod upload;
@@ -86,6 +90,7 @@ pub use self::{
     settings::{ChangeSettings, Settings},
     submit::SubmitError,
     subscription::{ClientEvent, Delivery, Subscription},
+    system::SystemError,
     upload::Upload,
     users::ChangeUser,
 };
@@ -99,6 +104,7 @@ use crate::{
     metrics::{InUse, Metrics},
     peers::{CoreStatus, Reports},
     presence::Hub,
+    seal::SealKey,
     search::TextIndex,
 };
 pub use crate::{
@@ -106,6 +112,8 @@ pub use crate::{
     fold::{BufferedEvent, Lagged},
     peers::{
         ClusterView, ForkView, NodeView,
+        acme::AcmeStatus,
+        backup::BackupStatus,
         certificate::PublicCertificate,
         failover::{FenceDrill, FenceFailure, FenceStatus},
     },
@@ -187,6 +195,9 @@ struct Shared {
     /// Held while a session renewal is in flight.
     renewal_permit: Arc<Semaphore>,
     certificate_fault: Mutex<Option<String>>,
+    seal_key: Mutex<Option<SealKey>>,
+    acme_status: Mutex<Option<AcmeStatus>>,
+    backup_status: Mutex<Option<BackupStatus>>,
 }
 
 impl Service {
@@ -214,6 +225,9 @@ impl Service {
             highlight_lock: shares::FairLock::default(),
             renewal_permit: Arc::new(Semaphore::new(1)),
             certificate_fault: Mutex::default(),
+            seal_key: Mutex::default(),
+            acme_status: Mutex::default(),
+            backup_status: Mutex::default(),
         };
         Self { inner: Arc::new(parts), shared: Arc::new(shared) }
     }

@@ -18,7 +18,7 @@ pub(super) fn build(config: &Config) -> Result<http_api::Options, NodeError> {
     }
     let tls = match &config.tls.client {
         TlsClient::Off => http_api::Tls::Off,
-        TlsClient::Cluster => {
+        TlsClient::Cluster | TlsClient::Acme => {
             http_api::Tls::Files { cert: config.tls.cert.clone(), key: config.tls.key.clone() }
         }
         TlsClient::Files { cert, key } if config.cluster.public.is_some() => {

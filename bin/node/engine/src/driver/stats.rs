@@ -52,6 +52,7 @@ impl Driver {
         let report =
             Report::of(&self.view, status.durable, status.draining, applied_and_hash, hash_sample)
                 .with_faulty(corruption::count(&status.faulty))
+                .with_seal_key(self.parts.reports.seal_key(self.parts.me.node))
                 .with_spare_bytes(
                     self.parts.metrics.disk.free.get().saturating_sub(self.parts.reserve_bytes),
                 )

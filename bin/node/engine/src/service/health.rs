@@ -8,6 +8,7 @@ use super::{Parts, RequestContext, Service, ServiceError, error::Kind};
 use crate::{
     driver::corruption,
     peers::{ClusterView, certificate::PublicCertificate},
+    seal::key_name,
 };
 
 impl Service {
@@ -15,6 +16,7 @@ impl Service {
     #[must_use]
     pub fn cluster(&self) -> ClusterView {
         let core = self.inner.core.borrow().clone();
+        let sealed_with = self.inner.fold.state().sealed_with().as_ref().map(key_name);
         ClusterView {
             times_stand: self.inner.clock.frozen_timestamps(),
             public: self.inner.public.clone(),
@@ -23,6 +25,9 @@ impl Service {
                 let expires = crate::clock::utc::rfc3339_seconds(chain.expires_s)?;
                 Some(PublicCertificate { expires, chain_complete: chain.is_complete })
             }),
+            acme: self.acme_status().clone(),
+            sealed_with,
+            backup: self.backup_status().clone(),
             ..self.inner.reports.cluster_status(&self.inner.cluster_name, &core)
         }
     }

@@ -1,0 +1,133 @@
+//! The cluster status that clients receive.
+
+use serde::Serialize;
+
+use super::{
+    ForkView, acme::AcmeStatus, backup::BackupStatus, certificate::PublicCertificate,
+    failover::FenceStatus,
+};
+use crate::clock::{ClockGap, FrozenTimestamps};
+
+/// The cluster status as one node sees it: the response of `GET /v1/cluster`.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+pub struct ClusterView {
+    /// The cluster's name.
+    pub cluster: String,
+    /// The leader's node id, if known.
+    pub leader: Option<u64>,
+    /// The newest term known.
+    pub term: u64,
+    /// The quorum mode: `majority`; `pair`; `armed` (a designated one of two voters may continue alone); `fenced`
+    /// (either may, with proof that the other is down); or `solo`.
+    pub mode: &'static str,
+    /// The feature level that every node is known to support.
+    pub level: u16,
+    /// The maximal sets of voters whose simultaneous failure is currently tolerated.
+    pub survives: Vec<Vec<u64>>,
+    /// Seconds until unresponsive voters are removed and another failure is tolerated. Present only while none is
+    /// tolerated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ready_in_s: Option<u64>,
+    /// Whether chat is available: there is a leader with a responsive quorum.
+    pub serves: bool,
+    /// The minimal sets of nodes that restore chat when started. Empty while chat is available, or while the
+    /// running nodes can recover by themselves.
+    pub needs: Vec<Vec<u64>>,
+    /// Voters that run with an empty or foreign data directory. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lost_disks: Vec<u64>,
+    /// Chat is down and a lost disk is needed to elect a leader: see `node recover`. Absent otherwise.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub needs_recovery: bool,
+    /// The minimum number of disks that hold an acknowledged write.
+    pub copies: usize,
+    /// One sentence on the failures that are tolerated, or on how to restore chat while it is down.
+    pub summary: String,
+    /// Every node of the configuration.
+    pub nodes: Vec<NodeView>,
+    /// Nodes that have the cluster's certificate and wait to be admitted.
+    pub joiners: Vec<u64>,
+    /// Members whose history has forked from that of the responding node. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub forks: Vec<ForkView>,
+    /// Present while message timestamps are frozen: clocks were wrong, and real time has yet to catch up with log
+    /// time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub times_stand: Option<FrozenTimestamps>,
+    /// The team's public URL, which resolves to all nodes and is the base of links. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub public: Option<String>,
+    /// A problem with the responding node's certificate files. If new files are unusable, the previous certificates
+    /// stay in use. Absent if there is no problem.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub certificate_fault: Option<String>,
+    /// The responding node's public certificate. Absent if it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub public_certificate: Option<PublicCertificate>,
+    /// ACME issuance. Absent unless the responding node has `tls.client = "acme"`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub acme: Option<AcmeStatus>,
+    /// The id of the seal key that the cluster's secrets are encrypted with. Absent if there are no secrets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sealed_with: Option<String>,
+    /// The responding node's scheduled backups. Absent if it takes none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupStatus>,
+    /// The build id of the responding node's web client. An open client with another build id is outdated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub page: Option<&'static str>,
+}
+
+/// One node of a [`ClusterView`].
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "testkit", derive(utoipa::ToSchema))]
+pub struct NodeView {
+    /// The node id.
+    pub id: u64,
+    /// `leader`, `follower`, `candidate`, `learner` or `absent`.
+    pub role: &'static str,
+    /// Its membership: `voter`, `learner`, or `known` (rejoins when it returns).
+    pub part: &'static str,
+    /// Whether it is drained and so does not lead.
+    pub draining: bool,
+    /// Whether it has reported within the last second.
+    pub reachable: bool,
+    /// The newest term it knows.
+    pub term: u64,
+    /// Its commit index.
+    pub commit: u64,
+    /// Its applied index.
+    pub applied: u64,
+    /// The newest index of its log that is fsynced.
+    pub durable: u64,
+    /// The number of unreadable entries in its log, which it repairs from other nodes.
+    pub faulty: u64,
+    /// Its free disk space relative to `storage.reserve_bytes`: `enough`; `low` (it does not lead, but accepts
+    /// entries from a leader); or `none` (it accepts no entries). Null if unknown.
+    pub room: Option<&'static str>,
+    /// The difference between the cluster's commit index and its applied index.
+    pub lag: u64,
+    /// Its version.
+    pub version: String,
+    /// The highest feature level that its version supports; 0 while it is absent.
+    pub level: u16,
+    /// The running hash of its state, in hex, at `hash_index`.
+    pub hash: String,
+    /// The log index of `hash`.
+    pub hash_index: u64,
+    /// The random id of its data directory, in hex; null if unknown. With another id it counts as a different
+    /// voter, and the old one's votes and acknowledgements no longer apply.
+    pub disk: Option<String>,
+    /// Its public address.
+    pub client: String,
+    /// The state of its fence command. Absent if it has none, is unreachable, or is older than 0.3.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fence: Option<FenceStatus>,
+    /// An unconfirmed jump of its clock. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clock_gap: Option<ClockGap>,
+    /// The id of its seal key. Absent if it has none or is unreachable.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub seal_key: Option<String>,
+}

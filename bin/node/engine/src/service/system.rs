@@ -1,0 +1,44 @@
+//! Commands that a node proposes on its own behalf.
+
+use std::time::Duration;
+
+use chat::{Body, Command, Rejection, SystemAction, limits::COMMAND_BYTES_MAX};
+use tokio::time::Instant;
+
+use super::{Service, SubmitError};
+
+/// Timeout for committing one command.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The reason why a node's own command may not have taken effect.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+pub enum SystemError {
+    /// It was not committed, or its outcome is unknown.
+    #[error(transparent)]
+    Submit(#[from] SubmitError),
+    /// The fold rejected it.
+    #[error("{0}")]
+    Rejected(Rejection),
+}
+
+impl Service {
+    /// Whether this node is the leader and has caught up. A leader that loses its quorum steps down.
+    #[must_use]
+    pub fn is_leader(&self) -> bool {
+        let core = self.inner.core.borrow().clone();
+        core.leader == Some(self.inner.me)
+            && core.ready_index.is_some_and(|ready| self.applied_index() >= ready.0)
+    }
+
+    /// Commits an action of this node and applies it here. Returns its log index.
+    pub(super) async fn submit_system(&self, action: SystemAction) -> Result<u64, SystemError> {
+        let request = self.request_id().or(Err(SubmitError::Unavailable))?;
+        let command = Command::new(request, Body::System(action));
+        // No node could decode a larger command.
+        if command.encode().len() > COMMAND_BYTES_MAX {
+            return Err(SubmitError::TooLarge.into());
+        }
+        let submitted = self.submit(&command, Instant::now() + TIMEOUT).await?;
+        submitted.outcome.map(|_| submitted.index).map_err(SystemError::Rejected)
+    }
+}
