@@ -1,1 +1,206 @@
-//! The outbound HTTP client.
+//! The HTTP client for all requests from a node to other servers.
+//!
+//! A URL that a user supplies must not give that user access to the node's private network (server-side request
+//! forgery). Each request therefore states its [`Source`], which selects the address policy.
+//!
+//! Invariants:
+//! - The addresses that are checked are the addresses that are connected to: a name is resolved only once.
+//! - A pooled connection is reused only under the policy that allowed it.
+//! - Redirects are returned to the caller, and proxy variables in the environment are ignored.
+//! - An error never contains a URL's path, query or credentials, because webhook URLs are secrets.
+
+mod address;
+mod error;
+mod policy;
+mod resolver;
+mod tls;
+
+#[cfg(test)]
+mod tests;
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use bytes::{Bytes, BytesMut};
+pub use error::{OutboundError as Error, Refusal};
+use ipnet::IpNet;
+use policy::{Policy, Scope};
+use resolver::{CheckedResolver, SystemResolver};
+pub use resolver::{Lookup, Resolver};
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, timeout_at},
+};
+use url::Url;
+
+/// Time allowed for the DNS lookup, the TCP connection and the TLS handshake together.
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time allowed for a whole request, from the call to the last byte of the response.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum size of a response body.
+pub const RESPONSE_BYTES_MAX: usize = 64 * 1024;
+/// Maximum number of concurrent requests. The operator's requests are counted separately, so that slow webhooks
+/// cannot delay a certificate renewal.
+pub const REQUESTS_MAX: usize = 32;
+/// Maximum length of a URL.
+pub const URL_BYTES_MAX: usize = 4096;
+
+const IDLE_CONNECTIONS_PER_HOST_MAX: usize = 2;
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+const USER_AGENT: &str = concat!("holdfast/", env!("CARGO_PKG_VERSION"));
+
+/// The operator's settings for outbound requests.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// Networks that users' URLs may point to, even if they are private or the URL is plain HTTP.
+    pub allowed_networks: Vec<IpNet>,
+    /// Host names with the same exemption, whatever they resolve to.
+    pub allowed_hosts: Vec<String>,
+    /// The URL of an HTTP proxy for all requests. The proxy resolves names, so their addresses are not checked.
+    pub proxy: Option<String>,
+    /// PEM files with root certificates to trust in addition to the host's.
+    pub ca_files: Vec<PathBuf>,
+}
+
+/// The party that supplied a URL.
+#[derive(Clone, Debug)]
+pub enum Source {
+    /// `node.toml`, or a server named there. Every address is allowed.
+    Operator,
+    /// A team admin. The URL needs HTTPS and a public address, unless [`Options`] exempts it.
+    Admin,
+    /// Any member. The rules for admins apply, and the host must also be listed.
+    Member {
+        /// Host names and IP addresses. `*.example.org` matches every subdomain of `example.org`.
+        hosts: Arc<[String]>,
+    },
+}
+
+/// An HTTP client that enforces the address policy. Clones share their connections and limits.
+#[derive(Clone, Debug)]
+pub struct Client {
+    inner: Arc<Inner>,
+}
+
+#[derive(Debug)]
+struct Inner {
+    policy: Arc<Policy>,
+    /// One connection pool for each [`Scope`].
+    any: reqwest::Client,
+    public: reqwest::Client,
+    listed: reqwest::Client,
+    operator_permits: Semaphore,
+    user_permits: Semaphore,
+}
+
+impl Client {
+    /// Creates a client that uses the host's resolver and root certificates.
+    ///
+    /// # Errors
+    /// A CA file or the proxy URL is unusable.
+    pub fn new(options: &Options) -> Result<Self, Error> {
+        Self::with_resolver(options, Arc::new(SystemResolver))
+    }
+
+    /// Creates a client that looks up names with `resolver`.
+    ///
+    /// # Errors
+    /// A CA file or the proxy URL is unusable.
+    pub fn with_resolver(options: &Options, resolver: Arc<dyn Resolver>) -> Result<Self, Error> {
+        let policy = Arc::new(Policy::new(options));
+        let tls = tls::client_config(&options.ca_files)?;
+        let proxy = options.proxy.as_deref().map(parse_proxy).transpose()?;
+        let pool = |scope| {
+            // With a proxy, the only name that is resolved here is the proxy's, which the operator chose.
+            let scope = if proxy.is_some() { Scope::Any } else { scope };
+            let (resolver, policy) = (Arc::clone(&resolver), Arc::clone(&policy));
+            let mut builder = reqwest::Client::builder()
+                .tls_backend_preconfigured(tls.clone())
+                .dns_resolver(CheckedResolver { resolver, policy, scope })
+                .redirect(reqwest::redirect::Policy::none())
+                .no_proxy()
+                .user_agent(USER_AGENT)
+                .connect_timeout(CONNECT_TIMEOUT)
+                .pool_idle_timeout(IDLE_TIMEOUT)
+                .pool_max_idle_per_host(IDLE_CONNECTIONS_PER_HOST_MAX);
+            if let Some(proxy) = &proxy {
+                builder = builder.proxy(proxy.clone());
+            }
+            builder.build().map_err(|error| Error::Setup { problem: error.to_string() })
+        };
+        let inner = Inner {
+            any: pool(Scope::Any)?,
+            public: pool(Scope::Public)?,
+            listed: pool(Scope::Listed)?,
+            policy,
+            operator_permits: Semaphore::new(REQUESTS_MAX),
+            user_permits: Semaphore::new(REQUESTS_MAX),
+        };
+        Ok(Self { inner: Arc::new(inner) })
+    }
+
+    /// Validates a URL as far as is possible without DNS. Call it when a user saves the URL.
+    ///
+    /// # Errors
+    /// The URL is invalid, or the policy refuses it.
+    pub fn check(&self, source: &Source, url: &str) -> Result<(), Error> {
+        self.inner.policy.check(source, &policy::parse(url)?).map(drop)
+    }
+
+    /// Sends a request and reads the whole response. A response with any status code is a success.
+    ///
+    /// # Errors
+    /// The policy refuses the URL, the server cannot be reached, or a limit is exceeded.
+    pub async fn send(
+        &self,
+        source: &Source,
+        request: http::Request<Bytes>,
+    ) -> Result<http::Response<Bytes>, Error> {
+        let inner = &*self.inner;
+        let deadline = Instant::now() + REQUEST_TIMEOUT;
+        let (parts, body) = request.into_parts();
+        let url = policy::parse(&parts.uri.to_string())?;
+        let pool = match inner.policy.check(source, &url)? {
+            Scope::Any => &inner.any,
+            Scope::Public => &inner.public,
+            Scope::Listed => &inner.listed,
+        };
+        let permits = match source {
+            Source::Operator => &inner.operator_permits,
+            Source::Admin | Source::Member { .. } => &inner.user_permits,
+        };
+        let host = policy::host_of(&url).to_owned();
+        let Ok(Ok(_permit)) = timeout_at(deadline, permits.acquire()).await else {
+            return Err(Error::Busy { host });
+        };
+        let request = pool.request(parts.method, url).headers(parts.headers).body(body);
+        match timeout_at(deadline, exchange(request)).await {
+            Ok(Ok(Some(response))) => Ok(response),
+            Ok(Ok(None)) => Err(Error::ResponseTooLarge { host }),
+            Ok(Err(error)) => Err(Error::from_transport(host, inner.policy.has_proxy, error)),
+            Err(_elapsed) => Err(Error::Timeout { host }),
+        }
+    }
+}
+
+/// Performs a request. Returns `None` if the response body exceeds [`RESPONSE_BYTES_MAX`].
+async fn exchange(
+    request: reqwest::RequestBuilder,
+) -> Result<Option<http::Response<Bytes>>, reqwest::Error> {
+    let mut incoming = request.send().await?;
+    let mut body = BytesMut::new();
+    while let Some(chunk) = incoming.chunk().await? {
+        if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
+            return Ok(None);
+        }
+        body.extend_from_slice(&chunk);
+    }
+    let mut response = http::Response::new(body.freeze());
+    *response.status_mut() = incoming.status();
+    *response.headers_mut() = std::mem::take(incoming.headers_mut());
+    Ok(Some(response))
+}
+
+fn parse_proxy(text: &str) -> Result<reqwest::Proxy, Error> {
+    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+    url.and_then(|url| reqwest::Proxy::all(url).ok()).ok_or(Error::InvalidProxy)
+}
