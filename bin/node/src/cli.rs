@@ -7,6 +7,8 @@ pub(crate) mod init;
 pub(crate) mod install;
 pub(crate) mod man;
 pub(crate) mod output;
+pub(crate) mod public;
 pub(crate) mod recover;
 pub(crate) mod restore;
+pub(crate) mod seal;
 pub(crate) mod wal;

@@ -418,7 +418,7 @@ impl Cluster {
             dir: dir.path().to_path_buf(),
             nodes,
             name: "team".to_owned(),
-            public: None,
+            public: crate::cli::public::PublicArgs::default(),
             registration: crate::cli::args::RegistrationPolicy::Open,
         };
         init::command(&args).unwrap();

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
-use engine::config::{ClientUrl, HostPort, PEER_PORT_DEFAULT, is_cluster_name};
+use engine::config::{HostPort, PEER_PORT_DEFAULT, is_cluster_name};
 
-use crate::program_name;
+use crate::{cli::public::PublicArgs, program_name};
 
 /// Run a Holdfast chat server node, or set up and maintain a cluster.
 #[derive(Clone, Debug, Parser)]
@@ -39,7 +39,7 @@ pub(crate) enum Command {
     Dev(DevArgs),
     /// Create a cluster: a CA, certificates, a directory per node and the owner's sign-up token.
     Init(InitArgs),
-    /// Issue, renew and show certificates.
+    /// Issue, renew and show certificates, and create the seal key.
     #[command(subcommand)]
     Certs(CertsCommand),
     /// Inspect, verify or repair a node's write-ahead log.
@@ -193,12 +193,22 @@ pub(crate) struct InitArgs {
     /// The cluster's name.
     #[arg(long, value_name = "CLUSTER", default_value = "holdfast", value_parser = parse_name)]
     pub(crate) name: String,
-    /// The team's public URL, such as `https://chat.example.org`. Its host name must resolve to all nodes.
-    #[arg(long, value_name = "URL", value_parser = parse_public)]
-    pub(crate) public: Option<ClientUrl>,
+    #[command(flatten)]
+    pub(crate) public: PublicArgs,
     /// The sign-up policy for everyone except the owner.
     #[arg(long, value_name = "WHO", default_value = "open")]
     pub(crate) registration: RegistrationPolicy,
+}
+
+#[cfg(test)]
+impl InitArgs {
+    /// Parses the flags of a cluster named "team".
+    pub(crate) fn for_test(dir: &std::path::Path, flags: &str) -> Result<Self, clap::Error> {
+        let words = ["node", "init", "--name", "team", "--dir", dir.to_str().unwrap()];
+        let cli = Cli::try_parse_from(words.into_iter().chain(flags.split_whitespace()))?;
+        let Some(Command::Init(args)) = cli.command else { panic!("not `init`: {cli:?}") };
+        Ok(args)
+    }
 }
 
 /// The rule for registering new accounts.
@@ -250,9 +260,14 @@ pub(crate) struct RestoreArgs {
     /// A new name for the cluster (default: the name in the backup).
     #[arg(long, value_name = "CLUSTER", value_parser = parse_name)]
     pub(crate) name: Option<String>,
-    /// The team's public URL, such as `https://chat.example.org`. Its host name must resolve to all nodes.
-    #[arg(long, value_name = "URL", value_parser = parse_public)]
-    pub(crate) public: Option<ClientUrl>,
+    #[command(flatten)]
+    pub(crate) public: PublicArgs,
+    /// The old cluster's seal.key, which opens the secrets in the backup.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) seal_key: Option<PathBuf>,
+    /// Give up the backup's sealed secrets and create a new seal.key. The cluster orders a new ACME certificate.
+    #[arg(long, conflicts_with = "seal_key")]
+    pub(crate) forget_sealed: bool,
 }
 
 /// `node recover`
@@ -305,6 +320,16 @@ pub(crate) enum CertsCommand {
         /// Renew only this node's certificate.
         #[arg(long, value_name = "N")]
         node: Option<u64>,
+    },
+    /// Create seal.key, which encrypts the secrets that the cluster stores, for nodes that lack it.
+    #[command(
+        after_help = "An existing key is reused and never replaced. Run this once per cluster, and copy the \
+        key to the other hosts.\n\nExamples:\n  node certs seal --dir chat\n  node certs seal --dir /etc/holdfast"
+    )]
+    Seal {
+        /// The directory created by `node init`, or a directory with one node's node.toml.
+        #[arg(long, value_name = "DIR")]
+        dir: PathBuf,
     },
     /// List the node certificates and their expiry dates.
     #[command(after_help = "Example:\n  node certs show --dir chat")]
@@ -418,14 +443,6 @@ fn parse_node_address(text: &str) -> Result<HostPort, String> {
         None => Err("expected HOST or HOST:PORT, where HOST is a DNS name, an IPv4 address or an IPv6 address in brackets"
             .to_owned()),
     }
-}
-
-fn parse_public(text: &str) -> Result<ClientUrl, String> {
-    let url: Option<ClientUrl> = chat::normalize::word(text).parse().ok();
-    let is_name = |url: &ClientUrl| url.https && url.at.ip().is_none();
-    url.filter(is_name).ok_or_else(|| {
-        "expected https://NAME or https://NAME:PORT, where NAME is a DNS name that resolves to all nodes".to_owned()
-    })
 }
 
 fn parse_name(text: &str) -> Result<String, String> {

@@ -25,6 +25,8 @@ use crate::{
         args::CertsCommand,
         init,
         init::{Layout, PlannedNode},
+        public::Public,
+        seal,
     },
 };
 
@@ -33,6 +35,7 @@ pub(crate) fn command(command: &CertsCommand) -> Result<String, NodeError> {
     match command {
         CertsCommand::Issue { dir, node, at } => issue(dir, NodeId(*node), at),
         CertsCommand::Renew { dir, node } => renew(dir, node.map(NodeId)),
+        CertsCommand::Seal { dir } => seal::command(dir),
         CertsCommand::Show { dir, node } => show(dir, node.map(NodeId)),
     }
 }
@@ -55,8 +58,12 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
         )));
     }
     // A node added to a `node dev` cluster serves plain HTTP on loopback, like the others.
-    let dev = config.tls.client == TlsClient::Off && at.ip().is_some_and(|ip| ip.is_loopback());
-    let public = config.cluster.public.clone();
+    let public = Public::of(&config);
+    let dev = config.tls.client == TlsClient::Off
+        && at.ip().is_some_and(|ip| ip.is_loopback())
+        && !public.as_ref().is_some_and(Public::is_proxied);
+    public.as_ref().and_then(Public::acme_ca).map(|file| read_certificates(file)).transpose()?;
+    let seal_key = seal::cluster_key(dir)?;
     let planned = PlannedNode { dev, public, ..PlannedNode::public(node, at.clone()) };
     let mut nodes = config.cluster.nodes.clone();
     for node_dir in layout.node_dirs()? {
@@ -72,7 +79,11 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     let authority = Authority::load(&layout.ca_cert(), &layout.ca_key())?;
     let trial = authority.issue(genesis.cluster, config.node.id, &[])?;
     trusted_chain(&layout, &config, &trial.cert_pem)?;
-    let signer = init::Signer { cluster: genesis.cluster, authority: &authority };
+    let signer = init::Signer {
+        cluster: genesis.cluster,
+        authority: &authority,
+        seal_key: seal_key.as_ref(),
+    };
     init::write_node(&layout, &planned, &config.cluster.name, &nodes, signer)?;
     let node_dir = node_dir.display();
     Ok(format!(

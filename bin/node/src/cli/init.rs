@@ -3,7 +3,7 @@
 //! ```text
 //! DIR/ca/ca.pem ca.key       the key can issue node certificates: keep it off the nodes
 //! DIR/node-N/                one per node: copy it to its host
-//!     node.toml node.pem node.key ca.pem data/genesis
+//!     node.toml node.pem node.key seal.key ca.pem data/genesis
 //! DIR/chatctl.toml           endpoints and CA, for chatctl
 //! DIR/owner-token            one-time sign-up token; written last, so it marks a complete directory
 //! ```
@@ -25,14 +25,19 @@ use engine::{
     durable_fs,
     durable_fs::Access,
     genesis::{ClusterId, Genesis, GenesisNode, VOTERS_MAX, random_u128, token_hash},
+    seal::{SEAL_KEY_FILE, SealKey},
 };
 use replication::Settings;
 
-use crate::{NodeError, certs::Authority, cli::args::InitArgs};
+use crate::{
+    NodeError,
+    certs::Authority,
+    cli::{
+        args::InitArgs,
+        public::{ACME_CA, Public},
+    },
+};
 
-/// The certificate and key for the public URL, in a node's directory.
-const PUBLIC_CERT: &str = "public.pem";
-const PUBLIC_KEY: &str = "public.key";
 const DEV_SEGMENT_BYTES: u64 = 16 << 20;
 const DEV_DEAD_AFTER: Micros = Micros::from_millis(500);
 
@@ -45,6 +50,8 @@ pub(crate) struct Plan {
     pub(crate) nodes: Vec<PlannedNode>,
     /// The sign-up policy for everyone except the owner.
     pub(crate) registration: Registration,
+    /// The key that every node gets.
+    pub(crate) seal_key: SealKey,
 }
 
 /// A node to create.
@@ -58,15 +65,17 @@ pub(crate) struct PlannedNode {
     pub(crate) listen: IpAddr,
     /// Whether this is a `node dev` node: plain HTTP on loopback, and small segments because all nodes share a disk.
     pub(crate) dev: bool,
-    /// The team's public URL. If set, every node serves clients on its port.
-    pub(crate) public: Option<ClientUrl>,
+    /// The team's public URL. Unless it is forwarded, every node serves clients on its port.
+    pub(crate) public: Option<Public>,
 }
 
-/// A cluster and the CA that issues its node certificates.
+/// A cluster, the CA that issues its node certificates, and its seal key.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Signer<'a> {
     pub(crate) cluster: ClusterId,
     pub(crate) authority: &'a Authority,
+    /// `None` for a cluster that was created without one.
+    pub(crate) seal_key: Option<&'a SealKey>,
 }
 
 /// The paths within a cluster directory.
@@ -77,17 +86,12 @@ pub(crate) struct Layout {
 
 /// Runs `node init` and returns its output.
 pub(crate) fn command(args: &InitArgs) -> Result<String, NodeError> {
-    let nodes = (1..).zip(&args.nodes);
-    let node = |(id, at): (u64, &HostPort)| PlannedNode {
-        public: args.public.clone(),
-        ..PlannedNode::public(NodeId(id), at.clone())
-    };
-    let nodes: Vec<PlannedNode> = nodes.map(node).collect();
+    let nodes = PlannedNode::all(&args.nodes, args.public.check()?.as_ref());
     let registration = args.registration.into();
-    let plan = Plan { name: args.name.clone(), nodes, registration };
+    let plan = Plan { name: args.name.clone(), nodes, registration, seal_key: SealKey::generate() };
     let layout = Layout::new(&args.dir);
     let token = create(&layout, &plan)?;
-    let url = args.public.clone().or_else(|| plan.nodes.first().map(PlannedNode::client));
+    let url = args.public.public.clone().or_else(|| plan.nodes.first().map(PlannedNode::client));
     let url = url.map(|url| url.to_string()).unwrap_or_default();
     let dir = args.dir.display();
     Ok(format!(
@@ -107,14 +111,7 @@ pub(crate) fn command(args: &InitArgs) -> Result<String, NodeError> {
 pub(crate) fn start_instructions(dir: &Path, plan: &Plan) -> String {
     let first = plan.nodes.first().map_or("", |node| node.peer.host.as_str());
     let public = plan.nodes.first().and_then(|node| node.public.as_ref());
-    let public = public.map_or_else(String::new, |ClientUrl { at, .. }| {
-        format!(
-            "Add an A or AAAA record for {host} for each host. Copy a certificate for that name, from a CA \
-             that browsers trust, and its key into each node directory as {PUBLIC_CERT} and \
-             {PUBLIC_KEY}.\n\n",
-            host = at.host
-        )
-    });
+    let public = public.map(Public::instructions).unwrap_or_default();
     format!(
         "{public}Copy each node to its host:     scp -r {}/node-1 {first}:\n\
          Start it there:                 node --config node-1/node.toml\n\
@@ -172,7 +169,7 @@ fn create_cluster(
     ensure_empty_dir(&layout.dir)?;
     let cluster = ClusterId(random_u128());
     let authority = create_authority(layout, cluster, &plan.name)?;
-    let signer = Signer { cluster, authority: &authority };
+    let signer = Signer { cluster, authority: &authority, seal_key: Some(&plan.seal_key) };
     let listed: Vec<ClusterNode> = plan.nodes.iter().map(PlannedNode::listed).collect();
     let genesis = genesis(cluster, plan, owner_token, restored);
     for node in &plan.nodes {
@@ -184,8 +181,9 @@ fn create_cluster(
         let genesis = Genesis { node: node.id, ..genesis.clone() };
         durable_fs::create_file(&Genesis::path(&data), &genesis.encode(), Access::Private)?;
     }
-    let urls: Vec<ClientUrl> = plan.nodes.iter().map(PlannedNode::client).collect();
-    write_chatctl(layout, &urls, plan.nodes.iter().all(|node| !node.dev))
+    let mut urls: Vec<ClientUrl> = plan.nodes.iter().map(PlannedNode::client).collect();
+    urls.dedup();
+    write_chatctl(layout, &urls, plan.nodes.iter().all(PlannedNode::uses_cluster_ca))
 }
 
 /// Creates and stores the cluster's CA.
@@ -211,8 +209,13 @@ pub(crate) fn write_node(
 ) -> Result<(), NodeError> {
     let toml = node_toml(node, cluster_name, listed);
     let mut hosts = vec![node.peer.host.clone()];
-    hosts.extend(node.public.as_ref().map(|public| public.at.host.clone()));
-    write_node_dir(layout, node.id, &hosts, &toml, signer)
+    hosts.extend(node.public.as_ref().map(|public| public.url.at.host.clone()));
+    write_node_dir(layout, node.id, &hosts, &toml, signer)?;
+    if let Some(file) = node.public.as_ref().and_then(Public::acme_ca) {
+        let roots = fs::read(file).map_err(NodeError::io("read", file))?;
+        durable_fs::create_file(&layout.node(node.id).join(ACME_CA), &roots, Access::Public)?;
+    }
+    Ok(())
 }
 
 /// Creates a node's directory with a certificate for `hosts`, the given `node.toml` and an empty data directory.
@@ -239,6 +242,9 @@ pub(crate) fn write_node_dir(
         issued.key_pem.as_bytes(),
         Access::Private,
     )?;
+    if let Some(key) = signer.seal_key {
+        key.create(&node_dir.join(SEAL_KEY_FILE))?;
+    }
     Ok(durable_fs::create_file(&node_dir.join("node.toml"), toml.as_bytes(), Access::Public)?)
 }
 
@@ -269,14 +275,36 @@ impl PlannedNode {
         Self { id, peer, listen, dev: false, public: None }
     }
 
+    /// One node per address, numbered from 1.
+    pub(crate) fn all(peers: &[HostPort], public: Option<&Public>) -> Vec<Self> {
+        let node = |(id, at): (u64, &HostPort)| Self {
+            public: public.cloned(),
+            ..Self::public(NodeId(id), at.clone())
+        };
+        (1..).zip(peers).map(node).collect()
+    }
+
     /// The client URL.
     pub(crate) fn client(&self) -> ClientUrl {
+        if let Some(public) = self.public.as_ref().filter(|public| public.is_forwarded) {
+            return public.url.clone();
+        }
         let at = HostPort { host: self.peer.host.clone(), port: self.client_port() };
         ClientUrl { https: !self.dev, at }
     }
 
+    /// The public port, if the node itself listens on it.
+    fn public_port(&self) -> Option<u16> {
+        self.public.as_ref().filter(|public| !public.is_forwarded).map(|public| public.url.at.port)
+    }
+
     fn client_port(&self) -> u16 {
-        self.public.as_ref().map_or(self.peer.port + 1, |public| public.at.port)
+        self.public_port().unwrap_or(self.peer.port + 1)
+    }
+
+    /// Whether the client URL is served with the node's own certificate.
+    fn uses_cluster_ca(&self) -> bool {
+        !self.dev && self.public.as_ref().is_none_or(|public| !public.is_forwarded)
     }
 
     /// The node's entry in `[[cluster.nodes]]`.
@@ -346,13 +374,13 @@ fn check_plan(plan: &Plan) -> Result<(), NodeError> {
             )));
         }
         let is_same_host = |other: &PlannedNode| other.peer.host == node.peer.host;
-        if let Some(public) = &node.public
+        if let Some(port) = node.public_port()
             && plan.nodes.iter().take(at).any(is_same_host)
         {
             return Err(NodeError::Usage(format!(
-                "--nodes lists {} twice: with --public every node serves clients on port {}, so each needs a \
+                "--nodes lists {} twice: with --public every node serves clients on port {port}, so each needs a \
                  host of its own",
-                node.peer.host, public.at.port
+                node.peer.host
             )));
         }
     }
@@ -427,13 +455,11 @@ fn node_toml(node: &PlannedNode, cluster_name: &str, listed: &[ClusterNode]) -> 
     let peer = SocketAddr::new(node.listen, node.peer.port);
     let client = SocketAddr::new(node.listen, node.client_port());
     let (public, tls_client) = match &node.public {
-        Some(public) => (
-            format!("public = \"{}\"\n", public.origin()),
-            format!("{{ cert = \"{PUBLIC_CERT}\", key = \"{PUBLIC_KEY}\" }}"),
-        ),
+        Some(public) => (format!("public = \"{}\"\n", public.url.origin()), public.tls_toml()),
         None if node.dev => (String::new(), "\"off\"".to_owned()),
         None => (String::new(), "\"cluster\"".to_owned()),
     };
+    let proxies = node.public.as_ref().map(Public::listen_toml).unwrap_or_default();
     let storage = if node.dev {
         format!("\n[storage]\nsegment_bytes = {DEV_SEGMENT_BYTES}\n")
     } else {
@@ -445,7 +471,7 @@ fn node_toml(node: &PlannedNode, cluster_name: &str, listed: &[ClusterNode]) -> 
          [node]\nid = {id}\ndata_dir = \"data\"\n\n\
          [cluster]\nname = \"{cluster_name}\"\n{public}\n\
          {listed}\
-         [listen]\npeer = \"{peer}\"\nclient = \"{client}\"\n\n\
+         [listen]\npeer = \"{peer}\"\nclient = \"{client}\"\n{proxies}\n\
          [tls]\nca = \"ca.pem\"\ncert = \"node.pem\"\nkey = \"node.key\"\nclient = {tls_client}\n{storage}",
         id = node.id,
     )

@@ -21,6 +21,7 @@ use engine::{
     config::{Config, TlsClient},
     durable_fs,
     durable_fs::Access,
+    seal::key_path,
 };
 
 use crate::{NodeError, cli::args::InstallArgs};
@@ -30,9 +31,28 @@ const LOG_LOCK: &str = "LOCK";
 
 /// The user and group that own the installed files.
 #[derive(Clone, Copy)]
-struct Owner {
-    uid: u32,
-    gid: u32,
+pub(crate) struct Owner {
+    pub(crate) uid: u32,
+    pub(crate) gid: u32,
+}
+
+impl Owner {
+    /// The owner of a file.
+    pub(crate) fn of(path: &Path) -> Result<Self, NodeError> {
+        let metadata = fs::metadata(path).map_err(NodeError::io("stat", path))?;
+        Ok(Self { uid: metadata.uid(), gid: metadata.gid() })
+    }
+
+    /// Changes the owner of a file, or of a directory and its contents.
+    pub(crate) fn apply(self, path: &Path) -> Result<(), NodeError> {
+        if path.is_dir() {
+            for entry in fs::read_dir(path).map_err(NodeError::io("read", path))? {
+                self.apply(&entry.map_err(NodeError::io("read", path))?.path())?;
+            }
+        }
+        chown(path, Some(self.uid), Some(self.gid))
+            .map_err(NodeError::io("change the owner of", path))
+    }
 }
 
 /// Runs the command and returns its output.
@@ -48,19 +68,33 @@ pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
         }
     }
     let text = config.with_data_dir(&data)?;
-    let files = files(&config, &Config::parse(&file, &text)?, &args.etc)?;
+    let installed = Config::parse(&file, &text)?;
+    let files = files(&config, &installed, &args.etc)?;
+    if installed.backup.dir != config.backup.dir {
+        return Err(NodeError::Usage(format!(
+            "backup.dir in {} is a relative path, and the service cannot write to {}: use \
+             \"/var/backups/holdfast\"; nothing was changed",
+            config.file.display(),
+            args.etc.display()
+        )));
+    }
     check_stopped(&config.node.data_dir)?;
 
     for dir in [&args.etc, &args.state] {
         fs::create_dir_all(dir).map_err(NodeError::io("create", dir))?;
     }
-    let owner = fs::metadata(&args.state).map_err(NodeError::io("stat", &args.state))?;
-    let owner = Owner { uid: owner.uid(), gid: owner.gid() };
+    let owner = Owner::of(&args.state)?;
     for (from, to) in files {
         copy(&from, &to, owner)?;
     }
     move_dir(&config.node.data_dir, &data)?;
-    chown_recursive(&data, owner)?;
+    owner.apply(&data)?;
+    if let Some(backups) = installed.backup.dir.as_ref().filter(|dir| !dir.exists()) {
+        let parent = backups.parent().unwrap_or(backups);
+        fs::create_dir_all(parent).map_err(NodeError::io("create", parent))?;
+        durable_fs::create_dir(backups)?;
+        owner.apply(backups)?;
+    }
     durable_fs::create_file(&file, text.as_bytes(), Access::Public)?;
     Ok(format!(
         "Installed node {} of cluster \"{}\": {}, with its data in {}.\n\n\
@@ -81,7 +115,8 @@ fn files(old: &Config, new: &Config, etc: &Path) -> Result<Vec<(PathBuf, PathBuf
         if let TlsClient::Files { cert, key } = &tls.client {
             paths.extend([cert.clone(), key.clone()]);
         }
-        paths.push(config.metrics.token_file.clone());
+        paths.extend([config.metrics.token_file.clone(), key_path(config)]);
+        paths.extend(config.acme.ca_file.iter().chain(&config.outbound.ca_file).cloned());
         paths
     };
     let mut files = Vec::new();
@@ -114,7 +149,7 @@ fn check_stopped(data_dir: &Path) -> Result<(), NodeError> {
 fn copy(from: &Path, to: &Path, owner: Owner) -> Result<(), NodeError> {
     let bytes = fs::read(from).map_err(NodeError::io("read", from))?;
     durable_fs::replace_file(to, &bytes, Access::Private)?;
-    chown(to, Some(owner.uid), Some(owner.gid)).map_err(NodeError::io("change the owner of", to))
+    owner.apply(to)
 }
 
 /// Renames a directory. Across file systems, copies it completely before removing the original.
@@ -148,15 +183,4 @@ fn copy_dir(from: &Path, to: &Path) -> Result<(), NodeError> {
         }
     }
     Ok(())
-}
-
-/// Changes a directory's owner recursively.
-fn chown_recursive(path: &Path, owner: Owner) -> Result<(), NodeError> {
-    if path.is_dir() {
-        for entry in fs::read_dir(path).map_err(NodeError::io("read", path))? {
-            chown_recursive(&entry.map_err(NodeError::io("read", path))?.path(), owner)?;
-        }
-    }
-    chown(path, Some(owner.uid), Some(owner.gid))
-        .map_err(NodeError::io("change the owner of", path))
 }

@@ -27,6 +27,7 @@ use engine::{
     durable_fs,
     durable_fs::Access,
     genesis::{ClusterId, Genesis, GenesisNode, random_u128, token_hash},
+    seal::{SealKey, key_path},
 };
 use replication::Settings;
 use toml::{Table, Value};
@@ -106,18 +107,24 @@ fn create_cluster(survey: &Survey, config: &Config, layout: &Layout) -> Result<(
     let (id, name, own) = (config.node.id, &config.cluster.name, config.own());
     let cluster = ClusterId(random_u128());
     let authority = init::create_authority(layout, cluster, name)?;
-    let uses_cluster_ca = config.tls.client == TlsClient::Cluster;
+    let public = config.cluster.public.as_ref().map(|public| &public.at.host);
+    // With ACME, every name but the public one is served with the node's own certificate.
+    let is_acme = config.tls.client == TlsClient::Acme;
+    let uses_cluster_ca =
+        config.tls.client == TlsClient::Cluster || (is_acme && public != Some(&own.client.at.host));
     let mut hosts = vec![own.peer.host.clone()];
     if uses_cluster_ca && own.client.at.host != own.peer.host {
         hosts.push(own.client.at.host.clone());
     }
+    hosts.extend(public.filter(|public| is_acme && **public != own.peer.host).cloned());
+    let seal_key = SealKey::load(&key_path(config))?;
     let toml = node_toml(config)?;
     init::write_node_dir(
         layout,
         id,
         &hosts,
         &toml,
-        init::Signer { cluster, authority: &authority },
+        init::Signer { cluster, authority: &authority, seal_key: seal_key.as_ref() },
     )?;
     let backup = layout.data(id).join(BACKUP_FILE);
     survey.write_backup(&backup, name)?;
@@ -172,6 +179,15 @@ fn node_toml(config: &Config) -> Result<String, NodeError> {
     if let TlsClient::Files { cert, key } = &config.tls.client {
         let files = [("cert".to_owned(), path(cert)?), ("key".to_owned(), path(key)?)];
         set("tls", "client", Table::from_iter(files).into());
+    }
+    for (section, key, file) in [
+        ("acme", "ca_file", &config.acme.ca_file),
+        ("outbound", "ca_file", &config.outbound.ca_file),
+        ("backup", "dir", &config.backup.dir),
+    ] {
+        if let Some(file) = file {
+            set(section, key, path(file)?);
+        }
     }
     if config.metrics.token_file.is_file() {
         set("metrics", "token_file", path(&config.metrics.token_file)?);

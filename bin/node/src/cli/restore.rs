@@ -13,10 +13,9 @@
 
 use std::path::Path;
 
-use election::NodeId;
 use engine::{
     backup::contents::{Contents, open, to_file_error},
-    config::{CLUSTER_NAME_ALLOWED, HostPort, is_cluster_name},
+    config::{CLUSTER_NAME_ALLOWED, is_cluster_name},
     durable_fs,
     file_error::FileError,
     genesis::Genesis,
@@ -30,6 +29,7 @@ use crate::{
         args::RestoreArgs,
         init,
         init::{Layout, Plan, PlannedNode, Restored},
+        seal,
     },
     run::systemd,
 };
@@ -41,7 +41,7 @@ const BATCH_BYTES: usize = 1 << 20;
 
 /// Runs `node restore` and returns its output.
 pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
-    let Contents { head, settings, digest, .. } = Contents::of(&args.file)?;
+    let Contents { head, settings, digest, sealed_with, .. } = Contents::of(&args.file)?;
     let name = args.name.as_ref().unwrap_or(&head.cluster_name).clone();
     if !is_cluster_name(&name) {
         return Err(NodeError::Usage(format!(
@@ -49,14 +49,10 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
             name.escape_debug()
         )));
     }
-    let nodes = (1..).zip(&args.nodes);
-    let node = |(id, at): (u64, &HostPort)| PlannedNode {
-        public: args.public.clone(),
-        ..PlannedNode::public(NodeId(id), at.clone())
-    };
-    let nodes = nodes.map(node).collect();
+    let nodes = PlannedNode::all(&args.nodes, args.public.check()?.as_ref());
+    let seal_key = seal::key_for_restore(args, sealed_with)?;
     // The backup contains the sign-up policy.
-    let plan = Plan { name, nodes, registration: chat::Registration::Open };
+    let plan = Plan { name, nodes, registration: chat::Registration::Open, seal_key };
     let layout = Layout::new(&args.dir);
     let (settings, notices) = adapt_settings(settings, plan.nodes.len());
     let restored = Restored { file: &args.file, name: BACKUP_FILE, digest, settings };

@@ -204,14 +204,8 @@ mod tests {
 
     fn joiner(dir: &Path) -> (Config, Genesis) {
         let host = |text: &str| HostPort::parse_or_port(text, 7410).unwrap();
-        let nodes = vec![host("a.example.org"), host("b.example.org")];
-        let args = InitArgs {
-            dir: dir.join("team"),
-            nodes,
-            name: "team".to_owned(),
-            public: None,
-            registration: crate::cli::args::RegistrationPolicy::Open,
-        };
+        let args =
+            InitArgs::for_test(&dir.join("team"), "--nodes a.example.org,b.example.org").unwrap();
         init::command(&args).unwrap();
         let dir = dir.join("team");
         let at = host("c.example.org");

@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use chat::CheckpointError;
+use chat::{CheckpointError, sealed::SealKeyId};
 use replication::{CheckpointHeader, Settings, TERM_MAX};
 use wal::{CheckpointId, IndexSet};
 
@@ -30,6 +30,8 @@ pub struct Contents {
     pub live: IndexSet,
     /// The backup's SHA-256, which identifies it in a genesis.
     pub digest: [u8; 32],
+    /// The key that its secrets are sealed with, if it has any.
+    pub sealed_with: Option<SealKeyId>,
 }
 
 /// Opens a backup.
@@ -100,6 +102,13 @@ impl Contents {
             bytes,
             checksum: checksum.finalize(),
         };
-        Ok(Self { head, settings: reader.settings(), id, live, digest })
+        Ok(Self {
+            head,
+            settings: reader.settings(),
+            id,
+            live,
+            digest,
+            sealed_with: state.sealed_with(),
+        })
     }
 }

@@ -7,7 +7,10 @@ use std::{
 };
 
 use election::NodeId;
-use engine::config::{Config, HostPort, TlsClient};
+use engine::{
+    config::{Config, HostPort, TlsClient},
+    seal::SealKey,
+};
 
 use crate::{
     NodeError,
@@ -80,7 +83,12 @@ fn plan(args: &DevArgs) -> Plan {
         dev: true,
     };
     let nodes = (1..=args.nodes.unwrap_or(NODES_DEFAULT)).map(node).collect();
-    Plan { name: "dev".to_owned(), nodes, registration: chat::Registration::Open }
+    Plan {
+        name: "dev".to_owned(),
+        nodes,
+        registration: chat::Registration::Open,
+        seal_key: SealKey::generate(),
+    }
 }
 
 fn load(layout: &Layout) -> Result<Cluster, NodeError> {

@@ -64,7 +64,7 @@ fn a_production_cluster_is_neither_run_nor_deleted() {
         dir: dir.path().to_path_buf(),
         nodes,
         name: "team".to_owned(),
-        public: None,
+        public: crate::cli::public::PublicArgs::default(),
         registration: crate::cli::args::RegistrationPolicy::Open,
     };
     crate::cli::init::command(&init).unwrap();

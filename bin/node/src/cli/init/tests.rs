@@ -5,6 +5,12 @@ use std::{collections::BTreeMap, os::unix::fs::PermissionsExt};
 use engine::config::{Config, TlsClient};
 
 use super::*;
+use crate::cli::{
+    args::{CertsCommand, RestoreArgs},
+    certs,
+    public::PublicArgs,
+    seal,
+};
 
 #[test]
 fn all_files_are_created_and_secrets_are_private() {
@@ -14,8 +20,9 @@ fn all_files_are_created_and_secrets_are_private() {
     list(dir.path(), dir.path(), &mut tree);
     let tree: Vec<String> = tree.iter().map(|(path, mode)| format!("{mode:o} {path}")).collect();
     let node = |number: u64| {
-        let files = ["ca.pem", "data", "data/genesis", "node.key", "node.pem", "node.toml"];
-        let modes = ["644", "700", "600", "600", "644", "644"];
+        let files =
+            ["ca.pem", "data", "data/genesis", "node.key", "node.pem", "node.toml", "seal.key"];
+        let modes = ["644", "700", "600", "600", "644", "644", "600"];
         let node_dir = format!("700 node-{number}");
         let files = modes
             .into_iter()
@@ -108,8 +115,8 @@ fn the_number_of_nodes_is_limited_and_addresses_differ() {
 #[test]
 fn with_a_public_url_every_node_uses_its_port() {
     let dir = tempfile::tempdir().unwrap();
-    let public = Some("https://chat.example.org".parse().unwrap());
-    let args = InitArgs { public, ..args(&dir.path().join("team"), "a.example.org,192.0.2.7") };
+    let args =
+        args(&dir.path().join("team"), "a.example.org,192.0.2.7 --public https://chat.example.org");
     let output = command(&args).unwrap();
     assert!(output.contains("into each node directory as public.pem and public.key"), "{output}");
     let file = Layout::new(&args.dir).node(NodeId(2)).join("node.toml");
@@ -128,6 +135,123 @@ fn with_a_public_url_every_node_uses_its_port() {
 }
 
 #[test]
+fn acme_settings_and_the_seal_key_reach_every_node_including_later_ones() {
+    let dir = tempfile::tempdir().unwrap();
+    let (other, team) = (dir.path().join("other"), dir.path().join("team"));
+    command(&args(&other, "a")).unwrap();
+    let roots = other.join("ca/ca.pem");
+    let flags = format!(
+        "a,b --public https://chat.example.org --acme --acme-directory https://127.0.0.1:1/dir \
+         --acme-contact o\"p\\s@example.org --acme-ca {}",
+        roots.display()
+    );
+    let output = command(&args(&team, &flags)).unwrap();
+    assert!(output.contains("terms of service") && !output.contains("public.pem"), "{output}");
+    let key = seal::cluster_key(&team).unwrap();
+    let config = add_node(&team, 3);
+    assert_eq!((&config.tls.client, config.listen.client.port()), (&TlsClient::Acme, 443));
+    assert_eq!(config.acme.directory, "https://127.0.0.1:1/dir");
+    assert_eq!(config.acme.contact.unwrap(), "o\"p\\s@example.org");
+    assert_eq!(fs::read(config.acme.ca_file.unwrap()).unwrap(), fs::read(roots).unwrap());
+    assert_eq!(SealKey::load(&team.join("node-3/seal.key")).unwrap().unwrap(), key.unwrap());
+}
+
+#[test]
+fn behind_a_proxy_all_nodes_have_its_url() {
+    let dir = tempfile::tempdir().unwrap();
+    let flags = "a,a:7420 --public https://chat.example.org --proxy 10.0.0.0/8,::1";
+    command(&args(dir.path(), flags)).unwrap();
+    let config = add_node(dir.path(), 3);
+    assert_eq!((&config.tls.client, config.listen.client.port()), (&TlsClient::Off, 7411));
+    assert_eq!(format!("{:?}", config.listen.trusted_proxies), "[10.0.0.0/8, ::1/128]");
+    let public = config.cluster.public.unwrap();
+    assert!(config.cluster.nodes.iter().all(|node| node.client == public));
+    let chatctl = fs::read_to_string(dir.path().join("chatctl.toml")).unwrap();
+    assert!(chatctl.ends_with("[\n  \"https://chat.example.org:443\",\n]\n"), "{chatctl}");
+}
+
+#[test]
+fn invalid_public_flags_are_named_and_create_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let proxies = |count| format!("--public https://c --proxy {}", vec!["::1"; count].join(","));
+    let limit = engine::config::NETWORKS_MAX;
+    for (flags, expected) in [
+        ("--acme", "--public"),
+        ("--proxy ::1", "--public"),
+        ("--public https://c --acme --proxy ::1", "cannot be used with"),
+        ("--public https://c --acme-contact a@b", "--acme"),
+        ("--public https://c --acme --acme-contact nobody", "one e-mail address"),
+        ("--public https://c --acme --acme-directory http://c", "an https:// URL"),
+        ("--public https://c --acme --acme-ca /no/such.pem", "/no/such.pem"),
+        ("--public https://c:8443 --acme", "not on port 443"),
+        ("--public https://c --proxy nginx", "a network such as"),
+        (&proxies(limit + 1), "at most 64"),
+    ] {
+        let error = match InitArgs::for_test(dir.path(), &format!("--nodes a {flags}")) {
+            Ok(args) => command(&args).unwrap_err().to_string(),
+            Err(error) => error.to_string(),
+        };
+        assert!(error.contains(expected), "{flags}: {error}");
+    }
+    command(&args(dir.path(), &format!("a {}", proxies(limit)))).unwrap();
+    Config::load(&dir.path().join("node-1/node.toml")).unwrap();
+}
+
+#[test]
+fn certs_seal_creates_one_key_and_never_replaces_one() {
+    let dir = tempfile::tempdir().unwrap();
+    command(&args(dir.path(), "a,b")).unwrap();
+    let path = |node: u64| dir.path().join(format!("node-{node}/seal.key"));
+    for node in [1, 2] {
+        fs::remove_file(path(node)).unwrap();
+    }
+    add_node(dir.path(), 3);
+    assert!(!path(3).exists(), "a new node must not get a key of its own");
+    seal::command(&dir.path().join("node-2")).unwrap();
+    let key = fs::read(path(2)).unwrap();
+    seal::command(dir.path()).unwrap();
+    assert!((1..=3).all(|node| fs::read(path(node)).unwrap() == key));
+    fs::remove_file(path(1)).unwrap();
+    fs::write(path(3), [0; 32]).unwrap();
+    let error = seal::command(dir.path()).unwrap_err().to_string();
+    assert!(error.contains("node-3/seal.key is key ") && !path(1).exists(), "{error}");
+}
+
+#[test]
+fn a_sealed_backup_needs_its_key_or_consent() {
+    let dir = tempfile::tempdir().unwrap();
+    let (path, key, other) = (dir.path().join("key"), SealKey::generate(), SealKey::generate());
+    key.create(&path).unwrap();
+    let choose = |seal_key: Option<&Path>, forget_sealed, sealed_with: Option<&SealKey>| {
+        let args = RestoreArgs {
+            file: PathBuf::new(),
+            dir: PathBuf::new(),
+            nodes: Vec::new(),
+            name: None,
+            public: PublicArgs::default(),
+            seal_key: seal_key.map(Path::to_path_buf),
+            forget_sealed,
+        };
+        seal::key_for_restore(&args, sealed_with.map(SealKey::id))
+            .map_err(|error| error.to_string())
+    };
+    choose(None, false, None).unwrap();
+    assert_eq!(choose(Some(&path), false, Some(&key)).unwrap(), key);
+    assert_ne!(choose(None, true, Some(&key)).unwrap(), key);
+    assert!(choose(None, false, Some(&key)).unwrap_err().contains("--forget-sealed"));
+    assert!(choose(Some(&dir.path().join("none")), false, None).unwrap_err().contains("no file"));
+    let error = choose(Some(&path), false, Some(&other)).unwrap_err();
+    let ids = [&key, &other].map(|key| engine::seal::key_name(&key.id()));
+    assert!(ids.iter().all(|id| error.contains(id)), "{error}");
+}
+
+fn add_node(dir: &Path, node: u64) -> Config {
+    let at = "new.example.org:7410".parse().unwrap();
+    certs::command(&CertsCommand::Issue { dir: dir.to_path_buf(), node, at }).unwrap();
+    Config::load(&Layout::new(dir).node(NodeId(node)).join("node.toml")).unwrap()
+}
+
+#[test]
 fn two_clusters_share_neither_identity_nor_token() {
     let dir = tempfile::tempdir().unwrap();
     let [one, two] = ["one", "two"].map(|name| {
@@ -140,14 +264,7 @@ fn two_clusters_share_neither_identity_nor_token() {
 }
 
 fn args(dir: &Path, nodes: &str) -> InitArgs {
-    let nodes = nodes.split(',').map(|node| HostPort::parse_or_port(node, 7410).unwrap()).collect();
-    InitArgs {
-        dir: dir.to_path_buf(),
-        nodes,
-        name: "team".to_owned(),
-        public: None,
-        registration: crate::cli::args::RegistrationPolicy::Open,
-    }
+    InitArgs::for_test(dir, &format!("--nodes {nodes}")).unwrap()
 }
 
 fn list(root: &Path, dir: &Path, tree: &mut BTreeMap<String, u32>) {

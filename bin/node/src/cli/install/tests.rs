@@ -1,18 +1,12 @@
 //! Tests for where `node install` puts files and what it rejects.
 
-use engine::{config::HostPort, genesis::Genesis};
+use engine::genesis::Genesis;
 
 use super::*;
 use crate::cli::{args::InitArgs, init};
 
 fn create_node(dir: &Path) -> InstallArgs {
-    let args = InitArgs {
-        dir: dir.join("team"),
-        nodes: vec![HostPort { host: "a.example.org".to_owned(), port: 7410 }],
-        name: "team".to_owned(),
-        public: None,
-        registration: crate::cli::args::RegistrationPolicy::Open,
-    };
+    let args = InitArgs::for_test(&dir.join("team"), "--nodes a.example.org").unwrap();
     init::command(&args).unwrap();
     InstallArgs {
         node_dir: dir.join("team/node-1"),
@@ -32,6 +26,7 @@ fn a_node_is_installed_completely_and_only_once() {
     let config = Config::load(&args.etc.join("node.toml")).unwrap();
     assert_eq!(config.node.data_dir, args.state.join("data"));
     assert_eq!(config.tls.key, args.etc.join("node.key"));
+    assert!(args.etc.join("seal.key").is_file());
     Genesis::load(&config.node.data_dir).unwrap().unwrap();
     let now = fs::read_to_string(&config.file).unwrap();
     let destination = format!("\"{}\"", config.node.data_dir.display());
@@ -69,6 +64,30 @@ fn an_invalid_installation_is_rejected_before_anything_moves() {
     assert!(!args.etc.exists() && !args.state.exists(), "nothing was changed");
     drop(lock);
     command(&args).unwrap();
+}
+
+#[test]
+fn ca_files_are_installed_and_the_backup_directory_is_created() {
+    let dir = tempfile::tempdir().unwrap();
+    let args = create_node(dir.path());
+    let file = args.node_dir.join("node.toml");
+    let written = fs::read_to_string(&file).unwrap();
+    for name in ["a.pem", "o.pem"] {
+        fs::write(args.node_dir.join(name), name).unwrap();
+    }
+    let keys =
+        format!("{written}[acme]\nca_file = 'a.pem'\n[outbound]\nca_file = 'o.pem'\n[backup]\n");
+    fs::write(&file, format!("{keys}dir = 'backups'\n")).unwrap();
+    let rejected = command(&args).unwrap_err().to_string();
+    assert!(rejected.starts_with("backup.dir in ") && !args.etc.exists(), "{rejected}");
+
+    let backups = dir.path().join("var/backups");
+    fs::write(&file, format!("{keys}dir = '{}'\n", backups.display())).unwrap();
+    command(&args).unwrap();
+    let config = Config::load(&args.etc.join("node.toml")).unwrap();
+    assert_eq!(fs::read(config.acme.ca_file.unwrap()).unwrap(), b"a.pem");
+    assert_eq!(fs::read(config.outbound.ca_file.unwrap()).unwrap(), b"o.pem");
+    assert!(backups.is_dir());
 }
 
 #[test]

@@ -82,7 +82,7 @@ fn config(dir: &Path, lines: &str) -> Config {
         dir: dir.clone(),
         nodes: nodes.into(),
         name: "team".to_owned(),
-        public: None,
+        public: crate::cli::public::PublicArgs::default(),
         registration: crate::cli::args::RegistrationPolicy::Open,
     };
     init::command(&args).unwrap();
