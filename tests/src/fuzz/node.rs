@@ -224,6 +224,7 @@ pub(super) const CLIENT_HEADERS: Target = Target {
             "theme=dark; __Host-holdfast=dG9rZW4; lang=de",
             "node-1.example:7411",
             "[2001:db8::1]:7411",
+            "192.0.2.1, [2001:db8::1]:4711, ::ffff:10.0.0.1",
             "https://node-1.example:7411",
             "18446744073709551615",
             &key,

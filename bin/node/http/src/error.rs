@@ -27,9 +27,10 @@ pub enum HttpError {
         /// The underlying error.
         source: io::Error,
     },
-    /// Plain HTTP is configured on a non-loopback address.
+    /// Plain HTTP is configured on a non-loopback address, without a trusted proxy.
     #[error(
-        "tls.client = \"off\" is only allowed on a loopback address, but listen.client is {address}"
+        "tls.client = \"off\" is only allowed on a loopback address or with listen.trusted_proxies, but \
+         listen.client is {address}"
     )]
     PlainOutsideLoopback {
         /// The configured address.
@@ -95,6 +96,7 @@ pub(crate) const NODE_CODES: &[(&str, u16)] = &[
     ("unauthenticated", 401),
     ("foreign_origin", 403),
     ("unknown_host", 403),
+    ("untrusted_proxy", 403),
     ("not_found", 404),
     ("hash_gone", 404),
     ("index_gone", 404),

@@ -2,9 +2,9 @@
 //! client.
 //!
 //! ```text
-//! client -> listener (TLS, connection limits) -> origin -> routes -> api::* -> service
-//!                                                                 -> ws -> service
-//!                                                                 -> web_client
+//! client -> listener (TLS, connection limits) -> forwarded -> origin -> routes -> api::* -> service
+//!                                                                              -> ws -> service
+//!                                                                              -> web_client
 //! ```
 //!
 //! Invariants:
@@ -15,6 +15,7 @@ mod api;
 mod auth;
 mod cookie;
 mod error;
+mod forwarded;
 mod in_flight;
 mod json;
 pub mod limits;
@@ -38,12 +39,17 @@ mod ws;
 #[cfg(test)]
 mod tests;
 
-use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    convert::Infallible,
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
 
 use axum::{
     Router,
     body::HttpBody as _,
-    extract::{ConnectInfo, MatchedPath, Request, State},
+    extract::{MatchedPath, Request, State},
     http::{HeaderName, HeaderValue, Method, header},
     middleware::{Next, from_fn, from_fn_with_state},
     response::{IntoResponse, Response},
@@ -52,13 +58,15 @@ use chat::TokenHash;
 use engine::{
     config::{ClientUrl, Limits, size},
     service::{
-        Gateway, GatewayError, RequestContext, Service, rate_limit::ConcurrencyLimit,
+        Gateway, GatewayError, RequestContext, Service,
+        rate_limit::{ConcurrencyLimit, PerKeyLimit},
         shares::InFlight,
     },
 };
 use error::ApiError;
 pub use error::HttpError;
 use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
+use ipnet::IpNet;
 pub use listener::Listener;
 pub use not_ready::serve as serve_not_ready;
 pub use tls::{Identity, Reload, Tls};
@@ -76,8 +84,10 @@ const TIME: HeaderName = HeaderName::from_static("holdfast-time");
 pub struct Options {
     /// The address to listen on.
     pub listen: SocketAddr,
-    /// TLS, or plain HTTP on loopback.
+    /// TLS, or plain HTTP for loopback and trusted proxies.
     pub tls: Tls,
+    /// Reverse proxies that may use plain HTTP, and whose `X-Forwarded-For` header supplies the client's address.
+    pub trusted_proxies: Vec<IpNet>,
     /// Host names that clients may use for this node, in addition to those in the cluster's client URLs.
     pub names: Vec<String>,
     /// The team's public URL, whose host name resolves to all nodes.
@@ -149,6 +159,7 @@ impl Options {
         Self {
             listen,
             tls,
+            trusted_proxies: Vec::new(),
             names: Vec::new(),
             public: None,
             metrics_token: None,
@@ -165,7 +176,8 @@ impl Options {
 /// Binds the address and loads the certificate, so that a port conflict is detected before anything else starts.
 ///
 /// # Errors
-/// The address is in use, plain HTTP is configured on a non-loopback address, or the certificate is unusable.
+/// The address is in use, plain HTTP is configured on a non-loopback address without a trusted proxy, or the
+/// certificate is unusable.
 pub fn bind(options: &Options) -> Result<Listener, HttpError> {
     Listener::bind(options)
 }
@@ -203,6 +215,9 @@ async fn serve(
 struct Api {
     service: Service,
     websockets: ConcurrencyLimit,
+    /// `limits.connections_per_address` for clients behind a proxy, whose addresses the listener does not see.
+    address_websockets: PerKeyLimit<IpAddr>,
+    trusted_proxies: forwarded::TrustedProxies,
     limits: Limits,
     names: Arc<origin::Names>,
     metrics_token: Option<TokenHash>,
@@ -230,6 +245,8 @@ impl Api {
         Self {
             service,
             websockets: ConcurrencyLimit::new(size(options.limits.websockets)),
+            address_websockets: PerKeyLimit::new(size(options.limits.connections_per_address)),
+            trusted_proxies: forwarded::TrustedProxies::new(options),
             limits: options.limits,
             names: Arc::new(origin::Names::new(options)),
             metrics_token: options.metrics_token,
@@ -261,6 +278,7 @@ fn router(api: Api) -> Router {
         .method_not_allowed_fallback(async || ApiError::method_not_allowed())
         .layer(from_fn_with_state(api.clone(), admit))
         .layer(from_fn_with_state(api.clone(), origin::guard))
+        .layer(from_fn_with_state(api.clone(), forwarded::guard))
         .layer(from_fn_with_state(api.clone(), record_metrics))
         .with_state(api);
     // The layers of a router run after routing, which is too late to override the method.
@@ -346,11 +364,11 @@ fn try_admit(api: &Api, request: &mut Request) -> Result<Admitted, ApiError> {
 
 /// Charges a request to the in-flight quota of its account or address. Health checks and metrics are exempt.
 fn charge(api: &Api, request: &Request, bytes: usize) -> Result<Option<InFlight>, ApiError> {
-    let from = request.extensions().get::<ConnectInfo<SocketAddr>>();
-    let Some(ConnectInfo(from)) = from.filter(|_| bytes > 0) else { return Ok(None) };
+    let from = request.extensions().get::<request::Remote>();
+    let Some(request::Remote(from)) = from.filter(|_| bytes > 0) else { return Ok(None) };
     // The route reports a malformed header.
     let token = auth::bearer(request.headers()).ok().flatten();
-    Ok(Some(api.service.charge_request(token, from.ip(), bytes)?))
+    Ok(Some(api.service.charge_request(token, *from, bytes)?))
 }
 
 /// Returns a request's cost against the in-flight byte limit. Health checks and metrics cost nothing, so that they

@@ -10,6 +10,8 @@ pub const REQUEST_BYTES_MIN: usize = 4 * 1024;
 /// Bytes beyond `limits.body_bytes` that are read and discarded, so that a client that writes its whole body before
 /// reading still receives the error.
 pub const OVERSIZE_READ_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Maximum number of `X-Forwarded-For` entries that are read, from the right.
+pub const FORWARDED_HOPS_MAX: usize = 16;
 /// Maximum concurrent streams per HTTP/2 connection.
 pub const HTTP2_STREAMS_MAX: u32 = 256;
 

@@ -34,6 +34,7 @@ use tokio::{
 use super::{
     Options, Timeouts,
     error::HttpError,
+    forwarded::TrustedProxies,
     limits,
     timeouts::TimeoutAcceptor,
     tls::{Reload, Tls},
@@ -53,7 +54,8 @@ pub struct Listener {
 impl Listener {
     pub(crate) fn bind(options: &Options) -> Result<Self, HttpError> {
         let address = options.listen;
-        if matches!(options.tls, Tls::Off) && !address.ip().is_loopback() {
+        let is_exposed = matches!(options.tls, Tls::Off) && !address.ip().is_loopback();
+        if is_exposed && options.trusted_proxies.is_empty() {
             return Err(HttpError::PlainOutsideLoopback { address });
         }
         let public_name = options.public.as_ref().map(|public| public.at.host.as_str());
@@ -110,7 +112,9 @@ impl Listener {
             .boxed(),
         );
         let client_limits = self.options.limits;
-        let acceptor = Acceptor::new(&client_limits, clients, self.reload.config(), timeouts);
+        let proxies = TrustedProxies::new(&self.options);
+        let connection_limits = ConnectionLimits::new(&client_limits, proxies, clients);
+        let acceptor = Acceptor::new(connection_limits, self.reload.config(), timeouts);
         let served = serve(self.socket, acceptor, handle, router, timeouts.headers, client_limits);
         let result = served.await.map_err(|source| HttpError::Serve { address, source });
         shutdown_task.abort();
@@ -155,7 +159,9 @@ async fn serve_metrics(socket: TcpListener, router: Router, clients: Clients) {
         ..Limits::DEFAULT
     };
     let timeouts = Timeouts::default();
-    let acceptor = Acceptor::new(&client_limits, clients, None, timeouts);
+    let connection_limits =
+        ConnectionLimits::new(&client_limits, TrustedProxies::default(), clients);
+    let acceptor = Acceptor::new(connection_limits, None, timeouts);
     if let Err(error) =
         serve(socket, acceptor, Handle::new(), router, timeouts.headers, client_limits).await
     {
@@ -177,12 +183,10 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
 impl Acceptor {
     fn new(
-        client_limits: &Limits,
-        clients: Clients,
+        connection_limits: ConnectionLimits,
         tls: Option<RustlsConfig>,
         timeouts: Timeouts,
     ) -> Self {
-        let connection_limits = ConnectionLimits::new(client_limits, clients);
         let Some(config) = tls else { return Self::Plain(connection_limits) };
         Self::Tls(
             RustlsAcceptor::new(config)
@@ -216,23 +220,28 @@ impl<S: Send + 'static> Accept<TcpStream, S> for Acceptor {
 struct ConnectionLimits {
     all: rate_limit::ConcurrencyLimit,
     addresses: PerKeyLimit<IpAddr>,
+    /// Exempt from the per-address limit, because they carry the connections of many clients.
+    proxies: TrustedProxies,
     metrics: Clients,
 }
 
 impl ConnectionLimits {
-    fn new(client_limits: &Limits, metrics: Clients) -> Self {
+    fn new(client_limits: &Limits, proxies: TrustedProxies, metrics: Clients) -> Self {
         Self {
             all: rate_limit::ConcurrencyLimit::new(size(client_limits.connections)),
             addresses: PerKeyLimit::new(size(client_limits.connections_per_address)),
+            proxies,
             metrics,
         }
     }
 
     /// Acquires a permit for a connection from this address. The error is the config key of the exceeded limit.
     fn take(&self, from: IpAddr) -> Result<ConnectionPermit, &'static str> {
-        let address_permit = self.addresses.take(address_key(from));
+        let address_permit = (!self.proxies.contains(from)).then(|| {
+            self.addresses.take(address_key(from)).ok_or("limits.connections_per_address")
+        });
         Ok(ConnectionPermit {
-            _address_permit: address_permit.ok_or("limits.connections_per_address")?,
+            _address_permit: address_permit.transpose()?,
             _permit: self.all.take().ok_or("limits.connections")?,
             _open: self.metrics.connected(),
         })
@@ -242,7 +251,7 @@ impl ConnectionLimits {
 /// The permits that a connection holds until it closes.
 #[derive(Debug)]
 struct ConnectionPermit {
-    _address_permit: KeyPermit<IpAddr>,
+    _address_permit: Option<KeyPermit<IpAddr>>,
     _permit: OwnedSemaphorePermit,
     _open: Open,
 }

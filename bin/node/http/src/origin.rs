@@ -46,7 +46,9 @@ pub(crate) struct Names {
 
 impl Names {
     pub(crate) fn new(options: &Options) -> Self {
-        let https = !matches!(options.tls, Tls::Off);
+        // With an HTTPS public URL and no TLS here, a reverse proxy terminates TLS.
+        let https = !matches!(options.tls, Tls::Off)
+            || options.public.as_ref().is_some_and(|public| public.https);
         Self {
             names: options.names.clone(),
             public: options.public.clone(),
@@ -133,7 +135,7 @@ fn is_own_origin(request: &Request) -> bool {
 }
 
 /// Whether `Origin` matches the request's authority. The scheme is ignored, because a TLS proxy may be in front of
-/// a node that serves plaintext on loopback.
+/// a node that serves plaintext.
 fn is_own(headers: &HeaderMap, authority: Option<&str>) -> bool {
     let origin = headers.get(header::ORIGIN).and_then(|origin| origin.to_str().ok());
     let origin = origin.and_then(|origin| origin.split_once("://"));

@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use super::{
     api, auth, cookie,
     error::ApiError,
-    origin,
+    forwarded, origin,
     range::{self, RequestedRange},
     request::{self, Consistency, Fresh, Key},
     tus, wire,
@@ -115,6 +115,9 @@ pub const PARSERS: &[Parser] = &[
     }),
     parser(RequestPart::Header, "Host", |bytes| require_some(origin::host(text(bytes)?))),
     parser(RequestPart::Header, "Origin", |bytes| require_some(origin::parse(&value(bytes)?))),
+    parser(RequestPart::Header, "X-Forwarded-For", |bytes| {
+        require_some(forwarded::hops(&headers(forwarded::X_FORWARDED_FOR, bytes)?).last())
+    }),
     parser(RequestPart::Header, "Idempotency-Key", |bytes| no_action(Key::parse(&value(bytes)?))),
     parser(RequestPart::Header, "Holdfast-Min-Index", |bytes| {
         let headers = headers(request::MIN_INDEX, bytes)?;

@@ -2,13 +2,13 @@
 //! consistency level of a read.
 
 use std::{
-    net::{IpAddr, Ipv4Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr},
     time::Duration,
 };
 
 use axum::{
     body::{self, HttpBody as _},
-    extract::{ConnectInfo, FromRequest, FromRequestParts, Path, Query, Request},
+    extract::{FromRequest, FromRequestParts, Path, Query, Request},
     http::{HeaderMap, HeaderName, HeaderValue, Uri, header, request::Parts},
 };
 use chat::{Rejection, RequestId};
@@ -135,7 +135,7 @@ pub(crate) fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ApiError> {
         .map_err(|error| ApiError::malformed(format!("invalid JSON request: {error}")))
 }
 
-/// The peer address of a request. With a reverse proxy, this is the proxy's address.
+/// The client's address: the peer of the connection, or the address that a trusted proxy reports.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Remote(pub(crate) IpAddr);
 
@@ -143,9 +143,8 @@ impl FromRequestParts<Api> for Remote {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _api: &Api) -> Result<Self, ApiError> {
-        let address = parts.extensions.get::<ConnectInfo<SocketAddr>>();
-        let unknown = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
-        Ok(Self(address.map_or(unknown, |ConnectInfo(address)| address.ip())))
+        let unknown = Self(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
+        Ok(parts.extensions.get().copied().unwrap_or(unknown))
     }
 }
 

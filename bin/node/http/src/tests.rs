@@ -22,6 +22,7 @@ mod openapi;
 mod pagination;
 mod point_in_time;
 mod presence;
+mod proxies;
 mod reactions_threads_pins;
 mod read_access;
 mod revocation;

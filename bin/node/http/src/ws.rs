@@ -23,8 +23,11 @@ mod proxy;
 mod socket;
 mod timers;
 
+use std::{net::IpAddr, time::Duration};
+
 use axum::{
     extract::{Request, State},
+    http::StatusCode,
     response::Response,
 };
 use chat::{AccountId, RequestId, normalize};
@@ -37,7 +40,7 @@ use engine::{
     genesis::token_hash,
     service::{
         BufferedEvent, Caller, ClientEvent, Delivery, Draft, Lagged, RequestContext, Subscription,
-        presence::PresenceSession, rate_limit::KeyPermit,
+        login_throttle::address_key, presence::PresenceSession, rate_limit::KeyPermit,
     },
 };
 use frame::{Hello, Send, SendFrame, SendRequestId, ServerFrame};
@@ -56,7 +59,7 @@ use super::{
     Api, auth,
     error::ApiError,
     limits,
-    request::{Params, parse},
+    request::{Params, Remote, parse},
     wire::{self, Format},
 };
 
@@ -92,11 +95,13 @@ pub(crate) struct Frames;
 pub(crate) async fn upgrade(
     State(api): State<Api>,
     Params(query): Params<wire::EventsQuery>,
+    Remote(client): Remote,
     mut request: Request,
 ) -> Result<Response, ApiError> {
     let handshake = Handshake::of(&mut request);
     let headers = request.into_parts().0.headers;
     let handshake = handshake.map_err(|problem| api.proxy.handshake_error(&headers, problem))?;
+    let address_permit = address_permit(&api, client)?;
     let permit = api.websockets.take().ok_or_else(|| {
         ApiError::unavailable("busy", "this node has reached its limit of open WebSockets")
     })?;
@@ -124,9 +129,27 @@ pub(crate) async fn upgrade(
         if let Some(socket) = Box::pin(socket).await {
             serve(api, socket, subscriber, query.format).await;
         }
-        drop(permit);
+        drop((permit, address_permit));
     });
     Ok(response)
+}
+
+/// Counts a WebSocket against its client's address. A proxy that reports no client address is exempt.
+fn address_permit(api: &Api, client: IpAddr) -> Result<Option<KeyPermit<IpAddr>>, ApiError> {
+    if api.trusted_proxies.contains(client) {
+        return Ok(None);
+    }
+    let exceeded = || ApiError {
+        retry_after: Some(Duration::from_secs(1)),
+        may_retry: true,
+        ..ApiError::new(
+            StatusCode::TOO_MANY_REQUESTS,
+            "share_exceeded",
+            "this IP address has reached its limit of open WebSockets",
+            "close some of them, or raise `limits.connections_per_address` in node.toml",
+        )
+    };
+    api.address_websockets.take(address_key(client)).map(Some).ok_or_else(exceeded)
 }
 
 async fn serve(api: Api, socket: WebSocket, subscriber: Option<Subscriber>, format: Format) {

@@ -41,6 +41,7 @@ pub(super) fn build(config: &Config) -> Result<http_api::Options, NodeError> {
             .chain(&config.listen.names)
             .cloned()
             .collect(),
+        trusted_proxies: config.listen.trusted_proxies.clone(),
         public: config.cluster.public.clone(),
         metrics_token: metrics_token(&config.metrics.token_file)?,
         metrics_listen: config.listen.metrics,

@@ -90,6 +90,7 @@ export const ERRORS = {
   'error.outcome_unknown': 'Zeitüberschreitung. Es ist unklar, ob die Anfrage ausgeführt wurde.',
   'error.foreign_origin': 'Diese Adresse passt nicht zum Knoten, oder ein Proxy davor ändert sie: {said}',
   'error.unknown_host': 'Dieser Knoten akzeptiert diesen Hostnamen nicht. Verwende eine andere Adresse des Clusters.',
+  'error.untrusted_proxy': '{said}',
   'error.upgrade_dropped': 'Der Proxy vor diesem Knoten lässt keine WebSockets durch: {said}',
   'error.malformed': 'Ungültige Anfrage: {said}',
   'error.not_found': 'Nicht gefunden: {said}',

@@ -90,6 +90,7 @@ export const ERRORS = {
   'error.outcome_unknown': 'The request timed out and may or may not have succeeded.',
   'error.foreign_origin': '{said}',
   'error.unknown_host': 'This node does not accept this host name. Use another address of the cluster.',
+  'error.untrusted_proxy': '{said}',
   'error.upgrade_dropped': '{said}',
   'error.malformed': '{said}',
   'error.not_found': '{said}',

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use ipnet::IpNet;
+use ipnet::{IpNet, Ipv4Net};
 use serde::Deserialize;
 use toml::Spanned;
 
@@ -35,11 +35,18 @@ pub(super) struct RawOutbound {
     pub(super) ca_file: Option<Spanned<String>>,
 }
 
-/// Parses a network in CIDR notation, or a single address.
+/// Parses a network in CIDR notation, or a single address. IPv4-mapped networks are converted to IPv4, because
+/// addresses are compared in that form.
 #[must_use]
 pub fn parse_network(text: &str) -> Option<IpNet> {
-    let single = || text.parse::<IpAddr>().ok().map(|ip| ip.to_canonical().into());
-    text.parse().ok().or_else(single)
+    let single = || text.parse::<IpAddr>().ok().map(IpNet::from);
+    let network = text.parse().ok().or_else(single)?;
+    if let IpNet::V6(mapped) = network
+        && let Some(address) = mapped.addr().to_ipv4_mapped()
+    {
+        return Ipv4Net::new(address, mapped.prefix_len().checked_sub(96)?).ok().map(IpNet::V4);
+    }
+    Some(network)
 }
 
 pub(super) fn trusted_proxies(
@@ -98,4 +105,82 @@ fn list<T>(
             .map_err(|problem| source.at(raw_value, key, format!("{text:?} {problem}"), allowed))
     };
     entries.iter().map(entry).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Config;
+
+    const BASE: &str = r#"node = { id = 1, data_dir = "data" }
+[cluster]
+name = "team"
+nodes = [{ id = 1, peer = "chat1.test:7410", client = "https://chat1.test:7411" }]
+[tls]
+ca = "ca.pem"
+cert = "node.pem"
+key = "node.key"
+"#;
+
+    fn parse(lines: &str) -> Result<Config, String> {
+        let path = Path::new("/etc/holdfast/node.toml");
+        Config::parse(path, &format!("{BASE}{lines}\n")).map_err(|error| error.to_string())
+    }
+
+    fn parse_key(key: &str, value: &str) -> Result<Config, String> {
+        let (section, name) = key.split_once('.').unwrap();
+        parse(&format!("[{section}]\n{name} = {value}"))
+    }
+
+    #[test]
+    fn addresses_and_networks_are_normalized() {
+        let list = r#"["10.0.0.1", "fd00::/8", "::ffff:10.0.0.2", "::ffff:10.1.0.0/112"]"#;
+        let proxies = parse_key("listen.trusted_proxies", list).unwrap().listen.trusted_proxies;
+        assert_eq!(format!("{proxies:?}"), "[10.0.0.1/32, fd00::/8, 10.0.0.2/32, 10.1.0.0/16]");
+
+        let lines = "[outbound]\nallow = ['CI.test', '::1']\nproxy = 'http://proxy.test:3128'\nca_file = 'o.pem'";
+        let expected = Outbound {
+            allowed_networks: vec!["::1/128".parse().unwrap()],
+            allowed_hosts: vec!["ci.test".to_owned()],
+            proxy: Some("http://proxy.test:3128".parse().unwrap()),
+            ca_file: Some("/etc/holdfast/o.pem".into()),
+        };
+        assert_eq!(parse(lines).unwrap().outbound, expected);
+    }
+
+    #[test]
+    fn errors_name_the_key_and_the_fix() {
+        for (key, value, expected) in [
+            ("listen.trusted_proxies", "['proxy.test']", "such as \"10.0.0.0/8\""),
+            ("listen.trusted_proxies", "['10.0.0.0/33']", "is not an IP address or network"),
+            ("listen.trusted_proxies", "['0.0.0.0/0']", "choose its own address"),
+            ("listen.trusted_proxies", "['::ffff:0:0/96']", "choose its own address"),
+            ("outbound.allow", "['https://ci.test']", "without scheme and port"),
+            ("outbound.allow", "['ci.test:8443']", "without scheme and port"),
+            ("outbound.allow", "['*.ci.test']", "is not a host name"),
+            ("outbound.proxy", "'proxy.test:3128'", "http://HOST:PORT"),
+            ("outbound.proxy", "'http://ann:secret@proxy.test'", "without credentials"),
+        ] {
+            let message = parse_key(key, value).unwrap_err();
+            assert!(message.contains(&format!(":10: {key}: ")), "{message}");
+            assert!(message.contains(expected) && !message.contains("secret"), "{message}");
+        }
+    }
+
+    #[test]
+    fn list_lengths_are_limited() {
+        let list = |count| format!("{:?}", vec!["10.0.0.1"; count]);
+        for key in ["listen.trusted_proxies", "outbound.allow"] {
+            parse_key(key, &list(NETWORKS_MAX)).unwrap();
+            let message = parse_key(key, &list(NETWORKS_MAX + 1)).unwrap_err();
+            assert!(message.contains(key) && message.contains("0 to 64"), "{message}");
+        }
+    }
+
+    #[test]
+    fn plain_http_outside_loopback_needs_a_trusted_proxy() {
+        let plain = "client = 'off'\n[listen]\nclient = '0.0.0.0:7411'\n";
+        assert!(parse(plain).unwrap_err().contains("listen.trusted_proxies"));
+        parse(&format!("{plain}trusted_proxies = ['10.0.0.1']")).unwrap();
+    }
 }
