@@ -1,4 +1,4 @@
-//! A real nginx on loopback, as a reverse proxy in front of node 1.
+//! A real nginx on loopback, as a reverse proxy in front of a test cluster.
 
 use std::{
     fs::{self, File},
@@ -27,21 +27,46 @@ pub struct Nginx {
 }
 
 impl Nginx {
-    /// Starts nginx with the proxy settings of `docs/operations/tls.md`, these extra `directives`, and its defaults
-    /// for everything else. Returns `None`, and reports a skip, if nginx is not installed.
+    /// Starts nginx in front of node 1 with the headers that `docs/operations/proxies.md` requires, these extra
+    /// `directives`, and its defaults for everything else. Returns `None`, and reports a skip, if nginx is not
+    /// installed.
     ///
     /// # Panics
     /// When nginx does not start.
     pub async fn start(cluster: &Cluster, directives: &str) -> Option<Self> {
-        let programs = program("nginx", "nginx")
-            .and_then(|nginx| Ok((nginx, program("setpriv", "util-linux")?)));
-        let (nginx, setpriv) =
-            programs.map_err(|missing| report_skip("uploads through nginx", &missing)).ok()?;
-        let directory = tempfile::tempdir().expect("a temporary directory");
-        let path = |name: &str| directory.path().join(name);
         let port = free_ports(1)[0] + 1;
         let (keys, upstream) = (cluster.node_dir(1), cluster.url(1));
         let keys = keys.display();
+        let site = format!(
+            "server {{
+                listen 127.0.0.1:{port} ssl;
+                ssl_certificate {keys}/node.pem;
+                ssl_certificate_key {keys}/node.key;
+                {directives}
+                location / {{
+                    proxy_pass {upstream};
+                    proxy_http_version 1.1;
+                    proxy_set_header Host $http_host;
+                    proxy_set_header Upgrade $http_upgrade;
+                    proxy_set_header Connection $http_connection;
+                }}
+            }}"
+        );
+        Self::serve(&site, port).await
+    }
+
+    /// Starts nginx with `site` in its `http` block, which must serve HTTPS on this port of 127.0.0.1. Returns
+    /// `None`, and reports a skip, if nginx is not installed.
+    ///
+    /// # Panics
+    /// When nginx does not start.
+    pub async fn serve(site: &str, port: u16) -> Option<Self> {
+        let programs = program("nginx", "nginx")
+            .and_then(|nginx| Ok((nginx, program("setpriv", "util-linux")?)));
+        let (nginx, setpriv) =
+            programs.map_err(|missing| report_skip("tests through nginx", &missing)).ok()?;
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let path = |name: &str| directory.path().join(name);
         let config = format!(
             "daemon off; master_process off; pid nginx.pid;
             events {{}}
@@ -49,19 +74,7 @@ impl Nginx {
                 access_log off;
                 client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi;
                 uwsgi_temp_path uwsgi; scgi_temp_path scgi;
-                server {{
-                    listen 127.0.0.1:{port} ssl;
-                    ssl_certificate {keys}/node.pem;
-                    ssl_certificate_key {keys}/node.key;
-                    {directives}
-                    location / {{
-                        proxy_pass {upstream};
-                        proxy_http_version 1.1;
-                        proxy_set_header Host $http_host;
-                        proxy_set_header Upgrade $http_upgrade;
-                        proxy_set_header Connection $http_connection;
-                    }}
-                }}
+                {site}
             }}"
         );
         fs::write(path("nginx.conf"), config).expect("the configuration can be written");
