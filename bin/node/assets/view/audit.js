@@ -52,8 +52,10 @@ export class AuditLog {
       role: item.role ? t(`role.${item.role}`) : '',
       registration: item.registration ? t(`rules.${item.registration}`) : '',
       name: visible(item.name ?? ''),
+      node: item.node ?? '',
       time: kept(item.retention ?? item.erase_within),
     };
+    if (item.act === 'backup' && !item.by) return t('audit.scheduled_backup', values);
     if (item.act === 'delete_channel' && !item.channel) return t('audit.delete_private_channel', values);
     return maybe(`audit.${item.act}`, values) ?? `${values.by}: ${item.act}`;
   }

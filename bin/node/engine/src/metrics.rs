@@ -15,6 +15,7 @@ mod consensus;
 mod disk;
 mod fold;
 mod health;
+mod jobs;
 mod latency_window;
 mod process;
 
@@ -27,7 +28,6 @@ use prometheus_client::{
 };
 
 pub(crate) use self::consensus::Leadership;
-use self::process::Process;
 pub use self::{
     certificates::{Certificates, ChainSummary},
     clients::{Clients, InUse, Open},
@@ -37,6 +37,7 @@ pub use self::{
     health::HealthMetrics,
     latency_window::LatencyWindow,
 };
+use self::{jobs::Jobs, process::Process};
 
 /// The media type of `Metrics::text`.
 pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -52,6 +53,8 @@ pub struct Metrics {
     pub(crate) core: Core,
     /// The cluster as a whole.
     pub(crate) health: HealthMetrics,
+    /// Scheduled backups and ACME.
+    pub(crate) jobs: Jobs,
     /// The fold.
     pub fold: FoldMetrics,
     /// The client API.
@@ -77,6 +80,7 @@ impl Metrics {
         let fold = FoldMetrics::register(&mut registry);
         let clients = Clients::register(&mut registry);
         let certificates = Certificates::register(&mut registry);
+        let jobs = Jobs::register(&mut registry);
         Self {
             registry: Arc::new(registry),
             process,
@@ -84,6 +88,7 @@ impl Metrics {
             disk,
             core,
             health,
+            jobs,
             fold,
             clients,
         }

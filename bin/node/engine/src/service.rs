@@ -121,7 +121,7 @@ pub use crate::{
 
 /// Delay before a refused proposal is retried, unless the leader changes first.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
-/// Maximum concurrent backups.
+/// Maximum concurrent backup downloads.
 const BACKUPS_MAX: usize = 1;
 /// Maximum concurrent uploads. Each buffers several chunks in memory.
 const UPLOADS_MAX: usize = 64;
@@ -293,6 +293,8 @@ impl Service {
             (state.stats(), state.file_usage())
         };
         metrics.fold.set_state_size(stats, &files);
+        self.backup_status().iter().for_each(|status| metrics.jobs.sample_backup(status));
+        self.acme_status().iter().for_each(|status| metrics.jobs.sample_acme(status));
         metrics.text()
     }
 }

@@ -148,6 +148,8 @@ export const TEAM = {
   'audit.remove_message': '{by} hat eine Nachricht in {channel} gelöscht',
   'audit.remove_emoji': '{by} hat ein Emoji von {user} entfernt',
   'audit.revoke_reset': '{by} hat den Link zum Zurücksetzen des Passworts für {user} widerrufen',
+  'audit.backup': '{by} hat ein Backup von Knoten {node} heruntergeladen',
+  'audit.scheduled_backup': 'Knoten {node} hat ein geplantes Backup erstellt',
   'audit.delete_channel': '{by} hat {channel} gelöscht',
   'audit.delete_private_channel': '{by} hat einen privaten Kanal gelöscht',
 

@@ -103,7 +103,7 @@ pub(super) fn files_present(
         let allowed = "the data directory created by `node init` or `node certs issue`";
         return Err(source.at(&raw.node.data_dir, "node.data_dir", problem, allowed));
     }
-    Ok(())
+    backup::check_dir(source, &raw.backup, config)
 }
 
 fn no_file(path: &Path) -> String {

@@ -8,4 +8,24 @@ use serde::Serialize;
 pub struct BackupStatus {
     /// The interval between backups, in seconds.
     pub every_s: u64,
+    /// The number of backups that are kept.
+    pub keep: u64,
+    /// The time of the newest verified backup. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_success: Option<String>,
+    /// The size of that backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub size_bytes: Option<u64>,
+    /// The number of failures since that backup, or since the node started.
+    pub failures: u32,
+    /// The reason for the last of these failures. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+impl BackupStatus {
+    /// The status of a schedule without any attempts.
+    pub(crate) const fn new(every_s: u64, keep: u64) -> Self {
+        Self { every_s, keep, last_success: None, size_bytes: None, failures: 0, error: None }
+    }
 }

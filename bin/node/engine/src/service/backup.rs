@@ -1,8 +1,10 @@
 //! Streams a point-in-time backup of the whole chat.
 
+use std::time::Duration;
+
 use bytes::Bytes;
-use chat::{Role, limits::ACCESS_LEVEL};
-use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking};
+use chat::{AccountId, Role, SystemAction, limits::ACCESS_LEVEL};
+use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking, time::timeout};
 
 use super::{Caller, ReadError, RequestContext, Service, ServiceError};
 use crate::{
@@ -13,6 +15,8 @@ use crate::{
 
 /// Approximate size of the chunks that are sent.
 const CHUNK_BYTES: usize = 256 * 1024;
+/// A backup waits this long for its audit log entry. After that, the entry is committed in the background.
+const AUDIT_WAIT: Duration = Duration::from_secs(1);
 
 /// A snapshot of the state, log and history.
 #[derive(Debug)]
@@ -21,7 +25,7 @@ pub struct Backup {
     settings: Option<replication::Settings>,
     state: chat::State,
     bodies: BodyReader,
-    _permit: OwnedSemaphorePermit,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 /// The reason why a backup is incomplete.
@@ -36,7 +40,7 @@ pub enum BackupFailed<E> {
 }
 
 impl RequestContext {
-    /// Starts a backup that includes every write acknowledged so far. Owners only. A node runs one backup at a
+    /// Starts a backup that includes every write acknowledged so far. Owners only. A node runs one download at a
     /// time, until it is dropped. Without files, attachments are shown as removed.
     ///
     /// # Errors
@@ -47,18 +51,37 @@ impl RequestContext {
             ServiceError::unavailable("busy", "another backup is in progress on this node")
         })?;
         let service = self.service.clone();
-        let snapshot = spawn_blocking(move || service.backup(permit, with_files)).await;
+        let snapshot = spawn_blocking(move || service.backup(Some(permit), with_files)).await;
         let backup = snapshot.map_err(|_panic| {
             ServiceError::unavailable("unavailable", "this node cannot make a backup now")
         })??;
+        // Before the download, because a client that disconnects early has still read the data.
+        self.service.audit_backup(Some(caller.account), backup.index()).await;
         self.set_index(backup.index());
         Ok(backup)
     }
 }
 
 impl Service {
+    /// Adds a backup to the audit log. A failure is only logged: backups matter most when writes are refused.
+    pub(super) async fn audit_backup(&self, by: Option<AccountId>, index: u64) {
+        let service = self.clone();
+        let audit = tokio::spawn(async move {
+            let action = SystemAction::BackupTaken { by, node: service.inner.me.0, index };
+            if let Err(error) = service.submit_system(action).await {
+                let account = by.map(|by| by.0);
+                tracing::warn!(account, index, %error, "cannot add a backup to the audit log");
+            }
+        });
+        drop(timeout(AUDIT_WAIT, audit).await);
+    }
+
     /// Takes the snapshot. Visits every message, so it must not run on a thread that serves clients.
-    fn backup(&self, permit: OwnedSemaphorePermit, with_files: bool) -> Result<Backup, ReadError> {
+    pub(super) fn backup(
+        &self,
+        permit: Option<OwnedSemaphorePermit>,
+        with_files: bool,
+    ) -> Result<Backup, ReadError> {
         let selection = if with_files { BodySelection::All } else { BodySelection::WithoutFiles };
         let snapshot = self.inner.fold.bodies_after(&self.inner.store, 0, selection);
         let (state, bodies) = snapshot.map_err(|error| ReadError::Log(chain(&error)))?;

@@ -50,7 +50,7 @@ pub(crate) struct AuditQuery {
     pub(crate) limit: Option<usize>,
 }
 
-/// An audit log entry for an action by an owner or admin. Fields that do not apply to the action are absent.
+/// An audit log entry for an action by an owner or admin, or for a backup. Fields that do not apply are absent.
 #[derive(Default, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[cfg_attr(test, schema(as = Audited))]
@@ -59,11 +59,11 @@ pub(crate) struct AuditEntry {
     id: String,
     #[cfg_attr(test, schema(value_type = schema::Time))]
     time: String,
-    #[cfg_attr(test, schema(value_type = schema::Name))]
+    /// The name of the user who did it; empty for a scheduled backup.
     by: String,
     /// `role`, `suspend`, `readmit`, `reset`, `invite`, `revoke_invite`, `registration`, `erase_within`, `retention`,
-    /// `channel`, `remove_member`, `remove_message`, `file_limits`, `remove_emoji`, `revoke_reset`, `team_name` or
-    /// `delete_channel` (without `channel` for a private one).
+    /// `channel`, `remove_member`, `remove_message`, `file_limits`, `remove_emoji`, `revoke_reset`, `team_name`,
+    /// `delete_channel` (without `channel` for a private one) or `backup`.
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
@@ -92,6 +92,13 @@ pub(crate) struct AuditEntry {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::TeamName>))]
     name: Option<String>,
+    /// The node that wrote the backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<u64>,
+    /// The last log entry that the backup covers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
+    index: Option<String>,
 }
 
 impl From<AuditView> for AuditEntry {
@@ -132,7 +139,9 @@ impl From<AuditView> for AuditEntry {
                 let seconds = within_us / chat::limits::SECOND_US;
                 Self { act: "retention", retention: Some(seconds), ..entry }
             }
-            AuditAction::BackupTaken { .. } => Self { act: "backup", ..entry },
+            AuditAction::BackupTaken { node, index } => {
+                Self { act: "backup", node: Some(node), index: Some(index.to_string()), ..entry }
+            }
             AuditAction::TeamRenamed => Self { act: "team_name", ..entry },
             AuditAction::FileLimitsSet { .. } => Self { act: "file_limits", ..entry },
             AuditAction::EmojiRemoved { .. } => Self { act: "remove_emoji", ..entry },

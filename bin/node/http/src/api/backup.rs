@@ -35,7 +35,7 @@ type ChunkSender = mpsc::Sender<Result<Bytes, io::Error>>;
 /// before the request. `chatctl backup` verifies it while downloading, and `node restore` creates a new cluster
 /// from it.
 ///
-/// A node serves one backup at a time. A truncated response is not a valid backup.
+/// A node serves one backup at a time. A truncated response is not a valid backup. The audit log records the request.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/admin/backup", tag = "admin", params(BackupQuery),
     responses((

@@ -1,0 +1,178 @@
+//! This node's files in `backup.dir`: their names, their rotation, and the free space that they leave.
+//!
+//! ```text
+//! team-5f3a09c2-node1-000042-20270131T020000Z.backup
+//! name, cluster id, node, sequence number, time
+//! ```
+//!
+//! Invariants:
+//! - only files with this cluster's id and this node's id are deleted, so the directory can be shared;
+//! - the sequence number orders the files, so a wrong clock never makes the newest backup look old.
+
+use std::{
+    fs, io,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+};
+
+use jiff::{Timestamp, civil::DateTime, tz::Offset};
+
+use super::ScheduledError;
+use crate::{
+    config::{Config, Storage, size},
+    durable_fs,
+    file_error::FileError,
+    genesis::{Genesis, random_u128},
+};
+
+/// Backups leave this much space free on any file system.
+pub(super) const FREE_BYTES_MIN: u64 = 64 << 20;
+/// The `statfs` magic numbers of btrfs and ZFS. Their subvolumes have separate device numbers, but share free space.
+const POOLED_FILE_SYSTEMS: [i128; 2] = [0x9123_683e, 0x2fc1_2fc1];
+const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
+const BACKUP_SUFFIX: &str = ".backup";
+const TEMPORARY_SUFFIX: &str = ".tmp";
+
+/// The backup directory, as one node uses it.
+#[derive(Debug)]
+pub(super) struct Directory {
+    pub(super) path: PathBuf,
+    /// The start of the names of this node's files.
+    pub(super) prefix: String,
+    pub(super) keep: usize,
+    /// The free space that a backup must leave.
+    pub(super) floor_bytes: u64,
+}
+
+/// A verified backup.
+#[derive(Debug)]
+pub(super) struct BackupFile {
+    pub(super) path: PathBuf,
+    sequence: u64,
+    /// The time of its snapshot, in seconds since 1970.
+    pub(super) time_s: i64,
+    pub(super) bytes: u64,
+}
+
+impl Directory {
+    /// Opens the directory and deletes this node's unfinished files. It is never created: if a mount is missing,
+    /// backups would silently go to the disk below it.
+    pub(super) fn open(path: PathBuf, config: &Config) -> Result<Self, ScheduledError> {
+        if fs::metadata(&path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
+            return Err(ScheduledError::NoDirectory(path));
+        }
+        let data_dir = &config.node.data_dir;
+        let resolve = |path: &Path| path.canonicalize().map_err(FileError::io("open", path));
+        if resolve(&path)?.starts_with(resolve(data_dir)?) {
+            return Err(ScheduledError::InsideDataDir);
+        }
+        let genesis = Genesis::load(data_dir)?.ok_or_else(|| {
+            FileError::io("open", Genesis::path(data_dir))(io::ErrorKind::NotFound.into())
+        })?;
+        let (name, id, node) = (&genesis.cluster_name, genesis.cluster.0 >> 96, config.node.id.0);
+        let is_shared = shares_space(&path, data_dir).map_err(FileError::io("open", &path))?;
+        let directory = Self {
+            path,
+            prefix: format!("{name}-{id:08x}-node{node}-"),
+            keep: size(config.backup.keep),
+            floor_bytes: if is_shared { data_disk_floor(&config.storage) } else { FREE_BYTES_MIN },
+        };
+        directory.remove_unfinished()?;
+        Ok(directory)
+    }
+
+    pub(super) fn newest(&self) -> Result<Option<BackupFile>, ScheduledError> {
+        Ok(self.backups()?.pop())
+    }
+
+    /// Fails unless `bytes` can be written without going below the floor.
+    pub(super) fn check_space(&self, bytes: u64) -> Result<(), ScheduledError> {
+        let found = rustix::fs::statvfs(&self.path).map_err(io::Error::from);
+        let found = found.map_err(FileError::io("measure the free space of", &self.path))?;
+        let free = found.f_bavail.saturating_mul(found.f_frsize);
+        if free < self.floor_bytes.saturating_add(bytes) {
+            return Err(ScheduledError::NoSpace { free, floor: self.floor_bytes });
+        }
+        Ok(())
+    }
+
+    pub(super) fn temporary_path(&self) -> PathBuf {
+        self.path.join(format!("{}{:032x}{TEMPORARY_SUFFIX}", self.prefix, random_u128()))
+    }
+
+    /// Gives a verified file its final name, durably.
+    pub(super) fn publish(
+        &self,
+        temporary: &Path,
+        time_s: i64,
+        bytes: u64,
+    ) -> Result<BackupFile, ScheduledError> {
+        let sequence = self.newest()?.map_or(1, |newest| newest.sequence.saturating_add(1));
+        let time = Timestamp::from_second(time_s).unwrap_or(Timestamp::MAX).strftime(TIME_FORMAT);
+        let path = self.path.join(format!("{}{sequence:06}-{time}{BACKUP_SUFFIX}", self.prefix));
+        fs::rename(temporary, &path).map_err(FileError::io("create", &path))?;
+        let synced = fs::File::open(&self.path).and_then(|directory| directory.sync_all());
+        synced.map_err(FileError::io("fsync", &self.path))?;
+        Ok(BackupFile { path, sequence, time_s, bytes })
+    }
+
+    /// Deletes all but the newest `keep` backups.
+    pub(super) fn rotate(&self) -> Result<(), ScheduledError> {
+        for old in self.backups()?.iter().rev().skip(self.keep) {
+            durable_fs::remove_file(&old.path)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn remove_unfinished(&self) -> Result<(), FileError> {
+        for (rest, path) in self.own_files()? {
+            let id = rest.strip_suffix(TEMPORARY_SUFFIX);
+            if id.is_some_and(|id| u128::from_str_radix(id, 16).is_ok()) {
+                durable_fs::remove_file(&path)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// This node's backups, oldest first.
+    fn backups(&self) -> Result<Vec<BackupFile>, FileError> {
+        let parse = |(rest, path): (String, PathBuf)| {
+            let (sequence, time) = rest.strip_suffix(BACKUP_SUFFIX)?.split_once('-')?;
+            let time =
+                Offset::UTC.to_timestamp(DateTime::strptime(TIME_FORMAT, time).ok()?).ok()?;
+            let bytes = fs::symlink_metadata(&path).ok().filter(fs::Metadata::is_file)?.len();
+            let sequence = sequence.parse().ok()?;
+            Some(BackupFile { path, sequence, time_s: time.as_second(), bytes })
+        };
+        let mut backups: Vec<_> = self.own_files()?.into_iter().filter_map(parse).collect();
+        backups.sort_by_key(|backup| backup.sequence);
+        Ok(backups)
+    }
+
+    /// The files whose names have this node's prefix, each with the rest of its name.
+    fn own_files(&self) -> Result<Vec<(String, PathBuf)>, FileError> {
+        let mut files = Vec::new();
+        for entry in fs::read_dir(&self.path).map_err(FileError::io("list", &self.path))? {
+            let entry = entry.map_err(FileError::io("list", &self.path))?;
+            let name = entry.file_name();
+            if let Some(rest) = name.to_str().and_then(|name| name.strip_prefix(&self.prefix)) {
+                files.push((rest.to_owned(), entry.path()));
+            }
+        }
+        Ok(files)
+    }
+}
+
+/// The free space that backups leave on the data disk. The log can still grow by a whole reserve and a segment before
+/// writes are refused.
+pub(super) fn data_disk_floor(storage: &Storage) -> u64 {
+    (2 * storage.reserve_bytes + storage.segment_bytes).max(FREE_BYTES_MIN)
+}
+
+/// Whether writing to one directory may reduce the free space of the other.
+fn shares_space(one: &Path, other: &Path) -> io::Result<bool> {
+    let kind = |path: &Path| rustix::fs::statfs(path).map(|found| i128::from(found.f_type));
+    let one_kind = kind(one)?;
+    let may_share_pool = POOLED_FILE_SYSTEMS.contains(&one_kind) && one_kind == kind(other)?;
+    Ok(may_share_pool || fs::metadata(one)?.dev() == fs::metadata(other)?.dev())
+}
