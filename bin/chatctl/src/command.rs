@@ -172,7 +172,7 @@ pub(crate) enum Command {
     /// Show cluster status, and manage membership and leadership
     #[command(subcommand, after_help = "Example:\n  chatctl cluster status --watch")]
     Cluster(cluster::ClusterCommand),
-    /// Diagnose problems with DNS, ports, TLS, clocks, versions, login and quorum
+    /// Diagnose problems with DNS, ports, TLS, clocks, versions, login, backups and quorum
     #[command(after_help = "Example:\n  chatctl doctor\n  chatctl doctor -o json --endpoint \
          https://chat1.example.org:7411\n\nExit codes: 0 no check failed, 3 no node is reachable, 1 any other \
          failure.")]

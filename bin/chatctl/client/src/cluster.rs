@@ -68,6 +68,72 @@ pub struct NodeStatus {
     pub more: Map<String, Value>,
 }
 
+/// The scheduled backups of one node.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct BackupStatus {
+    /// The interval between backups, in seconds.
+    pub every_s: u64,
+    /// The number of backups that are kept.
+    pub keep: u64,
+    /// The time of the newest verified backup, in RFC 3339.
+    pub last_success: Option<String>,
+    /// The size of that backup.
+    pub size_bytes: Option<u64>,
+    /// The number of failures since that backup, or since the node started.
+    pub failures: u32,
+    /// The reason for the last of these failures.
+    pub error: Option<String>,
+}
+
+/// The state of the cluster's ACME certificate.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct AcmeStatus {
+    /// The host name that the certificate is for.
+    pub name: String,
+    /// The authority's directory URL.
+    pub directory: String,
+    /// Whether the cluster has an unexpired certificate for that name.
+    pub issued: bool,
+    /// Whether an order is open.
+    pub ordering: bool,
+    /// The number of consecutive failed attempts.
+    pub failures: u32,
+    /// The reason why the last attempt failed, or why the responding node cannot order or use a certificate.
+    pub error: Option<String>,
+    /// The time of the next attempt or renewal, in RFC 3339. `None` while an order is open or due.
+    pub next_attempt: Option<String>,
+}
+
+impl ClusterStatus {
+    /// The responding node's scheduled backups, if it takes any.
+    #[must_use]
+    pub fn backup(&self) -> Option<BackupStatus> {
+        BackupStatus::deserialize(self.more.get("backup")?).ok()
+    }
+
+    /// The state of ACME issuance, if the responding node uses ACME.
+    #[must_use]
+    pub fn acme(&self) -> Option<AcmeStatus> {
+        AcmeStatus::deserialize(self.more.get("acme")?).ok()
+    }
+
+    /// The id of the seal key that the cluster's secrets are encrypted with, if there are secrets.
+    #[must_use]
+    pub fn sealed_with(&self) -> Option<&str> {
+        self.more.get("sealed_with")?.as_str()
+    }
+}
+
+impl NodeStatus {
+    /// The id of the node's seal key, if it has one and is reachable.
+    #[must_use]
+    pub fn seal_key(&self) -> Option<&str> {
+        self.more.get("seal_key")?.as_str()
+    }
+}
+
 /// The log index of a change.
 #[derive(Deserialize)]
 struct Changed {

@@ -2,10 +2,13 @@
 //!
 //! Every endpoint is probed first, which needs no login. Then the cluster status is checked.
 
+mod acme;
+mod backups;
 mod certificates;
 mod failover;
 mod forks;
 mod frozen_timestamps;
+mod seal_keys;
 
 use futures_util::future::join_all;
 use jiff::{SignedDuration, Timestamp};
@@ -16,7 +19,7 @@ use super::cluster::{
     health::{FullDisks, Health},
 };
 use crate::{
-    ClientError, ClusterStatus, Endpoint, Finding, Me, Probe, app::App, connect_error_hint,
+    Client, ClientError, ClusterStatus, Endpoint, Finding, Me, Probe, app::App, connect_error_hint,
     output::visible_line,
 };
 
@@ -71,11 +74,12 @@ pub(super) async fn doctor(app: &App) -> Result<(), ClientError> {
     let probes = join_all(endpoints.iter().map(|endpoint| client.probe(endpoint))).await;
     let is_up = |probe: &Probe| matches!(probe.answer, Some(Ok(_)));
     let reached = probes.iter().filter(|probe| is_up(probe)).count();
+    let acme_name = acme::name_if_needed(app, &probes).await;
     for (endpoint, probe) in endpoints.iter().zip(&probes) {
         // With default endpoints, one that responds is enough.
         let is_guess = app.config.is_default && app.user().is_err() && reached > 0;
         if is_up(probe) || !is_guess {
-            for line in endpoint_checks(endpoint, probe) {
+            for line in endpoint_checks(endpoint, probe, acme_name.as_deref()) {
                 report.add(&line)?;
             }
         }
@@ -144,8 +148,12 @@ impl DoctorReport<'_> {
     }
 }
 
-/// Converts an endpoint's probe into check results.
-fn endpoint_checks(endpoint: &Endpoint, probe: &Probe) -> Vec<CheckResult> {
+/// Converts an endpoint's probe into check results. The certificate for `acme_name` renews itself.
+fn endpoint_checks(
+    endpoint: &Endpoint,
+    probe: &Probe,
+    acme_name: Option<&str>,
+) -> Vec<CheckResult> {
     let subject = endpoint.to_string();
     let line = |check, verdict, detail: String| CheckResult::new(check, &subject, verdict, detail);
     let mut lines = vec![match &probe.addresses {
@@ -164,6 +172,9 @@ fn endpoint_checks(endpoint: &Endpoint, probe: &Probe) -> Vec<CheckResult> {
         }
     }));
     lines.extend(probe.expires.as_ref().map(|expires| match expires {
+        Ok(expires) if acme_name.is_some_and(|name| name.eq_ignore_ascii_case(endpoint.host())) => {
+            line("tls", Verdict::Pass, format!("the certificate chain is valid until {expires}"))
+        }
         Ok(expires) => certificate(&subject, *expires, Timestamp::now()),
         Err(reason) => line("tls", Verdict::Fail, reason.clone()).fix(tls_fix(reason)),
     }));
@@ -196,8 +207,9 @@ fn certificate(subject: &str, expires: Timestamp, now: Timestamp) -> CheckResult
     let days = expires.duration_since(now).as_secs().div_euclid(SECONDS_PER_DAY);
     let detail = format!("the certificate chain is valid for {days} more days");
     if days < EXPIRY_DAYS_WARN {
-        CheckResult::new("tls", subject, Verdict::Warn, detail)
-            .fix("run `node certs renew --dir DIR`; the node reloads the certificate automatically")
+        CheckResult::new("tls", subject, Verdict::Warn, detail).fix(
+            "run `node certs renew --dir DIR` and copy each node.pem to its host, which reloads it",
+        )
     } else {
         CheckResult::new("tls", subject, Verdict::Pass, detail)
     }
@@ -241,9 +253,15 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
             {
                 report.add(&line)?;
             }
-            for line in certificates::check(client, &state.status).await {
-                report.add(&line)?;
-            }
+            let views = node_views(client, &state.status).await;
+            let now = Timestamp::now();
+            let lines = [
+                certificates::check(&views, now),
+                seal_keys::check(&state.status),
+                acme::check(&state.status, &views),
+                backups::check(&state.status, &views, now),
+            ];
+            lines.iter().flatten().try_for_each(|line| report.add(line))?;
             for line in forks::lines(&state.status) {
                 report.add(&line)?;
             }
@@ -264,6 +282,23 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
             report.add(&line.fix("see the lines above"))
         }
     }
+}
+
+/// The cluster status as one node reports it.
+struct NodeView {
+    /// The node, as the subject of a check.
+    subject: String,
+    status: ClusterStatus,
+}
+
+/// Queries every reachable node, since each has its own certificates and backups.
+async fn node_views(client: &Client, status: &ClusterStatus) -> Vec<NodeView> {
+    let nodes = status.nodes.iter().filter(|node| node.reachable).map(async |node| {
+        let endpoint: Endpoint = node.client.as_deref()?.parse().ok()?;
+        let status = client.only(&endpoint).cluster().await.ok()?;
+        Some(NodeView { subject: format!("node {}", node.id), status })
+    });
+    join_all(nodes).await.into_iter().flatten().collect()
 }
 
 fn login(name: &str, me: Option<Result<Me, ClientError>>) -> CheckResult {
@@ -358,7 +393,7 @@ mod tests {
 
     fn verdicts(probe: &Probe) -> Vec<(&'static str, Verdict)> {
         let endpoint = "https://chat1.example.org:7411".parse().unwrap();
-        let lines = endpoint_checks(&endpoint, probe);
+        let lines = endpoint_checks(&endpoint, probe, None);
         for line in &lines {
             assert_eq!(line.fix.is_some(), line.verdict != Verdict::Pass, "{line:?}");
         }
@@ -392,6 +427,17 @@ mod tests {
             |days: i64| certificate("x", now + SignedDuration::from_hours(24 * days), now).verdict;
         assert_eq!((line(365), line(30), line(29)), (Verdict::Pass, Verdict::Pass, Verdict::Warn));
         assert!(tls_fix("not known").contains("log"));
+    }
+
+    #[test]
+    fn a_short_lived_certificate_passes_only_under_the_acme_name() {
+        let expires = Some(Ok(Timestamp::now() + SignedDuration::from_hours(72)));
+        let probe = Probe { expires, ..probe() };
+        let verdict = |url: &str| {
+            endpoint_checks(&url.parse().unwrap(), &probe, Some("chat.example.org"))[2].verdict
+        };
+        assert_eq!(verdict("https://chat.example.org"), Verdict::Pass);
+        assert_eq!(verdict("https://chat1.example.org"), Verdict::Warn);
     }
 
     #[test]

@@ -31,6 +31,8 @@ fn line(app: &App, entry: &Audited) -> String {
         let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         format!(" {key}={}", visible_line(&value))
     });
-    let (time, by) = (app.output.time(&entry.time), visible_line(&entry.by));
+    // No username contains parentheses.
+    let by = if entry.by.is_empty() { "(scheduled)" } else { &entry.by };
+    let (time, by) = (app.output.time(&entry.time), visible_line(by));
     format!("{time} {by} {}{}", visible_line(&entry.act), details.collect::<String>())
 }

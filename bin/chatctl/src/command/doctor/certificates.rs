@@ -1,12 +1,11 @@
 //! Checks each node's public certificate and its last certificate reload. The probes cannot see the public
 //! certificate: chatctl connects by the node's host name, and so gets the certificate issued by the cluster CA.
 
-use futures_util::future::join_all;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::{CheckResult, SECONDS_PER_DAY, Verdict};
-use crate::{Client, ClusterStatus, Endpoint};
+use super::{CheckResult, NodeView, SECONDS_PER_DAY, Verdict};
+use crate::ClusterStatus;
 
 /// A public certificate with fewer days left is reported. ACME clients renew before that.
 const EXPIRY_DAYS_WARN: i64 = 14;
@@ -23,14 +22,8 @@ impl PublicCertificate {
     }
 }
 
-/// Queries every reachable node, since each has its own files.
-pub(super) async fn check(client: &Client, status: &ClusterStatus) -> Vec<CheckResult> {
-    let nodes = status.nodes.iter().filter(|node| node.reachable).map(async |node| {
-        let endpoint: Endpoint = node.client.as_deref()?.parse().ok()?;
-        let status = client.only(&endpoint).cluster().await.ok()?;
-        Some(lines(&format!("node {}", node.id), &status, Timestamp::now()))
-    });
-    join_all(nodes).await.into_iter().flatten().flatten().collect()
+pub(super) fn check(views: &[NodeView], now: Timestamp) -> Vec<CheckResult> {
+    views.iter().flat_map(|view| lines(&view.subject, &view.status, now)).collect()
 }
 
 fn lines(subject: &str, status: &ClusterStatus, now: Timestamp) -> Vec<CheckResult> {
@@ -40,12 +33,18 @@ fn lines(subject: &str, status: &ClusterStatus, now: Timestamp) -> Vec<CheckResu
     let public = status.more.get("public_certificate");
     if let Some(public) = public.and_then(PublicCertificate::parse) {
         let days = public.expires.duration_since(now).as_secs().div_euclid(SECONDS_PER_DAY);
-        let renew = "renew it and replace the files in tls.client; the node reloads them";
+        // An ACME certificate may be short-lived. The `acme` check reports a renewal that fails.
+        let is_acme = status.acme().is_some();
+        let renew = if is_acme {
+            "see `acme` below"
+        } else {
+            "renew it and replace the files in tls.client; the node reloads them"
+        };
         let expiry = format!("the public certificate expires in {days} days");
         lines.push(if days < 0 {
             let detail = format!("the public certificate expired at {}", public.expires);
             line("public", Verdict::Fail, &detail).fix(renew)
-        } else if days < EXPIRY_DAYS_WARN {
+        } else if days < EXPIRY_DAYS_WARN && !is_acme {
             line("public", Verdict::Warn, &expiry).fix(renew)
         } else {
             line("public", Verdict::Pass, &expiry)
@@ -85,6 +84,19 @@ mod tests {
         let limit = EXPIRY_DAYS_WARN * SECONDS_PER_DAY;
         let expected = [Verdict::Pass, Verdict::Warn, Verdict::Warn, Verdict::Fail];
         assert_eq!([limit, limit - 1, 0, -1].map(verdict), expected);
+    }
+
+    #[test]
+    fn an_acme_certificate_passes_until_it_expires() {
+        let status = json!({
+            "cluster": "x",
+            "public_certificate": {"expires": "1970-01-02T00:00:00Z", "chain_complete": true},
+            "acme": {"name": "a", "directory": "d", "issued": true, "ordering": false, "failures": 0},
+        });
+        let status = serde_json::from_value(status).unwrap();
+        let verdict =
+            |now| lines("node 1", &status, Timestamp::from_second(now).unwrap())[0].verdict;
+        assert_eq!([0, SECONDS_PER_DAY + 1].map(verdict), [Verdict::Pass, Verdict::Fail]);
     }
 
     #[test]
