@@ -96,15 +96,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} is rate-limiting repeated failed logins'
+      # An ACME certificate may be short-lived, so its expiry matters only while its renewal fails.
       - alert: HoldfastCertificateExpiresSoon
         expr: >-
-          holdfast_certificate_expiry_timestamp_seconds{certificate="public"} - time() < 14 * 86400
+          (holdfast_certificate_expiry_timestamp_seconds{certificate="public"} - time() < 14 * 86400
+          unless ignoring (certificate) holdfast_acme_enabled == 1)
           or holdfast_certificate_expiry_timestamp_seconds{certificate!="public"} - time() < 30 * 86400
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }}: the {{ $labels.certificate }} certificate expires soon; renew it'
       - alert: HoldfastCertificateExpiring
-        expr: holdfast_certificate_expiry_timestamp_seconds - time() < 2 * 86400
+        expr: >-
+          (holdfast_certificate_expiry_timestamp_seconds{certificate="public"} - time() < 2 * 86400
+          unless ignoring (certificate) (holdfast_acme_issued == 1 and holdfast_acme_error == 0))
+          or holdfast_certificate_expiry_timestamp_seconds{certificate!="public"} - time() < 2 * 86400
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }}: the {{ $labels.certificate }} certificate has expired or expires within two days'
@@ -120,3 +125,29 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} cannot use a certificate file; `chatctl doctor` shows the reason'
+      - alert: HoldfastAcmeFailing
+        expr: holdfast_acme_error == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot obtain or use the ACME certificate; `chatctl doctor` shows the reason'
+      - alert: HoldfastAcmeNoCertificate
+        expr: holdfast_acme_enabled == 1 and holdfast_acme_issued == 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has no valid ACME certificate, so browsers show a warning'
+      - alert: HoldfastBackupFailing
+        expr: holdfast_backup_failures > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: scheduled backups fail; `chatctl doctor` shows the reason'
+      - alert: HoldfastBackupOverdue
+        expr: >-
+          time() - holdfast_backup_last_success_timestamp_seconds > 1.5 * holdfast_backup_interval_seconds + 300
+          and holdfast_backup_interval_seconds > 0
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has no good backup from the last one and a half intervals'

@@ -52,6 +52,7 @@ async fn metrics_are_valid_through_an_election_and_without_a_leader() {
         before.push((id, scrape(&cluster, id).await));
     }
     check_quiet_cluster(&before, leader);
+    check_shipped_queries(&cluster).await;
 
     cluster.kill(leader);
     let left: Vec<u64> = cluster.ids().into_iter().filter(|id| *id != leader).collect();
@@ -82,6 +83,31 @@ async fn metrics_are_valid_through_an_election_and_without_a_leader() {
                 .all(|id| samples[&format!("holdfast_peer_connected{{peer=\"{id}\"}}")] == 0.0)
     })
     .await;
+}
+
+/// A query for a nonexistent metric shows an empty panel, or is an alert that never fires.
+async fn check_shipped_queries(cluster: &Cluster) {
+    const DASHBOARD: &str = include_str!("../../bin/node/grafana.json");
+    const ALERTS: &str = include_str!("../../bin/node/alerts.yml");
+    /// Exported only with a public certificate; `certificates::public` reads it from such a node.
+    const PUBLIC_ONLY: &str = "holdfast_certificate_chain_complete";
+    let dashboard: serde_json::Value = serde_json::from_str(DASHBOARD).unwrap();
+    for panel in dashboard["panels"].as_array().unwrap() {
+        let has_source = panel["datasource"]["uid"] == "${datasource}";
+        assert!(has_source || panel["type"] == "row", "{panel}");
+    }
+    let mut exported = BTreeSet::from([PUBLIC_ONLY.to_owned()]);
+    for id in cluster.ids() {
+        let samples = scrape(cluster, id).await.into_keys();
+        exported.extend(samples.map(|name| name.split('{').next().unwrap().to_owned()));
+    }
+    for text in [DASHBOARD, ALERTS] {
+        let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        let named: BTreeSet<_> = words.filter(|word| word.starts_with("holdfast_")).collect();
+        assert!(named.len() >= 20, "{named:?}");
+        let missing: Vec<_> = named.into_iter().filter(|name| !exported.contains(*name)).collect();
+        assert!(missing.is_empty(), "no node exports {missing:?}");
+    }
 }
 
 fn check_quiet_cluster(nodes: &[(u64, Samples)], leader: u64) {
@@ -127,6 +153,13 @@ async fn scrape(cluster: &Cluster, id: u64) -> Samples {
         assert!(!text.contains(secret), "{secret} in the metrics");
     }
     read(&text)
+}
+
+/// Returns a gauge of one node, or `None` if the node does not export it or cannot check the token.
+pub(crate) async fn gauge(cluster: &Cluster, id: u64, token: &str, name: &str) -> Option<u64> {
+    let request = cluster.http().get(format!("{}/metrics", cluster.url(id))).bearer_auth(token);
+    let text = request.send().await.ok()?.text().await.ok()?;
+    text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
 }
 
 /// Parses the text strictly as `OpenMetrics`.
