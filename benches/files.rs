@@ -1,9 +1,11 @@
-//! Uploads on three nodes: their duration, their effect on message latency, and the nodes' memory use.
+//! Uploads on three nodes: their duration, their effect on message latency, and the nodes' memory use. Then the
+//! effect of scheduled backups of those files on message latency.
 //!
 //! `-- MIB NODES` sets the total size of the final uploads (default 1,024) and the number of nodes. All nodes share
-//! one disk, which needs twice that size free per node.
+//! one disk, which needs twice that size free per node, and twice more for the backups.
 
 use std::{
+    fs,
     pin::pin,
     time::{Duration, Instant},
 };
@@ -17,7 +19,7 @@ use chatctl::{Client, Outgoing};
 use reqwest::{Method, StatusCode};
 use serde_json::json;
 use tests::{
-    cluster::{Cluster, Programs},
+    cluster::{Cluster, Programs, eventually},
     uploader::{Uploader, random_bytes},
 };
 use tokio::{
@@ -33,6 +35,8 @@ const SEND_EVERY: Duration = Duration::from_millis(10);
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 const LONG_TEXT_BYTES: usize = 4_000;
 const SETTLE: Duration = Duration::from_secs(3);
+/// The duration of one measurement with or without backups.
+const BACKUP_ROUND: Duration = Duration::from_secs(15);
 const MIB: usize = 1 << 20;
 
 #[tokio::main]
@@ -108,6 +112,39 @@ async fn main() -> Result<()> {
         Threshold::AtMost(2.0),
         "all nodes",
     );
+    during_backups(&mut cluster, &owner).await
+}
+
+/// Alternates between messages alone and messages while node 1 writes and verifies backups without a pause. The
+/// backups share the disk of all logs, which is the worst case.
+async fn during_backups(cluster: &mut Cluster, owner: &Client) -> Result<()> {
+    let (rounds, span) = if is_full_run() { (3, BACKUP_ROUND) } else { (1, Duration::ZERO) };
+    let (file, dir) = (cluster.node_dir(1).join("node.toml"), cluster.dir().join("backups"));
+    let plain = fs::read_to_string(&file)?;
+    let scheduled = format!("{plain}\n[backup]\ndir = '../backups'\nevery = '1s'\nkeep = 1\n");
+    let mut waits = [Vec::new(), Vec::new()];
+    for _ in 0..rounds {
+        for (config, waits) in [&plain, &scheduled].into_iter().zip(&mut waits) {
+            cluster.terminate(1).await;
+            fs::create_dir_all(&dir)?;
+            fs::write(&file, config)?;
+            cluster.spawn(1);
+            cluster.ready(1).await;
+            // The leader's log is on the path of every message.
+            eventually("node 1 leads", async || {
+                cluster.leader(owner).await == 1 || owner.transfer(Some(1)).await.is_ok()
+            })
+            .await;
+            let (stop, stopped) = watch::channel(false);
+            let messaging = tokio::spawn(send_messages(owner.clone(), stopped));
+            sleep(span).await;
+            stop.send_replace(true);
+            waits.extend(messaging.await??);
+        }
+    }
+    let [without, with] = waits.map(|waits| percentile(&waits, 990));
+    let more = format!("{without:.1} without a backup");
+    report_target("send p99 in a backup, ms", with, Threshold::AtMost(30.0), &more);
     Ok(())
 }
 

@@ -1,5 +1,7 @@
 //! Takes a backup under write load and restores it into a cluster of another size.
 
+mod scheduled;
+
 use std::{fs, path::Path, process::Command};
 
 use chatctl::{Client, Message, Options};

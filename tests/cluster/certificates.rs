@@ -1,6 +1,7 @@
 //! Certificate renewal on a running node.
 
 mod public;
+mod renewal;
 
 use std::{fs, path::Path};
 

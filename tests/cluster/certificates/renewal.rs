@@ -1,0 +1,103 @@
+//! The steps of `docs/operations/node-certificates.md`, on a running cluster.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Duration,
+};
+
+use engine::config::Config;
+use jiff::Timestamp;
+use rcgen::{CertificateParams, DnType, Issuer, KeyPair, SanType};
+use tests::{
+    cluster::{Cluster, eventually},
+    delivery::{BackgroundSender, check_delivery_guarantees, full_history},
+};
+
+use crate::{PROGRAMS, chatctl_of, crashes::general, metrics::gauge};
+
+const MANUAL: &str = include_str!("../../../docs/operations/node-certificates.md");
+const EXPIRY: &str = "holdfast_certificate_expiry_timestamp_seconds{certificate=\"node\"}";
+const DAY_S: u64 = 86_400;
+
+/// Replaces a node's certificate with one that expires at this time.
+fn shorten_certificate(cluster: &Cluster, id: u64, expires_s: u64) {
+    let config = Config::read(&cluster.node_dir(id).join("node.toml")).unwrap();
+    let cluster_id = node::certs::check_node_certificate(&config, None).unwrap().cluster;
+    let key = |path: &Path| KeyPair::from_pem(&fs::read_to_string(path).unwrap()).unwrap();
+    let mut ca = CertificateParams::default();
+    ca.distinguished_name.push(DnType::CommonName, format!("Holdfast cluster team {cluster_id}"));
+    let issuer = Issuer::new(ca, key(&cluster.dir().join("ca/ca.key")));
+    let names = [format!("node-{id}.holdfast"), "127.0.0.1".to_owned()];
+    let mut params = CertificateParams::new(names).unwrap();
+    let uri = replication::quic::identity::san_uri(cluster_id.0, config.node.id);
+    params.subject_alt_names.push(SanType::URI(uri.try_into().unwrap()));
+    params.not_after = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(expires_s);
+    let certificate = params.signed_by(&key(&config.tls.key), &issuer).unwrap();
+    fs::write(&config.tls.cert, certificate.pem()).unwrap();
+}
+
+/// Runs a command of the manual in `dir`. `local` replaces the parts that need a real host.
+fn follow(dir: &Path, documented: &str, local: &[(&str, PathBuf)]) {
+    assert!(MANUAL.contains(&format!("$ {documented}\n")), "the manual lacks `{documented}`");
+    let script = local.iter().fold(documented.to_owned(), |script, (from, to)| {
+        script.replacen(from, to.to_str().unwrap(), 1)
+    });
+    let output = Command::new("sh").arg("-c").arg(&script).current_dir(dir).output().unwrap();
+    assert!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn expiring_certificates_are_reported_and_renewed_without_an_outage() {
+    let mut cluster = Cluster::init(PROGRAMS, 3);
+    let expires_s = Timestamp::now().as_second().unsigned_abs() + 29 * DAY_S;
+    for id in cluster.ids() {
+        shorten_certificate(&cluster, id, expires_s);
+    }
+    let workstation = tempfile::tempdir().unwrap();
+    let home = workstation.path();
+    assert!(Command::new("cp").arg("-a").arg(cluster.dir()).arg(home).status().unwrap().success());
+    cluster.spawn_all().await;
+    let owner = cluster.owner().await;
+    let token = owner.token().unwrap();
+    owner.create_channel("general", false, None).await.unwrap();
+    let writer = BackgroundSender::start(owner.clone(), general(), "writer");
+    let doctor_reports = async |cluster: &Cluster, verdict: &str| {
+        eventually(&format!("doctor reports {verdict} for each node"), async || {
+            let output = chatctl_of(home, cluster, &[1, 2, 3]).arg("doctor").output().unwrap();
+            String::from_utf8(output.stdout).unwrap().matches(&format!("{verdict}  tls")).count()
+                == 3
+        })
+        .await;
+    };
+    doctor_reports(&cluster, "WARN").await;
+    assert_eq!(gauge(&cluster, 1, &token, EXPIRY).await, Some(expires_s));
+
+    follow(home, "holdfast certs renew --dir team", &[("holdfast", PROGRAMS.node.into())]);
+    for id in cluster.ids() {
+        let copy = [("scp", "cp".into()), ("node-1", format!("node-{id}").into())];
+        let copy = [copy.as_slice(), &[("chat1.example.org:", ".".into())]].concat();
+        follow(home, "scp team/node-1/node.pem chat1.example.org:", &copy);
+        let install = [
+            ("sudo install -o holdfast", "install".into()),
+            ("/etc/holdfast", cluster.node_dir(id)),
+        ];
+        follow(home, "sudo install -o holdfast -m 644 node.pem /etc/holdfast/node.pem", &install);
+        cluster.send_sighup(id);
+        eventually("the node uses the new certificate", async || {
+            gauge(&cluster, id, &token, EXPIRY).await > Some(expires_s + 300 * DAY_S)
+        })
+        .await;
+        writer.wait_for_acks(5).await;
+    }
+    doctor_reports(&cluster, "PASS").await;
+
+    // Only a new connection between nodes uses the new certificates.
+    cluster.kill(1);
+    cluster.spawn(1);
+    cluster.ready(1).await;
+    writer.wait_for_acks(5).await;
+    let sent = writer.stop().await;
+    check_delivery_guarantees(&full_history(&owner, &general()).await, &[sent]);
+}
