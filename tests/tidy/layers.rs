@@ -9,7 +9,7 @@ const LAYERS: [&[&str]; 10] = [
     &["lib", "testkit"],
     &["service"],
     &["driver", "search"],
-    &["fold", "presence"],
+    &["delivery", "fold", "presence"],
     &["history"],
     &["metrics"],
     &["peers"],

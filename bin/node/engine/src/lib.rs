@@ -4,6 +4,7 @@
 //! with [`service`] (the operations that clients can call), [`driver`] (the loop around the consensus core) and
 //! [`fold`] (applying committed entries). The crate knows nothing of HTTP or the command line.
 
+pub mod delivery;
 pub mod driver;
 pub mod fold;
 pub mod history;

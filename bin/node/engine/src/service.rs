@@ -21,6 +21,7 @@ mod avatars;
 mod backup;
 mod channel;
 mod context;
+pub mod delivery;
 mod emoji;
 mod error;
 mod failover;
