@@ -3,6 +3,7 @@
 //! Start with `cli/args.rs` (the command line) and `run.rs` (a node's lifecycle). The `engine` crate has the
 //! components that a node runs, and `http-api` its client API.
 
+mod acme;
 pub mod certs;
 mod cli;
 mod error;

@@ -64,7 +64,7 @@ use self::{
     scrub::ScrubThread,
     signals::{SignalAction, Signals},
 };
-use crate::error::NodeError;
+use crate::{acme::Acme, error::NodeError};
 
 /// Time to wait for the writer's error after the log has stopped.
 const FAILURE_REASON_TIMEOUT: Duration = Duration::from_secs(1);
@@ -239,11 +239,15 @@ impl Node {
         let index =
             index.map_err(|source| NodeError::System { action: "start a thread", source })?;
         reload.check_at_startup(&core.service);
+        let acme = Acme::new(config, &core.service, &listener.certificate())?;
         let (close, close_out) = watch::channel(false);
         let mut gateways = JoinSet::new();
         let http: Box<dyn Gateway> = Box::new(listener);
         for gateway in others.into_iter().chain([http]) {
             gateways.spawn(gateway.serve(core.service.clone(), close_out.clone()));
+        }
+        if let Some(acme) = acme {
+            gateways.spawn(acme.run(close_out.clone()).map(Ok));
         }
         gateways.spawn(core.service.clone().delete_expired(close_out.clone()));
         let backups =

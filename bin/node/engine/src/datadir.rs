@@ -1,5 +1,6 @@
 //! The small files that a node keeps in its data directory, next to the log.
 
+pub mod acme_certificate;
 pub mod fork_marker;
 pub mod liveness_lock;
 pub mod peer_watermarks;

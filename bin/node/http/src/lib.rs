@@ -69,7 +69,7 @@ use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use ipnet::IpNet;
 pub use listener::Listener;
 pub use not_ready::serve as serve_not_ready;
-pub use tls::{Identity, Reload, Tls};
+pub use tls::{AcmeCertificates, Identity, Reload, Tls};
 use tokio::{
     sync::{mpsc, watch},
     time::{Instant, timeout},

@@ -2,8 +2,9 @@
 //! failed reload keeps the current certificates.
 
 use std::{
+    fmt::Debug,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, OnceLock, PoisonError},
 };
 
 use axum_server::tls_rustls::RustlsConfig;
@@ -21,10 +22,22 @@ use rustls_pki_types::{
 
 use super::error::HttpError;
 
+/// The ALPN protocol of the TLS-ALPN-01 challenge (RFC 8737).
+const ACME_PROTOCOL: &[u8] = b"acme-tls/1";
+
+/// The certificates for the public name of a cluster that uses ACME.
+pub trait AcmeCertificates: Debug + Send + Sync {
+    /// The issued certificate, if there is one yet.
+    fn public(&self) -> Option<Arc<CertifiedKey>>;
+
+    /// The response to the open challenge, if there is one.
+    fn challenge(&self) -> Option<Arc<CertifiedKey>>;
+}
+
 /// The TLS mode of the client listener.
 #[derive(Clone, Debug)]
 pub enum Tls {
-    /// Plain HTTP, on loopback only.
+    /// Plain HTTP, on loopback or behind a trusted proxy.
     Off,
     /// TLS with this certificate chain and key, both PEM files.
     Files {
@@ -77,6 +90,14 @@ impl Reload {
         self.reload_where(|identity| identity.cert == cert)
     }
 
+    /// Serves these certificates under the public name. Only the first call has an effect.
+    pub fn serve_acme(&self, acme: Arc<dyn AcmeCertificates>) {
+        if let Some(certificates) = &self.certificates {
+            let resolver = certificates.resolver.lock().unwrap_or_else(PoisonError::into_inner);
+            resolver.acme.get_or_init(|| acme);
+        }
+    }
+
     fn reload_where(&self, is_selected: impl Fn(&Identity) -> bool) -> Result<(), HttpError> {
         let Some(certificates) = &self.certificates else { return Ok(()) };
         let mut current = certificates.resolver.lock().unwrap_or_else(PoisonError::into_inner);
@@ -101,7 +122,8 @@ impl Reload {
             Tls::ByName(identities) => identities.to_vec(),
         };
         let keys = identities.iter().map(load_identity).collect::<Result<_, _>>()?;
-        let resolver = ByName { keys, public_name: public_name.map(str::to_owned) };
+        let resolver =
+            ByName { keys, public_name: public_name.map(str::to_owned), acme: Arc::default() };
         let config = RustlsConfig::from_config(server_config(&identities, resolver.clone())?);
         let certificates = Certificates { identities, resolver: Mutex::new(resolver), config };
         Ok(Self { certificates: Some(Arc::new(certificates)) })
@@ -119,16 +141,24 @@ struct ByName {
     keys: Vec<Arc<CertifiedKey>>,
     /// The host of `cluster.public`.
     public_name: Option<String>,
+    acme: Arc<OnceLock<Arc<dyn AcmeCertificates>>>,
 }
 
 impl ResolvesServerCert for ByName {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        let name = hello.server_name().zip(self.public_name.as_deref());
+        let is_public_name = name.is_some_and(|(name, public)| public.eq_ignore_ascii_case(name));
+        let acme = self.acme.get().filter(|_| is_public_name);
+        if hello.alpn().is_some_and(|offered| offered.eq([ACME_PROTOCOL])) {
+            return acme?.challenge();
+        }
+        if let Some(issued) = acme.and_then(|acme| acme.public()) {
+            return Some(issued);
+        }
         let (public, own) = (self.keys.first()?, self.keys.last()?);
         // A wildcard certificate also covers the node's own names, but chatctl trusts only the cluster CA there.
         // The node's certificate also lists the public name, but browsers do not trust it.
         let is_public = hello.server_name().is_some_and(|name| {
-            let is_public_name =
-                self.public_name.as_ref().is_some_and(|public| public.eq_ignore_ascii_case(name));
             covers_name(public, name) && (is_public_name || !covers_name(own, name))
         });
         Some(Arc::clone(if is_public { public } else { own }))
@@ -155,7 +185,7 @@ fn server_config(
         .map_err(|source| HttpError::Certificate { path: path(), source })?
         .with_no_client_auth()
         .with_cert_resolver(Arc::new(resolver));
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec(), ACME_PROTOCOL.to_vec()];
     Ok(Arc::new(config))
 }
 

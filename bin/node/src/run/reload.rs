@@ -1,4 +1,4 @@
-//! Reloads certificates when their files change or on SIGHUP, which also reloads the log level.
+//! Reloads certificates and the seal key when their files change or on SIGHUP, which also reloads the log level.
 //!
 //! An unusable file is reported in the log and in the node's status, and changes nothing. Existing connections are
 //! not affected. A failed reload is retried until it succeeds, because its cause (file permissions, the date) can
@@ -17,6 +17,8 @@ use engine::{
     file_error::chain,
     genesis::Genesis,
     metrics::ChainSummary,
+    seal,
+    seal::SealKey,
     service::Service,
 };
 use replication::quic::Transport;
@@ -64,13 +66,19 @@ impl Reload {
         }
     }
 
-    /// Warns at startup about a certificate that browsers will reject. The node still serves.
+    /// Loads the seal key, and warns about an unusable one or a certificate that browsers will reject. The node still
+    /// serves.
     pub(super) fn check_at_startup(&self, service: &Service) {
         self.report_own(service);
         self.report_public(service);
-        if let Err(error) = self.check_public() {
+        let public = self.check_public().inspect_err(|error| {
+            tracing::warn!(reason = chain(error), "clients will not trust this node");
+        });
+        let seal_key = self.reload_seal_key(service).inspect_err(|error| {
+            tracing::warn!(reason = chain(error), "cannot load the seal key");
+        });
+        if let Err(error) = public.and(seal_key) {
             let reason = chain(&error);
-            tracing::warn!(reason, "clients will not trust this node");
             service.metrics().certificates.set_error(true);
             *service.certificate_fault() = Some(reason);
         }
@@ -79,8 +87,11 @@ impl Reload {
     fn reload_certificates(&self, service: &Service) {
         let own = self.reload_own().inspect(|()| self.report_own(service));
         let public = self.reload_public().inspect(|()| self.report_public(service));
-        let reasons: Vec<String> =
-            [own, public].into_iter().filter_map(Result::err).map(|error| chain(&error)).collect();
+        let reasons: Vec<String> = [own, public, self.reload_seal_key(service)]
+            .into_iter()
+            .filter_map(Result::err)
+            .map(|error| chain(&error))
+            .collect();
         let fault = (!reasons.is_empty()).then(|| reasons.join("; "));
         service.metrics().certificates.set_error(fault.is_some());
         let previous = std::mem::replace(&mut *service.certificate_fault(), fault.clone());
@@ -100,6 +111,11 @@ impl Reload {
         // Reload the client listener first, because it may still reject the files.
         self.clients.reload_file(&self.config.tls.cert)?;
         Ok(self.transport.set_tls(&boot::read_tls(&self.config)?)?)
+    }
+
+    fn reload_seal_key(&self, service: &Service) -> Result<(), NodeError> {
+        service.set_seal_key(SealKey::load(&seal::key_path(&self.config))?);
+        Ok(())
     }
 
     fn reload_public(&self) -> Result<(), NodeError> {
@@ -156,7 +172,8 @@ type FileVersion = (u64, u64, i64, i64);
 impl WatchedFiles {
     fn of(config: &Config) -> Self {
         let tls = &config.tls;
-        let mut paths = vec![tls.ca.clone(), tls.cert.clone(), tls.key.clone()];
+        let mut paths =
+            vec![tls.ca.clone(), tls.cert.clone(), tls.key.clone(), seal::key_path(config)];
         if let TlsClient::Files { cert, key } = &tls.client {
             paths.extend([cert.clone(), key.clone()]);
         }
