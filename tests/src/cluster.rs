@@ -5,6 +5,7 @@
 //! - all nodes are killed when the [`Cluster`] is dropped or the test process exits;
 //! - every wait is for a condition, with a deadline that fails the test.
 
+mod acme;
 mod clocks;
 mod hosts;
 mod ports;
