@@ -103,6 +103,8 @@ impl Site {
         let mut cluster = Cluster::init(PROGRAMS, 3);
         cluster.serve_plaintext();
         cluster.configure("[limits]\nfailed_logins_per_address = 1\nfailed_logins_per_name = 0");
+        // On a busy machine, the default would cause elections that the test does not intend.
+        cluster.configure("[timing]\nelection_ms = 1000");
         let port = free_ports(1)[0] + 1;
         let url = format!("https://127.0.0.1:{port}");
         for id in cluster.ids() {
@@ -157,9 +159,22 @@ impl Site {
         self.check_upload(&token).await;
         self.check_login_limits().await;
         self.check_failover(&owner).await;
+        self.check_outage(&owner).await;
+    }
 
-        let running = self.cluster.ids().into_iter().filter(|id| self.cluster.is_started(*id));
-        self.cluster.kill_all(&running.collect::<Vec<_>>());
+    /// Kills the remaining nodes one by one.
+    async fn check_outage(&mut self, owner: &Client) {
+        let mut running = self.cluster.ids();
+        running.retain(|id| self.cluster.is_started(*id));
+        self.cluster.kill(running[0]);
+        let http = self.http(1);
+        eventually("the last node reports the outage through the proxy", async || {
+            let response = http.get(format!("{}/readyz", self.url)).send().await.unwrap();
+            response.text().await.unwrap().contains("chat is down")
+        })
+        .await;
+        owner.cluster().await.unwrap();
+        self.cluster.kill(running[1]);
         let response = http.post(format!("{}/v1/messages", self.url)).send().await.unwrap();
         assert_eq!(response.status(), StatusCode::GATEWAY_TIMEOUT);
     }
@@ -179,14 +194,31 @@ impl Site {
         body["token"].as_str().unwrap().to_owned()
     }
 
-    /// Uploads 20 MB in a single request, and downloads it from the returned location.
+    /// Uploads 20 MB without splitting it into chunks, and downloads it. Nodes slow uploads down on a busy machine,
+    /// so an upload that is cut short is resumed for as long as it makes progress.
     async fn check_upload(&self, token: &str) {
         let (http, bytes) = (self.http(1), random_bytes("proxied", 20_000_000));
         let files = format!("{}/v1/files", self.url);
-        let response = respond(|| http.post(&files).bearer_auth(token).body(bytes.clone())).await;
+        let create = || http.post(&files).bearer_auth(token).header("upload-length", bytes.len());
+        let response = respond(create).await;
         assert_eq!(response.status(), StatusCode::CREATED);
         let file = response.url().join(response.headers()["location"].to_str().unwrap()).unwrap();
         assert!(file.as_str().starts_with(&files), "{file}");
+        let mut offset = 0;
+        while offset < bytes.len() {
+            let before = offset;
+            eventually("the upload makes progress", async || {
+                let rest =
+                    http.patch(file.clone()).bearer_auth(token).header("upload-offset", offset);
+                if let Ok(response) = rest.body(bytes[offset..].to_vec()).send().await {
+                    assert_ne!(response.status(), StatusCode::PAYLOAD_TOO_LARGE);
+                }
+                let head = respond(|| http.head(file.clone()).bearer_auth(token)).await;
+                offset = head.headers()["upload-offset"].to_str().unwrap().parse().unwrap();
+                offset > before
+            })
+            .await;
+        }
         let response = respond(|| http.get(file.clone()).bearer_auth(token)).await;
         assert!(response.bytes().await.unwrap() == bytes, "the download differs from the upload");
     }
