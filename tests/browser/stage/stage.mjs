@@ -16,7 +16,7 @@ const WIDE = { width: 1280, height: 800 };
 const ENGLISH = "en-GB";
 const PHONE = { width: 390, height: 844 };
 
-const FLAGS = [
+export const FLAGS = [
   "--disable-gpu",
   "--disable-quic",
   "--no-first-run",
