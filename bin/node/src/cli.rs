@@ -2,10 +2,13 @@
 
 pub(crate) mod args;
 pub(crate) mod certs;
+pub(crate) mod container;
 pub(crate) mod dev;
+pub(crate) mod health;
 pub(crate) mod init;
 pub(crate) mod install;
 pub(crate) mod man;
+pub(crate) mod manifests;
 pub(crate) mod output;
 pub(crate) mod public;
 pub(crate) mod recover;

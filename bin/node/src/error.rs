@@ -58,7 +58,7 @@ pub enum NodeError {
         /// The problem and its fix.
         problem: String,
     },
-    /// A cluster that did not come up.
+    /// A node or cluster that is not ready.
     #[error("{0}")]
     NotReady(String),
     /// The data directory has no genesis and cannot join a cluster.

@@ -17,7 +17,7 @@ use crate::{
     cli::{
         args,
         args::{Cli, Command},
-        dev, init, install, man,
+        container, dev, health, init, install, man,
         output::print,
         recover, restore,
     },
@@ -83,6 +83,8 @@ fn command(cli: Cli, gateways: Gateways<'_>) -> Result<(), NodeError> {
         (None, Some(Command::Salvage(args))) => print(&recover::salvage::command(&args)?),
         (None, Some(Command::ClearFork(args))) => print(&recover::salvage::clear_fork(&args)?),
         (None, Some(Command::Install(args))) => print(&install::command(&args)?),
+        (None, Some(Command::Container(args))) => container::command(&args, gateways),
+        (None, Some(Command::Health(args))) => print(&health::command(&args)?),
         (None, Some(Command::Docs(command))) => man::command(&command),
         (None, None) => Err(NodeError::Usage("nothing to do: see `node --help`".to_owned())),
     }

@@ -10,13 +10,15 @@ const CARGO_NAME: &str = "node";
 /// The name in packages.
 const PACKAGE_NAME: &str = "holdfast";
 /// Words that mark a preceding `node` as a command.
-const COMMAND_WORDS: [&str; 12] = [
+const COMMAND_WORDS: [&str; 14] = [
     "--config",
     "--help",
     "--version",
     "certs",
     "completions",
+    "container",
     "dev",
+    "health",
     "init",
     "install",
     "man",

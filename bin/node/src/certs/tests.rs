@@ -412,15 +412,7 @@ impl Cluster {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let layout = Layout::new(dir.path());
-        let hosts = ["a.example.org", "10.0.0.2"];
-        let nodes = hosts.map(|host| HostPort::parse_or_port(host, 7410).unwrap()).to_vec();
-        let args = InitArgs {
-            dir: dir.path().to_path_buf(),
-            nodes,
-            name: "team".to_owned(),
-            public: crate::cli::public::PublicArgs::default(),
-            registration: crate::cli::args::RegistrationPolicy::Open,
-        };
+        let args = InitArgs::for_test(dir.path(), "--nodes a.example.org,10.0.0.2").unwrap();
         init::command(&args).unwrap();
         Self { layout, _dir: dir }
     }

@@ -5,7 +5,10 @@ use std::path::PathBuf;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 use engine::config::{HostPort, PEER_PORT_DEFAULT, is_cluster_name};
 
-use crate::{cli::public::PublicArgs, program_name};
+use crate::{
+    cli::{container::VOLUME, manifests::PlatformArgs, public::PublicArgs},
+    program_name,
+};
 
 /// Run a Holdfast chat server node, or set up and maintain a cluster.
 #[derive(Clone, Debug, Parser)]
@@ -55,9 +58,43 @@ pub(crate) enum Command {
     ClearFork(ClearForkArgs),
     /// Install a node's directory as this host's service, in /etc/holdfast and /var/lib/holdfast.
     Install(InstallArgs),
+    /// Prepare a container's volume and run a node on it. This is the image's default command.
+    Container(ContainerArgs),
+    /// Check whether the node on this host is ready.
+    Health(HealthArgs),
     /// Man pages and shell completions.
     #[command(flatten)]
     Docs(DocsCommand),
+}
+
+/// `node container`
+#[derive(Args, Clone, Debug)]
+#[command(
+    after_help = "Without --config, this runs a single node. It creates itself in an empty volume, renews its own \
+                  certificate, and prints the owner link until the team has an owner. It listens on port 7411, so \
+                  map the port of --public to that one.\n\n\
+                  Examples:\n  node container --public https://chat.example.org --acme\n  \
+                  node container --config /etc/holdfast/node.toml"
+)]
+pub(crate) struct ContainerArgs {
+    /// The node.toml of a cluster's node, from `init --for`. An empty volume gets the genesis from its directory.
+    #[arg(long, value_name = "FILE", conflicts_with = "PublicArgs")]
+    pub(crate) config: Option<PathBuf>,
+    /// The mount point of the volume.
+    #[arg(long, value_name = "DIR", default_value = VOLUME)]
+    pub(crate) volume: PathBuf,
+    #[command(flatten)]
+    pub(crate) public: PublicArgs,
+}
+
+/// `node health`
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "Example:\n  node health --config node-1/node.toml\n\n\
+                        Exit codes: 0 ready, 2 invalid configuration, 3 not ready or not running.")]
+pub(crate) struct HealthArgs {
+    /// The node's configuration file (default: /etc/holdfast/node.toml, or that of a container's single node).
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
 }
 
 /// `node salvage`
@@ -176,7 +213,9 @@ pub(crate) struct DevArgs {
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Example:\n  node init --dir chat --name team --nodes \
  chat1.example.org,chat2.example.org:7500,192.0.2.7\n\nThen copy chat/node-1 to chat1.example.org, and so on, \
- and run `node --config node.toml` in each copy.")]
+ and run `node --config node.toml` in each copy.\n\nWith a certificate from Let's Encrypt:\n  node init --dir chat \
+ --nodes a.example.org,b.example.org,c.example.org --public https://chat.example.org --acme\n\nIn \
+ containers:\n  node init --dir chat --for compose")]
 pub(crate) struct InitArgs {
     /// The output directory. It must be empty or not exist.
     #[arg(long, value_name = "DIR")]
@@ -185,7 +224,7 @@ pub(crate) struct InitArgs {
     #[arg(
         long,
         value_name = "HOST[:PORT],...",
-        required = true,
+        required_unless_present = "platform",
         value_delimiter = ',',
         value_parser = parse_node_address
     )]
@@ -195,6 +234,8 @@ pub(crate) struct InitArgs {
     pub(crate) name: String,
     #[command(flatten)]
     pub(crate) public: PublicArgs,
+    #[command(flatten)]
+    pub(crate) containers: PlatformArgs,
     /// The sign-up policy for everyone except the owner.
     #[arg(long, value_name = "WHO", default_value = "open")]
     pub(crate) registration: RegistrationPolicy,
@@ -252,7 +293,7 @@ pub(crate) struct RestoreArgs {
     #[arg(
         long,
         value_name = "HOST[:PORT],...",
-        required = true,
+        required_unless_present = "platform",
         value_delimiter = ',',
         value_parser = parse_node_address
     )]
@@ -262,6 +303,8 @@ pub(crate) struct RestoreArgs {
     pub(crate) name: Option<String>,
     #[command(flatten)]
     pub(crate) public: PublicArgs,
+    #[command(flatten)]
+    pub(crate) containers: PlatformArgs,
     /// The old cluster's seal.key, which opens the secrets in the backup.
     #[arg(long, value_name = "FILE")]
     pub(crate) seal_key: Option<PathBuf>,

@@ -11,7 +11,7 @@ use engine::{
     config::{CLUSTER_NODES_MAX, Config, HostPort, NODE_ID_MAX, TlsClient},
     durable_fs,
     durable_fs::Access,
-    genesis::Genesis,
+    genesis::{ClusterId, Genesis},
     pem,
 };
 
@@ -23,8 +23,11 @@ use crate::{
     },
     cli::{
         args::CertsCommand,
+        container::DATA_DIR,
         init,
         init::{Layout, PlannedNode},
+        install::Owner,
+        manifests::Container,
         public::Public,
         seal,
     },
@@ -42,7 +45,7 @@ pub(crate) fn command(command: &CertsCommand) -> Result<String, NodeError> {
 
 fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
     let layout = Layout::new(dir);
-    let (config, genesis) = founding_node(&layout)?;
+    let (config, cluster) = founding_node(&layout)?;
     let node_dir = layout.node(node);
     if !(1..=NODE_ID_MAX).contains(&node.0) {
         return Err(NodeError::Usage(format!("--node {node}: allowed ids are 1 to {NODE_ID_MAX}")));
@@ -64,7 +67,9 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
         && !public.as_ref().is_some_and(Public::is_proxied);
     public.as_ref().and_then(Public::acme_ca).map(|file| read_certificates(file)).transpose()?;
     let seal_key = seal::cluster_key(dir)?;
-    let planned = PlannedNode { dev, public, ..PlannedNode::public(node, at.clone()) };
+    let names = config.listen.names.clone();
+    let container = is_in_container(&config).then_some(Container { published_port: None, names });
+    let planned = PlannedNode { dev, public, container, ..PlannedNode::public(node, at.clone()) };
     let mut nodes = config.cluster.nodes.clone();
     for node_dir in layout.node_dirs()? {
         let own = Config::read(&node_dir.join("node.toml"))?.own().clone();
@@ -77,25 +82,31 @@ fn issue(dir: &Path, node: NodeId, at: &HostPort) -> Result<String, NodeError> {
         return Err(NodeError::Usage(format!("a cluster has at most {CLUSTER_NODES_MAX} nodes")));
     }
     let authority = Authority::load(&layout.ca_cert(), &layout.ca_key())?;
-    let trial = authority.issue(genesis.cluster, config.node.id, &[])?;
+    let trial = authority.issue(cluster, config.node.id, &[])?;
     trusted_chain(&layout, &config, &trial.cert_pem)?;
-    let signer = init::Signer {
-        cluster: genesis.cluster,
-        authority: &authority,
-        seal_key: seal_key.as_ref(),
-    };
+    let signer = init::Signer { cluster, authority: &authority, seal_key: seal_key.as_ref() };
     init::write_node(&layout, &planned, &config.cluster.name, &nodes, signer)?;
+    let start = if planned.container.is_some() {
+        Owner::of(&config.tls.key)?.apply(&node_dir)?;
+        "Add a container for it to the manifest, start it".to_owned()
+    } else {
+        format!(
+            "Copy it to {}, run `node --config {}/node.toml` there",
+            at.host,
+            node_dir.display()
+        )
+    };
     let node_dir = node_dir.display();
     Ok(format!(
-        "Created {node_dir}.\n\nCopy it to {}, run `node --config {node_dir}/node.toml` there, and add it to the \
+        "Created {node_dir}.\n\n{start}, and add it to the \
          cluster:\n  chatctl cluster add {node} --peer {} --client {}\n",
-        at.host,
         planned.peer,
         planned.client()
     ))
 }
 
-fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
+/// Renews the certificates of one node or of all, and returns the output.
+pub(crate) fn renew(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
     let layout = Layout::new(dir);
     let authority = Authority::load(&layout.ca_cert(), &layout.ca_key())?;
     // Every certificate is checked before the first file is replaced.
@@ -162,19 +173,29 @@ fn show(dir: &Path, only: Option<NodeId>) -> Result<String, NodeError> {
     Ok(text)
 }
 
-fn read(path: &Path) -> Result<NodeCertificate, NodeError> {
+/// Reads a node certificate.
+pub(crate) fn read(path: &Path) -> Result<NodeCertificate, NodeError> {
     let certificates = read_chain(path)?;
     let certificate = parse(path, &certificates[0])?;
     describe(&certificate)
         .map_err(|problem| NodeError::Certificate { path: path.to_path_buf(), problem })
 }
 
-/// The configuration and genesis of one of the cluster's initial nodes.
-fn founding_node(layout: &Layout) -> Result<(Config, Genesis), NodeError> {
+fn is_in_container(config: &Config) -> bool {
+    config.node.data_dir == Path::new(DATA_DIR)
+}
+
+/// The configuration and cluster id of one of the cluster's initial nodes.
+fn founding_node(layout: &Layout) -> Result<(Config, ClusterId), NodeError> {
     for node_dir in layout.node_dirs()? {
         let config = Config::read(&node_dir.join("node.toml"))?;
+        // A container's data is on its volume.
+        if is_in_container(&config) {
+            let cluster = read(&config.tls.cert)?.cluster;
+            return Ok((config, cluster));
+        }
         if let Some(genesis) = Genesis::load(&config.node.data_dir)? {
-            return Ok((config, genesis));
+            return Ok((config, genesis.cluster));
         }
     }
     Err(NodeError::Usage(format!(

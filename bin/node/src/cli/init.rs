@@ -34,6 +34,8 @@ use crate::{
     certs::Authority,
     cli::{
         args::InitArgs,
+        container::DATA_DIR,
+        manifests::{Container, local_url},
         public::{ACME_CA, Public},
     },
 };
@@ -67,6 +69,8 @@ pub(crate) struct PlannedNode {
     pub(crate) dev: bool,
     /// The team's public URL. Unless it is forwarded, every node serves clients on its port.
     pub(crate) public: Option<Public>,
+    /// Set for a cluster's node in a container, whose data is on a volume.
+    pub(crate) container: Option<Container>,
 }
 
 /// A cluster, the CA that issues its node certificates, and its seal key.
@@ -86,12 +90,13 @@ pub(crate) struct Layout {
 
 /// Runs `node init` and returns its output.
 pub(crate) fn command(args: &InitArgs) -> Result<String, NodeError> {
-    let nodes = PlannedNode::all(&args.nodes, args.public.check()?.as_ref());
+    let nodes = args.containers.nodes(&args.name, &args.nodes, args.public.check()?)?;
     let registration = args.registration.into();
     let plan = Plan { name: args.name.clone(), nodes, registration, seal_key: SealKey::generate() };
     let layout = Layout::new(&args.dir);
     let token = create(&layout, &plan)?;
-    let url = args.public.public.clone().or_else(|| plan.nodes.first().map(PlannedNode::client));
+    let start = args.containers.write(&layout, &plan)?;
+    let url = args.public.public.clone().or_else(|| plan.nodes.first().map(PlannedNode::endpoint));
     let url = url.map(|url| url.to_string()).unwrap_or_default();
     let dir = args.dir.display();
     Ok(format!(
@@ -102,7 +107,7 @@ pub(crate) fn command(args: &InitArgs) -> Result<String, NodeError> {
         plan.name,
         plan.nodes.len(),
         if plan.nodes.len() == 1 { "" } else { "s" },
-        start_instructions(&args.dir, &plan),
+        start.unwrap_or_else(|| start_instructions(&args.dir, &plan)),
         ca_warning(&args.dir),
     ))
 }
@@ -110,8 +115,7 @@ pub(crate) fn command(args: &InitArgs) -> Result<String, NodeError> {
 /// Returns the instructions for starting a new cluster.
 pub(crate) fn start_instructions(dir: &Path, plan: &Plan) -> String {
     let first = plan.nodes.first().map_or("", |node| node.peer.host.as_str());
-    let public = plan.nodes.first().and_then(|node| node.public.as_ref());
-    let public = public.map(Public::instructions).unwrap_or_default();
+    let public = plan.public().map(Public::instructions).unwrap_or_default();
     format!(
         "{public}Copy each node to its host:     scp -r {}/node-1 {first}:\n\
          Start it there:                 node --config node-1/node.toml\n\
@@ -176,12 +180,23 @@ fn create_cluster(
         write_node(layout, node, &plan.name, &listed, signer)?;
         let data = layout.data(node.id);
         if let Some(Restored { file, name, .. }) = restored {
-            durable_fs::link_file(file, &data.join(name))?;
+            let backup = data.join(name);
+            if node.container.is_some() {
+                // The directory may get another owner, which a hard link would also give to the original.
+                durable_fs::write_file(&backup, Access::Private, |copy| {
+                    let mut original = fs::File::open(file).map_err(NodeError::io("read", file))?;
+                    std::io::copy(&mut original, copy)
+                        .map(drop)
+                        .map_err(NodeError::io("write", &backup))
+                })?;
+            } else {
+                durable_fs::link_file(file, &backup)?;
+            }
         }
         let genesis = Genesis { node: node.id, ..genesis.clone() };
         durable_fs::create_file(&Genesis::path(&data), &genesis.encode(), Access::Private)?;
     }
-    let mut urls: Vec<ClientUrl> = plan.nodes.iter().map(PlannedNode::client).collect();
+    let mut urls: Vec<ClientUrl> = plan.nodes.iter().map(PlannedNode::endpoint).collect();
     urls.dedup();
     write_chatctl(layout, &urls, plan.nodes.iter().all(PlannedNode::uses_cluster_ca))
 }
@@ -210,6 +225,7 @@ pub(crate) fn write_node(
     let toml = node_toml(node, cluster_name, listed);
     let mut hosts = vec![node.peer.host.clone()];
     hosts.extend(node.public.as_ref().map(|public| public.url.at.host.clone()));
+    hosts.extend(node.container.as_ref().map(|_| "localhost".to_owned()));
     write_node_dir(layout, node.id, &hosts, &toml, signer)?;
     if let Some(file) = node.public.as_ref().and_then(Public::acme_ca) {
         let roots = fs::read(file).map_err(NodeError::io("read", file))?;
@@ -263,6 +279,13 @@ pub(crate) fn write_chatctl(
     Ok(durable_fs::create_file(&layout.dir.join("chatctl.toml"), text.as_bytes(), Access::Public)?)
 }
 
+impl Plan {
+    /// The public URL, which is the same for all nodes.
+    pub(crate) fn public(&self) -> Option<&Public> {
+        self.nodes.first()?.public.as_ref()
+    }
+}
+
 impl PlannedNode {
     /// A node that others reach at `peer`. It listens on all addresses, or on loopback when `peer`
     /// is a loopback address.
@@ -272,7 +295,7 @@ impl PlannedNode {
             Some(IpAddr::V6(_)) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
             Some(IpAddr::V4(_)) | None => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
         };
-        Self { id, peer, listen, dev: false, public: None }
+        Self { id, peer, listen, dev: false, public: None, container: None }
     }
 
     /// One node per address, numbered from 1.
@@ -289,8 +312,22 @@ impl PlannedNode {
         if let Some(public) = self.public.as_ref().filter(|public| public.is_forwarded) {
             return public.url.clone();
         }
+        if self.published_port().is_some() {
+            return local_url(self.published_port());
+        }
         let at = HostPort { host: self.peer.host.clone(), port: self.client_port() };
         ClientUrl { https: !self.dev, at }
+    }
+
+    /// The URL at which the operator reaches the node. A container's own name does not resolve outside.
+    fn endpoint(&self) -> ClientUrl {
+        let is_private = self.container.is_some() && self.public.is_none();
+        if is_private { local_url(self.published_port()) } else { self.client() }
+    }
+
+    /// The port of the container's host that forwards to the node, if there is one.
+    pub(crate) fn published_port(&self) -> Option<u16> {
+        self.container.as_ref()?.published_port
     }
 
     /// The public port, if the node itself listens on it.
@@ -439,7 +476,8 @@ fn settings(plan: &Plan) -> Settings {
     settings
 }
 
-fn node_toml(node: &PlannedNode, cluster_name: &str, listed: &[ClusterNode]) -> String {
+/// The text of a node's `node.toml`.
+pub(crate) fn node_toml(node: &PlannedNode, cluster_name: &str, listed: &[ClusterNode]) -> String {
     let listed: String = listed
         .iter()
         .map(|one| {
@@ -460,6 +498,12 @@ fn node_toml(node: &PlannedNode, cluster_name: &str, listed: &[ClusterNode]) -> 
         None => (String::new(), "\"cluster\"".to_owned()),
     };
     let proxies = node.public.as_ref().map(Public::listen_toml).unwrap_or_default();
+    let (data_dir, names) = match &node.container {
+        Some(Container { names, .. }) => {
+            (DATA_DIR, format!("names = {}\n", toml::Value::from(names.clone())))
+        }
+        None => ("data", String::new()),
+    };
     let storage = if node.dev {
         format!("\n[storage]\nsegment_bytes = {DEV_SEGMENT_BYTES}\n")
     } else {
@@ -468,10 +512,10 @@ fn node_toml(node: &PlannedNode, cluster_name: &str, listed: &[ClusterNode]) -> 
     format!(
         "# Node {id} of cluster {cluster_name}. See node.example.toml for all keys, with their units, \
          defaults and ranges.\n\n\
-         [node]\nid = {id}\ndata_dir = \"data\"\n\n\
+         [node]\nid = {id}\ndata_dir = \"{data_dir}\"\n\n\
          [cluster]\nname = \"{cluster_name}\"\n{public}\n\
          {listed}\
-         [listen]\npeer = \"{peer}\"\nclient = \"{client}\"\n{proxies}\n\
+         [listen]\npeer = \"{peer}\"\nclient = \"{client}\"\n{names}{proxies}\n\
          [tls]\nca = \"ca.pem\"\ncert = \"node.pem\"\nkey = \"node.key\"\nclient = {tls_client}\n{storage}",
         id = node.id,
     )

@@ -28,7 +28,8 @@ use crate::{
     cli::{
         args::RestoreArgs,
         init,
-        init::{Layout, Plan, PlannedNode, Restored},
+        init::{Layout, Plan, Restored},
+        manifests::Platform,
         seal,
     },
     run::systemd,
@@ -41,6 +42,13 @@ const BATCH_BYTES: usize = 1 << 20;
 
 /// Runs `node restore` and returns its output.
 pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
+    if args.containers.platform == Some(Platform::Kubernetes) {
+        return Err(NodeError::Usage(
+            "--for kubernetes cannot restore, because a backup does not fit in a Secret: restore with --for \
+             compose, or to hosts"
+                .to_owned(),
+        ));
+    }
     let Contents { head, settings, digest, sealed_with, .. } = Contents::of(&args.file)?;
     let name = args.name.as_ref().unwrap_or(&head.cluster_name).clone();
     if !is_cluster_name(&name) {
@@ -49,7 +57,7 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
             name.escape_debug()
         )));
     }
-    let nodes = PlannedNode::all(&args.nodes, args.public.check()?.as_ref());
+    let nodes = args.containers.nodes(&name, &args.nodes, args.public.check()?)?;
     let seal_key = seal::key_for_restore(args, sealed_with)?;
     // The backup contains the sign-up policy.
     let plan = Plan { name, nodes, registration: chat::Registration::Open, seal_key };
@@ -57,6 +65,7 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     let (settings, notices) = adapt_settings(settings, plan.nodes.len());
     let restored = Restored { file: &args.file, name: BACKUP_FILE, digest, settings };
     init::restore(&layout, &plan, &restored)?;
+    let start = args.containers.write(&layout, &plan)?;
     let (dir, entries) = (args.dir.display(), head.entries);
     Ok(format!(
         "Created cluster \"{}\" of {} node{} in {dir}, with the old cluster's data up to entry {} ({entries} \
@@ -66,7 +75,7 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
         plan.nodes.len(),
         if plan.nodes.len() == 1 { "" } else { "s" },
         head.index,
-        init::start_instructions(&args.dir, &plan),
+        start.unwrap_or_else(|| init::start_instructions(&args.dir, &plan)),
         init::ca_warning(&args.dir),
     ))
 }

@@ -74,6 +74,7 @@ fn plan(args: &DevArgs) -> Plan {
     let loopback = IpAddr::V4(Ipv4Addr::LOCALHOST);
     let node = |number: u8| PlannedNode {
         public: None,
+        container: None,
         id: NodeId(u64::from(number)),
         peer: HostPort {
             host: loopback.to_string(),

@@ -59,14 +59,7 @@ fn fresh_deletes_only_dev_cluster_files() {
 #[test]
 fn a_production_cluster_is_neither_run_nor_deleted() {
     let dir = tempfile::tempdir().unwrap();
-    let nodes = vec!["a.example.org:7410".parse().unwrap()];
-    let init = crate::cli::args::InitArgs {
-        dir: dir.path().to_path_buf(),
-        nodes,
-        name: "team".to_owned(),
-        public: crate::cli::public::PublicArgs::default(),
-        registration: crate::cli::args::RegistrationPolicy::Open,
-    };
+    let init = crate::cli::args::InitArgs::for_test(dir.path(), "--nodes a.example.org").unwrap();
     crate::cli::init::command(&init).unwrap();
     for fresh in [false, true] {
         let args = DevArgs { fresh, ..args(dir.path(), None, free_base()) };

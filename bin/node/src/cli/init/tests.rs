@@ -229,6 +229,7 @@ fn a_sealed_backup_needs_its_key_or_consent() {
             nodes: Vec::new(),
             name: None,
             public: PublicArgs::default(),
+            containers: crate::cli::manifests::PlatformArgs::default(),
             seal_key: seal_key.map(Path::to_path_buf),
             forget_sealed,
         };

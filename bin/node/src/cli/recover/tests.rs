@@ -75,16 +75,9 @@ fn report(findings: &Findings) -> String {
 
 /// The configuration that `node init` creates for node 3 of three, plus these lines.
 fn config(dir: &Path, lines: &str) -> Config {
-    let nodes = ["a.example.org", "b.example.org", "c.example.org:7500"];
-    let nodes = nodes.map(|node| engine::config::HostPort::parse_or_port(node, 7410).unwrap());
     let dir = dir.join("team");
-    let args = crate::cli::args::InitArgs {
-        dir: dir.clone(),
-        nodes: nodes.into(),
-        name: "team".to_owned(),
-        public: crate::cli::public::PublicArgs::default(),
-        registration: crate::cli::args::RegistrationPolicy::Open,
-    };
+    let flags = "--nodes a.example.org,b.example.org,c.example.org:7500";
+    let args = crate::cli::args::InitArgs::for_test(&dir, flags).unwrap();
     init::command(&args).unwrap();
     let file = dir.join("node-3/node.toml");
     let text = fs::read_to_string(&file).unwrap();
@@ -181,6 +174,12 @@ fn the_new_node_keeps_addresses_and_settings_and_is_alone() {
     let new = Config::parse(&moved, &node_toml(&old).unwrap()).unwrap();
     let cert = old.file.with_file_name("web.pem");
     assert_eq!(new.tls.client, TlsClient::Files { cert, key: PathBuf::from("/etc/web.key") });
+
+    let paths = "[acme]\nca_file = 'a'\n[outbound]\nca_file = 'o'\n[backup]\ndir = 'b'\n";
+    fs::write(&old.file, format!("{text}{paths}")).unwrap();
+    let old = Config::read(&old.file).unwrap();
+    let new = Config::parse(&moved, &node_toml(&old).unwrap()).unwrap();
+    assert_eq!((new.acme, new.outbound, new.backup), (old.acme, old.outbound, old.backup));
 }
 
 #[test]

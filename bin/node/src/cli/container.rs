@@ -1,0 +1,148 @@
+//! `node container`: the image's entry point. It prepares the volume and runs a node.
+//!
+//! ```text
+//! with --config     VOLUME/data           seeded from the `data` directory beside the read-only node.toml
+//! without           VOLUME/cluster        a single node that creates itself, laid out as by `node init`
+//! both              VOLUME/chatctl.toml   for chatctl inside the container
+//! ```
+//!
+//! Invariants:
+//! - a seed has no log and no store id. A wiped volume is therefore a new disk: its peers know the old one, and
+//!   count no vote of the new one until `chatctl cluster replace`;
+//! - a genesis with one voter is never seeded, because that voter would start a second history alone;
+//! - a volume that belongs to a cluster's node never becomes a single node.
+
+mod single;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    fs::{self, File},
+    path::{Path, PathBuf},
+};
+
+use engine::{
+    config::{Config, TlsClient},
+    durable_fs,
+    durable_fs::Access,
+    genesis::Genesis,
+};
+use toml::Value;
+
+use crate::{
+    NodeError,
+    cli::{args::ContainerArgs, health, restore::BACKUP_FILE},
+    run,
+    run::{Gateways, telemetry},
+};
+
+/// The mount point of the volume.
+pub(crate) const VOLUME: &str = "/var/lib/holdfast";
+/// `node.data_dir` of a cluster's node. It is below the mount point, which may contain `lost+found`.
+pub(crate) const DATA_DIR: &str = "/var/lib/holdfast/data";
+/// The mount point of a cluster node's directory.
+pub(crate) const NODE_DIR: &str = "/etc/holdfast";
+/// The files that an interrupted seeding leaves.
+const LEFTOVERS: [&str; 2] = [BACKUP_FILE, "genesis.new"];
+
+/// Runs the command.
+pub(crate) fn command(args: &ContainerArgs, gateways: Gateways<'_>) -> Result<(), NodeError> {
+    let _lock = lock(&args.volume)?;
+    let config = match &args.config {
+        Some(file) => prepare_member(file, &args.volume)?,
+        None => single::prepare(args)?,
+    };
+    write_chatctl(&config, &args.volume)?;
+    telemetry::start(config.log);
+    if args.config.is_some() {
+        return run::run(&config, gateways);
+    }
+    let upkeep = single::Upkeep::new(&args.volume, &config);
+    // An expired certificate would prevent the start.
+    upkeep.renew_if_due();
+    run::run(&config, &|config| {
+        let mut gateways = gateways(config)?;
+        gateways.push(Box::new(upkeep.clone()));
+        Ok(gateways)
+    })
+}
+
+/// The configuration of the node in this container, or of the installed service.
+pub(crate) fn default_config() -> Result<PathBuf, NodeError> {
+    let mounted = Path::new(NODE_DIR).join("node.toml");
+    if mounted.exists() { Ok(mounted) } else { single::config_file(Path::new(VOLUME)) }
+}
+
+/// Keeps a second container from preparing the same volume.
+fn lock(volume: &Path) -> Result<File, NodeError> {
+    let dir = File::open(volume).map_err(NodeError::io("open", volume))?;
+    dir.try_lock().or(Err(NodeError::InUse { path: volume.to_path_buf() }))?;
+    Ok(dir)
+}
+
+fn prepare_member(file: &Path, volume: &Path) -> Result<Config, NodeError> {
+    let config = Config::read(file)?;
+    if single::layout(volume).dir().exists() {
+        return Err(NodeError::Usage(format!(
+            "{} belongs to a single node: omit --config, or mount another volume",
+            volume.display()
+        )));
+    }
+    let data_dir = &config.node.data_dir;
+    if !data_dir.exists() {
+        durable_fs::create_dir(data_dir)?;
+    }
+    let mut is_empty = true;
+    for entry in fs::read_dir(data_dir).map_err(NodeError::io("read", data_dir))? {
+        let name = entry.map_err(NodeError::io("read", data_dir))?.file_name();
+        is_empty &= LEFTOVERS.iter().any(|leftover| name == *leftover);
+    }
+    if is_empty {
+        seed(&file.with_file_name("data"), &config)?;
+    }
+    Ok(Config::load(file)?)
+}
+
+/// Copies the genesis, if there is one that lists this node. Otherwise the node joins a running cluster.
+fn seed(from: &Path, config: &Config) -> Result<(), NodeError> {
+    let (node, data_dir) = (config.node.id, &config.node.data_dir);
+    let lists_node = |genesis: &Genesis| genesis.nodes.iter().any(|voter| voter.node == node);
+    let Some(genesis) = Genesis::load(from)?.filter(lists_node) else { return Ok(()) };
+    if genesis.nodes.len() == 1 {
+        return Err(NodeError::Usage(format!(
+            "{} is the genesis of a single node, which would start an empty team on every empty volume: omit \
+             --config to run a single node, or remove that file to join a running cluster",
+            Genesis::path(from).display()
+        )));
+    }
+    if genesis.backup.is_some() {
+        let backup = data_dir.join(BACKUP_FILE);
+        if backup.exists() {
+            durable_fs::remove_file(&backup)?;
+        }
+        durable_fs::link_file(&from.join(BACKUP_FILE), &backup)?;
+    }
+    // Kubernetes gives all pods the same genesis. It is written last, so it marks a complete seed.
+    let genesis = Genesis { node, ..genesis };
+    Ok(durable_fs::replace_file(&Genesis::path(data_dir), &genesis.encode(), Access::Private)?)
+}
+
+/// Writes the file that the image's `HOLDFAST_CONFIG` names.
+fn write_chatctl(config: &Config, volume: &Path) -> Result<(), NodeError> {
+    let address = health::local_address(config.listen.client);
+    let settings = if config.tls.client == TlsClient::Off {
+        format!("endpoints = [\"http://{address}\"]\n")
+    } else {
+        let ca =
+            std::path::absolute(&config.tls.ca).map_err(NodeError::io("find", &config.tls.ca))?;
+        let ca = Value::from(ca.display().to_string());
+        format!("endpoints = [\"https://localhost:{}\"]\nca = {ca}\n", address.port())
+    };
+    let text = format!("# For chatctl inside the container. Changes are overwritten.\n{settings}");
+    let file = volume.join("chatctl.toml");
+    // A node must also start on a full disk.
+    if fs::read(&file).is_ok_and(|old| old == text.as_bytes()) {
+        return Ok(());
+    }
+    Ok(durable_fs::replace_file(&file, text.as_bytes(), Access::Public)?)
+}

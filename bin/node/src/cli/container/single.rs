@@ -1,0 +1,210 @@
+//! A single node that creates itself in its volume, prints the owner link and renews its own certificate.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime},
+};
+
+use election::NodeId;
+use engine::{
+    config::{ClientUrl, Config, HostPort, PEER_PORT_DEFAULT},
+    durable_fs,
+    durable_fs::Access,
+    file_error::chain,
+    seal::SealKey,
+    service::{Gateway, GatewayError, Service},
+};
+use futures_util::{FutureExt as _, future::BoxFuture};
+use tokio::{sync::watch, time::interval};
+use toml::Table;
+
+use crate::{
+    NodeError,
+    certs::{DAY_SECONDS, unix_seconds},
+    cli::{
+        args::ContainerArgs,
+        certs, init,
+        init::{Layout, Plan, PlannedNode},
+        output::print,
+        public::{ACME_CA, Public, PublicTls},
+    },
+};
+
+/// The certificate is renewed when it has fewer days left, which is well before `chatctl doctor` warns.
+pub(super) const RENEWAL_DAYS: i64 = 90;
+const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(DAY_SECONDS);
+const READINESS_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The keys of `node.toml` that the flags for the public URL determine.
+const PUBLIC_KEYS: [(&str, &str); 6] = [
+    ("cluster", "public"),
+    ("listen", "trusted_proxies"),
+    ("tls", "client"),
+    ("acme", "directory"),
+    ("acme", "contact"),
+    ("acme", "ca_file"),
+];
+
+/// The tasks that an operator would otherwise do.
+#[derive(Clone, Debug)]
+pub(super) struct Upkeep {
+    volume: PathBuf,
+    config: Config,
+}
+
+pub(super) fn layout(volume: &Path) -> Layout {
+    Layout::new(&volume.join("cluster"))
+}
+
+/// The single node's `node.toml`. After `node recover`, its id need not be 1.
+pub(super) fn config_file(volume: &Path) -> Result<PathBuf, NodeError> {
+    let layout = layout(volume);
+    let dirs = if layout.dir().exists() { layout.node_dirs()? } else { Vec::new() };
+    dirs.first().map(|dir| dir.join("node.toml")).ok_or_else(|| {
+        NodeError::Usage(format!("{} contains no node: pass --config", layout.dir().display()))
+    })
+}
+
+/// Creates the node at the first start, and applies the flags.
+pub(super) fn prepare(args: &ContainerArgs) -> Result<Config, NodeError> {
+    let volume = &args.volume;
+    if volume.join("data").exists() {
+        return Err(NodeError::Usage(format!(
+            "{} belongs to a node of a cluster: mount its node directory and pass --config",
+            volume.display()
+        )));
+    }
+    let public = args.public.check()?.map(|public| Public { is_forwarded: true, ..public });
+    if public.as_ref().is_some_and(|public| matches!(public.tls, PublicTls::Files)) {
+        return Err(NodeError::Usage("--public needs --acme or --proxy here".to_owned()));
+    }
+    let peer = HostPort { host: "localhost".to_owned(), port: PEER_PORT_DEFAULT };
+    let node = PlannedNode { public, ..PlannedNode::public(NodeId(1), peer) };
+    if !layout(volume).dir().exists() {
+        create(volume, node.clone())?;
+    }
+    let file = config_file(volume)?;
+    if node.public.is_some() {
+        set_public(&Config::read(&file)?, &node)?;
+    }
+    Ok(Config::load(&file)?)
+}
+
+/// Creates the cluster under another name first, so that an interrupted start leaves none.
+fn create(volume: &Path, node: PlannedNode) -> Result<(), NodeError> {
+    let staged = volume.join("cluster.new");
+    if staged.exists() {
+        fs::remove_dir_all(&staged).map_err(NodeError::io("remove", &staged))?;
+    }
+    let plan = Plan {
+        name: "holdfast".to_owned(),
+        nodes: vec![node],
+        registration: chat::Registration::Open,
+        seal_key: SealKey::generate(),
+    };
+    init::create(&Layout::new(&staged), &plan)?;
+    fs::rename(&staged, layout(volume).dir()).map_err(NodeError::io("move", &staged))?;
+    fs::File::open(volume).and_then(|dir| dir.sync_all()).map_err(NodeError::io("fsync", volume))
+}
+
+/// Updates `node.toml` if the flags have changed. Its other keys are kept.
+fn set_public(config: &Config, node: &PlannedNode) -> Result<(), NodeError> {
+    if let Some(file) = node.public.as_ref().and_then(Public::acme_ca) {
+        let roots = fs::read(file).map_err(NodeError::io("read", file))?;
+        let copy = config.file.with_file_name(ACME_CA);
+        if !fs::read(&copy).is_ok_and(|old| old == roots) {
+            durable_fs::replace_file(&copy, &roots, Access::Public)?;
+        }
+    }
+    let target: Table = init::node_toml(node, &config.cluster.name, &[])
+        .parse()
+        .expect("the generated node.toml is TOML");
+    let old = config.table()?;
+    let mut new = old.clone();
+    for (section, key) in PUBLIC_KEYS {
+        if let Some(value) = target.get(section).and_then(|section| section.get(key)) {
+            let section = new.entry(section).or_insert_with(|| Table::new().into());
+            section.as_table_mut().and_then(|table| table.insert(key.to_owned(), value.clone()));
+        } else {
+            new.get_mut(section).and_then(|section| section.as_table_mut()?.remove(key));
+        }
+    }
+    if new != old {
+        let text = new.to_string();
+        Config::parse(&config.file, &text)?;
+        durable_fs::replace_file(&config.file, text.as_bytes(), Access::Public)?;
+    }
+    Ok(())
+}
+
+impl Upkeep {
+    pub(super) fn new(volume: &Path, config: &Config) -> Self {
+        Self { volume: volume.to_path_buf(), config: config.clone() }
+    }
+
+    /// Renews the node's certificate if it expires soon. A running node reloads the file by itself.
+    pub(super) fn renew_if_due(&self) {
+        match self.renew_if_due_at(unix_seconds(SystemTime::now())) {
+            Ok(false) => {}
+            Ok(true) => tracing::info!("the node's certificate was renewed"),
+            Err(error) => {
+                tracing::warn!(reason = chain(&error), "cannot renew the node's certificate");
+            }
+        }
+    }
+
+    /// Returns whether the certificate was renewed.
+    pub(super) fn renew_if_due_at(&self, now_s: i64) -> Result<bool, NodeError> {
+        let left_s = certs::read(&self.config.tls.cert)?.not_after_s - now_s;
+        let is_due = left_s < RENEWAL_DAYS * DAY_SECONDS.cast_signed();
+        if is_due {
+            certs::renew(layout(&self.volume).dir(), Some(self.config.node.id))?;
+        }
+        Ok(is_due)
+    }
+
+    fn print_link(&self, has_owner: bool) {
+        let url: &ClientUrl =
+            self.config.cluster.public.as_ref().unwrap_or(&self.config.own().client);
+        let url = url.origin();
+        // A restored cluster has no token.
+        let token = fs::read_to_string(layout(&self.volume).owner_token()).ok();
+        let line = match token.filter(|_| !has_owner) {
+            Some(token) => format!("Set up the team in a browser: {url}/#setup={}\n", token.trim()),
+            None => format!("Holdfast is ready: {url}\n"),
+        };
+        if let Err(error) = print(&line) {
+            tracing::warn!(reason = chain(&error), "cannot print the team's link");
+        }
+    }
+
+    async fn run(self, service: Service) {
+        let mut polls = interval(READINESS_POLL_INTERVAL);
+        while service.readiness().is_err() {
+            polls.tick().await;
+        }
+        self.print_link(service.query(chat::State::has_owner));
+        let mut checks = interval(RENEWAL_CHECK_INTERVAL);
+        loop {
+            checks.tick().await;
+            tokio::task::block_in_place(|| self.renew_if_due());
+        }
+    }
+}
+
+impl Gateway for Upkeep {
+    fn serve(
+        self: Box<Self>,
+        service: Service,
+        mut shutdown: watch::Receiver<bool>,
+    ) -> BoxFuture<'static, Result<(), GatewayError>> {
+        async move {
+            tokio::select! {
+                () = self.run(service) => {}
+                _ = shutdown.wait_for(|is_closing| *is_closing) => {}
+            }
+            Ok(())
+        }
+        .boxed()
+    }
+}

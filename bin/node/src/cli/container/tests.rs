@@ -1,0 +1,126 @@
+//! Tests for preparing a volume, and for the flags of `--for`.
+
+use election::NodeId;
+
+use super::*;
+use crate::cli::{
+    args::{CertsCommand, InitArgs},
+    certs, init,
+    public::PublicArgs,
+};
+
+fn init_with(dir: &Path, flags: &str) -> Result<String, String> {
+    let args = InitArgs::for_test(dir, flags).map_err(|error| error.to_string())?;
+    init::command(&args).map_err(|error| error.to_string())
+}
+
+/// Points a node at a new volume, and returns its `node.toml` and the volume.
+fn mount(team: &Path, node: u64) -> (PathBuf, PathBuf) {
+    let file = team.join(format!("node-{node}/node.toml"));
+    let volume = team.join(format!("volume-{node}"));
+    fs::create_dir_all(volume.join("lost+found")).unwrap();
+    fs::write(&file, Config::read(&file).unwrap().with_data_dir(&volume.join("data")).unwrap())
+        .unwrap();
+    (file, volume)
+}
+
+fn single_args(volume: &Path, public: PublicArgs) -> ContainerArgs {
+    ContainerArgs { config: None, volume: volume.to_path_buf(), public }
+}
+
+#[test]
+fn only_an_empty_volume_of_a_founding_node_is_seeded() {
+    let dir = tempfile::tempdir().unwrap();
+    let team = dir.path();
+    init_with(team, "--for kubernetes").unwrap();
+    let at = "team-3.team-peers:7410".parse().unwrap();
+    certs::command(&CertsCommand::Issue { dir: team.to_path_buf(), node: 4, at }).unwrap();
+    let added = Config::read(&team.join("node-4/node.toml")).unwrap();
+    assert_eq!(added.node.data_dir, Path::new(DATA_DIR));
+    assert_eq!(added.listen.names, ["team"]);
+    let seeded = |node| {
+        fs::copy(team.join("node-1/data/genesis"), team.join(format!("node-{node}/data/genesis")))
+            .unwrap();
+        let (file, volume) = mount(team, node);
+        Genesis::load(&prepare_member(&file, &volume).unwrap().node.data_dir).unwrap()
+    };
+    assert_eq!(seeded(2).unwrap().node, NodeId(2));
+    assert_eq!(seeded(4), None, "an added node joins");
+    fs::create_dir_all(team.join("volume-3/data")).unwrap();
+    fs::write(team.join("volume-3/data/VOTE"), "").unwrap();
+    assert_eq!(seeded(3), None, "a log without a genesis is damage");
+
+    let error = single::prepare(&single_args(&team.join("volume-2"), PublicArgs::default()));
+    assert!(error.unwrap_err().to_string().contains("belongs to a node of a cluster"));
+}
+
+#[test]
+fn a_sole_voter_is_never_seeded() {
+    let dir = tempfile::tempdir().unwrap();
+    init_with(dir.path(), "--nodes a").unwrap();
+    let (file, volume) = mount(dir.path(), 1);
+    let error = prepare_member(&file, &volume).unwrap_err().to_string();
+    assert!(error.contains("the genesis of a single node"), "{error}");
+    assert!(!volume.join("data/genesis").exists());
+}
+
+#[test]
+fn a_single_node_is_created_once_follows_its_flags_and_renews_its_certificate() {
+    let dir = tempfile::tempdir().unwrap();
+    let volume = dir.path();
+    fs::create_dir_all(volume.join("cluster.new/ca")).unwrap();
+    let first = single::prepare(&single_args(volume, PublicArgs::default())).unwrap();
+    let genesis = Genesis::load(&first.node.data_dir).unwrap();
+    let text = fs::read_to_string(&first.file).unwrap();
+    fs::write(&first.file, format!("{text}[backup]\nkeep = 3\n")).unwrap();
+
+    let start = |flags: &str| {
+        let public = InitArgs::for_test(volume, &format!("--nodes a {flags}")).unwrap().public;
+        single::prepare(&single_args(volume, public))
+    };
+    let proxied = start("--public https://a.example.org --proxy 10.0.0.0/8").unwrap();
+    assert_eq!((&proxied.tls.client, proxied.listen.trusted_proxies.len()), (&TlsClient::Off, 1));
+    let acme =
+        start("--public https://b.example.org --acme --acme-directory https://[::1]/").unwrap();
+    assert_eq!((&acme.tls.client, acme.listen.trusted_proxies.len()), (&TlsClient::Acme, 0));
+    assert_eq!((acme.listen.client.port(), acme.backup.keep), (7411, 3));
+    assert_eq!(start("").unwrap(), acme, "without flags nothing changes");
+    assert!(start("--public https://c").unwrap_err().to_string().contains("--acme or --proxy"));
+    assert_eq!(Genesis::load(&acme.node.data_dir).unwrap(), genesis);
+    let error = prepare_member(&acme.file, volume).unwrap_err().to_string();
+    assert!(error.contains("belongs to a single node"), "{error}");
+
+    let (upkeep, old) = (single::Upkeep::new(volume, &acme), fs::read(&acme.tls.cert).unwrap());
+    let due_s = certs::read(&acme.tls.cert).unwrap().not_after_s - single::RENEWAL_DAYS * 86_400;
+    assert!(!upkeep.renew_if_due_at(due_s).unwrap());
+    assert!(upkeep.renew_if_due_at(due_s + 1).unwrap());
+    assert_ne!(fs::read(&acme.tls.cert).unwrap(), old);
+    crate::certs::check_node_certificate(&acme, genesis.as_ref()).unwrap();
+
+    let _held = lock(volume).unwrap();
+    assert!(matches!(lock(volume), Err(NodeError::InUse { .. })));
+}
+
+#[test]
+fn flags_that_a_platform_cannot_use_are_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let image = |bytes| format!("--for compose --image {}", "i".repeat(bytes));
+    let limit = crate::cli::manifests::IMAGE_BYTES_MAX;
+    for (flags, expected) in [
+        ("", "--nodes"),
+        ("--nodes a --image b", "--for"),
+        ("--for compose --nodes a", "at least 2"),
+        ("--for compose --nodes a,10.0.0.1", "service names"),
+        ("--for compose --nodes a,b:7500", "service names"),
+        ("--for compose --public https://c --acme", "--proxy"),
+        ("--for compose --image $HOME", "an image name"),
+        (&image(limit + 1), "an image name"),
+    ] {
+        let error = init_with(dir.path(), flags).unwrap_err();
+        assert!(error.contains(expected), "{flags}: {error}");
+    }
+    let args = InitArgs::for_test(dir.path(), "--for kubernetes").unwrap();
+    let error = init::command(&InitArgs { name: "my.team".to_owned(), ..args }).unwrap_err();
+    assert!(error.to_string().starts_with("--name my.team"), "{error}");
+    init_with(dir.path(), &image(limit)).unwrap();
+}
