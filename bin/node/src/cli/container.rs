@@ -8,7 +8,7 @@
 //!
 //! Invariants:
 //! - a seed has no log and no store id. A wiped volume is therefore a new disk: its peers know the old one, and
-//!   count no vote of the new one until `chatctl cluster replace`;
+//!   refuse the new one until `chatctl cluster replace`;
 //! - a genesis with one voter is never seeded, because that voter would start a second history alone;
 //! - a volume that belongs to a cluster's node never becomes a single node.
 

@@ -158,9 +158,12 @@ impl Public {
     /// The operator's remaining steps, as a paragraph.
     pub(crate) fn instructions(&self) -> String {
         let (host, port) = (&self.url.at.host, self.url.at.port);
-        let target =
-            if self.is_forwarded { "the address that forwards to the nodes" } else { "each host" };
-        let dns = format!("Add an A or AAAA record for {host} for {target}.");
+        let target = if self.is_forwarded {
+            "the address that forwards to the nodes"
+        } else {
+            "the address of each host"
+        };
+        let dns = format!("Add an A or AAAA record for {host} with {target}.");
         match &self.tls {
             PublicTls::Files => format!(
                 "{dns} Copy a certificate for that name, from a CA that browsers trust, and its key into each \
