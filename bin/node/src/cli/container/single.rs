@@ -16,7 +16,10 @@ use engine::{
     service::{Gateway, GatewayError, Service},
 };
 use futures_util::{FutureExt as _, future::BoxFuture};
-use tokio::{sync::watch, time::interval};
+use tokio::{
+    sync::watch,
+    time::{Instant, interval},
+};
 use toml::Table;
 
 use crate::{
@@ -180,10 +183,16 @@ impl Upkeep {
 
     async fn run(self, service: Service) {
         let mut polls = interval(READINESS_POLL_INTERVAL);
-        while service.readiness().is_err() {
+        let timeout = Duration::from_millis(self.config.timing.request_ms);
+        let setup = loop {
             polls.tick().await;
-        }
-        self.print_link(service.query(chat::State::has_owner));
+            if service.readiness().is_ok()
+                && let Ok(setup) = service.request_context(Instant::now() + timeout).setup().await
+            {
+                break setup;
+            }
+        };
+        self.print_link(setup.has_owner);
         let mut checks = interval(RENEWAL_CHECK_INTERVAL);
         loop {
             checks.tick().await;
