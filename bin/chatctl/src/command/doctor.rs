@@ -208,7 +208,8 @@ fn certificate(subject: &str, expires: Timestamp, now: Timestamp) -> CheckResult
     let detail = format!("the certificate chain is valid for {days} more days");
     if days < EXPIRY_DAYS_WARN {
         CheckResult::new("tls", subject, Verdict::Warn, detail).fix(
-            "run `node certs renew --dir DIR` and copy each node.pem to its host, which reloads it",
+            "run `node certs renew --dir DIR` and copy each node.pem to its host, which reloads it; if a proxy \
+             serves this address, renew the proxy's certificate",
         )
     } else {
         CheckResult::new("tls", subject, Verdict::Pass, detail)

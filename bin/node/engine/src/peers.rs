@@ -420,6 +420,7 @@ impl Reports {
             public: None,
             certificate_fault: None,
             public_certificate: None,
+            node_certificate_expires: None,
             acme: None,
             sealed_with: None,
             backup: None,

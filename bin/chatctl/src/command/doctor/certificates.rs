@@ -56,6 +56,13 @@ fn lines(subject: &str, status: &ClusterStatus, now: Timestamp) -> Vec<CheckResu
             lines.push(line("chain", Verdict::Warn, detail).fix(fix));
         }
     }
+    // Under the public name, a probe sees the public certificate or a proxy's instead of the node's own.
+    let own =
+        status.more.get("node_certificate_expires").filter(|_| status.more.contains_key("public"));
+    if let Some(expires) = own.and_then(|expires| expires.as_str()?.parse().ok()) {
+        let own = super::certificate(subject, expires, now);
+        lines.extend(Some(own).filter(|own| own.verdict != Verdict::Pass));
+    }
     if let Some(error) = status.more.get("certificate_fault").and_then(Value::as_str) {
         let fix = "correct the file; the node retries every 5 s";
         lines.push(line("reload", Verdict::Warn, error).fix(fix));
@@ -97,6 +104,19 @@ mod tests {
         let verdict =
             |now| lines("node 1", &status, Timestamp::from_second(now).unwrap())[0].verdict;
         assert_eq!([0, SECONDS_PER_DAY + 1].map(verdict), [Verdict::Pass, Verdict::Fail]);
+    }
+
+    #[test]
+    fn a_node_certificate_behind_the_public_name_warns_below_thirty_days() {
+        let status = json!({
+            "cluster": "x",
+            "public": "https://chat.test",
+            "node_certificate_expires": "1970-01-31T00:00:00Z",
+        });
+        let status = serde_json::from_value(status).unwrap();
+        let at = |now| lines("node 1", &status, Timestamp::from_second(now).unwrap());
+        assert!(at(0).is_empty());
+        assert_eq!((at(1)[0].check, at(1)[0].verdict), ("tls", Verdict::Warn));
     }
 
     #[test]

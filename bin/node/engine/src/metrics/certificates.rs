@@ -77,6 +77,11 @@ impl Certificates {
         *self.public.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Returns the expiry of the node's own certificate.
+    pub fn own_expiry_s(&self) -> Option<i64> {
+        self.expiry.get(&CertificateLabel { certificate: "node" }).map(|expiry| expiry.get())
+    }
+
     fn set_expiry(&self, certificate: &'static str, expires_s: i64) {
         self.expiry.get_or_create(&CertificateLabel { certificate }).set(expires_s);
     }

@@ -65,6 +65,9 @@ pub struct ClusterView {
     /// The responding node's public certificate. Absent if it has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub public_certificate: Option<PublicCertificate>,
+    /// The expiry of the responding node's own certificate.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node_certificate_expires: Option<String>,
     /// ACME issuance. Absent unless the responding node has `tls.client = "acme"`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub acme: Option<AcmeStatus>,

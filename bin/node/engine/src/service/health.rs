@@ -6,6 +6,7 @@ use election::Index;
 
 use super::{Parts, RequestContext, Service, ServiceError, error::Kind};
 use crate::{
+    clock::utc::rfc3339_seconds,
     driver::corruption,
     peers::{ClusterView, certificate::PublicCertificate},
     seal::key_name,
@@ -17,14 +18,16 @@ impl Service {
     pub fn cluster(&self) -> ClusterView {
         let core = self.inner.core.borrow().clone();
         let sealed_with = self.inner.fold.state().sealed_with().as_ref().map(key_name);
+        let certificates = &self.metrics().certificates;
         ClusterView {
             times_stand: self.inner.clock.frozen_timestamps(),
             public: self.inner.public.clone(),
             certificate_fault: self.certificate_fault().clone(),
-            public_certificate: self.metrics().certificates.public().and_then(|chain| {
-                let expires = crate::clock::utc::rfc3339_seconds(chain.expires_s)?;
+            public_certificate: certificates.public().and_then(|chain| {
+                let expires = rfc3339_seconds(chain.expires_s)?;
                 Some(PublicCertificate { expires, chain_complete: chain.is_complete })
             }),
+            node_certificate_expires: certificates.own_expiry_s().and_then(rfc3339_seconds),
             acme: self.acme_status().clone(),
             sealed_with,
             backup: self.backup_status().clone(),
