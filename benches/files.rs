@@ -142,6 +142,8 @@ async fn during_backups(cluster: &mut Cluster, owner: &Client) -> Result<()> {
             waits.extend(messaging.await??);
         }
     }
+    let has_backups = cluster.log(1).contains("scheduled backup completed");
+    ensure!(has_backups || !is_full_run(), "no backup was completed");
     let [without, with] = waits.map(|waits| percentile(&waits, 990));
     let more = format!("{without:.1} without a backup");
     report_target("send p99 in a backup, ms", with, Threshold::AtMost(30.0), &more);
