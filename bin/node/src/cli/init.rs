@@ -341,7 +341,8 @@ impl PlannedNode {
 
     /// Whether the client URL is served with the node's own certificate.
     fn uses_cluster_ca(&self) -> bool {
-        !self.dev && self.public.as_ref().is_none_or(|public| !public.is_forwarded)
+        let is_public = |public: &Public| public.is_forwarded || public.url.at.host == self.peer.host;
+        !self.dev && !self.public.as_ref().is_some_and(is_public)
     }
 
     /// The node's entry in `[[cluster.nodes]]`.
