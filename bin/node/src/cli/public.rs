@@ -201,6 +201,12 @@ fn parse_contact(text: &str) -> Result<String, String> {
 }
 
 fn parse_proxy(text: &str) -> Result<IpNet, String> {
-    parse_network(chat::normalize::word(text))
-        .ok_or_else(|| "expected an IP address, or a network such as 10.0.0.0/8".to_owned())
+    match parse_network(chat::normalize::word(text)) {
+        Some(network) if network.prefix_len() > 0 => Ok(network),
+        Some(_) => {
+            Err("this would let every client choose its own address: list only the proxies"
+                .to_owned())
+        }
+        None => Err("expected an IP address, or a network such as 10.0.0.0/8".to_owned()),
+    }
 }

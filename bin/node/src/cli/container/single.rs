@@ -39,8 +39,9 @@ pub(super) const RENEWAL_DAYS: i64 = 90;
 const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(DAY_SECONDS);
 const READINESS_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The keys of `node.toml` that the flags for the public URL determine.
-const PUBLIC_KEYS: [(&str, &str); 6] = [
+const PUBLIC_KEYS: [(&str, &str); 7] = [
     ("cluster", "public"),
+    ("listen", "client"),
     ("listen", "trusted_proxies"),
     ("tls", "client"),
     ("acme", "directory"),
@@ -130,6 +131,13 @@ fn set_public(config: &Config, node: &PlannedNode) -> Result<(), NodeError> {
             section.as_table_mut().and_then(|table| table.insert(key.to_owned(), value.clone()));
         } else {
             new.get_mut(section).and_then(|section| section.as_table_mut()?.remove(key));
+        }
+    }
+    let listed =
+        new.get_mut("cluster").and_then(|cluster| cluster.get_mut("nodes")?.as_array_mut());
+    for (entry, listed) in listed.into_iter().flatten().zip(&config.cluster.nodes) {
+        if let Some(client) = entry.get_mut("client").filter(|_| listed.id == config.node.id) {
+            *client = node.client().to_string().into();
         }
     }
     if new != old {

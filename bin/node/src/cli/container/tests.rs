@@ -72,6 +72,8 @@ fn a_single_node_is_created_once_follows_its_flags_and_renews_its_certificate() 
     let first = single::prepare(&single_args(volume, PublicArgs::default())).unwrap();
     let genesis = Genesis::load(&first.node.data_dir).unwrap();
     let text = fs::read_to_string(&first.file).unwrap();
+    // As after `restore --public`.
+    let text = text.replace("0.0.0.0:7411", "0.0.0.0:443");
     fs::write(&first.file, format!("{text}[backup]\nkeep = 3\n")).unwrap();
 
     let start = |flags: &str| {
@@ -84,6 +86,9 @@ fn a_single_node_is_created_once_follows_its_flags_and_renews_its_certificate() 
         start("--public https://b.example.org --acme --acme-directory https://[::1]/").unwrap();
     assert_eq!((&acme.tls.client, acme.listen.trusted_proxies.len()), (&TlsClient::Acme, 0));
     assert_eq!((acme.listen.client.port(), acme.backup.keep), (7411, 3));
+    assert_eq!(first.forwarded_client_urls(), []);
+    let public = acme.cluster.public.as_ref().unwrap().to_string();
+    assert_eq!(acme.forwarded_client_urls(), [(NodeId(1), public)]);
     assert_eq!(start("").unwrap(), acme, "without flags nothing changes");
     assert!(start("--public https://c").unwrap_err().to_string().contains("--acme or --proxy"));
     assert_eq!(Genesis::load(&acme.node.data_dir).unwrap(), genesis);
@@ -113,6 +118,8 @@ fn flags_that_a_platform_cannot_use_are_refused() {
         ("--for compose --nodes a,10.0.0.1", "service names"),
         ("--for compose --nodes a,b:7500", "service names"),
         ("--for compose --public https://c --acme", "--proxy"),
+        ("--for compose --public https://c --proxy 0.0.0.0/0", "list only the proxies"),
+        ("--for compose --public https://c --proxy ::1,::/0", "list only the proxies"),
         ("--for compose --image $HOME", "an image name"),
         (&image(limit + 1), "an image name"),
     ] {
