@@ -28,6 +28,8 @@ use crate::{NodeError, cli::args::InstallArgs};
 
 /// The lock file held by the process that has the log open.
 const LOG_LOCK: &str = "LOCK";
+/// The only `backup.dir` that is created. Another one may be missing because its file system is not mounted.
+const BACKUP_DIR: &str = "/var/backups/holdfast";
 
 /// The user and group that own the installed files.
 #[derive(Clone, Copy)]
@@ -57,6 +59,10 @@ impl Owner {
 
 /// Runs the command and returns its output.
 pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
+    install(args, Path::new(BACKUP_DIR))
+}
+
+fn install(args: &InstallArgs, backups: &Path) -> Result<String, NodeError> {
     let config = Config::load(&args.node_dir.join("node.toml"))?;
     let (file, data) = (args.etc.join("node.toml"), args.state.join("data"));
     for existing in [&file, &data] {
@@ -73,7 +79,7 @@ pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
     if installed.backup.dir != config.backup.dir {
         return Err(NodeError::Usage(format!(
             "backup.dir in {} is a relative path, and the service cannot write to {}: use \
-             \"/var/backups/holdfast\"; nothing was changed",
+             \"{BACKUP_DIR}\"; nothing was changed",
             config.file.display(),
             args.etc.display()
         )));
@@ -89,7 +95,7 @@ pub(crate) fn command(args: &InstallArgs) -> Result<String, NodeError> {
     }
     move_dir(&config.node.data_dir, &data)?;
     owner.apply(&data)?;
-    if let Some(backups) = installed.backup.dir.as_ref().filter(|dir| !dir.exists()) {
+    if installed.backup.dir.as_deref() == Some(backups) && !backups.exists() {
         let parent = backups.parent().unwrap_or(backups);
         fs::create_dir_all(parent).map_err(NodeError::io("create", parent))?;
         durable_fs::create_dir(backups)?;

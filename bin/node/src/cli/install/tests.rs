@@ -67,7 +67,7 @@ fn an_invalid_installation_is_rejected_before_anything_moves() {
 }
 
 #[test]
-fn ca_files_are_installed_and_the_backup_directory_is_created() {
+fn ca_files_are_installed_and_only_the_standard_backup_directory_is_created() {
     let dir = tempfile::tempdir().unwrap();
     let args = create_node(dir.path());
     let file = args.node_dir.join("node.toml");
@@ -83,11 +83,17 @@ fn ca_files_are_installed_and_the_backup_directory_is_created() {
 
     let backups = dir.path().join("var/backups");
     fs::write(&file, format!("{keys}dir = '{}'\n", backups.display())).unwrap();
-    command(&args).unwrap();
+    install(&args, &backups).unwrap();
     let config = Config::load(&args.etc.join("node.toml")).unwrap();
     assert_eq!(fs::read(config.acme.ca_file.unwrap()).unwrap(), b"a.pem");
     assert_eq!(fs::read(config.outbound.ca_file.unwrap()).unwrap(), b"o.pem");
     assert!(backups.is_dir());
+
+    let (other, mount) = (create_node(&dir.path().join("other")), dir.path().join("nas"));
+    let text = format!("{written}[backup]\ndir = '{}/holdfast'\n", mount.display());
+    fs::write(other.node_dir.join("node.toml"), text).unwrap();
+    install(&other, &backups).unwrap();
+    assert!(!mount.exists());
 }
 
 #[test]
