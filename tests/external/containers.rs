@@ -158,6 +158,18 @@ fn a_compose_file_for_a_proxy_is_valid_and_publishes_only_on_loopback() {
     assert_eq!(names, ["a", "no"]);
     let services = &yaml(&dir.path().join("compose.yaml"))[0]["services"];
     assert_eq!(strings(&services["no"]["ports"]), ["127.0.0.1:7421:7411"]);
+
+    let volume =
+        |dir: &Path| yaml(&dir.join("resolved.yaml"))[0]["volumes"]["data-2"]["name"].clone();
+    let other = tempfile::tempdir().unwrap();
+    create(other.path(), flags);
+    compose_services(other.path());
+    let name = volume(other.path());
+    assert_ne!(name, volume(dir.path()), "each cluster has its own volumes");
+    let renamed = dir.path().join("renamed");
+    fs::rename(other.path(), &renamed).unwrap();
+    compose_services(&renamed);
+    assert_eq!(volume(&renamed), name);
 }
 
 #[test]

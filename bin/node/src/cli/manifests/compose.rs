@@ -1,6 +1,9 @@
 //! `compose.yaml`: one service and one volume per node.
 
-use engine::config::{HostPort, PEER_PORT_DEFAULT};
+use engine::{
+    config::{HostPort, PEER_PORT_DEFAULT},
+    genesis::Genesis,
+};
 
 use super::{CLIENT_PORT, Container, IMAGE_USER, NODES_DEFAULT, create};
 use crate::{
@@ -52,7 +55,15 @@ pub(super) fn write(layout: &Layout, plan: &Plan, image: &str) -> Result<String,
         plan.nodes.iter().try_for_each(|node| user.apply(&layout.node(node.id)))?;
     }
     let services: String = plan.nodes.iter().map(|node| service(node, image, user)).collect();
-    let volumes: String = plan.nodes.iter().map(|node| format!("  data-{}:\n", node.id)).collect();
+    let mut volumes = String::new();
+    for PlannedNode { id, .. } in &plan.nodes {
+        let genesis =
+            Genesis::load(&layout.node(*id).join("data"))?.expect("the node was just created");
+        // By default Compose names volumes after the directory, so renaming it would start an empty team. A top-level
+        // `name` would also prevent that, but docker-compose 1.29 rejects it.
+        let name = format!("holdfast-{}-{:08x}-data-{id}", plan.name, genesis.cluster.0 >> 96);
+        volumes.push_str(&format!("  data-{id}:\n    name: \"{name}\"\n"));
+    }
     let text = format!(
         "# Holdfast cluster {}. All nodes run on one host, so it does not survive that host's failure.\n\
          services:\n{services}volumes:\n{volumes}",
