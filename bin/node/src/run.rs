@@ -208,6 +208,7 @@ struct Core {
     scrub: Option<ScrubThread>,
     history: History,
     durability: watch::Receiver<Durability>,
+    store_id: election::StoreId,
     /// The liveness lock, released last.
     _liveness_lock: Option<LivenessLock>,
 }
@@ -250,8 +251,11 @@ impl Node {
             gateways.spawn(acme.run(close_out.clone()).map(Ok));
         }
         gateways.spawn(core.service.clone().delete_expired(close_out.clone()));
-        let backups =
-            core.service.clone().take_scheduled_backups(config.clone(), close_out.clone());
+        let backups = core.service.clone().take_scheduled_backups(
+            config.clone(),
+            core.store_id,
+            close_out.clone(),
+        );
         gateways.spawn(backups.map(Ok));
         gateways.spawn(core.service.clone().exchange_presence(presence_peers, close_out).map(Ok));
         log_started(config);
@@ -357,6 +361,7 @@ impl Core {
             draining,
             scrub,
             durability,
+            store_id: boot.me.store,
             _liveness_lock: boot.lock,
         })
     }

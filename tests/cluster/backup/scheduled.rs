@@ -110,6 +110,30 @@ async fn backups_rotate_through_a_failover_and_stop_without_a_quorum() {
     assert!(before.iter().all(|file| file.exists()), "those of the old cluster stay");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_empty_team_from_the_same_genesis_spares_the_old_backups() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::init(PROGRAMS, 1);
+    cluster.configure(&schedule(dir.path()));
+    let data = cluster.node_dir(1).join("data");
+    let genesis = fs::read(data.join("genesis")).unwrap();
+    cluster.spawn_all().await;
+    eventually("there is a backup", async || !backups(dir.path(), 1).is_empty()).await;
+    cluster.kill(1);
+    let old = backups(dir.path(), 1);
+    fs::remove_dir_all(&data).unwrap();
+    fs::create_dir(&data).unwrap();
+    fs::write(data.join("genesis"), genesis).unwrap();
+
+    let completed =
+        |cluster: &Cluster| cluster.log(1).matches("scheduled backup completed").count();
+    let before = completed(&cluster);
+    cluster.spawn_all().await;
+    eventually("the empty team rotates its backups", async || completed(&cluster) > before + 2)
+        .await;
+    assert!(old.iter().all(|file| file.exists()), "{old:?}");
+}
+
 async fn check_audit_log(cluster: &Cluster, owner: &Client, dir: &Path) {
     let summary = back_up(cluster, &dir.join("manual"));
     eventually("the audit log has the download and each node's schedule", async || {
@@ -155,7 +179,7 @@ async fn a_missing_directory_is_reported_and_a_restart_keeps_the_schedule() {
     fs::write(&file, fs::read_to_string(&file).unwrap().replace("'1s'", "'1d'")).unwrap();
     let before = backups(&dir, 1);
     let name = before[0].file_name().unwrap().to_str().unwrap();
-    let unfinished = dir.join(format!("{}-node1-0a.tmp", name.split_once("-node1-").unwrap().0));
+    let unfinished = dir.join(format!("{}-0a.tmp", name.rsplitn(3, '-').last().unwrap()));
     fs::write(&unfinished, "left by a crash").unwrap();
     cluster.spawn_all().await;
     let status = await_status(&owner, |it| it.last_success.is_some()).await;

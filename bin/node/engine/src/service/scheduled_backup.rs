@@ -19,6 +19,7 @@ use std::{
 };
 
 use chat::limits::SECOND_US;
+use election::StoreId;
 use tokio::{
     sync::{oneshot, watch},
     time::{Instant, sleep, sleep_until},
@@ -77,11 +78,16 @@ enum ScheduledError {
 }
 
 impl Service {
-    /// Takes the backups that `[backup]` requests, until `shutdown` is true.
-    pub async fn take_scheduled_backups(self, config: Config, mut shutdown: watch::Receiver<bool>) {
+    /// Takes the backups that `[backup]` requests, until `shutdown` is true. `store` is this node's store id.
+    pub async fn take_scheduled_backups(
+        self,
+        config: Config,
+        store: StoreId,
+        mut shutdown: watch::Receiver<bool>,
+    ) {
         let Some(dir) = config.backup.dir.clone() else { return };
         tokio::select! {
-            () = self.run_schedule(dir, &config) => {}
+            () = self.run_schedule(dir, &config, store) => {}
             _ = shutdown.wait_for(|shutdown| *shutdown) => {}
         }
     }
@@ -90,12 +96,12 @@ impl Service {
         self.shared.backup_status.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn run_schedule(&self, dir: PathBuf, config: &Config) {
+    async fn run_schedule(&self, dir: PathBuf, config: &Config, store: StoreId) {
         let every = config.backup.every;
         let mut status = BackupStatus::new(every.as_secs(), config.backup.keep);
         *self.backup_status() = Some(status.clone());
         let location = (dir.clone(), config.clone());
-        let newest = on_thread(move |_| Directory::open(location.0, &location.1)?.newest());
+        let newest = on_thread(move |_| Directory::open(location.0, &location.1, store)?.newest());
         let mut due = Instant::now();
         // If the directory is unusable, the first attempt reports that.
         if let Ok(Some(newest)) = newest.await {
@@ -107,7 +113,7 @@ impl Service {
             *self.backup_status() = Some(status.clone());
             sleep_until(due).await;
             let started = Instant::now();
-            match self.attempt(dir.clone(), config.clone()).await {
+            match self.attempt(dir.clone(), config.clone(), store).await {
                 Ok(Written { file, index, rotation }) => {
                     let (path, bytes) = (file.path.display(), file.bytes);
                     tracing::info!(%path, bytes, index, "scheduled backup completed");
@@ -131,7 +137,12 @@ impl Service {
         }
     }
 
-    async fn attempt(&self, dir: PathBuf, config: Config) -> Result<Written, ScheduledError> {
+    async fn attempt(
+        &self,
+        dir: PathBuf,
+        config: Config,
+        store: StoreId,
+    ) -> Result<Written, ScheduledError> {
         let deadline = Instant::now() + QUORUM_TIMEOUT;
         while let Err(error) = self.barrier(deadline).await {
             if Instant::now() + QUORUM_POLL_INTERVAL >= deadline {
@@ -141,7 +152,7 @@ impl Service {
         }
         let service = self.clone();
         on_thread(move |is_cancelled| {
-            let directory = Directory::open(dir, &config)?;
+            let directory = Directory::open(dir, &config, store)?;
             // Without the permit of downloads, so that neither kind of backup blocks the other.
             let backup = service.backup(None, true).map_err(ScheduledError::Snapshot)?;
             drop(service);

@@ -1,12 +1,13 @@
 //! This node's files in `backup.dir`: their names, their rotation, and the free space that they leave.
 //!
 //! ```text
-//! team-5f3a09c2-node1-000042-20270131T020000Z.backup
-//! name, cluster id, node, sequence number, time
+//! team-5f3a09c2-node1-c81d4e7b-000042-20270131T020000Z.backup
+//! name, cluster id, node, store id, sequence number, time
 //! ```
 //!
 //! Invariants:
-//! - only files with this cluster's id and this node's id are deleted, so the directory can be shared;
+//! - only files with this cluster's, node's and store's id are deleted. So the directory can be shared, and a team
+//!   that starts empty from the same genesis never deletes the backups of the lost one;
 //! - the sequence number orders the files, so a wrong clock never makes the newest backup look old.
 
 use std::{
@@ -15,6 +16,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use election::StoreId;
 use jiff::{Timestamp, civil::DateTime, tz::Offset};
 
 use super::ScheduledError;
@@ -57,7 +59,11 @@ pub(super) struct BackupFile {
 impl Directory {
     /// Opens the directory and deletes this node's unfinished files. It is never created: if a mount is missing,
     /// backups would silently go to the disk below it.
-    pub(super) fn open(path: PathBuf, config: &Config) -> Result<Self, ScheduledError> {
+    pub(super) fn open(
+        path: PathBuf,
+        config: &Config,
+        store: StoreId,
+    ) -> Result<Self, ScheduledError> {
         if fs::metadata(&path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
             return Err(ScheduledError::NoDirectory(path));
         }
@@ -73,7 +79,7 @@ impl Directory {
         let is_shared = shares_space(&path, data_dir).map_err(FileError::io("open", &path))?;
         let directory = Self {
             path,
-            prefix: format!("{name}-{id:08x}-node{node}-"),
+            prefix: format!("{name}-{id:08x}-node{node}-{:08x}-", store.0 >> 96),
             keep: size(config.backup.keep),
             floor_bytes: if is_shared { data_disk_floor(&config.storage) } else { FREE_BYTES_MIN },
         };

@@ -114,6 +114,18 @@ fn a_failed_attempt_leaves_no_file_and_deletes_none() {
 }
 
 #[test]
+fn lowering_keep_frees_space_on_a_full_disk() {
+    let (directory, _dir) = directory();
+    for time_s in [1, 2] {
+        store(&directory, time_s, &valid_backup(), &|| false).unwrap();
+    }
+    let before = names(&directory);
+    let directory = Directory { keep: 1, floor_bytes: u64::MAX, ..directory };
+    store(&directory, 3, &valid_backup(), &|| false).unwrap_err();
+    assert_eq!(names(&directory), before[1..]);
+}
+
+#[test]
 fn the_floor_on_the_data_disk_is_well_above_the_reserve() {
     let floor = |reserve_bytes, segment_bytes| {
         data_disk_floor(&Storage {

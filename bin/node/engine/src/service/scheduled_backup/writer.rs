@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - a file has its final name only after it was fsynced, read back and verified;
-//! - an older backup is deleted only after that;
+//! - one of the newest `keep` backups is deleted only after that;
 //! - a failed attempt leaves no file behind.
 
 use std::{
@@ -52,6 +52,8 @@ pub(super) fn store(
     is_cancelled: &dyn Fn() -> bool,
     produce: impl FnOnce(Sink<'_>) -> Result<(), BackupFailed<ScheduledError>>,
 ) -> Result<Written, ScheduledError> {
+    // Frees space after `keep` was lowered. A failure must not prevent the backup, and is reported below if it recurs.
+    drop(directory.rotate());
     directory.check_space(0)?;
     let temporary = directory.temporary_path();
     let stored = write(directory, &temporary, is_cancelled, produce).and_then(|bytes| {
