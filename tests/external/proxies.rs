@@ -21,7 +21,7 @@ use tests::{
 };
 use tokio::time::timeout;
 
-use super::PROGRAMS;
+use super::{CHATCTL, PROGRAMS};
 
 const NGINX_CONF: &str = include_str!("../../docs/operations/proxies/nginx.conf");
 const CADDYFILE: &str = include_str!("../../docs/operations/proxies/Caddyfile");
@@ -156,10 +156,29 @@ impl Site {
         owner.create_channel("general", false, None).await.unwrap();
 
         let token = self.check_browser_sign_in().await;
-        self.check_upload(&token).await;
-        self.check_login_limits().await;
+        // The upload mostly waits for the nodes' pacing, so another check runs meanwhile.
+        tokio::join!(self.check_upload(&token), self.check_login_limits());
+        self.check_status(&owner).await;
         self.check_failover(&owner).await;
         self.check_outage(&owner).await;
+    }
+
+    /// The genesis has the nodes' own URLs, as in a cluster that got its proxy later.
+    async fn check_status(&self, owner: &Client) {
+        let nodes = owner.cluster().await.unwrap().nodes;
+        assert!(nodes.iter().all(|node| node.client.as_ref() == Some(&self.url)), "{nodes:?}");
+        let chatctl = |args: &[&str]| {
+            let mut command = Command::new(CHATCTL);
+            command.env_clear().env("HOME", self.cluster.dir()).env("HOLDFAST_PASSWORD", PASSWORD);
+            command.args(["--endpoint", &self.url, "--ca"]).arg(self.cluster.ca());
+            String::from_utf8(command.args(args).output().unwrap().stdout).unwrap()
+        };
+        eventually("doctor reaches every node through the proxy", async || {
+            chatctl(&["login", "owner"]);
+            let report = chatctl(&["doctor"]);
+            report.contains("no node takes scheduled backups") && !report.contains("not checked")
+        })
+        .await;
     }
 
     /// Kills the remaining nodes one by one.
@@ -197,7 +216,8 @@ impl Site {
     /// Uploads 20 MB without splitting it into chunks, and downloads it. Nodes slow uploads down on a busy machine,
     /// so an upload that is cut short is resumed for as long as it makes progress.
     async fn check_upload(&self, token: &str) {
-        let (http, bytes) = (self.http(1), random_bytes("proxied", 20_000_000));
+        // Generating every byte is slow in a test build. A prime period still reveals a misplaced chunk.
+        let (http, bytes) = (self.http(1), random_bytes("proxied", 1_000_003).repeat(20));
         let files = format!("{}/v1/files", self.url);
         let create = || http.post(&files).bearer_auth(token).header("upload-length", bytes.len());
         let response = respond(create).await;

@@ -346,6 +346,7 @@ impl Core {
             admission: join::admission(config),
             cluster_name: config.cluster.name.clone(),
             public: config.cluster.public.as_ref().map(ClientUrl::origin),
+            client_urls: config.forwarded_client_urls(),
             draining: draining_out,
             metrics,
             genesis: boot.chat,

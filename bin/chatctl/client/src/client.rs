@@ -100,6 +100,7 @@ pub(crate) struct Inner {
     pub(crate) resolver: Resolver,
     pub(crate) http: reqwest::Client,
     pub(crate) tls: Arc<rustls::ClientConfig>,
+    user_agent: String,
     token: Mutex<Option<String>>,
     pub(crate) ids: RequestIds,
     pub(crate) index: AtomicU64,
@@ -113,6 +114,23 @@ impl Inner {
     fn fails_fast(&self) -> bool {
         self.fail_fast.load(Ordering::Relaxed)
     }
+}
+
+fn http_client(
+    tls: &rustls::ClientConfig,
+    resolver: &Resolver,
+    user_agent: &str,
+) -> Result<reqwest::Client, ClientError> {
+    reqwest::Client::builder()
+        .tls_backend_preconfigured(rustls::ClientConfig::clone(tls))
+        .connect_timeout(CONNECT_TIMEOUT)
+        .redirect(reqwest::redirect::Policy::none())
+        .no_proxy()
+        .dns_resolver(resolver.clone())
+        .tcp_nodelay(true)
+        .user_agent(user_agent)
+        .build()
+        .map_err(|error| ClientError::usage(format!("cannot create the HTTP client: {error}")))
 }
 
 impl Client {
@@ -141,23 +159,13 @@ impl Client {
         user_agent: &str,
     ) -> Result<Self, ClientError> {
         let tls = tls::config(options.ca.as_deref(), endpoints.any_tls())?;
-        let http = reqwest::Client::builder()
-            .tls_backend_preconfigured(rustls::ClientConfig::clone(&tls))
-            .connect_timeout(CONNECT_TIMEOUT)
-            .redirect(reqwest::redirect::Policy::none())
-            .no_proxy()
-            .dns_resolver(resolver.clone())
-            .tcp_nodelay(true)
-            .user_agent(user_agent)
-            .build()
-            .map_err(|error| {
-                ClientError::usage(format!("cannot create the HTTP client: {error}"))
-            })?;
+        let http = http_client(&tls, &resolver, user_agent)?;
         let inner = Inner {
             endpoints,
             resolver,
             http,
             tls,
+            user_agent: user_agent.to_owned(),
             token: Mutex::new(options.token),
             ids: RequestIds::new(),
             index: AtomicU64::new(0),
@@ -222,10 +230,25 @@ impl Client {
     /// Returns a client with the same session that uses only this node.
     #[must_use]
     pub fn only(&self, endpoint: &Endpoint) -> Self {
+        self.only_through(endpoint, self.inner.http.clone())
+    }
+
+    /// Like [`only`](Self::only), but shares no connection with this client. A TCP load balancer may therefore choose
+    /// another node.
+    ///
+    /// # Errors
+    /// Fails if the HTTP client cannot be created.
+    pub fn reconnect(&self, endpoint: &Endpoint) -> Result<Self, ClientError> {
+        let Inner { tls, resolver, user_agent, .. } = &*self.inner;
+        Ok(self.only_through(endpoint, http_client(tls, resolver, user_agent)?))
+    }
+
+    fn only_through(&self, endpoint: &Endpoint, http: reqwest::Client) -> Self {
         let inner = Inner {
             endpoints: Endpoints::one(endpoint.clone()),
             resolver: self.inner.resolver.clone(),
-            http: self.inner.http.clone(),
+            http,
+            user_agent: self.inner.user_agent.clone(),
             tls: Arc::clone(&self.inner.tls),
             token: Mutex::new(self.token()),
             ids: RequestIds::new(),

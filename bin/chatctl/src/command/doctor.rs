@@ -9,17 +9,19 @@ mod failover;
 mod forks;
 mod frozen_timestamps;
 mod seal_keys;
+mod views;
 
 use futures_util::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
+use self::views::NodeView;
 use super::cluster::{
     self,
     health::{FullDisks, Health},
 };
 use crate::{
-    Client, ClientError, ClusterStatus, Endpoint, Finding, Me, Probe, app::App, connect_error_hint,
+    ClientError, ClusterStatus, Endpoint, Finding, Me, Probe, app::App, connect_error_hint,
     output::visible_line,
 };
 
@@ -254,9 +256,10 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
             {
                 report.add(&line)?;
             }
-            let views = node_views(client, &state.status).await;
+            let (views, unchecked) = views::collect(client, &state.status).await;
             let now = Timestamp::now();
             let lines = [
+                Vec::from_iter(unchecked),
                 certificates::check(&views, now),
                 seal_keys::check(&state.status),
                 acme::check(&state.status, &views),
@@ -283,23 +286,6 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
             report.add(&line.fix("see the lines above"))
         }
     }
-}
-
-/// The cluster status as one node reports it.
-struct NodeView {
-    /// The node, as the subject of a check.
-    subject: String,
-    status: ClusterStatus,
-}
-
-/// Queries every reachable node, since each has its own certificates and backups.
-async fn node_views(client: &Client, status: &ClusterStatus) -> Vec<NodeView> {
-    let nodes = status.nodes.iter().filter(|node| node.reachable).map(async |node| {
-        let endpoint: Endpoint = node.client.as_deref()?.parse().ok()?;
-        let status = client.only(&endpoint).cluster().await.ok()?;
-        Some(NodeView { subject: format!("node {}", node.id), status })
-    });
-    join_all(nodes).await.into_iter().flatten().collect()
 }
 
 fn login(name: &str, me: Option<Result<Me, ClientError>>) -> CheckResult {

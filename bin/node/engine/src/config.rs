@@ -321,6 +321,17 @@ const fn setting(
 }
 
 impl Config {
+    /// The client URLs that lead through a proxy or a port mapping. They override those in the log, which may date
+    /// from before it was set up.
+    #[must_use]
+    pub fn forwarded_client_urls(&self) -> Vec<(NodeId, String)> {
+        let is_proxied = !self.listen.trusted_proxies.is_empty();
+        let nodes = self.cluster.nodes.iter();
+        let nodes =
+            nodes.filter(|node| is_proxied || self.cluster.public.as_ref() == Some(&node.client));
+        nodes.map(|node| (node.id, node.client.to_string())).collect()
+    }
+
     /// Reads and validates `file`, and checks that the files it refers to exist.
     ///
     /// # Errors

@@ -396,6 +396,7 @@ impl Reports {
         let forks = forks::reported_forks(&nodes, &view.config);
         ClusterView {
             cluster: cluster.to_owned(),
+            node: self.me.0,
             leader: view.leader.map(|node| node.0),
             term: view.term.0,
             mode: voter_view.voting.mode_name(),

@@ -163,6 +163,8 @@ pub struct Parts {
     pub cluster_name: String,
     /// The team's public URL, if any.
     pub public: Option<String>,
+    /// Client URLs that are advertised in place of those in the log.
+    pub client_urls: Vec<(NodeId, String)>,
     /// Becomes true when the node is about to stop.
     pub draining: watch::Receiver<bool>,
     /// The node's metrics.

@@ -14,6 +14,8 @@ use crate::clock::{ClockGap, FrozenTimestamps};
 pub struct ClusterView {
     /// The cluster's name.
     pub cluster: String,
+    /// The responding node's id.
+    pub node: u64,
     /// The leader's node id, if known.
     pub leader: Option<u64>,
     /// The newest term known.

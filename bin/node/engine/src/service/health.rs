@@ -2,7 +2,7 @@
 
 use std::sync::{MutexGuard, PoisonError};
 
-use election::Index;
+use election::{Index, NodeId};
 
 use super::{Parts, RequestContext, Service, ServiceError, error::Kind};
 use crate::{
@@ -19,6 +19,10 @@ impl Service {
         let core = self.inner.core.borrow().clone();
         let sealed_with = self.inner.fold.state().sealed_with().as_ref().map(key_name);
         let certificates = &self.metrics().certificates;
+        let mut view = self.inner.reports.cluster_status(&self.inner.cluster_name, &core);
+        for node in &mut view.nodes {
+            node.client = self.client_url(NodeId(node.id), &node.client);
+        }
         ClusterView {
             times_stand: self.inner.clock.frozen_timestamps(),
             public: self.inner.public.clone(),
@@ -31,7 +35,7 @@ impl Service {
             acme: self.acme_status().clone(),
             sealed_with,
             backup: self.backup_status().clone(),
-            ..self.inner.reports.cluster_status(&self.inner.cluster_name, &core)
+            ..view
         }
     }
 
@@ -46,7 +50,13 @@ impl Service {
         let core = self.inner.core.borrow();
         let config = &core.config;
         let members = config.voters.iter().chain(&config.learners).chain(&config.known);
-        members.map(|member| member.client.clone()).collect()
+        members.map(|member| self.client_url(member.node, &member.client)).collect()
+    }
+
+    /// The URL to advertise for a member that has the URL `logged` in the log.
+    pub(super) fn client_url(&self, node: NodeId, logged: &str) -> String {
+        let configured = self.inner.client_urls.iter().find(|(id, _)| *id == node);
+        configured.map_or(logged, |(_, url)| url).to_owned()
     }
 
     /// Returns admission instructions if this node has not been admitted yet.

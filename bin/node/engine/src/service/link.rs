@@ -41,7 +41,7 @@ impl super::Service {
         }
         let me = self.inner.me;
         let core = self.inner.core.borrow();
-        core.config.member(me).map(|member| member.client.clone()).unwrap_or_default()
+        core.config.member(me).map(|member| self.client_url(me, &member.client)).unwrap_or_default()
     }
 }
 

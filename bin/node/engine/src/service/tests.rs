@@ -57,6 +57,7 @@ fn service_at_level(level: u16) -> (Service, mpsc::Receiver<Request>, TempDir) {
         fencer: None,
         me: NodeId(1),
         admission: "chatctl cluster add 1".to_owned(),
+        client_urls: Vec::new(),
         cluster_name: "team".to_owned(),
         public: None,
         draining: watch::channel(false).1,

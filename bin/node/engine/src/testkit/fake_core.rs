@@ -97,6 +97,7 @@ pub fn start(limits: &Limits, has_level: bool) -> (Service, FakeCore) {
         fencer: None,
         me: NodeId(1),
         admission: "chatctl cluster add 1".to_owned(),
+        client_urls: Vec::new(),
         cluster_name: "team".to_owned(),
         public: None,
         draining,
