@@ -30,10 +30,11 @@ await alice.isAt("#general");
 await alice.say("hello over HTTPS");
 await alice.seesSent("hello over HTTPS");
 
-const node = await alice.servedBy();
-process.kill(Number(hostPids[node - 1]), "SIGKILL");
-await alice.isServedByAnother(node);
+// Host n has the address 10.77.0.n.
+const host = Number((await response.serverAddr()).ipAddress.split(".").at(-1));
+process.kill(Number(hostPids[host - 1]), "SIGKILL");
 await alice.say("after the failure");
 await alice.seesSent("after the failure");
+await alice.isConnected();
 await page.screenshot({ path: screenshot });
 await browser.close();
