@@ -2,7 +2,7 @@
 //!
 //! The fold treats them as opaque bytes. The key is a file on each node and is never part of the state.
 
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
@@ -27,5 +27,12 @@ impl State {
     #[must_use]
     pub fn sealed_with(&self) -> Option<SealKeyId> {
         self.acme.sealed_values().next().map(|sealed| sealed.key)
+    }
+
+    /// Removes all sealed values and what depends on them, for a restore without the seal key.
+    #[must_use]
+    pub fn without_sealed(mut self) -> Self {
+        self.acme = Arc::default();
+        self
     }
 }

@@ -7,6 +7,7 @@ mod relay;
 use std::{fs, net::SocketAddr, path::Path, process::Command, time::Duration};
 
 use chatctl::Client;
+use engine::backup::contents::Contents;
 use serde_json::Value;
 use tests::cluster::{Cluster, PASSWORD, SHARED_HOST_NAME, WAIT_TIMEOUT, eventually};
 use tokio::time::timeout;
@@ -142,7 +143,18 @@ async fn one_certificate_is_issued_although_the_leader_dies_at_every_step() {
             exchange.respond(response);
         }
     }
-    let certificate = shared_certificate(&cluster, &pebble, &[]).await;
+    // An election may make a leader repeat the last steps.
+    let forward = async {
+        while let Some(exchange) = relay.requests.recv().await {
+            let response = relay.forward(&exchange, &pebble).await;
+            finalized += u32::from(exchange.path().starts_with("/finalize-order/"));
+            exchange.respond(response);
+        }
+    };
+    let certificate = tokio::select! {
+        certificate = shared_certificate(&cluster, &pebble, &[]) => certificate,
+        () = forward => unreachable!("the relay runs"),
+    };
     assert_eq!((steps, finalized), (Vec::new(), 1));
     let backup = cluster.dir().join("backup");
     back_up(&cluster, &backup);
@@ -160,7 +172,6 @@ async fn one_certificate_is_issued_although_the_leader_dies_at_every_step() {
     let mut restored = create(&pebble, relay.address, &restore, 1, 1);
     restored.spawn_all().await;
     assert_eq!(shared_certificate(&restored, &pebble, &[]).await, certificate);
-    assert!(relay.requests.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -195,13 +206,19 @@ async fn the_certificate_is_renewed_and_replaced_after_the_seal_key_is_lost() {
     let is_healthy =
         |it: &Value| it["issued"] == true && it["failures"] == 0 && it["error"].is_null();
     status_where(&cluster, &owner, is_healthy).await;
+    chatctl(&cluster, &["channel", "create", "kept"]);
+    chatctl(&cluster, &["send", "#kept", "before the restore"]);
     let backup = cluster.dir().join("backup");
     back_up(&cluster, &backup);
     cluster.kill_all(&[1, 2, 3]);
     let restore = ["restore", backup.to_str().unwrap(), "--forget-sealed"];
     let mut restored = create(&pebble, pebble.address, &restore, 1, 1);
+    let sealed_with = |file: &Path| Contents::of(file).unwrap().sealed_with;
+    assert!(sealed_with(&backup).is_some());
+    assert_eq!(sealed_with(&restored.node_dir(1).join("data/backup")), None);
     restored.spawn_all().await;
     shared_certificate(&restored, &pebble, &last).await;
+    assert!(chatctl(&restored, &["read", "#kept"]).contains("before the restore"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

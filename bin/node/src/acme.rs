@@ -139,13 +139,14 @@ impl Acme {
         let (now_s, next_s) = (now_s(&self.service), self.next_attempt_s(record));
         let current = self.wanted.adapt(record);
         let certificate = record.certificate.as_ref().filter(|it| it.name == self.wanted.name);
+        let last_error = Some(current.attempts.error).filter(|error| !error.is_empty());
         AcmeStatus {
             name: self.wanted.name.clone(),
             directory: self.wanted.directory.clone(),
             issued: certificate.is_some_and(|certificate| certificate.expires_s > now_s),
             ordering: current.order.is_some(),
             failures: current.attempts.failures,
-            error: local_problem.or(Some(current.attempts.error).filter(|it| !it.is_empty())),
+            error: local_problem.or(last_error),
             next_attempt: (next_s > now_s).then(|| rfc3339(next_s.saturating_mul(SECOND_US))),
         }
     }

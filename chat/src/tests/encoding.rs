@@ -88,12 +88,7 @@ fn samples() -> Vec<(&'static str, Command)> {
     samples.extend(actions.chain(acts_of_level_7()).map(|(name, action)| {
         (name, Body::Act { account: AccountId(5), session: SessionId(200), action })
     }));
-    samples
-        .into_iter()
-        .chain(bodies_of_level_9())
-        .chain(bodies_of_level_10())
-        .map(with_request)
-        .collect()
+    samples.into_iter().chain(bodies_since_level_9()).map(with_request).collect()
 }
 
 fn later_actions() -> Vec<(&'static str, Action)> {
@@ -269,6 +264,10 @@ fn bodies_of_level_9() -> impl Iterator<Item = (&'static str, Body)> {
     actions.into_iter().chain(sign_ins.map(|(name, sign_in)| {
         (name, Body::DeviceSignIn(DeviceSignIn { sign_in, device: "chatctl".into() }))
     }))
+}
+
+fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
+    bodies_of_level_9().chain(bodies_of_level_10())
 }
 
 fn bodies_of_level_10() -> impl Iterator<Item = (&'static str, Body)> {

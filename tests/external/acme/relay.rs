@@ -15,7 +15,7 @@ use super::pebble::Pebble;
 
 pub(super) struct Relay {
     pub(super) address: SocketAddr,
-    pub(super) requests: mpsc::UnboundedReceiver<Exchange>,
+    pub(super) requests: mpsc::Receiver<Exchange>,
 }
 
 /// A request of a node. Dropping it responds with status 502.
@@ -27,10 +27,10 @@ pub(super) struct Exchange {
 
 impl Relay {
     pub(super) async fn start(pebble: &Pebble) -> Self {
-        let (sender, requests) = mpsc::unbounded_channel();
+        let (sender, requests) = mpsc::channel(16);
         let app = Router::new().fallback(async move |head: Parts, body: Bytes| {
             let (responder, response) = oneshot::channel();
-            drop(sender.send(Exchange { head, body, responder }));
+            drop(sender.send(Exchange { head, body, responder }).await);
             response.await.unwrap_or_else(|_| StatusCode::BAD_GATEWAY.into_response())
         });
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();

@@ -22,12 +22,13 @@
 //! - sessions are omitted, so a restore cannot revive one that has ended.
 
 pub mod contents;
+mod forget;
 mod read;
 mod write;
 
 use std::io;
 
-pub use self::{read::Reader, write::Writer};
+pub use self::{forget::copy_without_sealed, read::Reader, write::Writer};
 
 /// The backup format version. Older versions always remain readable.
 pub const BACKUP_VERSION: u32 = 1;

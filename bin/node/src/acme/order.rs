@@ -37,6 +37,8 @@ pub(super) struct Attempt<'a> {
     authority: &'a Authority,
     /// The record with this attempt's changes. Its revision is that of the last change that was committed.
     record: AcmeRecord,
+    /// Whether the authority has refused a request to validate the challenge.
+    was_refused: bool,
 }
 
 impl<'a> Attempt<'a> {
@@ -46,7 +48,7 @@ impl<'a> Attempt<'a> {
         authority: &'a Authority,
         record: &AcmeRecord,
     ) -> Self {
-        Self { service, wanted, authority, record: wanted.adapt(record) }
+        Self { service, wanted, authority, record: wanted.adapt(record), was_refused: false }
     }
 
     /// Makes the attempt and logs its result.
@@ -79,7 +81,7 @@ impl<'a> Attempt<'a> {
     }
 
     async fn obtain(&mut self) -> Result<(), Failure> {
-        // After `node restore --forget-sealed`, the old secrets cannot be opened.
+        // If all nodes have been given a new seal key, the old secrets cannot be opened.
         let key = self.service.sealing_key()?.id();
         if self.record.account.take_if(|account| account.key != key).is_some() {
             self.record.order = None;
@@ -165,8 +167,14 @@ impl<'a> Attempt<'a> {
         // The authority may connect to any node. One that lags for longer is no reason not to try.
         drop(timeout(REPLICATION_TIMEOUT, self.replicated()).await);
         match challenge.set_ready().await {
-            // The former leader has started the validation, or it has failed already. The order has the result.
-            Err(instant_acme::Error::Api(problem)) if !is_temporary(&problem) => Ok(()),
+            // The former leader may have started the validation, or it has failed already. In both cases the challenge
+            // is no longer pending, and the order has the result.
+            Err(instant_acme::Error::Api(problem))
+                if !is_temporary(&problem) && !self.was_refused =>
+            {
+                self.was_refused = true;
+                Ok(())
+            }
             result => Ok(result?),
         }
     }
@@ -209,7 +217,7 @@ impl<'a> Attempt<'a> {
         };
         let chain = CertificateDer::pem_slice_iter(pem.as_bytes()).map(|der| Ok(der?.to_vec()));
         let chain: Result<Vec<_>, rustls_pki_types::pem::Error> = chain.collect();
-        let chain = chain.or(Err(unusable("it is not PEM")))?;
+        let chain = chain.map_err(|error| unusable(&error.to_string()))?;
         certified_key(&chain, private_key, &self.wanted.name).map_err(|it| unusable(&it))?;
         let leaf = chain.first().and_then(|der| parse_x509_certificate(der).ok());
         let validity = leaf.ok_or_else(|| unusable("it is not X.509"))?.1.validity().clone();

@@ -147,13 +147,20 @@ pub(crate) struct Restored<'a> {
 /// Creates a cluster directory and returns the owner's sign-up token.
 pub(crate) fn create(layout: &Layout, plan: &Plan) -> Result<String, NodeError> {
     let owner_token = format!("{:032x}", random_u128());
+    prepare_dir(layout, plan)?;
     create_cluster(layout, plan, &owner_token, None)?;
     let token = format!("{owner_token}\n");
     durable_fs::create_file(&layout.owner_token(), token.as_bytes(), Access::Private)?;
     Ok(owner_token)
 }
 
-/// Creates a cluster directory from a backup, in which the owner already has an account.
+/// Validates the plan and creates the empty cluster directory.
+pub(crate) fn prepare_dir(layout: &Layout, plan: &Plan) -> Result<(), NodeError> {
+    check_plan(plan)?;
+    ensure_empty_dir(&layout.dir)
+}
+
+/// Fills a prepared cluster directory from a backup, in which the owner already has an account.
 pub(crate) fn restore(
     layout: &Layout,
     plan: &Plan,
@@ -169,8 +176,6 @@ fn create_cluster(
     owner_token: &str,
     restored: Option<&Restored<'_>>,
 ) -> Result<(), NodeError> {
-    check_plan(plan)?;
-    ensure_empty_dir(&layout.dir)?;
     let cluster = ClusterId(random_u128());
     let authority = create_authority(layout, cluster, &plan.name)?;
     let signer = Signer { cluster, authority: &authority, seal_key: Some(&plan.seal_key) };
@@ -341,7 +346,8 @@ impl PlannedNode {
 
     /// Whether the client URL is served with the node's own certificate.
     fn uses_cluster_ca(&self) -> bool {
-        let is_public = |public: &Public| public.is_forwarded || public.url.at.host == self.peer.host;
+        let is_public =
+            |public: &Public| public.is_forwarded || public.url.at.host == self.peer.host;
         !self.dev && !self.public.as_ref().is_some_and(is_public)
     }
 

@@ -14,7 +14,10 @@
 use std::path::Path;
 
 use engine::{
-    backup::contents::{Contents, open, to_file_error},
+    backup::{
+        contents::{Contents, open, to_file_error},
+        copy_without_sealed,
+    },
     config::{CLUSTER_NAME_ALLOWED, is_cluster_name},
     durable_fs,
     file_error::FileError,
@@ -64,7 +67,16 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     let layout = Layout::new(&args.dir);
     let (settings, notices) = adapt_settings(settings, plan.nodes.len());
     let restored = Restored { file: &args.file, name: BACKUP_FILE, digest, settings };
-    init::restore(&layout, &plan, &restored)?;
+    init::prepare_dir(&layout, &plan)?;
+    if sealed_with.is_some_and(|id| id != plan.seal_key.id()) {
+        let copy = args.dir.join(BACKUP_FILE);
+        copy_without_sealed(&args.file, &copy)?;
+        let digest = Contents::of(&copy)?.digest;
+        init::restore(&layout, &plan, &Restored { file: &copy, digest, ..restored })?;
+        durable_fs::remove_file(&copy)?;
+    } else {
+        init::restore(&layout, &plan, &restored)?;
+    }
     let start = args.containers.write(&layout, &plan)?;
     let (dir, entries) = (args.dir.display(), head.entries);
     Ok(format!(

@@ -78,7 +78,7 @@ mod tests {
 
     const STREAM: StreamId = StreamId(1);
 
-    struct Recorder(Listed, mpsc::UnboundedSender<u64>);
+    struct Recorder(Listed, mpsc::Sender<u64>);
 
     impl Streams for Recorder {
         fn streams(&self, state: &State) -> Vec<StreamId> {
@@ -92,7 +92,7 @@ mod tests {
 
     impl Sender for Recorder {
         fn send(&self, _: &Service, id: DeliveryId) -> BoxFuture<'static, bool> {
-            Box::pin(std::future::ready(self.1.send(id.index).is_ok()))
+            Box::pin(std::future::ready(self.1.try_send(id.index).is_ok()))
         }
     }
 
@@ -105,7 +105,7 @@ mod tests {
                 let entry = SystemAction::BackupTaken { by: None, node: 1, index };
                 indexes.push(service.submit_system(entry).await.unwrap());
                 let ((sent, mut received), (stop, stopped)) =
-                    (mpsc::unbounded_channel(), watch::channel(false));
+                    (mpsc::channel(8), watch::channel(false));
                 let sender = Recorder(Listed([(STREAM, indexes.clone())].into()), sent);
                 let worker = tokio::spawn(service.clone().deliver(sender, stopped));
                 let newest = received.recv().await.unwrap();

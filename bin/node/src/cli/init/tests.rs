@@ -135,6 +135,16 @@ fn with_a_public_url_every_node_uses_its_port() {
 }
 
 #[test]
+fn chatctl_trusts_the_system_where_a_node_has_the_public_name() {
+    for (node, has_ca) in [("a", true), ("chat.example.org", false)] {
+        let dir = tempfile::tempdir().unwrap();
+        command(&args(dir.path(), &format!("{node} --public https://chat.example.org"))).unwrap();
+        let text = fs::read_to_string(dir.path().join("chatctl.toml")).unwrap();
+        assert_eq!(text.contains("\nca = "), has_ca, "{text}");
+    }
+}
+
+#[test]
 fn acme_settings_and_the_seal_key_reach_every_node_including_later_ones() {
     let dir = tempfile::tempdir().unwrap();
     let (other, team) = (dir.path().join("other"), dir.path().join("team"));

@@ -1,0 +1,45 @@
+//! Copies a backup without its sealed values, for a restore whose seal key is lost.
+
+use std::{io::Write as _, iter, path::Path};
+
+use super::{
+    Writer,
+    contents::{open, to_file_error},
+};
+use crate::{
+    durable_fs::{self, Access},
+    file_error::FileError,
+};
+
+/// Writes the copy to the new file `to`. The backup must have been validated.
+///
+/// # Errors
+/// The backup cannot be read, or the copy cannot be written.
+pub fn copy_without_sealed(from: &Path, to: &Path) -> Result<(), FileError> {
+    let mut reader = open(from)?;
+    let mut out = Vec::new();
+    let mut writer = Writer::begin(reader.head(), &mut out);
+    if let Some(settings) = reader.settings() {
+        writer.settings(settings, &mut out);
+    }
+    let state = chat::State::read_checkpoint(iter::from_fn(|| reader.state().transpose()));
+    let state = state.map_err(|_error| FileError::Damaged {
+        path: from.to_path_buf(),
+        problem: "it changed while it was read".to_owned(),
+    })?;
+    durable_fs::write_file(to, Access::Private, |file| {
+        let mut flush = |out: &mut Vec<u8>| {
+            file.write_all(&std::mem::take(out)).map_err(FileError::io("write", to))
+        };
+        state.without_sealed().write_checkpoint(&mut |chunk: &[u8]| {
+            writer.state(chunk, &mut out);
+            flush(&mut out)
+        })?;
+        while let Some(entry) = reader.entry().map_err(to_file_error(from))? {
+            writer.entry(&entry, &mut out);
+            flush(&mut out)?;
+        }
+        writer.end(&mut out);
+        flush(&mut out)
+    })
+}
