@@ -179,6 +179,7 @@ impl Site {
             report.contains("no node takes scheduled backups") && !report.contains("not checked")
         })
         .await;
+        assert_eq!(chatctl(&["cluster", "verify"]), "", "a node is never compared with itself");
     }
 
     /// Kills the remaining nodes one by one.

@@ -57,7 +57,8 @@ async fn query_all(client: &Client, status: ClusterStatus) -> Health {
     let queries = status.nodes.iter().map(async |node| {
         let endpoint: Endpoint = node.client.as_deref()?.parse().ok()?;
         let reported = timeout(NODE_TIMEOUT, client.only(&endpoint).cluster()).await.ok()?.ok()?;
-        Some((node.id, reported))
+        // Behind a proxy, another node may have responded.
+        Some((reported.more.get("node").and_then(Value::as_u64).unwrap_or(node.id), reported))
     });
     let reported: Vec<_> = join_all(queries).await.into_iter().flatten().collect();
     best_view(status, reported)

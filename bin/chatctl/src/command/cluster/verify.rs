@@ -6,7 +6,10 @@
 
 mod bodies;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use comfy_table::{Table, presets};
 use futures_util::future::join_all;
@@ -52,6 +55,7 @@ impl NodeResult {
 pub(super) async fn verify(app: &App) -> Result<(), ClientError> {
     let client = app.client()?;
     let status = client.cluster().await?;
+    check_separate_urls(&status.nodes)?;
     let newest = status.nodes.iter().filter_map(|node| node.applied).max().unwrap_or(0);
     let mut compared =
         join_all(status.nodes.iter().map(|node| fetch_hash(client, node, newest))).await;
@@ -71,6 +75,21 @@ pub(super) async fn verify(app: &App) -> Result<(), ClientError> {
     }
     show(app, newest, &compared, common.as_deref())?;
     check_result(newest, &compared, common.as_deref())
+}
+
+/// Behind one proxy or load balancer, any node may respond, so a node could be compared with itself.
+fn check_separate_urls(nodes: &[NodeStatus]) -> Result<(), ClientError> {
+    let mut seen = BTreeSet::new();
+    match nodes.iter().filter_map(|node| node.client.as_deref()).find(|url| !seen.insert(*url)) {
+        Some(url) => Err(ClientError::usage_hint(
+            format!(
+                "the nodes cannot be compared, because they share the URL {}",
+                visible_line(url)
+            ),
+            "give each node its own `client` URL in [[cluster.nodes]], with a route in the proxy",
+        )),
+        None => Ok(()),
+    }
 }
 
 /// A client that talks to this node only.
