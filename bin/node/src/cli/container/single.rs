@@ -176,7 +176,7 @@ impl Upkeep {
 
     fn print_link(&self, has_owner: bool) {
         let url: &ClientUrl =
-            self.config.cluster.public.as_ref().unwrap_or(&self.config.own().client);
+            self.config.cluster.public.as_ref().unwrap_or_else(|| &self.config.own().client);
         let url = url.origin();
         // A restored cluster has no token.
         let token = fs::read_to_string(layout(&self.volume).owner_token()).ok();

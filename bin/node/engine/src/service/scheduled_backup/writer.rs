@@ -89,6 +89,7 @@ fn write(
                 synced = written;
                 evict(file);
                 // Leaves the disk to the log for half of the time.
+                #[expect(clippy::disallowed_methods, reason = "the pause paces the writes")]
                 thread::sleep(started.elapsed().min(PAUSE_MAX));
             }
             Ok(())
