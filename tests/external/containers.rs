@@ -179,7 +179,7 @@ fn the_kubernetes_manifests_are_valid_and_mount_each_nodes_files() {
     let validator = validator.map_err(|missing| Missing { fix, ..missing });
     if !has(
         "the Kubernetes test",
-        validator.and(program("docker-compose", "docker-compose").map(drop)),
+        validator.and_then(|_| program("docker-compose", "docker-compose").map(drop)),
     ) {
         return;
     }

@@ -4,6 +4,9 @@
 //! - `containers`: the image runs under runc, and the generated manifests are valid
 //! - `proxies`: the manual's nginx and Caddy configurations work in front of three nodes
 
+#![expect(clippy::unwrap_used, reason = "a test fails loudly")]
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "the output explains a failure")]
+
 mod acme;
 mod containers;
 mod proxies;

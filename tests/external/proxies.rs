@@ -159,7 +159,7 @@ impl Site {
         // The upload mostly waits for the nodes' pacing, so another check runs meanwhile.
         tokio::join!(self.check_upload(&token), self.check_login_limits());
         self.check_status(&owner).await;
-        self.check_failover(&owner).await;
+        Box::pin(self.check_failover(&owner)).await;
         self.check_outage(&owner).await;
     }
 

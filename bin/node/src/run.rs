@@ -192,6 +192,7 @@ struct Node {
     core: Core,
     /// The thread of the search index, which ends when this is dropped.
     index: IndexThread,
+    draining: watch::Sender<bool>,
     close: watch::Sender<bool>,
     gateways: JoinSet<Result<(), GatewayError>>,
 }
@@ -202,7 +203,6 @@ struct Core {
     fold: Arc<Fold>,
     requests: mpsc::Sender<Request>,
     view: watch::Receiver<CoreStatus>,
-    draining: watch::Sender<bool>,
     work: CoreTasks,
     /// The scrub's thread, which ends when this is dropped.
     scrub: Option<ScrubThread>,
@@ -235,7 +235,8 @@ impl Node {
         let log = boot.me.store.0;
         let (presence, presence_peers) = PresenceRelay::new();
         let links = PeerLinks { transport: Arc::clone(&transport), peer_events: events, presence };
-        let core = Core::start(config, boot, links, clock, metrics)?;
+        let draining = watch::Sender::new(false);
+        let core = Core::start(config, boot, links, clock, metrics, draining.subscribe())?;
         let index = core.service.start_index(config.node.data_dir.clone(), log);
         let index =
             index.map_err(|source| NodeError::System { action: "start a thread", source })?;
@@ -260,12 +261,12 @@ impl Node {
         gateways.spawn(core.service.clone().exchange_presence(presence_peers, close_out).map(Ok));
         log_started(config);
         let drain = Duration::from_millis(config.timing.drain_ms);
-        Ok(Self { drain, reload, transport, core, index, close, gateways })
+        Ok(Self { drain, reload, transport, core, index, draining, close, gateways })
     }
 
     /// Transfers leadership, finishes in-flight requests and closes the log.
     async fn stop(mut self) -> Result<(), NodeError> {
-        self.core.draining.send_replace(true);
+        self.draining.send_replace(true);
         drop(self.core.scrub.take());
         drop(self.index);
         let transferred = transfer_leadership(&self.core.requests, self.core.view.clone());
@@ -293,13 +294,13 @@ impl Core {
         PeerLinks { transport, peer_events, presence }: PeerLinks,
         clock: Arc<Clock>,
         metrics: Metrics,
+        draining: watch::Receiver<bool>,
     ) -> Result<Self, NodeError> {
         let fold = Arc::new(Fold::new(&boot.start, Arc::clone(&clock), metrics.fold.clone()));
         let (reports, fencer) = (Arc::new(Reports::new(boot.me.node)), Fencer::new(config));
         let store = Store { archive: boot.archive, reader: boot.log.reader() };
         let (requests, requests_in) = mpsc::channel(size(config.limits.queued_requests));
         let (view, view_out) = watch::channel(CoreStatus::of(&boot.replica));
-        let (draining, draining_out) = watch::channel(false);
         let (fetches, fetched) = start_fetches(&store.reader)?;
         let (writer, durability) = spawn_writer(boot.log, metrics.disk.clone())?;
         let parts = history_parts(&store, &writer, &transport, &reports);
@@ -347,7 +348,7 @@ impl Core {
             cluster_name: config.cluster.name.clone(),
             public: config.cluster.public.as_ref().map(ClientUrl::origin),
             client_urls: config.forwarded_client_urls(),
-            draining: draining_out,
+            draining,
             metrics,
             genesis: boot.chat,
             limits: config.limits,
@@ -359,7 +360,6 @@ impl Core {
             history,
             requests,
             view: view_out,
-            draining,
             scrub,
             durability,
             store_id: boot.me.store,
