@@ -9,6 +9,7 @@ const PAGE = 50;
 const BEFORE_NEW = 10;
 const AGAIN_MS = 1_000;
 const LISTED_MS = 10;
+const CHANNEL_TRIES = 3;
 
 export class Histories {
   /** @param {import('./app.js').App} app */
@@ -81,9 +82,15 @@ export class Histories {
     });
   }
 
-  async learnChannel(label) {
+  async learnChannel(label, tries = CHANNEL_TRIES) {
     try {
+      const cached = this.app.channels.get(label);
       const channel = await this.app.api.get(`/v1/channels/${label.slice(1)}`);
+      // An event that arrived during the request may be newer than the response.
+      if (this.app.channels.get(label) !== cached) {
+        if (tries > 1) await this.learnChannel(label, tries - 1);
+        return;
+      }
       dropIfReplaced(this.app, label, channel.id);
       this.app.channels.set(label, channel);
       this.app.settle();

@@ -156,11 +156,17 @@ async function loadsPastThreadReplies(ann, api) {
   assert.deepEqual((await ann.shown()).map(({ seq }) => seq), expected);
 }
 
+/** A response from before the channel was archived arrives after the event, and must not undo it. */
 async function offersNoReplyWhenArchived(ann, api, root) {
+  const outdated = await api.must("GET", "/v1/channels/aims");
+  let held;
+  await ann.page.route("**/v1/channels/aims", (route) => void (held = route), { times: 1 });
   await ann.page.evaluate((seq) => (location.hash = `#/c/aims/${seq}/thread`), root.seq);
   await composer(ann, "thread").waitFor();
+  await eventually("the page requests the channel", () => held !== undefined);
   await api.must("PATCH", "/v1/channels/aims", { archived: true });
   for (const pane of ["thread", "conversation-pane"]) await composer(ann, pane).waitFor({ state: "hidden" });
+  await Promise.all([ann.page.waitForRequest("**/v1/channels/aims"), held.fulfill({ json: outdated })]);
   await ann.at("messages").getByTestId("message").hover();
   await ann.at("more").waitFor();
   assert.equal(await ann.at("reply").count(), 0);
