@@ -193,7 +193,8 @@ fn doctor_reports_each_check_with_its_fix() {
             format!("{} {}", line["check"].as_str().unwrap(), line["verdict"].as_str().unwrap())
         })
         .collect();
-    // Node 3 is down in the mock status, and the mock node does not report its time.
+    // Node 3 is down in the mock status, and the mock node does not report its time. The nodes have no
+    // client URLs and no backup schedule.
     let wanted = [
         "name PASS",
         "port PASS",
@@ -201,6 +202,8 @@ fn doctor_reports_each_check_with_its_fix() {
         "clock WARN",
         "login PASS",
         "version PASS",
+        "nodes WARN",
+        "backup WARN",
         "quorum WARN",
     ];
     assert_eq!(reported, wanted);
