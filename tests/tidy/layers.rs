@@ -13,8 +13,8 @@ const LAYERS: [&[&str]; 10] = [
     &["history"],
     &["metrics"],
     &["peers"],
-    &["datadir", "genesis", "seal"],
-    &["backup", "durable_fs"],
+    &["backup", "datadir", "genesis", "seal"],
+    &["durable_fs"],
     &["allocator", "clock", "config", "file_error", "feature_level", "markdown", "pem", "units"],
 ];
 
