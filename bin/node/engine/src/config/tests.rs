@@ -391,3 +391,35 @@ fn a_configured_metrics_token_file_must_exist() {
     fs::write(token_file, "").unwrap();
     drop(Config::load(&file).unwrap());
 }
+
+#[test]
+fn acme_needs_a_public_name_that_the_authority_can_validate() {
+    let acme = format!("{MINIMAL}client = \"acme\"\n");
+    assert!(message(&acme).starts_with("node.toml:14: tls.client: \"acme\" needs cluster.public"));
+    let with = |url: &str| acme.replace("[cluster]\n", &format!("[cluster]\npublic = \"{url}\"\n"));
+    assert_eq!(parse(&with("https://chat.test")).unwrap().acme.directory, LETS_ENCRYPT);
+    for (url, problem) in [("https://[::1]", "a DNS name"), ("https://chat.test:8443", "port 443")]
+    {
+        let message = message(&with(url));
+        assert!(message.starts_with("node.toml:5: cluster.public: "), "{message}");
+        assert!(message.split("; allowed").next().unwrap().contains(problem), "{message}");
+    }
+    parse(&(with("https://chat.test:8443") + "[acme]\ndirectory = \"https://ca.test/dir\""))
+        .unwrap();
+}
+
+#[test]
+fn the_acme_directory_and_contact_are_validated() {
+    let text = |key: &str, value: &str| format!("{MINIMAL}[acme]\n{key} = \"{value}\"\n");
+    for (key, start, invalid) in [
+        ("directory", "https://ca.test/", ["http://ca.test", "https://", "https://ca.test/a b"]),
+        ("contact", "ops@", ["ops", "mailto:ops@example.org", "a@example.org,b@example.org"]),
+    ] {
+        let longest = format!("{start}{}", "x".repeat(ACME_TEXT_BYTES_MAX - start.len()));
+        parse(&text(key, &longest)).unwrap();
+        for value in invalid.into_iter().chain([&*format!("{longest}x")]) {
+            let message = message(&text(key, value));
+            assert!(message.starts_with(&format!("node.toml:15: acme.{key}: ")), "{message}");
+        }
+    }
+}
