@@ -101,9 +101,29 @@ pub(crate) struct Account {
     pub(crate) deleted: bool,
     /// A suspended account cannot log in.
     pub(crate) suspended: bool,
+    pub(crate) is_bot: bool,
 }
 
 impl Account {
+    pub(crate) fn new(name: &str, role: Role, password_hash: &str, ordinal: u32) -> Self {
+        Self {
+            name: name.into(),
+            role,
+            password_hash: password_hash.into(),
+            password_generation: 0,
+            sessions: Map::new(),
+            conversations: Map::new(),
+            requests: Requests::default(),
+            ordinal,
+            hidden: Map::new(),
+            wrote: Map::new(),
+            follows: Map::new(),
+            deleted: false,
+            suspended: false,
+            is_bot: false,
+        }
+    }
+
     fn is_acting_owner(&self) -> bool {
         self.role == Role::Owner && !self.deleted && !self.suspended
     }
@@ -191,19 +211,11 @@ impl Accounts {
         assert!(!account.deleted, "an account is deleted once");
         self.owners -= u64::from(account.is_acting_owner());
         let left = Account {
-            name: account.name.clone(),
-            role: account.role,
-            password_hash: String::new(),
             password_generation: account.password_generation.wrapping_add(1),
-            sessions: Map::new(),
-            conversations: Map::new(),
             requests: core::mem::take(&mut account.requests),
-            ordinal: account.ordinal,
-            hidden: Map::new(),
-            wrote: Map::new(),
-            follows: Map::new(),
             deleted: true,
-            suspended: false,
+            is_bot: account.is_bot,
+            ..Account::new(&account.name, account.role, "", account.ordinal)
         };
         Some(core::mem::replace(account, left))
     }

@@ -1,10 +1,11 @@
 //! Applies one log entry to the state.
 //!
-//! Every command passes the same checks, in this order: its request id (a retry gets the remembered outcome and has
-//! no effect), its session, then its own rules. A command changes the state only after passing all of them, so a
-//! rejection changes nothing but the remembered requests.
+//! Every command passes the same checks, in this order: its token's scope, its request id (a retry gets the remembered
+//! outcome and has no effect), its session, then its own rules. A command changes the state only after passing all of
+//! them, so a rejection changes nothing but the remembered requests and the token's last use.
 
 use crate::{
+    api_tokens::scope::Credential,
     command::{Action, Body, Command},
     id::{AccountId, SessionId},
     outcome::{Accepted, Applied, CommandResponse, Event},
@@ -81,6 +82,11 @@ impl State {
         let Some(actor) = self.accounts.get(account) else {
             return Applied::rejected(Rejection::SessionEnded);
         };
+        // Checked before a retry too, which can return a secret.
+        let credential = self.credential(caller, entry.time_us);
+        if let Some(Err(rejection)) = credential.map(|credential| credential.check(action)) {
+            return Applied::rejected(rejection);
+        }
         match actor.requests.admit(request, body_hash, entry) {
             Admission::Repeated(result) => {
                 let result = self.retry_action(entry, caller, action, result);
@@ -89,9 +95,11 @@ impl State {
             Admission::Rejected(rejection) => return Applied::rejected(rejection),
             Admission::Fresh => {}
         }
-        if actor.sessions.get(&session).is_none_or(|session| session.has_ended(entry.time_us)) {
+        match credential {
             // Not remembered, so that the request can be retried in a new session.
-            return Applied::rejected(Rejection::SessionEnded);
+            None => return Applied::rejected(Rejection::SessionEnded),
+            Some(Credential::Token(_)) => self.api_tokens.record_use(session, entry.time_us),
+            Some(Credential::Login | Credential::SlashCommand) => {}
         }
         let executed = self.apply_action(entry, account, session, action);
         if executed != Err(Rejection::OutOfOrder) {

@@ -1,7 +1,7 @@
 //! The accounts that may receive an event. Visibility is checked against the current state.
 
 use crate::{
-    command::{Body, Command},
+    command::{Action, Body, BotAction, Command},
     conversations::Kind,
     id::AccountId,
     outcome::{AffectedAccounts, Audience, Event},
@@ -62,6 +62,11 @@ impl State {
             (Some(event), _) => {
                 self.only_for(event).map_or(AffectedAccounts::Everyone, AffectedAccounts::Only)
             }
+            // The token may be that of a bot, whose connections must close.
+            (
+                None,
+                Body::Act { account, action: Action::Bot(BotAction::RevokeToken { .. }), .. },
+            ) if self.bots_of(*account).next().is_some() => AffectedAccounts::Everyone,
             (None, Body::DeviceSignIn(DeviceSignIn { sign_in, .. })) => match sign_in {
                 SignIn::Register(_) => AffectedAccounts::Nobody,
                 SignIn::Login(Login { account, .. }) | SignIn::Reset(Reset { account, .. }) => {

@@ -10,7 +10,7 @@ use crate::{
     checkpoint::section::{Section, all, item},
     conversations::Kind,
     files::FileLimits,
-    id::{AccountId, ConversationId, InviteId, MessageId},
+    id::{AccountId, ConversationId, InviteId, MessageId, SessionId},
     limits::{self, ACCESS_LEVEL},
     permissions::Permission,
     rejection::Rejection,
@@ -20,9 +20,9 @@ use crate::{
 
 /// Audit log entries. The newest are kept.
 pub const AUDIT_MAX: usize = 10_000;
-/// Channel moderation entries of one account with the member role: its share of [`AUDIT_MAX`].
+/// Channel moderation and token entries of one account with the member role: its share of [`AUDIT_MAX`].
 pub const AUDIT_PER_MEMBER_MAX: usize = 1_000;
-/// Entries for scheduled backups: their share of [`AUDIT_MAX`].
+/// Entries that no user caused, such as scheduled backups: their share of [`AUDIT_MAX`].
 pub const AUDIT_SCHEDULED_BACKUPS_MAX: usize = 1_000;
 
 /// The actor of an entry that no user caused. No account has this id, because the log starts at index 1.
@@ -128,19 +128,74 @@ pub enum AuditAction {
         /// The last entry that it covers.
         index: u64,
     },
+    /// A bot, its outgoing webhook or one of its slash commands was changed.
+    Bot {
+        /// The bot.
+        bot: AccountId,
+        /// The change.
+        change: BotChange,
+    },
+    /// An API token was created or revoked.
+    Token {
+        /// The account that it acts as.
+        account: AccountId,
+        /// The token.
+        token: SessionId,
+        /// True for its creation, false for its revocation.
+        created: bool,
+    },
+    /// An incoming webhook was created or revoked.
+    Hook {
+        /// Its bot.
+        bot: AccountId,
+        /// The webhook.
+        hook: SessionId,
+        /// Its channel, if that is public.
+        conversation: Option<ConversationId>,
+        /// True for its creation, false for its revocation.
+        created: bool,
+    },
+}
+
+/// A change to a bot. New variants are appended.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub enum BotChange {
+    /// It was created.
+    Created,
+    /// It was deleted.
+    Deleted,
+    /// It was given another manager.
+    Transferred {
+        /// The new manager.
+        manager: AccountId,
+    },
+    /// Its outgoing webhook was set.
+    WebhookSet,
+    /// Its outgoing webhook was removed.
+    WebhookRemoved,
+    /// Its outgoing webhook was paused or resumed.
+    WebhookPaused {
+        /// True if it was paused, false if it was resumed.
+        paused: bool,
+    },
+    /// A slash command was added or replaced.
+    CommandSet,
+    /// A slash command was removed.
+    CommandRemoved,
 }
 
 impl AuditAction {
-    /// Whether a channel moderator can do this without being an admin.
-    pub(crate) const fn is_moderation(self) -> bool {
+    /// Whether an account with the member role can do this.
+    pub(crate) const fn is_open_to_members(self) -> bool {
         matches!(
             self,
-            Self::ChannelSet { .. } | Self::MemberRemoved { .. } | Self::MessageRemoved { .. }
+            Self::ChannelSet { .. }
+                | Self::MemberRemoved { .. }
+                | Self::MessageRemoved { .. }
+                | Self::Token { .. }
         )
     }
-}
 
-impl AuditAction {
     /// The affected account and channel.
     const fn affected(self) -> (Option<AccountId>, Option<ConversationId>) {
         match self {
@@ -148,7 +203,10 @@ impl AuditAction {
             | Self::Suspended { account, .. }
             | Self::ResetOpened { account }
             | Self::ResetRevoked { account }
+            | Self::Bot { bot: account, .. }
+            | Self::Token { account, .. }
             | Self::EmojiRemoved { account } => (Some(account), None),
+            Self::Hook { bot, conversation, .. } => (Some(bot), conversation),
             Self::ChannelSet { conversation }
             | Self::ChannelDeleted { conversation }
             | Self::MessageRemoved { conversation, .. } => (None, Some(conversation)),
@@ -172,7 +230,7 @@ pub struct AuditView {
     pub index: u64,
     /// Its log time.
     pub time_us: u64,
-    /// The name of the user who did it; empty for a scheduled backup.
+    /// The name of the user who did it; empty if the cluster did it.
     pub by: String,
     /// The action.
     pub action: AuditAction,
@@ -182,13 +240,17 @@ pub struct AuditView {
     pub channel: Option<String>,
     /// The team's new name; empty if it was removed.
     pub team_name: Option<String>,
+    /// The username of a bot's new manager.
+    pub manager: Option<String>,
 }
 
 impl State {
     pub(crate) fn audit(&mut self, entry: Entry, by: AccountId, action: AuditAction) {
         let is_member = self.account_known(by).role == Role::Member;
-        if self.level >= ACCESS_LEVEL && is_member && action.is_moderation() {
-            self.trim_audit(AUDIT_PER_MEMBER_MAX, |it| it.by == by && it.action.is_moderation());
+        if self.level >= ACCESS_LEVEL && is_member && action.is_open_to_members() {
+            self.trim_audit(AUDIT_PER_MEMBER_MAX, |it| {
+                it.by == by && it.action.is_open_to_members()
+            });
         }
         self.append_audit(entry, by, action);
     }
@@ -211,10 +273,17 @@ impl State {
         }
         drop(since);
         if by == NO_ACCOUNT {
-            self.trim_audit(AUDIT_SCHEDULED_BACKUPS_MAX, |it| it.by == NO_ACCOUNT);
+            self.audit_system(entry, action);
+        } else {
+            self.append_audit(entry, by, action);
         }
-        self.append_audit(entry, by, action);
         Ok(())
+    }
+
+    /// Records an action that no user caused.
+    pub(crate) fn audit_system(&mut self, entry: Entry, action: AuditAction) {
+        self.trim_audit(AUDIT_SCHEDULED_BACKUPS_MAX, |it| it.by == NO_ACCOUNT);
+        self.append_audit(entry, NO_ACCOUNT, action);
     }
 
     /// Records an action in the audit log, unless the channel is private.
@@ -272,7 +341,16 @@ impl State {
         let older = self.audit.iter().rev().skip_while(|(index, _)| **index >= before);
         let views = older.take(limit).map(|(&index, audited)| {
             let (account, conversation) = audited.action.affected();
+            let manager =
+                if let AuditAction::Bot { change: BotChange::Transferred { manager }, .. } =
+                    audited.action
+                {
+                    self.name(manager)
+                } else {
+                    None
+                };
             AuditView {
+                manager,
                 index,
                 time_us: audited.time_us,
                 by: self.name(audited.by).unwrap_or_default(),

@@ -86,6 +86,7 @@ impl State {
         if self.channels.len() >= CHANNELS_MAX {
             return Err(Rejection::TooManyChannels);
         }
+        self.check_manager_present(account, |_| !private)?;
         self.check_channel_quota(account)?;
         self.check_conversation_limit(account)?;
 
@@ -133,6 +134,7 @@ impl State {
         account: AccountId,
         id: ConversationId,
     ) -> Option<Event> {
+        self.remove_bots_from(entry, account, id);
         let left = self.conversation_known_mut(id).remove_member(account);
         let was_member = left.is_some();
         let leaving = self.account_known_mut(account);
@@ -161,7 +163,7 @@ impl State {
     }
 
     /// Adds an account to a channel, unless it is already a member.
-    fn admit_member(
+    pub(crate) fn admit_member(
         &mut self,
         entry: Entry,
         adder: AccountId,
@@ -178,6 +180,7 @@ impl State {
         if members.len() >= MEMBERS_MAX {
             return Err(Rejection::ChannelFull);
         }
+        self.check_manager_present(account, |manager| self.reads(manager, id))?;
         self.check_membership_quota(adder, account)?;
         self.check_conversation_limit(account)?;
         self.add_member(entry, account, id);

@@ -12,6 +12,7 @@
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod action;
+mod bot_action;
 mod image_action;
 mod message_action;
 mod system_action;
@@ -24,11 +25,12 @@ use postcard::ser_flavors::Flavor;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    action::Action, image_action::ImageAction, message_action::MessageAction,
-    system_action::SystemAction, team_action::TeamAction,
+    action::Action, bot_action::BotAction, image_action::ImageAction,
+    message_action::MessageAction, system_action::SystemAction, team_action::TeamAction,
 };
 use crate::{
     accounts::registration::Register,
+    bots::cards::Card,
     files::command::{FileAction, FileChunk, FileTick},
     id::{AccountId, SessionId},
     limits::{self, CHUNK_COMMAND_BYTES_MAX, COMMAND_BYTES_MAX, NAME_BYTES_MAX},
@@ -164,7 +166,7 @@ impl Command {
             Body::Reset(_) | Body::Tick(_) => limits::TEAM_LEVEL,
             Body::FileChunk(_) | Body::FileTick(_) => limits::FILES_LEVEL,
             Body::DeviceSignIn(_) => limits::FOLLOW_LEVEL,
-            Body::System(_) => limits::SYSTEM_LEVEL,
+            Body::System(action) => action.level(),
             Body::Act { action, .. } => action.level(),
         }
     }
@@ -190,9 +192,18 @@ impl Command {
             Some(text.as_str())
         } else if let Some(posting) = action.posting() {
             Some(posting.text.as_str())
+        } else if let Some(post) = action.bot_post() {
+            Some(post.text.as_str())
         } else {
             None
         }
+    }
+
+    /// The cards that lay out the message body.
+    #[must_use]
+    pub fn cards(&self) -> &[Card] {
+        let post = self.body().action().and_then(|(_, action)| action.bot_post());
+        post.map_or(&[], |post| &post.cards)
     }
 
     /// Its bytes.

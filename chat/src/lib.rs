@@ -46,8 +46,10 @@ mod sweep;
 pub mod accounts;
 pub mod acme;
 pub mod activity;
+pub mod api_tokens;
 pub mod audit;
 pub mod avatars;
+pub mod bots;
 pub mod channels;
 pub mod conversations;
 pub mod delivery;
@@ -96,8 +98,8 @@ pub use audit::{AuditAction, AuditView};
 pub use channels::{ChannelPage, ChannelView, MemberPage, SetChannel};
 pub use checkpoint::CheckpointError;
 pub use command::{
-    Action, Body, Command, CommandV1, DecodeError, ImageAction, MessageAction, SystemAction,
-    Target, TeamAction,
+    Action, Body, BotAction, Command, CommandV1, DecodeError, ImageAction, MessageAction,
+    SystemAction, Target, TeamAction,
 };
 pub use emoji::EmojiView;
 pub use files::{

@@ -137,8 +137,10 @@ pub const EMOJI_LEVEL: u16 = 8;
 pub const FOLLOW_LEVEL: u16 = 9;
 /// The level that adds the ACME record, delivery cursors, and backups in the audit log.
 pub const SYSTEM_LEVEL: u16 = 10;
+/// The level that adds bots, API tokens, webhooks and slash commands.
+pub const BOTS_LEVEL: u16 = 11;
 /// The newest feature level, and so the one that a node of this build understands.
-pub const NEWEST_LEVEL: u16 = SYSTEM_LEVEL;
+pub const NEWEST_LEVEL: u16 = BOTS_LEVEL;
 
 /// Minimum retention period.
 pub const RETENTION_US_MIN: u64 = 5 * SECOND_US;
@@ -331,7 +333,7 @@ pub fn status(status: &Status) -> Result<(), Rejection> {
 }
 
 /// Rejects surrounding whitespace, which would make different names look alike.
-fn line(text: &str, bytes_max: usize) -> Result<(), Rejection> {
+pub(crate) fn line(text: &str, bytes_max: usize) -> Result<(), Rejection> {
     let is_line = text.len() <= bytes_max && !text.chars().any(char::is_control);
     if is_line && text.trim() == text { Ok(()) } else { Err(Rejection::ProfileInvalid) }
 }

@@ -23,33 +23,38 @@ pub(crate) struct ModeratorChange<'a> {
     pub(crate) is_added: bool,
 }
 
-impl Conversation {
+impl State {
     /// A channel's regular moderators: those who were named, or else its longest-standing member.
-    fn regular_moderators(&self) -> Vec<AccountId> {
-        let Kind::Channel(channel) = &self.kind else { return Vec::new() };
+    fn regular_moderators(&self, conversation: &Conversation) -> Vec<AccountId> {
+        let Kind::Channel(channel) = &conversation.kind else { return Vec::new() };
         if channel.moderators.len() > 0 {
             return channel.moderators.keys().copied().collect();
         }
-        self.longest_standing_member().into_iter().collect()
+        self.longest_standing(conversation, |_| true).into_iter().collect()
     }
 
     /// Whether the account is a regular moderator. Does not allocate, because channel listings call it for every
     /// channel.
-    fn is_regular_moderator(&self, account: AccountId) -> bool {
-        let Kind::Channel(channel) = &self.kind else { return false };
+    fn is_regular_moderator(&self, conversation: &Conversation, account: AccountId) -> bool {
+        let Kind::Channel(channel) = &conversation.kind else { return false };
         if channel.moderators.len() > 0 {
             return channel.moderators.contains_key(&account);
         }
-        self.members.contains_key(&account) && self.longest_standing_member() == Some(account)
+        conversation.members.contains_key(&account)
+            && self.longest_standing(conversation, |_| true) == Some(account)
     }
 
-    fn longest_standing_member(&self) -> Option<AccountId> {
-        let first = self.members.iter().min_by_key(|(id, member)| (member.joined, **id));
-        first.map(|(id, _)| *id)
+    /// The selected member who joined first. Bots do not count, because they cannot moderate.
+    fn longest_standing(
+        &self,
+        conversation: &Conversation,
+        select: impl Fn(AccountId) -> bool,
+    ) -> Option<AccountId> {
+        let members = conversation.members.iter().map(|(id, member)| (member.joined, *id));
+        let people = members.filter(|(_, id)| !self.bots.contains_key(id) && select(*id));
+        people.min().map(|(_, id)| id)
     }
-}
 
-impl State {
     pub(crate) fn remove_member(
         &mut self,
         entry: Entry,
@@ -77,6 +82,7 @@ impl State {
         let id = self.visible_channel(by, channel)?;
         self.check_channel_permission(by, ChannelPermission::ManageModerators, id)?;
         let account = self.existing_user(user)?;
+        self.check_not_bot(account)?;
         let conversation = self.conversation_known(id);
         if !conversation.members.contains_key(&account) {
             return Err(Rejection::NotAMember);
@@ -87,7 +93,7 @@ impl State {
         if self.level >= ACCESS_LEVEL {
             return self.set_moderator(entry, id, account, is_added);
         }
-        let first = conversation.regular_moderators().first().copied();
+        let first = self.regular_moderators(conversation).first().copied();
         let Some(channel) = self.channel_known_mut(id) else {
             return Err(Rejection::NoSuchChannel);
         };
@@ -159,13 +165,13 @@ impl State {
 
     /// A channel's moderators, including the member who has taken over from suspended ones.
     pub(crate) fn moderators(&self, conversation: &Conversation) -> Vec<AccountId> {
-        let mut moderators = conversation.regular_moderators();
+        let mut moderators = self.regular_moderators(conversation);
         moderators.extend(self.acting_moderator(conversation));
         moderators
     }
 
     pub(crate) fn is_moderator(&self, conversation: &Conversation, account: AccountId) -> bool {
-        conversation.is_regular_moderator(account)
+        self.is_regular_moderator(conversation, account)
             || (conversation.members.contains_key(&account)
                 && self.acting_moderator(conversation) == Some(account))
     }
@@ -175,12 +181,11 @@ impl State {
         if self.level < ACCESS_LEVEL {
             return None;
         }
-        let regular = conversation.regular_moderators();
+        let regular = self.regular_moderators(conversation);
         if regular.is_empty() || regular.iter().any(|id| self.is_active(*id)) {
             return None;
         }
-        let active = conversation.members.iter().filter(|(id, _)| self.is_active(**id));
-        active.min_by_key(|(id, member)| (member.joined, **id)).map(|(id, _)| *id)
+        self.longest_standing(conversation, |id| self.is_active(id))
     }
 }
 

@@ -213,6 +213,11 @@ pub enum CommandResponse {
         /// The deleted channel.
         conversation: ConversationId,
     },
+    /// An API token or incoming webhook was created. A retry's secret works too.
+    TokenCreated {
+        /// Its id.
+        token: SessionId,
+    },
 }
 
 /// A change that is delivered to subscribers. Its `index` is their cursor.

@@ -59,6 +59,7 @@ impl State {
         self.check_permission(by, Permission::ResetPassword)?;
         let account = self.existing_user(user)?;
         self.check_permission_on(by, Permission::ResetPassword, account)?;
+        self.check_not_bot(account)?;
         if self.account_known(account).suspended {
             return Err(Rejection::AccountSuspended);
         }
@@ -86,7 +87,7 @@ impl State {
         }
     }
 
-    /// Sets a new password through a reset link, ends all sessions, and opens a new one.
+    /// Sets a new password through a reset link, ends all sessions and API tokens, and opens a new one.
     pub(crate) fn reset(&mut self, entry: Entry, request: RequestId, reset: &Reset) -> Applied {
         let Reset { account, link, password_hash, token_hash } = reset;
         let known = self.resets.get(link).filter(|link| link.account == *account).copied();

@@ -34,6 +34,10 @@ pub enum Permission {
     ViewAuditLog,
     /// Rename the team.
     RenameTeam,
+    /// Create bots and incoming webhooks, and manage one's own bots.
+    ManageBots,
+    /// Create API tokens for one's own account.
+    CreateOwnTokens,
 }
 
 /// The accounts that a permission can be used on.
@@ -92,7 +96,7 @@ pub enum Holders {
 }
 
 /// The scope of each team permission for members, admins and owners.
-pub const TEAM: [(Permission, [Scope; 3]); 11] = [
+pub const TEAM: [(Permission, [Scope; 3]); 13] = [
     (Permission::Invite, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::Suspend, [Scope::Nobody, Scope::Members, Scope::Everybody]),
     (Permission::ResetPassword, [Scope::Nobody, Scope::Members, Scope::Everybody]),
@@ -104,6 +108,8 @@ pub const TEAM: [(Permission, [Scope; 3]); 11] = [
     (Permission::SetFileLimits, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::RemoveEmoji, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
     (Permission::ViewAuditLog, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
+    (Permission::ManageBots, [Scope::Nobody, Scope::Everybody, Scope::Everybody]),
+    (Permission::CreateOwnTokens, [Scope::Everybody; 3]),
 ];
 
 /// The holders of each permission in a public and in a private channel. A private channel is invisible to

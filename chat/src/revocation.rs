@@ -22,9 +22,10 @@ impl State {
         }
     }
 
-    /// Revokes the links of an account that was demoted, suspended or deleted. Its invites stay if it may still
-    /// invite. A used reset link stays, to answer retries.
+    /// Revokes the links and bot secrets of an account that was demoted, suspended or deleted. Its invites stay if it
+    /// may still invite. A used reset link stays, to answer retries.
     pub(crate) fn revoke_links_by(&mut self, issuer: AccountId) {
+        self.revoke_unmanaged_secrets(issuer);
         if self.level < ACCESS_LEVEL {
             return;
         }

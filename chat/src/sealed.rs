@@ -6,7 +6,7 @@ use alloc::{sync::Arc, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
-use crate::state::State;
+use crate::{persistent_map::Map, state::State};
 
 /// A fingerprint of a seal key.
 pub type SealKeyId = [u8; 8];
@@ -26,13 +26,17 @@ impl State {
     /// The key of the state's sealed values, or `None` if it has none.
     #[must_use]
     pub fn sealed_with(&self) -> Option<SealKeyId> {
-        self.acme.sealed_values().next().map(|sealed| sealed.key)
+        let webhooks = self.webhooks.values().map(|webhook| &webhook.endpoint);
+        let commands = self.slash_commands.values().map(|command| &command.endpoint);
+        self.acme.sealed_values().chain(webhooks).chain(commands).next().map(|sealed| sealed.key)
     }
 
     /// Removes all sealed values and what depends on them, for a restore without the seal key.
     #[must_use]
     pub fn without_sealed(mut self) -> Self {
         self.acme = Arc::default();
+        self.webhooks = Map::new();
+        self.slash_commands = Map::new();
         self
     }
 }

@@ -16,6 +16,7 @@ pub use self::{
     devices::{DeviceSignIn, SignIn},
 };
 use crate::{
+    apply::Caller,
     checkpoint::section::{Section, all, item},
     id::{AccountId, SessionId, TokenHash},
     limits::{DAY_US, SECOND_US},
@@ -142,11 +143,10 @@ impl State {
         Some((account, id, view))
     }
 
-    /// Whether the session is active. `now_us` is as for [`session`](Self::session).
+    /// Whether the session or API token is active. `now_us` is as for [`session`](Self::session).
     #[must_use]
     pub fn is_session(&self, account: AccountId, session: SessionId, now_us: u64) -> bool {
-        let session = self.accounts.get(account).and_then(|account| account.sessions.get(&session));
-        session.is_some_and(|session| !session.has_ended(now_us.max(self.time_us())))
+        self.credential(Caller { account, session }, now_us.max(self.time_us())).is_some()
     }
 
     /// The time of the session's last renewal. It expires one lifetime later.

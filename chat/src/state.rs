@@ -13,9 +13,12 @@ use core::ops::{Bound, Deref, DerefMut};
 use crate::{
     accounts::{self, Accounts, registration::Registration},
     acme::{self, AcmeRecord},
+    api_tokens::{self, ApiTokens},
     apply::Entry,
     audit::{self, AuditEntry},
-    avatars, channels,
+    avatars,
+    bots::{self, outgoing::Webhook, slash_commands::SlashCommand},
+    channels,
     channels::{deletion::Tombstones, quota::Quotas},
     checkpoint::section::Section,
     conversations::Conversation,
@@ -97,6 +100,12 @@ pub struct State {
     pub(crate) team_names: TeamNames,
     pub(crate) acme: Arc<AcmeRecord>,
     pub(crate) delivery_cursors: Map<StreamId, u64>,
+    /// The manager of each bot that is not deleted.
+    pub(crate) bots: Map<AccountId, AccountId>,
+    pub(crate) api_tokens: ApiTokens,
+    /// Outgoing webhooks by bot.
+    pub(crate) webhooks: Map<AccountId, Webhook>,
+    pub(crate) slash_commands: Map<String, SlashCommand>,
 }
 
 impl State {
@@ -134,6 +143,10 @@ impl State {
             team_names: TeamNames::default(),
             acme: Arc::default(),
             delivery_cursors: Map::new(),
+            bots: Map::new(),
+            api_tokens: ApiTokens::default(),
+            webhooks: Map::new(),
+            slash_commands: Map::new(),
         }
     }
 
@@ -167,13 +180,18 @@ impl State {
         self.erasure.due_us()
     }
 
-    /// Removes all sessions and password-reset links. Used for backups, so that a restore cannot revive a session
-    /// that has since ended.
+    /// Removes all sessions, API tokens and password-reset links. Used for backups, so that a restore cannot revive
+    /// one that has since ended.
+    ///
+    /// Incoming webhooks stay, or alerts would stop just after a disaster. Outgoing webhooks are paused, or a
+    /// rehearsal would call production systems.
     #[must_use]
     pub fn without_sessions(mut self) -> Self {
         self.tokens = Map::new();
         self.accounts.end_sessions();
         self.resets = Map::new();
+        self.api_tokens.retain_hooks();
+        self.pause_all_webhooks();
         self
     }
 
@@ -332,4 +350,8 @@ pub(crate) const SECTIONS: &[Section] = &[
     team::AUDITED_TEAM_NAMES,
     acme::ACME,
     delivery::DELIVERY_CURSORS,
+    bots::BOTS,
+    api_tokens::API_TOKENS,
+    bots::outgoing::WEBHOOKS,
+    bots::slash_commands::SLASH_COMMANDS,
 ];

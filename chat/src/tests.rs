@@ -4,7 +4,9 @@
 mod access_kit;
 mod access_properties;
 mod annotations;
+mod api_tokens;
 mod bodies;
+mod bots;
 mod channel_deletion;
 mod checkpoint;
 mod clocks;
@@ -33,3 +35,4 @@ mod team_setup;
 mod thread_model;
 mod threads;
 mod transcripts;
+mod webhooks;

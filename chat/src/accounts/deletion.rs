@@ -28,6 +28,19 @@ impl State {
         if self.accounts.is_last_owner(account) {
             return Err(Rejection::LastOwner);
         }
+        self.remove_account(entry, account, erase_messages)
+    }
+
+    pub(crate) fn remove_account(
+        &mut self,
+        entry: Entry,
+        account: AccountId,
+        erase_messages: bool,
+    ) -> ExecResult {
+        for bot in self.bots_of(account).collect::<Vec<_>>() {
+            self.leave_private_channels(entry, bot, |_, _| true);
+        }
+        self.api_tokens.remove_of(account, |_| true);
         let deleted = self.accounts.delete(account).ok_or(Rejection::SessionEnded)?;
         for token in deleted.sessions.values().flat_map(Session::all_tokens) {
             self.tokens.remove(token);

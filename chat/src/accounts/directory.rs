@@ -31,6 +31,10 @@ pub struct AccountView {
     pub status: Option<Status>,
     /// The avatar.
     pub avatar: Option<FileId>,
+    /// Whether the account is a bot.
+    pub is_bot: bool,
+    /// The username of a bot's manager.
+    pub manager: Option<String>,
 }
 
 /// The names of an account.
@@ -110,6 +114,8 @@ impl State {
             display_name: self.display_name(id),
             status: profile.map(|profile| profile.status.clone()).filter(|it| !it.text.is_empty()),
             avatar: self.images.avatar(id).map(|image| image.file),
+            is_bot: account.is_bot,
+            manager: self.bot_manager(id),
         }
     }
 }

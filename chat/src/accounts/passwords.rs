@@ -66,7 +66,8 @@ impl State {
     #[must_use]
     pub fn password_hash(&self, name: &str) -> Option<PasswordHash<'_>> {
         let id = self.accounts.id_of(name)?;
-        let account = self.accounts.get(id).filter(|account| !account.deleted)?;
+        let account =
+            self.accounts.get(id).filter(|account| !account.deleted && !account.is_bot)?;
         Some(PasswordHash {
             account: id,
             phc: &account.password_hash,

@@ -110,24 +110,8 @@ impl State {
         let (mut requests, mut sessions) = (Requests::default(), Map::new());
         sessions.insert(session_id, session);
         requests.remember(request, body_hash, Ok(response));
-        self.accounts.insert(
-            id,
-            Account {
-                name: register.name.clone(),
-                role,
-                password_hash: register.password_hash.clone(),
-                password_generation: 0,
-                sessions,
-                conversations: Map::new(),
-                requests,
-                ordinal,
-                hidden: Map::new(),
-                wrote: Map::new(),
-                follows: Map::new(),
-                deleted: false,
-                suspended: false,
-            },
-        );
+        let account = Account::new(&register.name, role, &register.password_hash, ordinal);
+        self.accounts.insert(id, Account { sessions, requests, ..account });
         for channel in self.initial_channels(entry, register.invite) {
             self.add_member(entry, id, channel);
         }

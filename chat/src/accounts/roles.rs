@@ -23,6 +23,7 @@ impl State {
         self.check_permission(by, Permission::SetRole)?;
         let account = self.existing_user(user)?;
         self.check_permission_on(by, Permission::SetRole, account)?;
+        self.check_not_bot(account)?;
         let before = self.account_known(account).role;
         if before == role {
             return Ok((CommandResponse::SettingChanged, None));
@@ -52,7 +53,7 @@ impl State {
         self.audit_account_change(entry, account, account, AuditAction::RoleSet { account, role })
     }
 
-    /// Suspension ends all sessions and revokes any password-reset link.
+    /// Suspension ends all sessions, and revokes a person's API tokens and any password-reset link.
     pub(crate) fn suspend(
         &mut self,
         entry: Entry,

@@ -46,6 +46,9 @@ impl State {
         if self.channels.len() >= CHANNELS_MAX {
             return Err(Rejection::TooManyChannels);
         }
+        for person in &people {
+            self.check_manager_present(*person, |manager| people.contains(&manager))?;
+        }
         self.check_channel_quota(by)?;
         people.iter().try_for_each(|person| self.check_membership_quota(by, *person))?;
         people.iter().try_for_each(|person| self.check_conversation_limit(*person))?;

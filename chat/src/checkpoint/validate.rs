@@ -16,7 +16,6 @@ use crate::{
     limits::{self, STAMP_US_MAX},
     messages::{packed::Post, store::Authorship},
     name::Name,
-    persistent_map::Map,
     request::Requests,
     sessions::{ACCESS_TOKENS_MAX, Session, TOKENS_PER_SESSION_MAX},
     state::State,
@@ -61,19 +60,10 @@ impl State {
             return None;
         }
         Some(Account {
-            name: name.into(),
-            role: part.role,
-            password_hash: password_hash.into(),
             password_generation: part.password_generation,
-            sessions: Map::new(),
-            conversations: Map::new(),
             requests: Requests::after(part.dropped),
-            ordinal: self.accounts.next_ordinal()?,
-            hidden: Map::new(),
-            wrote: Map::new(),
-            follows: Map::new(),
             deleted,
-            suspended: false,
+            ..Account::new(name, part.role, password_hash, self.accounts.next_ordinal()?)
         })
     }
 

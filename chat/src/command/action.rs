@@ -10,12 +10,13 @@ use serde::{Deserialize, Serialize};
 use crate::{
     accounts::registration::Registration,
     apply::{Caller, Entry, ExecResult},
+    bots::cards::BotPost,
     channels::NewChannel,
-    command::{ImageAction, MessageAction, Target, TeamAction},
+    command::{BotAction, ImageAction, MessageAction, Target, TeamAction},
     files::command::FileAction,
     hash,
     id::{AccountId, MessageId, SessionId, TokenHash},
-    limits::THREADS_LEVEL,
+    limits::{BOTS_LEVEL, THREADS_LEVEL},
     mentions::Recipients,
     messages::{Draft, Posting},
     outcome::CommandResponse,
@@ -129,6 +130,8 @@ pub enum Action {
     File(FileAction),
     /// Change the caller's avatar or a custom emoji.
     Image(ImageAction),
+    /// Manage bots, API tokens and webhooks, or post as a bot.
+    Bot(BotAction),
 }
 
 impl Action {
@@ -153,6 +156,7 @@ impl Action {
             Self::Message(action) => action.level(),
             Self::File(action) => action.level(),
             Self::Image(action) => action.level(),
+            Self::Bot(_) => BOTS_LEVEL,
         }
     }
 
@@ -170,7 +174,13 @@ impl Action {
         }
     }
 
-    /// The conversation to which the action sends a message, if it sends one.
+    /// The message, if the action posts one from a webhook or slash command.
+    #[must_use]
+    pub const fn bot_post(&self) -> Option<&BotPost> {
+        if let Self::Bot(BotAction::Post(post)) = self { Some(post) } else { None }
+    }
+
+    /// The conversation to which the action sends a message, if it names one.
     #[must_use]
     pub fn target(&self) -> Option<&Target> {
         if let Self::Send { to, .. } = self { Some(to) } else { self.posting().map(|it| &it.to) }
@@ -210,6 +220,7 @@ impl Action {
                 }))
             }
             Self::File(action) => hash_of(&Self::File(action.as_retried())),
+            Self::Bot(action) => hash_of(&Self::Bot(action.as_retried())),
             Self::Logout { .. }
             | Self::CreateChannel { .. }
             | Self::Join { .. }
@@ -278,6 +289,7 @@ impl State {
             Action::Message(action) => self.apply_message_action(entry, account, action),
             Action::File(action) => self.apply_file_action(entry, account, action),
             Action::Image(action) => self.apply_image_action(entry, account, action),
+            Action::Bot(action) => self.apply_bot_action(entry, account, action),
         }
     }
 
@@ -294,6 +306,8 @@ impl State {
             self.reopen_access(entry, caller, result, *token_hash)
         } else if let Action::Team(action) = action {
             self.retry_team_action(action, result?)
+        } else if let Action::Bot(action) = action {
+            self.retry_bot_action(caller.account, action, result?)
         } else {
             result
         }

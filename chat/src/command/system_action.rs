@@ -1,14 +1,16 @@
 //! Actions that a node proposes on its own behalf, without a session.
 
-use alloc::boxed::Box;
+use alloc::{boxed::Box, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     acme::AcmeRecord,
     apply::Entry,
-    delivery::Delivered,
+    bots::outgoing::Attempt,
+    delivery::{Delivered, StreamId},
     id::AccountId,
+    limits::{BOTS_LEVEL, SYSTEM_LEVEL},
     outcome::{Applied, CommandResponse},
     state::State,
 };
@@ -30,6 +32,18 @@ pub enum SystemAction {
         /// The last entry that it covers.
         index: u64,
     },
+    /// Record the latest attempt of each of these outgoing webhooks.
+    WebhookAttempts(Vec<(StreamId, Attempt)>),
+}
+
+impl SystemAction {
+    /// The feature level that introduced it.
+    pub(crate) const fn level(&self) -> u16 {
+        match self {
+            Self::Acme(_) | Self::Delivered(_) | Self::BackupTaken { .. } => SYSTEM_LEVEL,
+            Self::WebhookAttempts(_) => BOTS_LEVEL,
+        }
+    }
 }
 
 impl State {
@@ -42,6 +56,10 @@ impl State {
             }
             SystemAction::BackupTaken { by, node, index } => {
                 self.audit_backup(entry, *by, *node, *index)
+            }
+            SystemAction::WebhookAttempts(attempts) => {
+                self.record_attempts(entry, attempts);
+                Ok(())
             }
         };
         Applied::fresh(result.map(|()| (CommandResponse::SettingChanged, None)))

@@ -3,7 +3,8 @@
 use alloc::{string::String, vec::Vec};
 
 use crate::{
-    apply::{Entry, ExecResult},
+    api_tokens::scope::{Credential, TokenScope},
+    apply::{Caller, Entry, ExecResult},
     audit::AuditAction,
     files::{
         FILE_SHARES, FILES_MAX, FILES_PER_MESSAGE_MAX, File, Preview, TICK_FILES_MAX, UPLOADS_MAX,
@@ -80,10 +81,13 @@ impl State {
     }
 
     pub(crate) fn add_chunk(&mut self, entry: Entry, chunk: &FileChunk) -> Applied {
-        let sessions = self.accounts.get(chunk.account).map(|account| &account.sessions);
-        let session = sessions.and_then(|sessions| sessions.get(&chunk.session));
-        if session.is_none_or(|session| session.has_ended(entry.time_us)) {
-            return Applied::rejected(Rejection::SessionEnded);
+        let caller = Caller { account: chunk.account, session: chunk.session };
+        match self.credential(caller, entry.time_us) {
+            Some(Credential::Login | Credential::Token(TokenScope::Write)) => {}
+            Some(Credential::Token(_) | Credential::SlashCommand) => {
+                return Applied::rejected(Rejection::TokenScope);
+            }
+            None => return Applied::rejected(Rejection::SessionEnded),
         }
         let added = match chunk.position {
             ChunkPosition::At(offset) => self.store_chunk(entry, chunk, offset),

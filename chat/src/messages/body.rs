@@ -21,6 +21,8 @@ impl State {
         let (account, action) = command.body().action()?;
         let belongs = if let Action::Edit { message, .. } = action {
             *message == at.id
+        } else if let Some(post) = action.bot_post() {
+            post.conversation == at.conversation
         } else {
             self.may_have_meant(at, action.target()?)
         };

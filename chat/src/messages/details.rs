@@ -3,7 +3,8 @@
 use alloc::{borrow::ToOwned, string::String, vec::Vec};
 
 use crate::{
-    files::query::FileView, mentions::EVERYONE, messages::history::MessageMeta, state::State,
+    bots::cards::Card, files::query::FileView, mentions::EVERYONE, messages::history::MessageMeta,
+    state::State,
 };
 
 /// A message's reactions, mentions, thread, pin and attachments.
@@ -33,6 +34,10 @@ pub struct Details {
     pub files: Vec<FileView>,
     /// The number of attachments that have expired.
     pub expired_files: u64,
+    /// Its author is a bot.
+    pub bot: bool,
+    /// The cards that lay out its text. An edit removes them.
+    pub cards: Vec<Card>,
 }
 
 impl State {
@@ -62,6 +67,8 @@ impl State {
             root_mentions.flat_map(|root| conversation.annotations.mentions.of(root));
         let by_name = root_mentions.filter(|ordinal| *ordinal != EVERYONE);
         Details {
+            bot: self.is_bot(at.author),
+            cards: Vec::new(),
             files,
             expired_files,
             reactions,

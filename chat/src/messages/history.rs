@@ -213,6 +213,7 @@ impl State {
                 reply_to: at.reply_to,
             }),
         };
+        let cards = body.filter(|_| content.is_some()).map(Command::cards).unwrap_or_default();
         Some(MessageView {
             id: at.id,
             conversation: self.label(reader, at.conversation)?,
@@ -221,7 +222,7 @@ impl State {
             author_name: self.display_name(at.author),
             time_us: at.time_us,
             content,
-            details: Box::new(self.details(at)),
+            details: Box::new(Details { cards: cards.to_vec(), ..self.details(at) }),
         })
     }
 

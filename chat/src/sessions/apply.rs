@@ -34,7 +34,7 @@ impl State {
             return Applied::rejected(Rejection::BadCredentials);
         };
         // Checked first, even for a retry: the password that was verified may have been changed since.
-        if account.deleted || account.password_generation != password_generation {
+        if account.deleted || account.is_bot || account.password_generation != password_generation {
             return Applied::rejected(Rejection::BadCredentials);
         }
         if account.suspended {
@@ -191,20 +191,25 @@ impl State {
         Ok(response)
     }
 
-    /// Renews a session for a full lifetime.
+    /// Renews a session for a full lifetime. For an API token, the command only records its use.
     pub(crate) fn renew_session(
         &mut self,
         entry: Entry,
         account: AccountId,
         id: SessionId,
     ) -> ExecResult {
-        let session = self.account_known_mut(account).sessions.get_mut(&id);
-        let session = session.ok_or(Rejection::SessionEnded)?;
+        let Some(session) = self.account_known_mut(account).sessions.get_mut(&id) else {
+            return Ok((CommandResponse::SettingChanged, None));
+        };
         session.used_us = entry.time_us;
         Ok((CommandResponse::SessionKept { expires_us: session.expires_us() }, None))
     }
 
+    /// Also revokes a person's API tokens. A suspended bot keeps its own, so that it can be enabled again.
     pub(crate) fn end_all_sessions(&mut self, account: AccountId) {
+        if !self.is_bot(account) {
+            self.api_tokens.remove_of(account, |_| true);
+        }
         let sessions: Vec<_> = self.account_known(account).sessions.keys().copied().collect();
         for session in sessions {
             self.end_session(account, session);

@@ -5,11 +5,12 @@ use std::{format, string::String, vec, vec::Vec};
 use proptest::prelude::*;
 
 use crate::{
-    AccountId, Action, Body, Bytes, ChunkPosition, Command, CommandV1, ConversationId, DecodeError,
-    DeviceSignIn, FileAction, FileChunk, FileId, FileRetention, FileTick, ImageAction, ImageFormat,
-    InviteId, Login, MessageAction, MessageId, NewFile, Posting, Register, Registration, RequestId,
-    Reset, RetentionPolicy, Role, SessionId, SetChannel, SetFileLimits, SetProfile, Setting,
-    SignIn, Status, SystemAction, Target, TeamAction, Tick,
+    AccountId, Action, Body, BotAction, Bytes, ChunkPosition, Command, CommandV1, ConversationId,
+    DecodeError, DeviceSignIn, FileAction, FileChunk, FileId, FileRetention, FileTick, ImageAction,
+    ImageFormat, InviteId, Login, MessageAction, MessageId, NewFile, Posting, Register,
+    Registration, RequestId, Reset, RetentionPolicy, Role, SessionId, SetChannel, SetFileLimits,
+    SetProfile, Setting, SignIn, Status, SystemAction, Target, TeamAction, Tick,
+    bots::outgoing::{Attempt, Trigger},
     delivery::{Delivered, StreamId},
     limits::{
         CHUNK_BYTES_MAX, CHUNK_COMMAND_BYTES_MAX, COMMAND_BYTES_MAX, NEWEST_LEVEL, TEXT_BYTES_MAX,
@@ -267,7 +268,32 @@ fn bodies_of_level_9() -> impl Iterator<Item = (&'static str, Body)> {
 }
 
 fn bodies_since_level_9() -> impl Iterator<Item = (&'static str, Body)> {
-    bodies_of_level_9().chain(bodies_of_level_10())
+    bodies_of_level_9().chain(bodies_of_level_10()).chain(bodies_of_level_11())
+}
+
+fn bodies_of_level_11() -> impl Iterator<Item = (&'static str, Body)> {
+    use super::{api_tokens::create_token, bots, webhooks};
+
+    let (bot, token) = (|| String::from("deploy"), SessionId(300));
+    let actions = [
+        ("create_bot", bots::create_bot("deploy")),
+        ("delete_bot", bots::delete_bot("deploy")),
+        ("transfer_bot", bots::transfer("deploy", "bob")),
+        ("create_token", create_token(Some("deploy"), true, Some(300), [3; 32])),
+        ("revoke_token", Action::Bot(BotAction::RevokeToken { token })),
+        ("create_hook", bots::create_hook("ops", "CI", Some("deploy"), [4; 32])),
+        ("revoke_hook", Action::Bot(BotAction::RevokeHook { hook: token })),
+        ("bot_post", bots::alert(ConversationId(200))),
+        ("set_webhook", webhooks::set_webhook("deploy", Trigger::Word("!ship".into()))),
+        ("remove_webhook", Action::Bot(BotAction::RemoveWebhook { bot: bot() })),
+        ("pause_webhook", Action::Bot(BotAction::PauseWebhook { bot: bot(), paused: true })),
+        ("set_command", webhooks::set_command("ship", "deploy")),
+        ("remove_command", Action::Bot(BotAction::RemoveCommand { name: "ship".into() })),
+    ];
+    let act = |action| Body::Act { account: AccountId(5), session: SessionId(200), action };
+    let attempts = vec![(StreamId(200), Attempt::Status(503)), (StreamId(300), Attempt::NoSealKey)];
+    let attempts = ("webhook_attempts", Body::System(SystemAction::WebhookAttempts(attempts)));
+    actions.into_iter().map(move |(name, action)| (name, act(action))).chain([attempts])
 }
 
 fn bodies_of_level_10() -> impl Iterator<Item = (&'static str, Body)> {

@@ -169,6 +169,7 @@ impl Model {
             | CommandResponse::FileBegun { .. }
             | CommandResponse::ChunkAdded { .. }
             | CommandResponse::ChannelDeleted { .. }
+            | CommandResponse::TokenCreated { .. }
             | CommandResponse::TokenOpened { .. } => {}
         }
     }

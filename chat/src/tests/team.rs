@@ -123,6 +123,8 @@ fn try_permission(
             world.act(other, set_emoji("ship", file)).outcome.unwrap();
             remove_emoji("ship")
         }
+        Permission::ManageBots => super::bots::create_bot("deploy"),
+        Permission::CreateOwnTokens => super::api_tokens::create_token(None, true, None, [7; 32]),
         Permission::ViewAuditLog => {
             return world.state.audit_log(world.id(actor), None, 1).map(drop);
         }

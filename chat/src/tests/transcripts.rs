@@ -390,6 +390,7 @@ fn format_response(response: CommandResponse) -> String {
         }
         CommandResponse::AccountDeleted { account } => format!("account {account} deleted"),
         CommandResponse::TokenOpened { session, .. } => format!("token of session {session}"),
+        CommandResponse::TokenCreated { token } => format!("API token {token}"),
         CommandResponse::Changed { id, .. } => format!("{id} changed"),
         CommandResponse::ChannelDeleted { conversation } => {
             format!("channel {conversation} deleted")
