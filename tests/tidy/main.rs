@@ -166,6 +166,7 @@ fn nothing_depends_on_tests_or_benches() {
         "bin/node/http",
         "bin/chatctl",
         "bin/chatctl/client",
+        "bin/slack-format",
     ];
     for package in packages {
         for dependency in dependencies(&format!("{package}/Cargo.toml")) {

@@ -1,0 +1,96 @@
+//! Lenient reading of JSON payloads and their fields.
+
+use std::{borrow::Cow, slice};
+
+use serde_json::Value;
+
+use crate::mrkdwn;
+
+/// Parses a JSON object.
+pub(crate) fn object(text: &str) -> Option<Value> {
+    let text = text.trim_start_matches('\u{feff}').trim();
+    if !text.starts_with('{') {
+        return None;
+    }
+    serde_json::from_str(text).or_else(|_| serde_json::from_str(&repair(text))).ok()
+}
+
+/// Parses the JSON object in a form's `payload` field.
+pub(crate) fn form_payload(body: &str) -> Option<Value> {
+    let body = body.trim_start_matches('\u{feff}').trim();
+    let (_, payload) = form_urlencoded::parse(body.as_bytes()).find(|(key, _)| key == "payload")?;
+    // `curl -d 'payload={…}'` does not encode the value, so an `&` in it ends the field early.
+    object(&payload).or_else(|| object(body.strip_prefix("payload=")?))
+}
+
+/// Repairs two common mistakes in strings: the raw newlines of shell scripts, and the half of a surrogate pair that is
+/// left when JavaScript truncates an emoji.
+fn repair(text: &str) -> String {
+    let mut repaired = String::with_capacity(text.len());
+    let (mut rest, mut is_in_string) = (text, false);
+    while let Some(c) = rest.chars().next() {
+        let (length, replacement) = match c {
+            '\\' if is_in_string => match (code_unit(rest, 0), code_unit(rest, 6)) {
+                (Some(0xd800..=0xdbff), Some(0xdc00..=0xdfff)) => (12, None),
+                (Some(0xd800..=0xdfff), _) => (6, Some("\u{fffd}".to_owned())),
+                _ => (rest.ceil_char_boundary(2), None),
+            },
+            '\0'..='\x1f' if is_in_string => (1, Some(format!("\\u{:04x}", u32::from(c)))),
+            _ => (c.len_utf8(), None),
+        };
+        is_in_string ^= c == '"';
+        let (head, tail) = rest.split_at(length);
+        repaired.push_str(replacement.as_deref().unwrap_or(head));
+        rest = tail;
+    }
+    repaired
+}
+
+/// Reads a `\uXXXX` escape at this offset.
+fn code_unit(text: &str, at: usize) -> Option<u16> {
+    u16::from_str_radix(text.get(at..at + 6)?.strip_prefix("\\u")?, 16).ok()
+}
+
+/// Returns an array's items. Any other value counts as an array of one.
+pub(crate) fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or_else(|| slice::from_ref(value), Vec::as_slice)
+}
+
+/// Returns a value as text: a scalar as written, a text object's `text`, and an array's items on separate lines.
+pub(crate) fn string(value: &Value) -> Cow<'_, str> {
+    match value {
+        Value::Null => "".into(),
+        Value::String(text) => text.into(),
+        Value::Bool(_) | Value::Number(_) => value.to_string().into(),
+        Value::Array(items) => items.iter().map(string).collect::<Vec<_>>().join("\n").into(),
+        Value::Object(fields) => match fields.get("text") {
+            Some(text) => string(text),
+            None if fields.is_empty() || fields.contains_key("type") => "".into(),
+            None => value.to_string().into(),
+        },
+    }
+}
+
+/// Returns a string or a text object as Markdown.
+pub(crate) fn markdown(value: &Value) -> String {
+    if value["type"] == "plain_text" {
+        mrkdwn::decode_entities(&mrkdwn::clean(&string(value)))
+    } else {
+        mrkdwn::to_markdown(&string(value))
+    }
+}
+
+/// Returns a string or a text object as one line of plain text.
+pub(crate) fn plain(value: &Value) -> String {
+    mrkdwn::to_plain(&string(value))
+}
+
+/// Returns a value that is an `http` or `https` URL.
+pub(crate) fn web_url(value: &Value) -> Option<String> {
+    mrkdwn::web_url(&mrkdwn::decode_entities(value.as_str()?))
+}
+
+/// Returns a Markdown link, or `None` if `url` is not a web URL.
+pub(crate) fn link(label: &Value, url: &Value) -> Option<String> {
+    Some(mrkdwn::link(&plain(label), &web_url(url)?))
+}
