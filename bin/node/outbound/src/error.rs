@@ -4,7 +4,7 @@ use std::{error::Error as StdError, io, iter, path::PathBuf};
 
 use rustls::CertificateError;
 
-use crate::{CONNECT_TIMEOUT, REQUEST_TIMEOUT, REQUESTS_MAX, RESPONSE_BYTES_MAX};
+use crate::{CONNECT_TIMEOUT, REQUEST_TIMEOUT, RESPONSE_BYTES_MAX};
 
 /// The reason why the address policy refuses a URL.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
@@ -92,12 +92,16 @@ pub enum OutboundError {
     ResponseTooLarge {
         /// The URL's host.
         host: String,
+        /// The response's status code.
+        status: u16,
     },
     /// The concurrency limit was reached for the whole timeout. Nothing was sent.
-    #[error("the request to {host} was not sent, because {} others are in progress", REQUESTS_MAX)]
+    #[error("the request to {host} was not sent, because {limit} others are in progress")]
     Busy {
         /// The URL's host.
         host: String,
+        /// The concurrency limit.
+        limit: usize,
     },
 }
 

@@ -38,7 +38,7 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of a response body.
 pub const RESPONSE_BYTES_MAX: usize = 64 * 1024;
-/// Maximum number of concurrent requests. The operator's requests are counted separately, so that slow webhooks
+/// Default limit on concurrent requests. The operator's requests are counted separately, so that slow webhooks
 /// cannot delay a certificate renewal.
 pub const REQUESTS_MAX: usize = 32;
 /// Maximum length of a URL.
@@ -79,6 +79,8 @@ pub enum Source {
 #[derive(Clone, Debug)]
 pub struct Client {
     inner: Arc<Inner>,
+    user_permits: Arc<Semaphore>,
+    user_requests_max: usize,
 }
 
 #[derive(Debug)]
@@ -89,7 +91,6 @@ struct Inner {
     public: reqwest::Client,
     listed: reqwest::Client,
     operator_permits: Semaphore,
-    user_permits: Semaphore,
 }
 
 impl Client {
@@ -133,9 +134,16 @@ impl Client {
             listed: pool(Scope::Listed)?,
             policy,
             operator_permits: Semaphore::new(REQUESTS_MAX),
-            user_permits: Semaphore::new(REQUESTS_MAX),
         };
-        Ok(Self { inner: Arc::new(inner) })
+        let user_permits = Arc::new(Semaphore::new(REQUESTS_MAX));
+        Ok(Self { inner: Arc::new(inner), user_permits, user_requests_max: REQUESTS_MAX })
+    }
+
+    /// Returns a client with the same policy and connections, and a separate concurrency limit for users' URLs.
+    #[must_use]
+    pub fn with_own_limit(&self, user_requests_max: usize) -> Self {
+        let user_permits = Arc::new(Semaphore::new(user_requests_max));
+        Self { inner: Arc::clone(&self.inner), user_permits, user_requests_max }
     }
 
     /// Validates a URL as far as is possible without DNS. Call it when a user saves the URL.
@@ -164,40 +172,40 @@ impl Client {
             Scope::Public => &inner.public,
             Scope::Listed => &inner.listed,
         };
-        let permits = match source {
-            Source::Operator => &inner.operator_permits,
-            Source::Admin | Source::Member { .. } => &inner.user_permits,
+        let (permits, limit) = match source {
+            Source::Operator => (&inner.operator_permits, REQUESTS_MAX),
+            Source::Admin | Source::Member { .. } => (&*self.user_permits, self.user_requests_max),
         };
         let host = policy::host_of(&url).to_owned();
         let Ok(Ok(_permit)) = timeout_at(deadline, permits.acquire()).await else {
-            return Err(Error::Busy { host });
+            return Err(Error::Busy { host, limit });
         };
         let request = pool.request(parts.method, url).headers(parts.headers).body(body);
         match timeout_at(deadline, exchange(request)).await {
-            Ok(Ok(Some(response))) => Ok(response),
-            Ok(Ok(None)) => Err(Error::ResponseTooLarge { host }),
+            Ok(Ok(Ok(response))) => Ok(response),
+            Ok(Ok(Err(status))) => Err(Error::ResponseTooLarge { host, status: status.as_u16() }),
             Ok(Err(error)) => Err(Error::from_transport(host, inner.policy.has_proxy, error)),
             Err(_elapsed) => Err(Error::Timeout { host }),
         }
     }
 }
 
-/// Performs a request. Returns `None` if the response body exceeds [`RESPONSE_BYTES_MAX`].
+/// Performs a request. Returns only the status if the response body exceeds [`RESPONSE_BYTES_MAX`].
 async fn exchange(
     request: reqwest::RequestBuilder,
-) -> Result<Option<http::Response<Bytes>>, reqwest::Error> {
+) -> Result<Result<http::Response<Bytes>, http::StatusCode>, reqwest::Error> {
     let mut incoming = request.send().await?;
     let mut body = BytesMut::new();
     while let Some(chunk) = incoming.chunk().await? {
         if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
-            return Ok(None);
+            return Ok(Err(incoming.status()));
         }
         body.extend_from_slice(&chunk);
     }
     let mut response = http::Response::new(body.freeze());
     *response.status_mut() = incoming.status();
     *response.headers_mut() = std::mem::take(incoming.headers_mut());
-    Ok(Some(response))
+    Ok(Ok(response))
 }
 
 fn parse_proxy(text: &str) -> Result<reqwest::Proxy, Error> {

@@ -235,8 +235,11 @@ async fn stalled_user_requests_time_out_and_do_not_block_the_operator() {
         let pending = post(&client, Source::Admin, &origin);
         stalled.push((pending, respond(&listener, OK.trim_end_matches('k')).await));
     }
-    assert_eq!(client.inner.user_permits.available_permits(), 0);
+    assert_eq!(client.user_permits.available_permits(), 0);
     let pending = post(&client, Source::Operator, &origin);
+    respond(&listener, OK).await;
+    assert_eq!(pending.await.unwrap().unwrap().body(), "ok");
+    let pending = post(&client.with_own_limit(1), Source::Admin, &origin);
     respond(&listener, OK).await;
     assert_eq!(pending.await.unwrap().unwrap().body(), "ok");
 
@@ -246,7 +249,7 @@ async fn stalled_user_requests_time_out_and_do_not_block_the_operator() {
         assert_eq!(failure(pending).await, "the request to hooks.test timed out after 10 s");
     }
     let all = u32::try_from(REQUESTS_MAX).unwrap();
-    let _held = client.inner.user_permits.try_acquire_many(all).unwrap();
+    let _held = client.user_permits.try_acquire_many(all).unwrap();
     let message = failure(post(&client, Source::Admin, &origin)).await;
     assert_eq!(
         message,
