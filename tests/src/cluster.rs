@@ -84,6 +84,16 @@ impl Cluster {
         )
     }
 
+    /// Like [`Self::restore`], for a backup with sealed values.
+    ///
+    /// # Panics
+    /// When `node restore` fails.
+    #[must_use]
+    pub fn restore_sealed(programs: Programs, count: usize, backup: &Path, key: &Path) -> Self {
+        let [backup, key] = [backup, key].map(|path| path.to_str().expect("the path is UTF-8"));
+        Self::create(programs, count, &["restore", backup, "--seal-key", key])
+    }
+
     /// Unpacks a one-node cluster created by an old release, whose client address is `client`. Only the certificate
     /// is renewed, because it expires after a year.
     ///

@@ -6,6 +6,7 @@
 //! - on SIGTERM the node transfers leadership, then finishes in-flight requests, then closes the log.
 
 mod boot;
+mod bot_client;
 mod fsync_check;
 mod http_options;
 mod join;
@@ -48,7 +49,7 @@ use engine::{
     peers::{CoreStatus, Reports},
     search::IndexThread,
     service,
-    service::{Gateway, GatewayError, Service},
+    service::{Gateway, GatewayError, Service, webhooks::WebhookSender},
 };
 use futures_util::FutureExt as _;
 use replication::quic::{self, Transport};
@@ -60,6 +61,7 @@ use tokio::{
 
 use self::{
     boot::Boot,
+    bot_client::BotClient,
     reload::Reload,
     scrub::ScrubThread,
     signals::{SignalAction, Signals},
@@ -228,6 +230,7 @@ impl Node {
         restore_clock::restore_clock(&clock, &boot);
         let listener = http_api::bind(&http_options::build(config)?)?;
         let others = gateways(config)?;
+        let bot_client = Arc::new(BotClient::new(config)?);
         let (events_in, events) = mpsc::channel(PEER_EVENTS_MAX);
         let options = boot.transport_options(config.listen.peer, events_in);
         let transport = Arc::new(Transport::start(options)?);
@@ -241,6 +244,7 @@ impl Node {
         let index =
             index.map_err(|source| NodeError::System { action: "start a thread", source })?;
         reload.check_at_startup(&core.service);
+        core.service.set_http_client(bot_client);
         let acme = Acme::new(config, &core.service, &listener.certificate())?;
         let (close, close_out) = watch::channel(false);
         let mut gateways = JoinSet::new();
@@ -252,6 +256,7 @@ impl Node {
             gateways.spawn(acme.run(close_out.clone()).map(Ok));
         }
         gateways.spawn(core.service.clone().delete_expired(close_out.clone()));
+        gateways.spawn(core.service.clone().deliver(WebhookSender, close_out.clone()).map(Ok));
         let backups = core.service.clone().take_scheduled_backups(
             config.clone(),
             core.store_id,

@@ -33,7 +33,7 @@ pub(crate) enum ChannelCommand {
     /// Leave a channel; a private channel is deleted when its last member leaves
     #[command(after_help = "Example:\n  chatctl channel leave general")]
     Leave { name: ChannelName },
-    /// Invite a user to a private channel
+    /// Add a user or a bot to a channel
     #[command(after_help = "Example:\n  chatctl channel invite staff @bob")]
     Invite { name: ChannelName, user: Name },
     /// Set a channel's topic

@@ -6,15 +6,17 @@
 //! - Work is derived from the state and a replicated cursor, never from the event buffer, which drops entries.
 //! - Delivery is at least once: a new leader repeats what came after the stored cursor, under the same id.
 //! - A stream has one delivery in flight, so first arrivals are in order. A failing stream delays no other.
+//! - A paused stream keeps its cursor, and so its backlog.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use chat::{
     State,
+    bots::outgoing::Attempt,
     delivery::{DELIVERY_STREAMS_MAX, Delivered, StreamId},
 };
 
-/// Minimum interval between proposals of the cursors.
+/// Minimum interval between proposals of the cursors, and between those of the results.
 pub const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 /// Delay after a stream's first failure. It doubles with each further one.
 pub const RETRY_MIN: Duration = Duration::from_secs(1);
@@ -30,10 +32,24 @@ pub struct DeliveryId {
     pub index: u64,
 }
 
+/// An opaque value that changes when a stream gets another receiver.
+pub type Revision = [u8; 12];
+
+/// The outcome of one delivery.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Outcome {
+    /// The receiver was called, or could not be reached.
+    Attempted(Attempt),
+    /// There is nothing to send, as for a deleted message. The cursor advances.
+    Skipped,
+    /// This node cannot send it now, through no fault of the receiver. It is retried.
+    Postponed,
+}
+
 /// The rules that derive deliveries from the state.
 pub trait Streams {
-    /// All current streams: at most [`DELIVERY_STREAMS_MAX`].
-    fn streams(&self, state: &State) -> Vec<StreamId>;
+    /// All current streams: at most [`DELIVERY_STREAMS_MAX`]. A paused one has no revision.
+    fn streams(&self, state: &State) -> Vec<(StreamId, Option<Revision>)>;
 
     /// The first entry after `after` that the stream must deliver, given the current permissions and deletions.
     fn next(&self, state: &State, stream: StreamId, after: u64) -> Option<u64>;
@@ -47,12 +63,17 @@ pub struct Schedule {
     as_of: u64,
     has_unreported: bool,
     next_report: Duration,
+    /// Each stream's latest attempt, until it is reported.
+    attempts: BTreeMap<StreamId, Attempt>,
+    next_attempts_report: Duration,
 }
 
 #[derive(Debug, Default)]
 struct Progress {
     upto: u64,
-    is_in_flight: bool,
+    revision: Option<Revision>,
+    /// The revision under which the delivery in flight was started.
+    in_flight: Option<Revision>,
     failures: u32,
     next_attempt: Duration,
 }
@@ -68,20 +89,26 @@ impl Schedule {
         state: &State,
         now: Duration,
     ) -> Vec<DeliveryId> {
-        let current = rules.streams(state);
+        let current: BTreeMap<_, _> = rules.streams(state).into_iter().collect();
         assert!(current.len() <= DELIVERY_STREAMS_MAX, "every stream can store its cursor");
-        self.streams.retain(|stream, _| current.contains(stream));
+        self.streams.retain(|stream, _| current.contains_key(stream));
         self.as_of = state.applied();
         let mut due = Vec::new();
-        for stream in current {
+        for (stream, revision) in current {
             let progress = self.streams.entry(stream).or_default();
             progress.upto = progress.upto.max(state.delivery_cursor(stream));
-            if progress.is_in_flight || now < progress.next_attempt {
+            // A new receiver, or one that was resumed, starts without the back-off and results of the past.
+            if revision.is_some() && revision != progress.revision {
+                (progress.failures, progress.next_attempt) = (0, Duration::ZERO);
+                self.attempts.remove(&stream);
+            }
+            progress.revision = revision;
+            if revision.is_none() || progress.in_flight.is_some() || now < progress.next_attempt {
                 continue;
             }
             match rules.next(state, stream, progress.upto) {
                 Some(index) => {
-                    progress.is_in_flight = true;
+                    progress.in_flight = revision;
                     due.push(DeliveryId { stream, index });
                 }
                 // This alone is not reported, or every report would cause the next.
@@ -92,16 +119,24 @@ impl Schedule {
     }
 
     /// Records the result of an attempt.
-    pub fn finish(&mut self, id: DeliveryId, is_delivered: bool, now: Duration) {
+    pub fn finish(&mut self, id: DeliveryId, outcome: Outcome, now: Duration) {
         let Some(progress) = self.streams.get_mut(&id.stream) else { return };
-        if is_delivered {
-            *progress = Progress { upto: progress.upto.max(id.index), ..Progress::default() };
+        let is_current = progress.in_flight.take() == progress.revision;
+        let is_done = match outcome {
+            Outcome::Attempted(attempt) => {
+                self.attempts.extend(is_current.then_some((id.stream, attempt)));
+                attempt.is_delivered()
+            }
+            Outcome::Skipped => true,
+            Outcome::Postponed => false,
+        };
+        if is_done {
+            (progress.upto, progress.failures) = (progress.upto.max(id.index), 0);
             self.has_unreported = true;
-        } else {
+        } else if is_current {
             let delay = RETRY_MIN.saturating_mul(2_u32.saturating_pow(progress.failures));
             progress.next_attempt = now + delay.min(RETRY_MAX);
             progress.failures = progress.failures.saturating_add(1);
-            progress.is_in_flight = false;
         }
     }
 
@@ -118,6 +153,17 @@ impl Schedule {
     /// Records that a report may not have been committed, so that it is repeated.
     pub const fn report_failed(&mut self) {
         self.has_unreported = true;
+    }
+
+    /// Returns the results to propose, if there are any and the last proposal is old enough. A lost proposal is not
+    /// repeated, because the stream's next attempt replaces it.
+    pub fn report_attempts(&mut self, now: Duration) -> Option<Vec<(StreamId, Attempt)>> {
+        self.attempts.retain(|stream, _| self.streams.contains_key(stream));
+        if self.attempts.is_empty() || now < self.next_attempts_report {
+            return None;
+        }
+        self.next_attempts_report = now + REPORT_INTERVAL;
+        Some(std::mem::take(&mut self.attempts).into_iter().collect())
     }
 
     /// Whether a new log entry could cause a delivery.

@@ -9,7 +9,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use chat::sealed::{SealKeyId, Sealed};
+use chat::{
+    AccountId,
+    sealed::{SealKeyId, Sealed},
+};
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use sha2::{Digest as _, Sha256};
 
@@ -33,6 +36,10 @@ pub enum Purpose {
     AcmeAccount,
     /// The private key of the cluster's ACME certificate.
     AcmeCertificateKey,
+    /// The URL and signing key of this bot's outgoing webhook.
+    Webhook(AccountId),
+    /// The URL and signing key of one of this bot's slash commands.
+    SlashCommand(AccountId),
 }
 
 /// The reason why a value cannot be sealed or opened. Each message includes the fix.
@@ -60,10 +67,12 @@ pub enum SealError {
 
 impl Purpose {
     /// These strings are part of the data format.
-    const fn associated_data(self) -> &'static str {
+    fn associated_data(self) -> String {
         match self {
-            Self::AcmeAccount => "acme-account",
-            Self::AcmeCertificateKey => "acme-certificate-key",
+            Self::AcmeAccount => "acme-account".to_owned(),
+            Self::AcmeCertificateKey => "acme-certificate-key".to_owned(),
+            Self::Webhook(bot) => format!("webhook:{}", bot.0),
+            Self::SlashCommand(bot) => format!("slash-command:{}", bot.0),
         }
     }
 }
@@ -211,6 +220,18 @@ mod tests {
             let sealed = Sealed { key: key.id(), nonce: [9; 12], ciphertext: ciphertext.to_vec() };
             assert_eq!(key.open(purpose, &sealed).unwrap(), b"hi");
         }
+    }
+
+    #[test]
+    fn a_url_opens_only_for_its_bot_and_use() {
+        let (key, bot) = (SealKey::generate(), AccountId(7));
+        let sealed = key.seal(Purpose::Webhook(bot), b"url").unwrap();
+        assert_eq!(key.open(Purpose::Webhook(bot), &sealed).unwrap(), b"url");
+        for other in [Purpose::Webhook(AccountId(8)), Purpose::SlashCommand(bot)] {
+            assert_eq!(key.open(other, &sealed), Err(SealError::NotAuthentic));
+        }
+        let frozen = [Purpose::Webhook(bot), Purpose::SlashCommand(bot)];
+        assert_eq!(frozen.map(Purpose::associated_data), ["webhook:7", "slash-command:7"]);
     }
 
     #[test]

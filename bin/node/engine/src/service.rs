@@ -16,9 +16,11 @@
 mod account;
 mod acme;
 pub mod activity;
+pub mod api_tokens;
 mod audit;
 mod avatars;
 mod backup;
+mod bots;
 mod channel;
 mod context;
 pub mod delivery;
@@ -29,6 +31,7 @@ mod file;
 mod gateway;
 mod health;
 mod highlighting;
+pub mod hooks;
 mod invites;
 mod link;
 pub mod login_throttle;
@@ -55,6 +58,7 @@ mod search;
 mod session;
 mod settings;
 pub mod shares;
+pub mod slash_commands;
 mod staleness;
 mod submit;
 pub mod subscription;
@@ -65,9 +69,10 @@ mod upload;
 mod upload_pacing;
 mod users;
 pub mod verify;
+pub mod webhooks;
 
 use std::{
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, OnceLock},
     time::Duration,
 };
 
@@ -184,6 +189,7 @@ struct Shared {
     in_flight: rate_limit::ByteBudget,
     rate_limiter: rate_limit::RateLimiter,
     shares: shares::AccountShares,
+    hooks: hooks::HookLimits,
     backups: rate_limit::ConcurrencyLimit,
     uploads: rate_limit::ConcurrencyLimit,
     uploaders: rate_limit::PerKeyLimit<chat::AccountId>,
@@ -199,6 +205,8 @@ struct Shared {
     renewal_permit: Arc<Semaphore>,
     certificate_fault: Mutex<Option<String>>,
     seal_key: Mutex<Option<SealKey>>,
+    http_client: OnceLock<Arc<dyn webhooks::HttpClient>>,
+    command_limits: slash_commands::CommandLimits,
     acme_status: Mutex<Option<AcmeStatus>>,
     backup_status: Mutex<Option<BackupStatus>>,
 }
@@ -217,6 +225,7 @@ impl Service {
             in_flight: rate_limit::ByteBudget::new(size(limits.in_flight_bytes)),
             rate_limiter: rate_limit::RateLimiter::new(limits.requests_per_s),
             shares: shares::AccountShares::new(limits),
+            hooks: hooks::HookLimits::new(limits),
             backups: rate_limit::ConcurrencyLimit::new(BACKUPS_MAX),
             uploads: rate_limit::ConcurrencyLimit::new(UPLOADS_MAX),
             uploaders: rate_limit::PerKeyLimit::new(UPLOADS_PER_ACCOUNT_MAX),
@@ -229,6 +238,8 @@ impl Service {
             renewal_permit: Arc::new(Semaphore::new(1)),
             certificate_fault: Mutex::default(),
             seal_key: Mutex::default(),
+            http_client: OnceLock::new(),
+            command_limits: slash_commands::CommandLimits::new(),
             acme_status: Mutex::default(),
             backup_status: Mutex::default(),
         };

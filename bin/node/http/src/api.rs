@@ -6,12 +6,16 @@ pub(crate) mod activity;
 pub(crate) mod audit;
 pub(crate) mod avatars;
 pub(crate) mod backup;
+pub(crate) mod bots;
+pub(crate) mod cards;
 pub(crate) mod channels;
 pub(crate) mod cluster;
+pub(crate) mod commands;
 pub(crate) mod emoji;
 pub(crate) mod file_limits;
 pub(crate) mod files;
 pub(crate) mod history;
+pub(crate) mod hooks;
 pub(crate) mod invites;
 pub(crate) mod membership;
 pub(crate) mod messages;
@@ -29,7 +33,9 @@ pub(crate) mod sessions;
 pub(crate) mod settings;
 pub(crate) mod team;
 pub(crate) mod threads;
+pub(crate) mod tokens;
 pub(crate) mod users;
+pub(crate) mod webhooks;
 
 use axum::{Router, extract::Request, handler::Handler, response::Response, routing::get};
 use futures_util::future::BoxFuture;
@@ -103,12 +109,15 @@ const TABLES: &[Table] = &[
     audit::TABLE,
     avatars::TABLE,
     backup::TABLE,
+    bots::TABLE,
     channels::TABLE,
     cluster::TABLE,
+    commands::TABLE,
     emoji::TABLE,
     file_limits::TABLE,
     files::TABLE,
     history::TABLE,
+    hooks::TABLE,
     invites::TABLE,
     membership::TABLE,
     messages::TABLE,
@@ -126,7 +135,9 @@ const TABLES: &[Table] = &[
     settings::TABLE,
     team::TABLE,
     threads::TABLE,
+    tokens::TABLE,
     users::TABLE,
+    webhooks::TABLE,
 ];
 
 /// Returns the routes of the API and the web client.

@@ -344,15 +344,18 @@ fn age_since(started: Instant, age_ms: u64) -> u64 {
 
 /// An admitted request: the permits it holds while in flight, and its parsed headers.
 struct Admitted {
-    permits: (tokio::sync::OwnedSemaphorePermit, Option<InFlight>),
+    permits: Option<(tokio::sync::OwnedSemaphorePermit, Option<InFlight>)>,
     key: Option<HeaderValue>,
     timeout: Option<Duration>,
 }
 
 fn try_admit(api: &Api, request: &mut Request) -> Result<Admitted, ApiError> {
     request::check_header_count(request.headers(), size(api.limits.headers))?;
+    if api::hooks::is_post(request) {
+        return Ok(Admitted { permits: None, key: None, timeout: None });
+    }
     let bytes = request_cost(request, size(api.limits.body_bytes));
-    let permits = (api.service.reserve(bytes)?, charge(api, request, bytes)?);
+    let permits = Some((api.service.reserve(bytes)?, charge(api, request, bytes)?));
     let timeout = request::client_timeout(request.headers())?;
     if matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS) {
         return Ok(Admitted { permits, key: None, timeout });

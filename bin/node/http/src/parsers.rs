@@ -65,6 +65,10 @@ pub const PARSERS: &[Parser] = &[
     body::<api::membership::SetCluster>("SetCluster"),
     body::<api::settings::ChangeSettings>("ChangeSettings"),
     body::<api::invites::NewInvite>("NewInvite"),
+    body::<api::bots::NewBot>("NewBot"),
+    body::<api::bots::TransferBot>("TransferBot"),
+    body::<api::tokens::NewToken>("NewToken"),
+    body::<api::hooks::NewHook>("NewHook"),
     body::<api::team::AcceptInvite>("AcceptInvite"),
     body::<api::users::ChangeUser>("ChangeUser"),
     body::<api::password_resets::Reset>("Reset"),
@@ -74,6 +78,10 @@ pub const PARSERS: &[Parser] = &[
     body::<api::channels::OpenGroup>("OpenGroup"),
     body::<api::file_limits::ChangeFiles>("ChangeFiles"),
     body::<api::avatars::SetImage>("SetFace"),
+    body::<api::webhooks::SetWebhook>("SetWebhook"),
+    body::<api::webhooks::PauseWebhook>("PauseWebhook"),
+    body::<api::commands::SetCommand>("SetCommand"),
+    body::<api::commands::RunCommand>("RunCommand"),
     parser(RequestPart::Body, "SendMessage", |bytes| {
         to_action(Draft::from(request::parse::<api::messages::SendMessage>(bytes)?))
     }),
@@ -95,6 +103,7 @@ pub const PARSERS: &[Parser] = &[
     query::<wire::EventsQuery>("EventsQuery"),
     query::<api::cluster::HashQuery>("HashQuery"),
     query::<api::cluster::BodiesQuery>("BodiesQuery"),
+    query::<api::tokens::IdPaging>("IdPaging"),
     query::<api::audit::AuditQuery>("AuditQuery"),
     parser(RequestPart::Query, "SearchQuery", |bytes| {
         no_action(Search::from(read_query::<api::search::SearchQuery>(bytes)?).check())

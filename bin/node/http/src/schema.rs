@@ -3,6 +3,7 @@
 
 use chat::{
     RequestId,
+    api_tokens::{LABEL_BYTES_MAX, TOKEN_LIFETIME_US_MAX, TOKEN_LIFETIME_US_MIN},
     limits::{
         ALL_FILES_BYTES_MAX, CHUNK_BYTES_MAX, DISPLAY_NAME_BYTES_MAX, EMOJI_BYTES_MAX,
         ERASE_WITHIN_US_MAX, ERASE_WITHIN_US_MIN, FILE_BYTES_MAX, FILES_PER_MESSAGE_MAX,
@@ -131,6 +132,10 @@ schemas! {
     InviteUses => number(1, INVITE_USES_MAX.into()),
     /// The lifetime of an invite in seconds.
     InviteLifetime => number(INVITE_LIFETIME_US_MIN / SECOND_US, INVITE_LIFETIME_US_MAX / SECOND_US),
+    /// The label of an API token or incoming webhook: a single line. The maximum length is in UTF-8 bytes.
+    TokenLabel => text(1, LABEL_BYTES_MAX),
+    /// The lifetime of an API token in seconds.
+    TokenLifetime => number(TOKEN_LIFETIME_US_MIN / SECOND_US, TOKEN_LIFETIME_US_MAX / SECOND_US),
     /// The channels that an invite adds its users to.
     InviteChannels => list::<Name>(0, INVITE_CHANNELS_MAX),
     /// The members of a group DM other than you.

@@ -3,8 +3,8 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Descriptors needed in addition to client connections: the log, sockets and the runtime.
-const OTHER_FILES: u64 = 256;
+/// Descriptors needed in addition to client connections: the log, sockets, requests to bots and the runtime.
+const OTHER_FILES: u64 = 512;
 
 /// Raises the soft limit to fit this many connections, up to the hard limit.
 pub(super) fn raise(connections_max: u64) {

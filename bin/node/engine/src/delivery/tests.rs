@@ -7,13 +7,13 @@ use super::*;
 
 const STREAMS: [StreamId; 2] = [StreamId(1), StreamId(2)];
 
-/// The entries that each stream must deliver.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Listed(pub(crate) BTreeMap<StreamId, Vec<u64>>);
+/// The entries that each stream must deliver, and the revision of all streams.
+#[derive(Clone, Debug)]
+pub(crate) struct Listed(pub(crate) BTreeMap<StreamId, Vec<u64>>, pub(crate) Option<Revision>);
 
 impl Streams for Listed {
-    fn streams(&self, _: &State) -> Vec<StreamId> {
-        self.0.keys().copied().collect()
+    fn streams(&self, _: &State) -> Vec<(StreamId, Option<Revision>)> {
+        self.0.keys().map(|stream| (*stream, self.1)).collect()
     }
 
     fn next(&self, state: &State, stream: StreamId, after: u64) -> Option<u64> {
@@ -37,7 +37,7 @@ impl World {
         STREAMS.iter().for_each(|stream| state.skip(stream.0));
         Self {
             state,
-            listed: Listed(STREAMS.map(|stream| (stream, Vec::new())).into()),
+            listed: Listed(STREAMS.map(|stream| (stream, Vec::new())).into(), Some([0; 12])),
             schedule: Schedule::default(),
             now: Duration::ZERO,
             in_flight: Vec::new(),
@@ -61,7 +61,8 @@ impl World {
         let Some(at) = self.in_flight.iter().position(|id| id.stream == stream) else { return };
         let id = self.in_flight.remove(at);
         self.arrived.extend(is_delivered.then_some(id));
-        self.schedule.finish(id, is_delivered, self.now);
+        let status = if is_delivered { 200 } else { 503 };
+        self.schedule.finish(id, Outcome::Attempted(Attempt::Status(status)), self.now);
     }
 
     /// Commits the newest proposal first, so that those of deposed leaders arrive late.
@@ -90,7 +91,7 @@ impl World {
 proptest! {
     #[test]
     fn everything_arrives_in_order_through_failovers(
-        steps in prop::collection::vec((0..11, 0..STREAMS.len()), 0..200),
+        steps in prop::collection::vec((0..14, 0..STREAMS.len()), 0..200),
     ) {
         let mut world = World::new();
         for (step, stream) in steps {
@@ -101,9 +102,12 @@ proptest! {
                 7 => world.finish(STREAMS[stream], false),
                 8 => world.commit(),
                 9 => drop(world.proposed.pop()),
+                10 => world.listed.1 = None,
+                11 | 12 => world.listed.1 = Some([u8::from(step == 11); 12]),
                 _ => world.fail_over(),
             }
         }
+        world.listed.1 = Some([0; 12]);
         for _ in 0..=world.state.applied() {
             world.wait(RETRY_MAX);
             STREAMS.into_iter().for_each(|stream| world.finish(stream, true));
@@ -144,4 +148,63 @@ fn a_new_leader_continues_from_the_cursor_and_an_idle_one_writes_nothing() {
     world.fail_over();
     world.wait(REPORT_INTERVAL);
     assert_eq!((world.in_flight, world.proposed), (Vec::new(), Vec::new()));
+}
+
+#[test]
+fn a_paused_stream_keeps_its_backlog_through_reports_and_failovers() {
+    let (mut world, [stream, _]) = (World::new(), STREAMS);
+    world.append(stream);
+    world.wait(REPORT_INTERVAL);
+    world.finish(stream, true);
+    world.append(stream);
+    world.listed.1 = None;
+    world.wait(REPORT_INTERVAL);
+    world.commit();
+    world.fail_over();
+    world.wait(REPORT_INTERVAL);
+    assert_eq!(world.in_flight, []);
+    world.listed.1 = Some([0; 12]);
+    world.wait(Duration::ZERO);
+    assert_eq!(world.in_flight, [DeliveryId { stream, index: world.listed.0[&stream][1] }]);
+}
+
+#[test]
+fn a_new_receiver_or_resuming_ends_the_back_off() {
+    for revisions in [[None, Some([0; 12])], [Some([0; 12]), Some([1; 12])]] {
+        let (mut world, [stream, _]) = (World::new(), STREAMS);
+        world.append(stream);
+        for _ in 0..10 {
+            world.wait(RETRY_MAX);
+            world.finish(stream, false);
+        }
+        for revision in revisions {
+            assert_eq!(world.in_flight, []);
+            world.listed.1 = revision;
+            world.wait(RETRY_MIN);
+        }
+        assert_eq!(world.in_flight.len(), 1);
+    }
+}
+
+#[test]
+fn results_are_batched_and_those_of_a_replaced_receiver_are_dropped() {
+    let (mut world, [one, other]) = (World::new(), STREAMS);
+    STREAMS.into_iter().for_each(|stream| world.append(stream));
+    world.wait(Duration::ZERO);
+    world.finish(one, false);
+    world.finish(other, true);
+    let both = vec![(one, Attempt::Status(503)), (other, Attempt::Status(200))];
+    assert_eq!(world.schedule.report_attempts(world.now), Some(both));
+    world.wait(RETRY_MIN);
+    world.finish(one, false);
+    assert_eq!(world.schedule.report_attempts(world.now), None);
+    world.wait(REPORT_INTERVAL);
+    assert_eq!(world.schedule.report_attempts(world.now), Some(vec![(one, Attempt::Status(503))]));
+
+    world.listed.1 = Some([1; 12]);
+    world.wait(REPORT_INTERVAL);
+    world.finish(one, false);
+    assert_eq!(world.schedule.report_attempts(world.now), None);
+    world.wait(Duration::ZERO);
+    assert_eq!(world.in_flight.len(), 1, "the old receiver's failure causes no back-off");
 }

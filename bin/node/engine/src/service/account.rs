@@ -31,6 +31,8 @@ pub struct Account {
     pub status: Option<Status>,
     /// The avatar.
     pub picture: Option<FileId>,
+    /// Whether the account is a bot.
+    pub is_bot: bool,
 }
 
 /// A new session, or a short-lived token tied to one.
@@ -95,7 +97,8 @@ impl RequestContext {
             return Err(unexpected_result(&accepted));
         };
         let (display_name, status, picture) = (None, None, None);
-        let account = Account { name, role, unread: 0, display_name, status, picture };
+        let account =
+            Account { name, role, unread: 0, display_name, status, picture, is_bot: false };
         Ok(self.new_session(account, token, expires_us))
     }
 
@@ -211,14 +214,20 @@ impl RequestContext {
     }
 
     /// Returns all of the caller's sessions, oldest first, each with its device if that is known.
-    #[must_use]
-    pub fn sessions(&self, caller: Caller) -> Vec<(SessionView, Option<String>)> {
+    ///
+    /// # Errors
+    /// The caller is an API token.
+    pub fn sessions(
+        &self,
+        caller: Caller,
+    ) -> Result<Vec<(SessionView, Option<String>)>, ServiceError> {
+        caller.require_session()?;
         let now_us = self.service.clock_us();
-        self.read_state(|state| {
+        Ok(self.read_state(|state| {
             let device = |id| state.session_device(caller.account, id).map(str::to_owned);
             let sessions = state.sessions(caller.account, now_us).into_iter();
             sessions.map(|session| (session, device(session.id))).collect()
-        })
+        }))
     }
 
     /// Lists accounts by name, including deleted ones.
@@ -249,9 +258,9 @@ impl RequestContext {
         let now_us = self.service.clock_us();
         let found = self.read_state(|state| {
             let view = state.account(id)?;
-            let chat::AccountView { name, role, display_name, avatar, .. } = view;
+            let chat::AccountView { name, role, display_name, avatar, is_bot, .. } = view;
             let (unread, status) = (state.unread(id), state.status(id, now_us));
-            Some(Account { name, role, unread, display_name, status, picture: avatar })
+            Some(Account { name, role, unread, display_name, status, picture: avatar, is_bot })
         });
         Ok(found.ok_or(Rejection::SessionEnded)?)
     }
@@ -263,6 +272,7 @@ impl RequestContext {
         request: RequestId,
         password: &str,
     ) -> Result<(u32, String), ServiceError> {
+        caller.require_session()?;
         self.barrier().await?;
         let credentials = self.read_untracked(|state| {
             let name = state.name(caller.account)?;

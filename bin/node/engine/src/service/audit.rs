@@ -15,6 +15,7 @@ impl RequestContext {
         before: Option<u64>,
         limit: Option<usize>,
     ) -> Result<(Vec<AuditView>, Option<u64>), ServiceError> {
+        caller.require_session()?;
         self.barrier().await?;
         let limit = page_size(limit)?;
         let items = self.read_state(|state| state.audit_log(caller.account, before, limit))?;

@@ -177,7 +177,7 @@ impl RequestContext {
 }
 
 pub(super) fn command_of(caller: Caller, request: RequestId, action: Action) -> Command {
-    let Caller { account, session } = caller;
+    let Caller { account, session, .. } = caller;
     Command::new(request, Body::Act { account, session, action })
 }
 

@@ -10,16 +10,18 @@ use tokio::{
 };
 
 use super::Service;
-use crate::delivery::{DeliveryId, Schedule, Streams};
+use crate::delivery::{DeliveryId, Outcome, Schedule, Streams};
 
 /// Maximum time between checks for leadership, new streams and due retries.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Minimum time between searches that new log entries cause, so that a busy log does not cost one search per entry.
+const ENTRY_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Sends deliveries to their receivers.
 pub trait Sender: Streams + Send + Sync {
-    /// Makes one attempt, within a time limit, and returns whether the receiver accepted it. The content is read now,
-    /// so a deleted message is not sent and no copy needs erasing; that counts as delivered.
-    fn send(&self, service: &Service, id: DeliveryId) -> BoxFuture<'static, bool>;
+    /// Makes one attempt, within a time limit. The content is read now, so a deleted message is not sent and no copy
+    /// needs erasing.
+    fn send(&self, service: &Service, id: DeliveryId) -> BoxFuture<'static, Outcome>;
 }
 
 impl Service {
@@ -51,10 +53,16 @@ impl Service {
             if let Some(report) = schedule.report(started.elapsed()) {
                 reports.push(self.submit_system(SystemAction::Delivered(report)));
             }
-            let next_entry = self.applied(applied + 1, Instant::now() + 2 * POLL_INTERVAL);
+            if let Some(results) = schedule.report_attempts(started.elapsed()) {
+                reports.push(self.submit_system(SystemAction::WebhookAttempts(results)));
+            }
+            let next_entry = async {
+                sleep(ENTRY_INTERVAL).await;
+                self.applied(applied + 1, Instant::now() + 2 * POLL_INTERVAL).await
+            };
             tokio::select! {
-                Some((id, is_delivered)) = attempts.next() => {
-                    schedule.finish(id, is_delivered, started.elapsed());
+                Some((id, outcome)) = attempts.next() => {
+                    schedule.finish(id, outcome, started.elapsed());
                 }
                 Some(result) = reports.next() => {
                     if result.is_err() {
@@ -74,14 +82,18 @@ mod tests {
     use tokio::{sync::mpsc, time::timeout};
 
     use super::*;
-    use crate::{config::Limits, delivery::tests::Listed, testkit};
+    use crate::{
+        config::Limits,
+        delivery::{Revision, tests::Listed},
+        testkit,
+    };
 
     const STREAM: StreamId = StreamId(1);
 
     struct Recorder(Listed, mpsc::Sender<u64>);
 
     impl Streams for Recorder {
-        fn streams(&self, state: &State) -> Vec<StreamId> {
+        fn streams(&self, state: &State) -> Vec<(StreamId, Option<Revision>)> {
             self.0.streams(state)
         }
 
@@ -91,8 +103,9 @@ mod tests {
     }
 
     impl Sender for Recorder {
-        fn send(&self, _: &Service, id: DeliveryId) -> BoxFuture<'static, bool> {
-            Box::pin(std::future::ready(self.1.try_send(id.index).is_ok()))
+        fn send(&self, _: &Service, id: DeliveryId) -> BoxFuture<'static, Outcome> {
+            self.1.try_send(id.index).unwrap();
+            Box::pin(std::future::ready(Outcome::Skipped))
         }
     }
 
@@ -106,7 +119,8 @@ mod tests {
                 indexes.push(service.submit_system(entry).await.unwrap());
                 let ((sent, mut received), (stop, stopped)) =
                     (mpsc::channel(8), watch::channel(false));
-                let sender = Recorder(Listed([(STREAM, indexes.clone())].into()), sent);
+                let sender =
+                    Recorder(Listed([(STREAM, indexes.clone())].into(), Some([0; 12])), sent);
                 let worker = tokio::spawn(service.clone().deliver(sender, stopped));
                 let newest = received.recv().await.unwrap();
                 assert_eq!(Some(&newest), indexes.last());

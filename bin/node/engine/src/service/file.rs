@@ -249,6 +249,7 @@ impl RequestContext {
         caller: Caller,
         limit: Option<usize>,
     ) -> Result<(FileUsage, Vec<LargeFile>), ServiceError> {
+        caller.require_session()?;
         self.barrier().await?;
         let limit = page_size(limit)?;
         let read =
@@ -320,7 +321,7 @@ impl Download {
 
     /// Checks access again, because a slow download can outlast the session or the permission.
     fn check_access(&self) -> Result<(), Rejection> {
-        let Caller { account, session } = self.caller;
+        let Caller { account, session, .. } = self.caller;
         let now_us = self.context.service.clock_us();
         self.context.read_untracked(|state| {
             if !state.is_session(account, session, now_us) {

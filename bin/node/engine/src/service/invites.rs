@@ -60,6 +60,7 @@ impl RequestContext {
     /// # Errors
     /// The caller lacks the permission.
     pub async fn invites(&self, caller: Caller) -> Result<Vec<InviteView>, ServiceError> {
+        caller.require_session()?;
         self.barrier().await?;
         let now_us = self.service.clock_us();
         Ok(self.read_state(|state| state.invites(caller.account, now_us))?)

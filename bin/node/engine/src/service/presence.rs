@@ -151,6 +151,9 @@ impl PresenceSession {
 
     /// Reports that the user is typing. Does nothing if the user may not write there or is over the rate limit.
     pub fn typing(&self, conversation: &str, thread: Option<u64>) {
+        if self.caller.scope == Some(chat::api_tokens::TokenScope::Read) {
+            return;
+        }
         let account = self.caller.account;
         let allowed = read_in_session(&self.service, self.caller, |state| {
             resolve(state, account, conversation).filter(|key| may_type(state, account, *key))

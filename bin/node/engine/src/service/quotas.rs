@@ -10,6 +10,7 @@ impl RequestContext {
     /// # Errors
     /// The caller lacks the permission.
     pub async fn usage(&self, caller: Caller) -> Result<Vec<Usage>, ServiceError> {
+        caller.require_session()?;
         self.barrier().await?;
         Ok(self.read_state(|state| state.usage(caller.account))?)
     }

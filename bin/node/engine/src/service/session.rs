@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use chat::{
-    AccountId, Action, Rejection, RequestId, Role, SessionId, TeamAction, TokenHash,
-    limits::{DAY_US, SESSION_LIFETIME_US, TEAM_LEVEL},
+    AccountId, Action, Rejection, RequestId, Role, SessionId, State, TeamAction, TokenHash,
+    api_tokens::TokenScope,
+    limits::{DAY_US, SECOND_US, SESSION_LIFETIME_US, TEAM_LEVEL},
 };
 use futures_util::FutureExt as _;
 
@@ -15,14 +16,35 @@ use super::{RequestContext, Service, ServiceError, context::command_of};
 use crate::genesis::token_hash;
 
 const TOKEN_BYTES: usize = 32;
+/// An API token that only reads has its use logged at most this often.
+const TOKEN_USE_INTERVAL_US: u64 = 3_600 * SECOND_US;
 
 /// An authenticated account with a valid session.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Caller {
     /// The account whose session it is.
     pub account: AccountId,
-    /// The session.
+    /// The session or API token.
     pub session: SessionId,
+    /// The API token's scope, or `None` for a login session.
+    pub scope: Option<TokenScope>,
+}
+
+impl Caller {
+    /// Looks up a bearer token. The secret of an incoming webhook is not one, because it must read nothing.
+    pub(super) fn find(state: &State, token: &TokenHash, now_us: u64) -> Option<Self> {
+        if let Some((account, session, _)) = state.session(token, now_us) {
+            return Some(Self { account, session, scope: None });
+        }
+        let (account, session, scope) = state.api_token(token, now_us)?;
+        let is_bearer = matches!(scope, TokenScope::Read | TokenScope::Write);
+        is_bearer.then_some(Self { account, session, scope: Some(scope) })
+    }
+
+    /// Rejects API tokens. The fold does this for commands; reads and cluster operations must call it.
+    pub(super) const fn require_session(self) -> Result<(), Rejection> {
+        if self.scope.is_none() { Ok(()) } else { Err(Rejection::SessionRequired) }
+    }
 }
 
 impl Service {
@@ -59,12 +81,19 @@ impl RequestContext {
         Ok(caller)
     }
 
-    /// Renews the session at most once a day, in the background. If that fails, a later request retries.
+    /// Renews the session at most once a day, or records an API token's use, in the background. If that fails, a
+    /// later request retries.
     fn renew_session(&self, caller: Caller) {
         let now_us = self.service.clock_us();
-        let used_us =
-            self.read_untracked(|state| state.session_used_us(caller.account, caller.session));
-        let is_due = used_us.is_some_and(|used_us| now_us >= used_us.saturating_add(DAY_US));
+        let due_us = self.read_untracked(|state| match caller.scope {
+            None => Some(state.session_used_us(caller.account, caller.session)? + DAY_US),
+            Some(_) => Some(
+                state
+                    .token_used_us(caller.session)
+                    .map_or(0, |used_us| used_us + TOKEN_USE_INTERVAL_US),
+            ),
+        });
+        let is_due = due_us.is_some_and(|due_us| now_us >= due_us);
         if !is_due || self.service.inner.core.borrow().level < TEAM_LEVEL {
             return;
         }
@@ -96,12 +125,13 @@ impl RequestContext {
         ends_us.saturating_sub(self.service.clock_us())
     }
 
-    /// Requires at least this role. The check is linearizable, so it sees any earlier demotion.
+    /// Requires a login session with at least this role. The check is linearizable, so it sees any earlier demotion.
     pub(super) async fn require_role(
         &self,
         caller: Caller,
         role: Role,
     ) -> Result<(), ServiceError> {
+        caller.require_session()?;
         self.barrier().await?;
         let account = self.read_untracked(|state| state.account(caller.account));
         let actual = account.ok_or(Rejection::SessionEnded)?.role;
@@ -110,8 +140,7 @@ impl RequestContext {
 
     fn find_session(&self, token: TokenHash) -> Option<Caller> {
         let now_us = self.service.clock_us();
-        let (account, session, _) = self.read_untracked(|state| state.session(&token, now_us))?;
-        Some(Caller { account, session })
+        self.read_untracked(|state| Caller::find(state, &token, now_us))
     }
 }
 

@@ -36,7 +36,7 @@ pub(super) struct AccountShares {
 
 /// Limits the number and size of each key's in-flight requests.
 #[derive(Debug)]
-struct InFlightLimit<K: Ord> {
+pub(super) struct InFlightLimit<K: Ord> {
     requests: PerKeyLimit<K>,
     bytes: PerKeyLimit<K>,
 }
@@ -72,11 +72,16 @@ impl AccountShares {
 }
 
 impl<K: Ord + Copy> InFlightLimit<K> {
-    fn new(requests: usize, bytes: usize) -> Self {
+    pub(super) fn new(requests: usize, bytes: usize) -> Self {
         Self { requests: PerKeyLimit::new(requests), bytes: PerKeyLimit::new(bytes) }
     }
 
-    fn take(&self, key: K, bytes: usize, client: &str) -> Result<[KeyPermit<K>; 2], ServiceError> {
+    pub(super) fn take(
+        &self,
+        key: K,
+        bytes: usize,
+        client: &str,
+    ) -> Result<[KeyPermit<K>; 2], ServiceError> {
         let request = self.requests.take(key).ok_or_else(|| {
             exceeded(client, &format!("{} unanswered requests", self.requests.limit()))
         })?;
@@ -98,8 +103,8 @@ impl Service {
         bytes: usize,
     ) -> Result<InFlight, ServiceError> {
         let now_us = self.clock_us();
-        let session = token.and_then(|token| self.inner.fold.state().session(&token, now_us));
-        if let Some((account, ..)) = session {
+        let caller = token.and_then(|token| Caller::find(&self.inner.fold.state(), &token, now_us));
+        if let Some(Caller { account, .. }) = caller {
             return self.charge_account(account, bytes);
         }
         let addresses = &self.shared.shares.addresses;

@@ -181,6 +181,6 @@ pub(super) fn file_chunk(
     position: ChunkPosition,
     bytes: &[u8],
 ) -> FileChunk {
-    let Caller { account, session } = caller;
+    let Caller { account, session, .. } = caller;
     FileChunk { account, session, file, position, bytes: Bytes(bytes.to_vec()) }
 }

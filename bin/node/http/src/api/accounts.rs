@@ -14,7 +14,7 @@ use crate::{
     cookie::{CookiePolicy, SetCookie},
     error::ApiError,
     request::{Body, Key, Params, Remote, SignInContext},
-    wire::ReadQuery,
+    wire::{ReadQuery, is_false},
 };
 
 super::table! {
@@ -146,6 +146,9 @@ pub(crate) struct Me {
     #[cfg_attr(test, schema(value_type = schema::Role))]
     pub(crate) role: &'static str,
     pub(crate) unread: u64,
+    /// True for a bot; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    pub(crate) bot: bool,
     /// The team's name; absent if it has none, in which case clients show the cluster's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::TeamName>))]
@@ -156,9 +159,9 @@ pub(crate) struct Me {
 
 impl Me {
     pub(crate) fn of(account: Account, team: Option<String>) -> Self {
-        let Account { name, role, unread, display_name, status, picture } = account;
+        let Account { name, role, unread, display_name, status, picture, is_bot } = account;
         let profile = Profile::of(display_name, status, picture);
-        Self { name, role: role.as_str(), unread, team, profile }
+        Self { name, role: role.as_str(), unread, bot: is_bot, team, profile }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The audit log of owner and admin actions.
 
 use axum::Json;
-use chat::{AuditAction, AuditView, Setting};
+use chat::{AuditAction, AuditView, Setting, audit::BotChange};
 use engine::{
     clock::utc::rfc3339,
     service::{Caller, RequestContext},
@@ -59,11 +59,13 @@ pub(crate) struct AuditEntry {
     id: String,
     #[cfg_attr(test, schema(value_type = schema::Time))]
     time: String,
-    /// The name of the user who did it; empty for a scheduled backup.
+    /// The name of the user who did it; empty if the cluster did it.
     by: String,
     /// `role`, `suspend`, `readmit`, `reset`, `invite`, `revoke_invite`, `registration`, `erase_within`, `retention`,
     /// `channel`, `remove_member`, `remove_message`, `file_limits`, `remove_emoji`, `revoke_reset`, `team_name`,
-    /// `delete_channel` (without `channel` for a private one) or `backup`.
+    /// `delete_channel` (without `channel` for a private one), `backup`, `create_bot`, `delete_bot`, `transfer_bot`,
+    /// `create_token`, `revoke_token`, `create_hook`, `revoke_hook`, `set_webhook`, `remove_webhook`, `pause_webhook`,
+    /// `resume_webhook`, `set_command` or `remove_command`.
     act: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
@@ -99,6 +101,18 @@ pub(crate) struct AuditEntry {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
     index: Option<String>,
+    /// The bot's new manager.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
+    manager: Option<String>,
+    /// The API token's id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
+    token: Option<String>,
+    /// The incoming webhook's id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
+    hook: Option<String>,
 }
 
 impl From<AuditView> for AuditEntry {
@@ -110,6 +124,7 @@ impl From<AuditView> for AuditEntry {
             user: view.user,
             channel: view.channel,
             name: view.team_name,
+            manager: view.manager,
             ..Self::default()
         };
         match view.action {
@@ -142,6 +157,15 @@ impl From<AuditView> for AuditEntry {
             AuditAction::BackupTaken { node, index } => {
                 Self { act: "backup", node: Some(node), index: Some(index.to_string()), ..entry }
             }
+            AuditAction::Bot { change, .. } => Self { act: bot_act(change), ..entry },
+            AuditAction::Token { token, created, .. } => {
+                let act = if created { "create_token" } else { "revoke_token" };
+                Self { act, token: Some(token.to_string()), ..entry }
+            }
+            AuditAction::Hook { hook, created, .. } => {
+                let act = if created { "create_hook" } else { "revoke_hook" };
+                Self { act, hook: Some(hook.to_string()), ..entry }
+            }
             AuditAction::TeamRenamed => Self { act: "team_name", ..entry },
             AuditAction::FileLimitsSet { .. } => Self { act: "file_limits", ..entry },
             AuditAction::EmojiRemoved { .. } => Self { act: "remove_emoji", ..entry },
@@ -151,5 +175,19 @@ impl From<AuditView> for AuditEntry {
                 Self { act: "remove_message", message: Some(message.to_string()), ..entry }
             }
         }
+    }
+}
+
+const fn bot_act(change: BotChange) -> &'static str {
+    match change {
+        BotChange::Created => "create_bot",
+        BotChange::Deleted => "delete_bot",
+        BotChange::Transferred { .. } => "transfer_bot",
+        BotChange::WebhookSet => "set_webhook",
+        BotChange::WebhookRemoved => "remove_webhook",
+        BotChange::WebhookPaused { paused: true } => "pause_webhook",
+        BotChange::WebhookPaused { paused: false } => "resume_webhook",
+        BotChange::CommandSet => "set_command",
+        BotChange::CommandRemoved => "remove_command",
     }
 }

@@ -11,7 +11,7 @@ use engine::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::files::File;
+use super::{cards::Card, files::File};
 #[cfg(test)]
 use crate::request::Fresh;
 #[cfg(test)]
@@ -226,12 +226,18 @@ pub(crate) struct VisibleMessage {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<schema::DisplayName>))]
     author_name: Option<String>,
+    /// True if the author is a bot; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    bot: bool,
     #[cfg_attr(test, schema(value_type = schema::Time))]
     time: String,
     text: String,
     /// The parsed Markdown of `text`; present only with `format=rich`.
     #[serde(skip_serializing_if = "Option::is_none")]
     rich: Option<Vec<markdown::Node>>,
+    /// The layout of an alert from a webhook; absent if there is none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    cards: Vec<Card>,
     edited: bool,
     #[cfg_attr(test, schema(value_type = Option<schema::DecimalId>))]
     reply_to: Option<String>,
@@ -299,6 +305,9 @@ pub(crate) struct Tombstone {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = String, required = false))]
     author: Option<String>,
+    /// True if the author is a bot; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    bot: bool,
     #[cfg_attr(test, schema(value_type = schema::Time))]
     time: String,
     /// Always true.
@@ -334,6 +343,7 @@ impl Message {
     pub(crate) fn in_format(mut self, format: Format) -> Self {
         if let (Format::Rich, Self::Visible(message)) = (format, &mut self) {
             message.rich = Some(markdown::parse_sent(&message.text, &message.mentions));
+            message.cards.iter_mut().for_each(|card| card.add_rich(&message.mentions));
         }
         self
     }
@@ -376,6 +386,7 @@ impl From<MessageView> for Message {
                 seq,
                 author: Some(author).filter(|author| author != DELETED_USER),
                 time,
+                bot: details.bot,
                 deleted: true,
                 text: (),
                 replies: details.replies,
@@ -392,6 +403,8 @@ impl From<MessageView> for Message {
                 author,
                 author_name,
                 time,
+                bot: details.bot,
+                cards: Card::all(&details.cards, &content.text),
                 text: chat::normalize::strip_bom(content.text),
                 rich: None,
                 edited: content.edited,

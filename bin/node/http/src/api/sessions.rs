@@ -92,15 +92,18 @@ async fn token(
     get, path = "/v1/me/sessions", tag = "account", params(Fresh),
     responses((status = 200, description = "Your sessions", body = Page<Session>)),
 ))]
-async fn sessions(Reader { caller, call }: Reader, _: Params<ReadQuery>) -> Json<Page<Session>> {
-    let items = call.sessions(caller).into_iter().map(|(session, device)| Session {
+async fn sessions(
+    Reader { caller, call }: Reader,
+    _: Params<ReadQuery>,
+) -> Result<Json<Page<Session>>, ApiError> {
+    let items = call.sessions(caller)?.into_iter().map(|(session, device)| Session {
         id: session.id.to_string(),
         opened: rfc3339(session.opened_us),
         expires: rfc3339(session.expires_us),
         current: session.id == caller.session,
         device,
     });
-    Json(Page { items: items.collect(), next: None })
+    Ok(Json(Page { items: items.collect(), next: None }))
 }
 
 /// End one of your sessions.

@@ -92,6 +92,13 @@ pub(crate) struct UserItem {
     /// True if the user is suspended and cannot log in; otherwise absent.
     #[serde(skip_serializing_if = "is_false")]
     pub(crate) suspended: bool,
+    /// True for a bot; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    pub(crate) bot: bool,
+    /// A bot's manager, who can read everything that the bot can.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Name>))]
+    pub(crate) manager: Option<String>,
     #[serde(flatten)]
     pub(crate) profile: Profile,
 }
@@ -109,6 +116,8 @@ impl From<AccountView> for UserItem {
             role: view.role.as_str(),
             deleted: view.deleted,
             suspended: view.suspended,
+            bot: view.is_bot,
+            manager: view.manager,
             profile: Profile::of(view.display_name, view.status, view.avatar),
         }
     }

@@ -65,7 +65,11 @@ pub(crate) fn document() -> Value {
     let paths = document["paths"].as_object_mut().into_iter().flatten();
     for (path, item) in paths {
         for (method, operation) in item.as_object_mut().into_iter().flatten() {
-            add_shared_parts(operation, path, method);
+            if (method.as_str(), path.as_str()) == ("post", "/v1/hooks/{id}") {
+                add_slack_responses(operation);
+            } else {
+                add_shared_parts(operation, path, method);
+            }
         }
     }
     document
@@ -90,6 +94,28 @@ fn add_shared_parts(operation: &mut Value, path: &str, method: &str) {
     for status in kind.error_statuses().map(|status| status.to_string()).chain(declared) {
         let error_response = reference("responses", &status);
         responses.insert(status, error_response);
+    }
+}
+
+/// Adds the responses of an incoming webhook, which are Slack's.
+fn add_slack_responses(operation: &mut Value) {
+    let headers = header_references(["Holdfast-Index", "Holdfast-Time"]);
+    let content = json!({"text/plain": {"schema": {"type": "string"}}});
+    for (status, description) in [
+        ("400", "`invalid_payload` or `no_text`"),
+        ("404", "`no_service` or `channel_not_found`"),
+        ("410", "`channel_is_archived`"),
+        ("413", "The body is larger than 1 MiB"),
+        ("503", "Nothing was posted; retry on this node or another"),
+        ("504", "The outcome is unknown"),
+    ] {
+        operation["responses"][status] =
+            json!({"description": description, "headers": headers, "content": content});
+    }
+    operation["responses"]["200"]["headers"] = headers;
+    operation["responses"]["403"] = reference("responses", "403");
+    if let Some(parameters) = operation["parameters"].as_array_mut() {
+        parameters.push(reference("parameters", "Idempotency-Key"));
     }
 }
 

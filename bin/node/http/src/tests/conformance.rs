@@ -41,6 +41,11 @@ impl Route {
         api::rows().map(|(method, path)| Self { method, path })
     }
 
+    /// Every route but the one that follows Slack's conventions, which the `hooks` tests cover.
+    fn standard() -> impl Iterator<Item = Self> {
+        Self::all().filter(|route| route.name() != "post /v1/hooks/{id}")
+    }
+
     fn is_open(self) -> bool {
         OPEN.contains(&self.path) || self.method == "options"
     }
@@ -177,6 +182,15 @@ fn body_of(schema: &Value) -> Value {
         "to" if schema["properties"]["to"]["minimum"] == 0 => json!(null),
         "to" => json!("@bob"),
         "user" => json!("bob"),
+        "manager" => json!("ann"),
+        "channel" => json!("general"),
+        "bot" => json!("general"),
+        "label" => json!("CI"),
+        "scope" => json!("read"),
+        "url" => json!("https://bot.test/hook"),
+        "on" => json!("all"),
+        "paused" => json!(false),
+        "description" => json!("Deploy"),
         "text" => json!("hi"),
         "upto" => json!(1),
         "node" => json!(2),
@@ -209,7 +223,7 @@ fn body_of(schema: &Value) -> Value {
 #[tokio::test]
 async fn routes_require_a_valid_token() {
     let fixture = Fixture::start().await;
-    for route in Route::all().filter(|route| !route.is_open()) {
+    for route in Route::standard().filter(|route| !route.is_open()) {
         let plain = |headers: HeaderMap| fixture.request(route, &route.filled()).headers(headers);
         let with = |token: &str| {
             let mut headers = HeaderMap::new();
@@ -227,7 +241,7 @@ async fn routes_require_a_valid_token() {
 #[tokio::test]
 async fn headers_and_queries_are_parsed_strictly() {
     let fixture = Fixture::start().await;
-    for route in Route::all().filter(|route| !PROBES.contains(&route.path)) {
+    for route in Route::standard().filter(|route| !PROBES.contains(&route.path)) {
         let request = |path: &str| fixture.request(route, path);
         let path = route.filled();
         fixture.assert_rejected(route, request(&with(&path, "colour=red")), 400, "malformed").await;
@@ -368,7 +382,7 @@ async fn requests_fail_within_their_timeout_without_a_leader() {
     let fixture = Fixture::start().await;
     fixture.node.core.set_leaderless(true);
     // Run concurrently, because each request waits for a leader until its timeout.
-    let routes = Route::all().filter(|route| route.path != "/v1/events");
+    let routes = Route::standard().filter(|route| route.path != "/v1/events");
     futures_util::future::join_all(routes.map(|route| without_a_leader(&fixture, route))).await;
 }
 

@@ -141,7 +141,7 @@ fn every_operation_is_fully_documented() {
             "/v1/reset",
             "/v1/setup",
         ];
-        let is_open = open.contains(&path) || method == "options";
+        let is_open = open.contains(&path) || method == "options" || at == "post /v1/hooks/{id}";
         assert_eq!(operation["security"].is_null(), !is_open && path != "/v1/events", "{at}");
     }
 }

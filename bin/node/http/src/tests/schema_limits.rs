@@ -34,6 +34,8 @@ const FIELDS: &[(&str, &str, &str)] = &[
     ("patch /v1/me", "display_name", "{}"),
     ("patch /v1/me", "status", "{}"),
     ("put /v1/me/preferences/{key}", "value", "{}"),
+    ("post /v1/tokens", "label", "{}"),
+    ("post /v1/tokens", "expires_in", r#"{"label":"CI"}"#),
     ("post /v1/messages", "files", r##"{"to":"#general","text":"hello"}"##),
 ];
 

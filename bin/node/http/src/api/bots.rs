@@ -1,0 +1,209 @@
+//! Bot accounts.
+
+use axum::{Json, http::StatusCode};
+use chat::bots::{
+    BotView,
+    outgoing::{Attempt, Trigger, Webhook},
+};
+use engine::{
+    clock::utc::rfc3339,
+    service::{Caller, RequestContext},
+};
+use serde::{Deserialize, Serialize};
+
+#[cfg(test)]
+use crate::schema;
+use crate::{
+    error::ApiError,
+    request::{Body, Key, Params, Segment},
+    wire::{EmptyQuery, Page, is_false},
+};
+
+super::table! {
+    post "/v1/bots" => create_bot,
+    get "/v1/bots" => bots,
+    patch "/v1/bots/{name}" => transfer_bot,
+    delete "/v1/bots/{name}" => delete_bot,
+}
+
+/// Create a bot that you manage. Owners and admins only.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/bots", tag = "admin", request_body = NewBot,
+    responses((status = 201, description = "The new bot", body = Bot)),
+))]
+async fn create_bot(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Body(params): Body<NewBot>,
+) -> Result<(StatusCode, Json<Bot>), ApiError> {
+    let display_name = params.display_name.unwrap_or_default();
+    let bot = call.create_bot(caller, key.id, &params.name, &display_name).await?;
+    Ok((StatusCode::CREATED, Json(bot.into())))
+}
+
+/// List all bots, oldest first. Owners and admins only.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/bots", tag = "admin",
+    responses((status = 200, description = "All bots", body = Page<Bot>)),
+))]
+async fn bots(
+    call: RequestContext,
+    caller: Caller,
+    _: Params<EmptyQuery>,
+) -> Result<Json<Page<Bot>>, ApiError> {
+    let items = call.bots(caller).await?.into_iter().map(Bot::from).collect();
+    Ok(Json(Page { items, next: None }))
+}
+
+/// Give a bot another manager.
+///
+/// Its API tokens, outgoing webhook and slash commands are revoked, and it leaves the private channels that the new
+/// manager is not in. Its incoming webhooks stay.
+#[cfg_attr(test, utoipa::path(
+    patch, path = "/v1/bots/{name}", tag = "admin", request_body = TransferBot,
+    params(("name" = schema::Name, Path)),
+    responses((status = 200, description = "The updated bot", body = Bot)),
+))]
+async fn transfer_bot(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(name): Segment,
+    Body(params): Body<TransferBot>,
+) -> Result<Json<Bot>, ApiError> {
+    Ok(Json(call.transfer_bot(caller, key.id, &name, &params.manager).await?.into()))
+}
+
+/// Permanently delete a bot. Its messages stay.
+#[cfg_attr(test, utoipa::path(
+    delete, path = "/v1/bots/{name}", tag = "admin",
+    params(("name" = schema::Name, Path)),
+    responses((status = 204, description = "The bot was deleted")),
+))]
+async fn delete_bot(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(name): Segment,
+) -> Result<StatusCode, ApiError> {
+    call.delete_bot(caller, key.id, &name).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// The request body of `POST /v1/bots`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewBot {
+    #[cfg_attr(test, schema(value_type = schema::Name))]
+    name: String,
+    #[cfg_attr(test, schema(value_type = Option<schema::DisplayName>))]
+    display_name: Option<String>,
+}
+
+/// The request body of `PATCH /v1/bots/{name}`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TransferBot {
+    #[cfg_attr(test, schema(value_type = schema::Name))]
+    manager: String,
+}
+
+/// A bot.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct Bot {
+    #[cfg_attr(test, schema(value_type = schema::Name))]
+    name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::DisplayName>))]
+    display_name: Option<String>,
+    #[cfg_attr(test, schema(value_type = schema::Name))]
+    manager: String,
+    /// True if the manager has been demoted, suspended or deleted; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    unmanaged: bool,
+    /// True if the bot is suspended; otherwise absent.
+    #[serde(skip_serializing_if = "is_false")]
+    suspended: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    webhook: Option<WebhookStatus>,
+}
+
+/// A bot's outgoing webhook, without its secret URL.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct WebhookStatus {
+    /// `all`, `mention` or `word:WORD`.
+    on: String,
+    paused: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_result: Option<DeliveryResult>,
+    /// The time since which all attempts have failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<schema::Time>))]
+    failing_since: Option<String>,
+}
+
+/// The result of an attempt to deliver a message.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct DeliveryResult {
+    #[cfg_attr(test, schema(value_type = schema::Time))]
+    time: String,
+    ok: bool,
+    /// The receiver's HTTP status, if it responded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    status: Option<u16>,
+    /// Without a response: `not_allowed`, `dns`, `certificate`, `connection`, `timeout` or `no_seal_key`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<&'static str>,
+}
+
+impl From<BotView> for Bot {
+    fn from(view: BotView) -> Self {
+        Self {
+            name: view.name,
+            display_name: view.display_name,
+            manager: view.manager,
+            unmanaged: view.is_unmanaged,
+            suspended: view.suspended,
+            webhook: view.webhook.map(WebhookStatus::from),
+        }
+    }
+}
+
+impl From<Webhook> for WebhookStatus {
+    fn from(webhook: Webhook) -> Self {
+        Self {
+            on: match webhook.trigger {
+                Trigger::All => "all".to_owned(),
+                Trigger::Mention => "mention".to_owned(),
+                Trigger::Word(word) => format!("word:{word}"),
+            },
+            paused: webhook.paused,
+            last_result: webhook
+                .last
+                .map(|(time_us, attempt)| DeliveryResult::of(time_us, attempt)),
+            failing_since: webhook.failing_since_us.map(rfc3339),
+        }
+    }
+}
+
+impl DeliveryResult {
+    fn of(time_us: u64, attempt: Attempt) -> Self {
+        let result = match attempt {
+            Attempt::Status(status) => Ok(status),
+            Attempt::NotAllowed => Err("not_allowed"),
+            Attempt::Dns => Err("dns"),
+            Attempt::Certificate => Err("certificate"),
+            Attempt::Connection => Err("connection"),
+            Attempt::Timeout => Err("timeout"),
+            Attempt::NoSealKey => Err("no_seal_key"),
+        };
+        let (time, ok) = (rfc3339(time_us), attempt.is_delivered());
+        Self { time, ok, status: result.ok(), error: result.err() }
+    }
+}

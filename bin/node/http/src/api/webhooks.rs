@@ -1,0 +1,113 @@
+//! Outgoing webhooks.
+
+use axum::{Json, http::StatusCode};
+use chat::{
+    Rejection,
+    bots::outgoing::{TRIGGER_WORD_BYTES_MAX, Trigger},
+};
+use engine::service::{Caller, RequestContext};
+use serde::{Deserialize, Serialize};
+
+#[cfg(test)]
+use crate::schema;
+use crate::{
+    error::ApiError,
+    request::{Body, Key, Segment},
+};
+
+super::table! {
+    put "/v1/bots/{name}/webhook" => set_webhook,
+    patch "/v1/bots/{name}/webhook" => pause_webhook,
+    delete "/v1/bots/{name}/webhook" => remove_webhook,
+}
+
+/// Set a bot's outgoing webhook. Only for the bot's manager.
+///
+/// This creates a new signing secret and resumes a paused webhook. Undelivered messages go to the new URL.
+#[cfg_attr(test, utoipa::path(
+    put, path = "/v1/bots/{name}/webhook", tag = "admin", request_body = SetWebhook,
+    params(("name" = schema::Name, Path, description = "The bot's username")),
+    responses((status = 200, description = "The signing secret", body = WebhookSecret)),
+))]
+async fn set_webhook(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(bot): Segment,
+    Body(params): Body<SetWebhook>,
+) -> Result<Json<WebhookSecret>, ApiError> {
+    let secret = call.set_webhook(caller, key.id, &bot, &params.url, trigger(&params.on)?).await?;
+    Ok(Json(WebhookSecret { secret }))
+}
+
+/// Pause or resume a bot's outgoing webhook. Only for the bot's manager.
+#[cfg_attr(test, utoipa::path(
+    patch, path = "/v1/bots/{name}/webhook", tag = "admin", request_body = PauseWebhook,
+    params(("name" = schema::Name, Path, description = "The bot's username")),
+    responses((status = 204, description = "The webhook was paused or resumed")),
+))]
+async fn pause_webhook(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(bot): Segment,
+    Body(params): Body<PauseWebhook>,
+) -> Result<StatusCode, ApiError> {
+    call.pause_webhook(caller, key.id, &bot, params.paused).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Remove a bot's outgoing webhook. Only for the bot's manager.
+#[cfg_attr(test, utoipa::path(
+    delete, path = "/v1/bots/{name}/webhook", tag = "admin",
+    params(("name" = schema::Name, Path, description = "The bot's username")),
+    responses((status = 204, description = "The webhook was removed")),
+))]
+async fn remove_webhook(
+    call: RequestContext,
+    caller: Caller,
+    key: Key,
+    Segment(bot): Segment,
+) -> Result<StatusCode, ApiError> {
+    call.remove_webhook(caller, key.id, &bot).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+fn trigger(on: &str) -> Result<Trigger, Rejection> {
+    match (on, on.strip_prefix("word:")) {
+        ("all", _) => Ok(Trigger::All),
+        ("mention", _) => Ok(Trigger::Mention),
+        (_, Some(word)) if word.len() <= TRIGGER_WORD_BYTES_MAX => {
+            Ok(Trigger::Word(word.to_owned()))
+        }
+        _ => Err(Rejection::TriggerInvalid),
+    }
+}
+
+/// The request body of `PUT /v1/bots/{name}/webhook`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SetWebhook {
+    /// The receiver's URL, of at most 2,048 bytes. It is never shown again.
+    url: String,
+    /// The trigger: `all`, `mention`, or `word:` followed by the first word of the messages to deliver.
+    on: String,
+}
+
+/// The request body of `PATCH /v1/bots/{name}/webhook`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct PauseWebhook {
+    /// True to pause, false to resume. Messages wait while the webhook is paused.
+    paused: bool,
+}
+
+/// The secret of an outgoing webhook. It is returned only once.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct WebhookSecret {
+    /// The Standard Webhooks signing secret, which starts with `whsec_`.
+    secret: String,
+}
