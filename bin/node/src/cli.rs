@@ -13,5 +13,6 @@ pub(crate) mod output;
 pub(crate) mod public;
 pub(crate) mod recover;
 pub(crate) mod restore;
+pub(crate) mod restored_bots;
 pub(crate) mod seal;
 pub(crate) mod wal;

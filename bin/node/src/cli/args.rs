@@ -308,7 +308,8 @@ pub(crate) struct RestoreArgs {
     /// The old cluster's seal.key, which opens the secrets in the backup.
     #[arg(long, value_name = "FILE")]
     pub(crate) seal_key: Option<PathBuf>,
-    /// Give up the backup's sealed secrets and create a new seal.key. The cluster orders a new ACME certificate.
+    /// Give up the backup's sealed secrets and create a new seal.key. Outgoing webhooks and slash commands are
+    /// deleted, and the cluster orders a new ACME certificate.
     #[arg(long, conflicts_with = "seal_key")]
     pub(crate) forget_sealed: bool,
 }

@@ -35,7 +35,9 @@ use toml::{Table, Value};
 use self::survey::Survey;
 use crate::{
     NodeError,
-    cli::{args::RecoverArgs, init, init::Layout, output::print, restore::BACKUP_FILE},
+    cli::{
+        args::RecoverArgs, init, init::Layout, output::print, restore::BACKUP_FILE, restored_bots,
+    },
 };
 
 /// The default output directory, next to the data directory.
@@ -58,12 +60,12 @@ pub(crate) fn command(args: &RecoverArgs) -> Result<(), NodeError> {
     print(&text::summary(&survey.findings, &config, layout.dir()))?;
     confirm(args, &config.cluster.name, io::stdin().is_terminal().then(|| io::stdin().lock()))?;
     init::ensure_empty_dir(layout.dir())?;
-    if let Err(error) = create_cluster(&survey, &config, &layout) {
+    let contents = create_cluster(&survey, &config, &layout).inspect_err(|_error| {
         // The directory was empty before, and a partial cluster would block the next attempt.
         drop(fs::remove_dir_all(layout.dir()));
-        return Err(error);
-    }
-    print(&text::next_steps(&survey.findings, &config, &layout))
+    })?;
+    let bots = restored_bots::notice(&contents);
+    print(&text::next_steps(&survey.findings, &config, &layout, &bots))
 }
 
 fn default_output_dir(data_dir: &Path) -> PathBuf {
@@ -102,8 +104,12 @@ fn confirm(
     abort("the name did not match")
 }
 
-/// Creates all files of the new cluster.
-fn create_cluster(survey: &Survey, config: &Config, layout: &Layout) -> Result<(), NodeError> {
+/// Creates all files of the new cluster. Returns the summary of the backup that it starts from.
+fn create_cluster(
+    survey: &Survey,
+    config: &Config,
+    layout: &Layout,
+) -> Result<Contents, NodeError> {
     let (id, name, own) = (config.node.id, &config.cluster.name, config.own());
     let cluster = ClusterId(random_u128());
     let authority = init::create_authority(layout, cluster, name)?;
@@ -128,6 +134,8 @@ fn create_cluster(survey: &Survey, config: &Config, layout: &Layout) -> Result<(
     )?;
     let backup = layout.data(id).join(BACKUP_FILE);
     survey.write_backup(&backup, name)?;
+    // Reading the whole backup also verifies that the node can start from it.
+    let contents = Contents::of(&backup)?;
     let genesis = Genesis {
         cluster,
         cluster_name: name.clone(),
@@ -140,8 +148,7 @@ fn create_cluster(survey: &Survey, config: &Config, layout: &Layout) -> Result<(
         }],
         // The owner token is discarded, because the owner already has an account.
         owner_token_hash: token_hash(&format!("{:032x}", random_u128())),
-        // Reading the whole backup also verifies that the node can start from it.
-        backup: Some(Contents::of(&backup)?.digest),
+        backup: Some(contents.digest),
         // With `min_copies` 2, a single node could not commit a sign-in or add a node.
         settings: Settings { min_copies: 1, ..survey.findings.members.settings },
         // The backup contains the sign-up policy.
@@ -149,7 +156,8 @@ fn create_cluster(survey: &Survey, config: &Config, layout: &Layout) -> Result<(
     };
     let genesis_file = Genesis::path(&layout.data(id));
     durable_fs::create_file(&genesis_file, &genesis.encode(), Access::Private)?;
-    init::write_chatctl(layout, std::slice::from_ref(&own.client), uses_cluster_ca)
+    init::write_chatctl(layout, std::slice::from_ref(&own.client), uses_cluster_ca)?;
+    Ok(contents)
 }
 
 /// The old `node.toml`, adapted to a single node in a new directory.

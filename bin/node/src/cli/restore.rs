@@ -33,7 +33,7 @@ use crate::{
         init,
         init::{Layout, Plan, Restored},
         manifests::Platform,
-        seal,
+        restored_bots, seal,
     },
     run::systemd,
 };
@@ -52,7 +52,9 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
                 .to_owned(),
         ));
     }
-    let Contents { head, settings, digest, sealed_with, .. } = Contents::of(&args.file)?;
+    let contents = Contents::of(&args.file)?;
+    let mut bots = restored_bots::notice(&contents);
+    let Contents { head, settings, digest, sealed_with, .. } = contents;
     let name = args.name.as_ref().unwrap_or(&head.cluster_name).clone();
     if !is_cluster_name(&name) {
         return Err(NodeError::Usage(format!(
@@ -71,7 +73,9 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     if sealed_with.is_some_and(|id| id != plan.seal_key.id()) {
         let copy = args.dir.join(BACKUP_FILE);
         copy_without_sealed(&args.file, &copy)?;
-        let digest = Contents::of(&copy)?.digest;
+        let kept = Contents::of(&copy)?;
+        bots = restored_bots::notice(&kept);
+        let digest = kept.digest;
         init::restore(&layout, &plan, &Restored { file: &copy, digest, ..restored })?;
         durable_fs::remove_file(&copy)?;
     } else {
@@ -81,7 +85,7 @@ pub(crate) fn command(args: &RestoreArgs) -> Result<String, NodeError> {
     let (dir, entries) = (args.dir.display(), head.entries);
     Ok(format!(
         "Created cluster \"{}\" of {} node{} in {dir}, with the old cluster's data up to entry {} ({entries} \
-         messages and attachment chunks).\n\n{notices}{}\
+         messages and attachment chunks).\n\n{notices}{bots}{}\
          Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\n{}",
         plan.name,
         plan.nodes.len(),

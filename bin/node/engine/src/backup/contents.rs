@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use chat::{CheckpointError, sealed::SealKeyId};
+use chat::{CheckpointError, bots::incoming::HookView, sealed::SealKeyId};
 use replication::{CheckpointHeader, Settings, TERM_MAX};
 use wal::{CheckpointId, IndexSet};
 
@@ -32,6 +32,10 @@ pub struct Contents {
     pub digest: [u8; 32],
     /// The key that its secrets are sealed with, if it has any.
     pub sealed_with: Option<SealKeyId>,
+    /// Its incoming webhooks.
+    pub hooks: Vec<HookView>,
+    /// The number of its outgoing webhooks, which are all paused.
+    pub outgoing_webhooks: usize,
 }
 
 /// Opens a backup.
@@ -109,6 +113,8 @@ impl Contents {
             live,
             digest,
             sealed_with: state.sealed_with(),
+            hooks: state.all_hooks(),
+            outgoing_webhooks: state.webhooks().count(),
         })
     }
 }

@@ -44,8 +44,13 @@ pub(super) fn summary(findings: &Findings, config: &Config, dir: &Path) -> Strin
     text
 }
 
-/// Describes the next steps after a recovery.
-pub(super) fn next_steps(findings: &Findings, config: &Config, layout: &Layout) -> String {
+/// Describes the next steps after a recovery. `bots` is the notice about tokens and webhooks.
+pub(super) fn next_steps(
+    findings: &Findings,
+    config: &Config,
+    layout: &Layout,
+    bots: &str,
+) -> String {
     let (id, dir) = (config.node.id, layout.dir().display());
     let (node, file) = (layout.node(id), config.file.display());
     let node = node.display();
@@ -61,6 +66,7 @@ pub(super) fn next_steps(findings: &Findings, config: &Config, layout: &Layout) 
     };
     format!(
         "Created cluster \"{}\" of node {id} in {dir}, with the old cluster's data up to entry {}.\n\n\
+         {bots}\
          Start it:                       node --config {node}/node.toml\n\
          Sign in as before:              chatctl --config {dir}/chatctl.toml login NAME\n\
          Add two more nodes, each with:  node certs issue --dir {dir} --node {next} HOST\n\n\
