@@ -1,6 +1,6 @@
 //! Context shared by all commands: configuration, session, client and output.
 
-use std::time::Duration;
+use std::{env, time::Duration};
 
 use serde::Serialize;
 
@@ -33,7 +33,8 @@ pub(crate) struct App {
     /// Request timeout, including retries.
     pub(crate) timeout: Duration,
     client: Client,
-    store: Store,
+    /// Whether the credential is the API token in `HOLDFAST_TOKEN`. The stored session is then not used.
+    uses_api_token: bool,
     user: Option<String>,
     /// The cluster's endpoints, as stored in the session.
     nodes: Vec<String>,
@@ -42,13 +43,15 @@ pub(crate) struct App {
 impl App {
     pub(crate) fn new(global: &Global, output: Output) -> Result<Self, ClientError> {
         let config = Config::load(global)?;
-        let store = Store::new(&config.profile)?;
-        let session = store.load()?.filter(|session| session.belongs_to(&config.endpoints));
+        let api_token = api_token()?;
+        let uses_api_token = api_token.is_some();
+        let stored = if uses_api_token { None } else { Store::new(&config.profile)?.load()? };
+        let session = stored.filter(|session| session.belongs_to(&config.endpoints));
         let client = Client::with_user_agent(
             Options {
                 endpoints: endpoints(&config, session.as_ref()),
                 ca: config.ca.clone(),
-                token: session.as_ref().map(|session| session.token.clone()),
+                token: api_token.or_else(|| session.as_ref().map(|session| session.token.clone())),
                 timeout: global.timeout,
                 read: global.read,
             },
@@ -66,7 +69,7 @@ impl App {
             no_input: global.no_input,
             timeout: global.timeout,
             client,
-            store,
+            uses_api_token,
             user,
             nodes,
         })
@@ -77,14 +80,30 @@ impl App {
         &self.client
     }
 
-    /// Returns the client, or an error if no user is logged in.
+    /// Returns the client, or an error if there is neither a session nor an API token.
     pub(crate) fn client(&self) -> Result<&Client, ClientError> {
-        self.user().map(|_user| &self.client)
+        if self.uses_api_token { Ok(&self.client) } else { self.user().map(|_user| &self.client) }
     }
 
-    /// The name of the user who is logged in.
+    /// The name of the account that requests act as. For an API token, a node is asked.
+    pub(crate) async fn username(&self) -> Result<String, ClientError> {
+        if self.uses_api_token {
+            return Ok(self.client.me().await?.name);
+        }
+        self.user().map(str::to_owned)
+    }
+
+    /// The name of the user who is logged in. Fails with an API token.
     pub(crate) fn user(&self) -> Result<&str, ClientError> {
         self.user.as_deref().ok_or_else(|| {
+            if self.uses_api_token {
+                return self.explain(ClientError::Refused {
+                    status: 403,
+                    code: "session_required".to_owned(),
+                    message: "this command needs a login session, not an API token".to_owned(),
+                    hint: None,
+                });
+            }
             let login = self.login_command("NAME");
             // The same status and code that a node returns for a request without a token.
             ClientError::Refused {
@@ -101,9 +120,24 @@ impl App {
         self.nodes.contains(&endpoint.to_string())
     }
 
-    /// Adds a login hint to an expired-session error.
+    /// Adds a hint to an error that is caused by the session or the API token.
     pub(crate) fn explain(&self, error: ClientError) -> ClientError {
         match (error, self.user.as_deref()) {
+            (ClientError::Refused { status, code, message, hint }, _) if self.uses_api_token => {
+                let hint = if code == "session_required" {
+                    Some(format!(
+                        "unset HOLDFAST_TOKEN, and log in: {}",
+                        self.login_command("NAME")
+                    ))
+                } else if status == 401 || code == "session_ended" {
+                    let hint = "the token in HOLDFAST_TOKEN is wrong, expired or revoked, or its account is \
+                                suspended; `chatctl token create` makes a new one";
+                    Some(hint.to_owned())
+                } else {
+                    hint
+                };
+                ClientError::Refused { status, code, message, hint }
+            }
             (ClientError::Refused { status, code, message, .. }, Some(user))
                 if (status == 401 && code != "bad_credentials") || code == "session_ended" =>
             {
@@ -143,6 +177,10 @@ impl App {
         }
     }
 
+    fn store(&self) -> Result<Store, ClientError> {
+        Store::new(&self.config.profile)
+    }
+
     /// Stores a new session.
     pub(crate) fn store_login(
         &mut self,
@@ -156,6 +194,9 @@ impl App {
                 "replaced the session of {before}; use a separate --profile for each user to keep both"
             ));
         }
+        if self.uses_api_token {
+            self.output.note("HOLDFAST_TOKEN is set: unset it to use this session");
+        }
         let mut endpoints: Vec<String> = vec![self.client.preferred().to_string()];
         let known = self.config.endpoints.iter().map(ToString::to_string);
         for endpoint in known.chain(nodes).take(ENDPOINTS_MAX) {
@@ -163,7 +204,7 @@ impl App {
                 endpoints.push(endpoint);
             }
         }
-        self.store.save(&Session {
+        self.store()?.save(&Session {
             user: response.user.name.clone(),
             token: response.token.clone(),
             expires: response.expires.clone(),
@@ -175,12 +216,15 @@ impl App {
     /// Removes the stored session.
     pub(crate) fn forget_login(&mut self) -> Result<(), ClientError> {
         self.user = None;
-        self.store.remove()
+        self.store()?.remove()
     }
 
     /// Stores the preferred node and the session's log index, unless the stored session has changed meanwhile.
     pub(crate) fn save_session(&self) -> Result<(), ClientError> {
-        let Some(mut session) = self.store.load()? else { return Ok(()) };
+        if self.uses_api_token {
+            return Ok(());
+        }
+        let Some(mut session) = self.store()?.load()? else { return Ok(()) };
         if self.client.token().as_deref() != Some(&session.token) {
             return Ok(());
         }
@@ -191,7 +235,35 @@ impl App {
             session.endpoints.insert(0, preferred);
         }
         session.index = session.index.max(self.client.index());
-        if session == before { Ok(()) } else { self.store.save(&session) }
+        if session == before { Ok(()) } else { self.store()?.save(&session) }
+    }
+}
+
+/// Reads `HOLDFAST_TOKEN`. An empty value counts as unset.
+fn api_token() -> Result<Option<String>, ClientError> {
+    let value = env::var_os("HOLDFAST_TOKEN").unwrap_or_default();
+    let token = value.to_string_lossy().trim().to_owned();
+    if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err(ClientError::usage_hint(
+            "HOLDFAST_TOKEN contains a character that no token has",
+            "set it to the output of `chatctl token create`",
+        ));
+    }
+    Ok(Some(token).filter(|token| !token.is_empty()))
+}
+
+/// Fetches every page of a list.
+pub(crate) async fn all_pages<T>(
+    fetch: impl AsyncFn(Option<&str>) -> Result<Page<T>, ClientError>,
+) -> Result<Vec<T>, ClientError> {
+    let (mut items, mut after) = (Vec::new(), None);
+    loop {
+        let page = fetch(after.as_deref()).await?;
+        items.extend(page.items);
+        after = page.next;
+        if after.is_none() {
+            return Ok(items);
+        }
     }
 }
 

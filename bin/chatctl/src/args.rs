@@ -11,7 +11,7 @@ use std::{ffi::OsString, path::PathBuf, time::Duration};
 use clap::{Args, CommandFactory, FromArgMatches, Parser, ValueEnum};
 
 pub(crate) use self::{
-    parse::{ChannelName, Name, RetentionPeriod, duration, size, whole_seconds},
+    parse::{ChannelName, CommandName, Name, RetentionPeriod, duration, size, whole_seconds},
     usage_error::hint,
 };
 use crate::{Consistency, Endpoint, command::Command};
@@ -26,6 +26,7 @@ Examples:
 
 Each profile has its own session, so you can be logged in as several users at once.
 The configuration file can also give a profile its own endpoints.
+If HOLDFAST_TOKEN is set, chatctl uses that API token instead of a session.
 
 Exit codes: 0 success, 1 rejected, 2 usage error, 3 unavailable (nothing was done),
 4 corruption found, 5 outcome unknown (retry with the same --request-id)";

@@ -7,6 +7,7 @@ mod account;
 mod admin;
 mod backup;
 mod bench;
+mod bots;
 mod channel;
 mod cluster;
 pub(crate) mod docs;
@@ -15,6 +16,7 @@ mod emoji;
 mod files;
 mod follow;
 mod group_dm;
+mod hooks;
 mod inbox;
 mod login;
 mod mentions;
@@ -28,7 +30,9 @@ mod read_markers;
 mod saved;
 mod search;
 mod send;
+mod slash_commands;
 mod threads;
+mod tokens;
 mod users;
 
 use clap::Subcommand;
@@ -137,6 +141,12 @@ pub(crate) enum Command {
         after_help = "Example:\n  chatctl emoji\n  chatctl emoji add ship ship.gif\n  chatctl react 4711 :ship:"
     )]
     Emoji(emoji::EmojiArgs),
+    /// Run a slash command in a conversation
+    #[command(name = "command", after_help = slash_commands::HELP)]
+    Slash(slash_commands::RunArgs),
+    /// List slash commands
+    #[command(name = "commands", after_help = "Example:\n  chatctl commands")]
+    SlashList,
     /// Download attachments
     #[command(subcommand, after_help = "Example:\n  chatctl file get 4711")]
     File(files::FileCommand),
@@ -155,6 +165,30 @@ pub(crate) enum Command {
         after_help = "Example:\n  chatctl admin invite --uses 20 --channel general\n  chatctl admin settings"
     )]
     Admin(admin::AdminCommand),
+    /// Create or revoke API tokens
+    #[command(
+        subcommand,
+        after_help = "Example:\n  chatctl token create --label laptop --expires 90d\n  chatctl token revoke 4711"
+    )]
+    Token(tokens::TokenCommand),
+    /// List your API tokens, and those of the bots that you manage
+    #[command(after_help = "Example:\n  chatctl tokens")]
+    Tokens,
+    /// Manage bots, their outgoing webhooks and slash commands (owners and admins only)
+    #[command(subcommand, after_help = "Example:\n  chatctl bot create deploy")]
+    Bot(bots::BotCommand),
+    /// List bots, with each outgoing webhook's last result (owners and admins only)
+    #[command(after_help = "Example:\n  chatctl bots")]
+    Bots,
+    /// Create or revoke incoming webhooks (owners and admins only)
+    #[command(
+        subcommand,
+        after_help = "Example:\n  chatctl hook create '#alerts' --label Alertmanager\n  chatctl hook revoke 4711"
+    )]
+    Hook(hooks::HookCommand),
+    /// List incoming webhooks (owners and admins only)
+    #[command(after_help = "Example:\n  chatctl hooks")]
+    Hooks,
     /// Back up the whole cluster to one file (owners only)
     #[command(after_help = backup::HELP)]
     Backup(backup::BackupArgs),
@@ -212,10 +246,18 @@ pub(crate) async fn run(app: &mut App, command: Command) -> Result<(), ClientErr
         Command::Save(args) => saved::save(app, args).await,
         Command::Saved(args) => saved::list(app, args).await,
         Command::Emoji(args) => emoji::run(app, args).await,
+        Command::Slash(args) => slash_commands::run(app, args).await,
+        Command::SlashList => slash_commands::list(app).await,
         Command::File(command) => files::run(app, command).await,
         Command::Channels(args) => channel::list(app, args).await,
         Command::Account(command) => account::run(app, command).await,
         Command::Admin(command) => admin::run(app, command).await,
+        Command::Token(command) => tokens::run(app, command).await,
+        Command::Tokens => tokens::list(app).await,
+        Command::Bot(command) => bots::run(app, command).await,
+        Command::Bots => bots::list(app).await,
+        Command::Hook(command) => hooks::run(app, command).await,
+        Command::Hooks => hooks::list(app).await,
         Command::Backup(args) => backup::backup(app, args).await,
         Command::Group(args) => group_dm::open(app, args).await,
         Command::Channel(command) => channel::run(app, command).await,

@@ -7,12 +7,12 @@ use std::{
     time::Duration,
 };
 
-use comfy_table::Table;
+use comfy_table::{Table, presets};
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use serde::Serialize;
 
 use crate::{
-    Attachment, ClientError, Message,
+    Attachment, ClientError, Message, Secret,
     args::{Format, Global},
 };
 
@@ -63,6 +63,33 @@ impl Output {
         if self.confirms() { self.item(item, text) } else { Ok(()) }
     }
 
+    /// Prints a list, as JSON lines or as a table. `row` must escape its cells.
+    pub(crate) fn table<T: Serialize, const N: usize>(
+        &self,
+        items: &[T],
+        header: [&str; N],
+        row: impl Fn(&T) -> [String; N],
+    ) -> Result<(), ClientError> {
+        if self.is_json() {
+            return items.iter().try_for_each(|item| self.item(item, ""));
+        }
+        let mut table = Table::new();
+        table.load_style(presets::NOTHING).set_header(header).add_rows(items.iter().map(row));
+        self.line(&columns(&table))
+    }
+
+    /// Prints a new credential. As text, stdout has only the secret, so that a script can capture it.
+    pub(crate) fn secret<T: Serialize>(
+        &self,
+        item: &T,
+        secret: Option<&Secret>,
+        note: &str,
+    ) -> Result<(), ClientError> {
+        self.item(item, &visible_line(secret.map(Secret::expose).unwrap_or_default()))?;
+        self.note(note);
+        Ok(())
+    }
+
     /// Whether to print confirmations. `--quiet` suppresses them, except in JSON.
     pub(crate) fn confirms(&self) -> bool {
         !self.quiet || self.is_json()
@@ -96,7 +123,7 @@ impl Output {
 
     pub(crate) fn message_text(&self, message: &Message) -> String {
         let conversation = visible_line(&message.conversation);
-        let author = self.bold(&visible_line(&message.author));
+        let author = self.bold(&account_name(&message.author, message.bot));
         let time = self.time(&message.time);
         let head = self.dim(format!("{} {time}", message.id).trim_end());
         match (&message.text, message.deleted) {
@@ -122,6 +149,11 @@ impl Output {
         }
     }
 
+    /// Like [`time`](Self::time), for an optional expiry or last use.
+    pub(crate) fn time_or_never(&self, rfc3339: Option<&str>) -> String {
+        rfc3339.map_or_else(|| "never".to_owned(), |time| self.time(time))
+    }
+
     pub(crate) fn bold(&self, text: &str) -> String {
         self.styled("1", text)
     }
@@ -137,6 +169,11 @@ impl Output {
             text.to_owned()
         }
     }
+}
+
+/// Escapes a username and marks a bot. No username contains brackets, so the mark cannot be spoofed.
+pub(crate) fn account_name(name: &str, is_bot: bool) -> String {
+    if is_bot { format!("{} [bot]", visible_line(name)) } else { visible_line(name) }
 }
 
 /// Formats a message's reactions, attachments, thread and pin.

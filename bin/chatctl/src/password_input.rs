@@ -82,19 +82,25 @@ pub(crate) fn obtain_new(
 
 /// Obtains an invite link or token from a prompt or stdin. Like a password, it is a secret.
 pub(crate) fn obtain_token(app: &App) -> Result<String, ClientError> {
+    obtain_secret(app, "Invite link or token: ", "invite link or token")
+}
+
+/// Obtains one line from stdin, or from a prompt that does not echo. `name` describes it in errors.
+pub(crate) fn obtain_secret(app: &App, prompt: &str, name: &str) -> Result<String, ClientError> {
     let mut token = String::new();
     if !io::stdin().is_terminal() {
         let read = io::Read::take(io::stdin().lock(), PASSWORD_BYTES_MAX).read_line(&mut token);
         read.map_err(|source| ClientError::Io { action: "reading stdin".to_owned(), source })?;
     } else if !app.no_input {
-        token = rpassword::prompt_password("Invite link or token: ").map_err(|source| {
-            ClientError::Io { action: "reading the terminal".to_owned(), source }
+        token = rpassword::prompt_password(prompt).map_err(|source| ClientError::Io {
+            action: "reading the terminal".to_owned(),
+            source,
         })?;
     }
     if token.trim().is_empty() {
-        return Err(ClientError::usage("no invite link or token: pass it on stdin"));
+        return Err(ClientError::usage(format!("no {name}: pass it on stdin")));
     }
-    Ok(token)
+    Ok(token.trim().to_owned())
 }
 
 fn prompt_password(prompt: &str) -> Result<String, ClientError> {

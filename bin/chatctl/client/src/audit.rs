@@ -14,7 +14,7 @@ pub struct Audited {
     /// The timestamp.
     #[serde(default)]
     pub time: String,
-    /// The user who did it; empty for a scheduled backup.
+    /// The user who did it; empty if the cluster did, as for a scheduled backup.
     #[serde(default)]
     pub by: String,
     /// The action.

@@ -66,7 +66,7 @@ pub struct Options {
     pub endpoints: Vec<Endpoint>,
     /// Trusted CA certificates (PEM). Defaults to the system's.
     pub ca: Option<PathBuf>,
-    /// The bearer token of an earlier login.
+    /// An API token, or the bearer token of an earlier login.
     pub token: Option<String>,
     /// Timeout of a request, including retries. For a stream, the longest wait for an acknowledgement.
     pub timeout: Duration,

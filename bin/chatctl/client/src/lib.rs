@@ -32,6 +32,7 @@
 //! - Every write keeps one request id across all attempts, so it takes effect at most once.
 //! - [`ClientError::Unavailable`] ("nothing was done") is returned only if no attempt can have taken effect.
 //!   Otherwise the error is [`ClientError::Unknown`], and the write can be retried with the same id.
+//! - A slash command ([`Client::run_slash_command`]) is the exception: it is sent once and never retried.
 //! - A pipelined stream ([`Client::stream_send`]) is acknowledged in input order, and can be resumed with its id
 //!   ([`Client::stream_resume`]).
 //! - A subscription ([`Client::follow`]) neither repeats nor skips an event across reconnects.
@@ -45,6 +46,8 @@ mod activity;
 mod audit;
 mod avatars;
 mod backup;
+mod bots;
+mod cards;
 mod channels;
 mod client;
 mod cluster;
@@ -57,6 +60,7 @@ mod events;
 mod file_quota;
 mod files;
 mod group_dms;
+mod hooks;
 mod invites;
 mod load;
 mod messages;
@@ -68,12 +72,16 @@ mod presence;
 mod probe;
 mod reactions;
 mod read_markers;
+mod replies;
 mod saved;
 mod search;
+mod secret;
 mod sessions;
 mod settings;
+mod slash_commands;
 mod stream;
 mod threads;
+mod tokens;
 mod usage;
 mod users;
 
@@ -84,11 +92,12 @@ mod users;
     reason = "some features have no types of their own yet"
 )]
 pub use self::{
-    account::*, activity::*, audit::*, avatars::*, backup::*, channels::*, client::*, cluster::*,
-    conversations::*, digests::*, emoji::*, error::*, events::*, file_quota::*, files::*,
-    group_dms::*, invites::*, load::*, messages::*, pagination::*, passwords::*, pins::*,
-    preferences::*, presence::*, probe::*, reactions::*, read_markers::*, saved::*, search::*,
-    sessions::*, settings::*, stream::*, threads::*, usage::*, users::*,
+    account::*, activity::*, audit::*, avatars::*, backup::*, bots::*, cards::*, channels::*,
+    client::*, cluster::*, conversations::*, digests::*, emoji::*, error::*, events::*,
+    file_quota::*, files::*, group_dms::*, hooks::*, invites::*, load::*, messages::*,
+    pagination::*, passwords::*, pins::*, preferences::*, presence::*, probe::*, reactions::*,
+    read_markers::*, saved::*, search::*, secret::*, sessions::*, settings::*, slash_commands::*,
+    stream::*, threads::*, tokens::*, usage::*, users::*,
 };
 // Former names.
 pub use self::{

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize, Serializer, de::DeserializeOwned, ser::Seria
 use serde_json::{Map, Value, json};
 use uuid::Uuid;
 
-use crate::{Attachment, Client, ClientError, Target, client::call::IdempotencyKey, decimal};
+use crate::{Attachment, Card, Client, ClientError, Target, client::call::IdempotencyKey, decimal};
 
 /// A message as its reader sees it.
 #[derive(Clone, Debug, Deserialize, PartialEq)]
@@ -26,12 +26,18 @@ pub struct Message {
     /// The author's display name, if set.
     #[serde(default)]
     pub author_name: Option<String>,
+    /// Whether the author is a bot.
+    #[serde(default)]
+    pub bot: bool,
     /// The timestamp, in RFC 3339 with microseconds. 0.1.0 nodes omit it for deleted messages.
     #[serde(default)]
     pub time: String,
     /// The message body; `None` if deleted.
     #[serde(default)]
     pub text: Option<String>,
+    /// The cards of an alert; `text` has the same content.
+    #[serde(default)]
+    pub cards: Vec<Card>,
     /// Whether the text was changed after it was sent.
     #[serde(default)]
     pub edited: bool,
@@ -87,10 +93,13 @@ pub struct Message {
 
 impl Serialize for Message {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut out = serializer.serialize_struct("Message", 22)?;
+        let mut out = serializer.serialize_struct("Message", 24)?;
         out.serialize_field("id", &self.id.to_string())?;
         out.serialize_field("conversation", &self.conversation)?;
         out.serialize_field("seq", &self.seq)?;
+        if self.bot {
+            out.serialize_field("bot", &true)?;
+        }
         if self.deleted {
             for (key, value) in [("author", &self.author), ("time", &self.time)] {
                 if !value.is_empty() {
@@ -108,6 +117,9 @@ impl Serialize for Message {
         }
         out.serialize_field("time", &self.time)?;
         out.serialize_field("text", &self.text)?;
+        if !self.cards.is_empty() {
+            out.serialize_field("cards", &self.cards)?;
+        }
         out.serialize_field("edited", &self.edited)?;
         out.serialize_field("reply_to", &self.reply_to.map(|id| id.to_string()))?;
         out.serialize_field("reactions", &self.reactions)?;

@@ -25,10 +25,18 @@ pub struct Person {
     /// The name, role and deletion state.
     #[serde(flatten)]
     pub user: User,
-    /// `display_name`, `status`, `status_until`, `picture` and `suspended`; for a channel member also `runs` (is a
-    /// moderator).
+    /// `display_name`, `status`, `status_until`, `picture` and `suspended`; for a bot also `bot` and `manager`; for a
+    /// channel member also `runs` (is a moderator).
     #[serde(flatten)]
     pub more: Map<String, Value>,
+}
+
+impl Person {
+    /// Whether the account is a bot.
+    #[must_use]
+    pub fn is_bot(&self) -> bool {
+        self.more.get("bot") == Some(&Value::Bool(true))
+    }
 }
 
 impl Client {

@@ -33,6 +33,18 @@ impl std::str::FromStr for ChannelName {
     }
 }
 
+/// The name of a slash command; a leading `/` is allowed.
+#[derive(Clone, Debug)]
+pub(crate) struct CommandName(pub(crate) String);
+
+impl std::str::FromStr for CommandName {
+    type Err = ClientError;
+
+    fn from_str(text: &str) -> Result<Self, ClientError> {
+        parse_name(normalize::name(text, '/')).map(Self)
+    }
+}
+
 /// Parses a duration such as `500ms`, `10s` or `2m`.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     let allowed = || format!("{text:?} is not a duration from 1ms to 1h, such as 500ms, 10s or 2m");

@@ -23,7 +23,8 @@ fn is_missing_channel(error: &clap::Error) -> bool {
         return false;
     };
     let is_channel_command = error.to_string().contains("chatctl channel ");
-    missing.iter().any(|name| name == "<TO>" || is_channel_command && name == "<NAME>")
+    let is_target = |name: &str| matches!(name, "<TO>" | "<CHANNEL>");
+    missing.iter().any(|name| is_target(name) || is_channel_command && name == "<NAME>")
 }
 
 /// Whether an argument starts with a dash but cannot be an option: `- buy milk`, `-5 degrees`, `->`.
@@ -34,11 +35,14 @@ pub(super) fn has_dashed_text(words: &[OsString]) -> bool {
     })
 }
 
-/// Lets the message text of `send` and `edit` start with a dash.
+/// Lets the message text of `send` and `edit`, and the text of `command`, start with a dash.
 pub(super) fn with_dashed_texts(command: clap::Command) -> clap::Command {
     let dashed =
         |command: clap::Command| command.mut_arg("text", |text| text.allow_hyphen_values(true));
-    command.mut_subcommand("send", dashed).mut_subcommand("edit", dashed)
+    command
+        .mut_subcommand("send", dashed)
+        .mut_subcommand("edit", dashed)
+        .mut_subcommand("command", dashed)
 }
 
 #[cfg(test)]
@@ -87,6 +91,7 @@ mod tests {
             (&["send"], "'#general'"),
             (&["mark"], "'#general'"),
             (&["channel", "join"], "'#general'"),
+            (&["hook", "create"], "'#general'"),
         ] {
             let hint = hint(&parsed(words).unwrap_err()).unwrap_or_default();
             assert!(hint.contains(expected), "{words:?}: {hint:?}");

@@ -11,7 +11,7 @@ use crate::{
     args::{ChannelName, Name, RetentionPeriod},
     command::group_dm::participants,
     confirm::confirm_name,
-    output::{format_retention, visible_line},
+    output::{account_name, format_retention, visible_line},
 };
 
 #[derive(Debug, Subcommand)]
@@ -237,7 +237,7 @@ async fn members(app: &App, name: &str) -> Result<(), ClientError> {
     loop {
         let page = client.channel_people(name, after.as_deref()).await?;
         for person in &page.items {
-            app.output.item(person, &visible_line(&person.user.name))?;
+            app.output.item(person, &account_name(&person.user.name, person.is_bot()))?;
         }
         after = page.next;
         if after.is_none() {

@@ -248,7 +248,7 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
         Ok(state) => {
             // Checking the session needs a quorum, so it would only time out during an outage.
             let me = if state.outage().is_none() { Some(client.me().await) } else { None };
-            report.add(&login(app.user().unwrap_or_default(), me))?;
+            report.add(&login(app.user().unwrap_or("API token"), me))?;
             report.add(&versions(&state.status))?;
             for line in [disks(&state.status), frozen_timestamps::check(&state.status)]
                 .into_iter()
@@ -281,7 +281,7 @@ async fn cluster_checks(report: &mut DoctorReport<'_>) -> Result<(), ClientError
             notice.map_or(Ok(()), |notice| report.add(&settings_notice(notice)))
         }
         Err(error) => {
-            report.add(&login(app.user().unwrap_or_default(), Some(client.me().await)))?;
+            report.add(&login(app.user().unwrap_or("API token"), Some(client.me().await)))?;
             let line = CheckResult::new("quorum", "cluster", Verdict::Fail, error.to_string());
             report.add(&line.fix("see the lines above"))
         }

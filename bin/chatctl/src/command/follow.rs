@@ -24,7 +24,8 @@ pub(crate) struct FollowArgs {
 pub(super) async fn follow(app: &App, args: FollowArgs) -> Result<(), ClientError> {
     let FollowArgs { to, since } = args;
     let only = to.as_slice();
-    let (client, me) = (app.client()?, app.user()?);
+    // Looking up an API token's account would need a quorum, which following does not.
+    let (client, me) = (app.client()?, app.user().ok());
     let wanted: Vec<String> = only.iter().map(ToString::to_string).collect();
     let mut events = client.follow(since);
     let (mut has_connected, mut checked) = (false, false);
@@ -46,7 +47,8 @@ pub(super) async fn follow(app: &App, args: FollowArgs) -> Result<(), ClientErro
         };
         // The user may leave or be removed from a channel at any time. The first check runs after subscribing, so
         // that no change is missed.
-        let is_mine = event.kind == EventKind::Member && event.user.as_deref() == Some(me);
+        let is_mine =
+            event.kind == EventKind::Member && (me.is_none() || event.user.as_deref() == me);
         if is_mine || event.kind == EventKind::Resync || !has_connected {
             access_check = Some(Box::pin(access_errors(client, only)));
         }

@@ -6,7 +6,7 @@ use crate::{
     Client, ClientError, Conversation, Message,
     app::App,
     command::group_dm::participants,
-    output::{columns, visible, visible_line},
+    output::{account_name, columns, visible, visible_line},
 };
 
 /// Characters of the newest message that the inbox shows.
@@ -54,7 +54,7 @@ pub(super) fn display_label(conversation: &Conversation) -> String {
 
 pub(super) fn excerpt(message: Option<&Message>) -> String {
     let Some(message) = message else { return String::new() };
-    let author = visible_line(&message.author);
+    let author = account_name(&message.author, message.bot);
     let Some(text) = message.text.as_deref() else {
         return format!("{author} (deleted)").trim_start().to_owned();
     };

@@ -55,7 +55,7 @@ pub(super) async fn delete(app: &App, args: DeleteArgs) -> Result<(), ClientErro
 }
 
 async fn delete_one(app: &App, id: u64, everyone: bool) -> Result<(), ClientError> {
-    let (client, me) = (app.client()?, app.user()?);
+    let (client, me) = (app.client()?, app.username().await?);
     let message = client.message(id).await.map_err(|error| with_message_id(id, error))?;
     let (text, deleted_for) = if message.deleted {
         ("was already deleted", "nobody")

@@ -141,7 +141,7 @@ async fn unread(
     limit: Option<u64>,
     printer: &mut Printer<'_>,
 ) -> Result<(), ClientError> {
-    let (client, me) = (app.client()?, app.user()?);
+    let (client, me) = (app.client()?, app.username().await?);
     let wanted = only.map(ToString::to_string);
     let mut heads = BTreeMap::new();
     for conversation in all_conversations(client).await? {

@@ -8,7 +8,7 @@ use crate::{
     ClientError, Found, PAGE_ITEMS_MAX, SearchQuery, Target,
     app::App,
     args::Name,
-    output::{Output, columns, visible, visible_line},
+    output::{Output, account_name, columns, visible, visible_line},
 };
 
 pub(super) const HELP: &str = "\
@@ -117,7 +117,7 @@ fn row(output: &Output, found: &Found) -> [String; 5] {
         message.id.to_string(),
         output.time(&message.time),
         visible_line(&message.conversation),
-        visible_line(&message.author),
+        account_name(&message.author, message.bot),
         found.excerpt.iter().enumerate().map(part).collect(),
     ]
 }

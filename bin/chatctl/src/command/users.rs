@@ -7,7 +7,7 @@ use crate::{
     ClientError, Person,
     app::{App, Pagination},
     args::Name,
-    output::visible_line,
+    output::{account_name, visible_line},
 };
 
 #[derive(Args, Debug)]
@@ -33,7 +33,8 @@ pub(super) async fn list(app: &App, args: UsersArgs) -> Result<(), ClientError> 
         Some(text) => client.find_people(text, after, limit).await,
         None => client.people(glob.as_deref(), after, limit).await,
     };
-    let text = |Person { user, more }: &Person| {
+    let text = |person: &Person| {
+        let Person { user, more } = person;
         let field = |key: &str| more.get(key).and_then(Value::as_str).map(visible_line);
         let is_suspended = more.get("suspended") == Some(&Value::Bool(true));
         let notes = [
@@ -45,7 +46,7 @@ pub(super) async fn list(app: &App, args: UsersArgs) -> Result<(), ClientError> 
         let notes: Vec<_> = notes.into_iter().flatten().collect();
         let notes =
             if notes.is_empty() { String::new() } else { format!(" ({})", notes.join(", ")) };
-        format!("{} {}{notes}", visible_line(&user.name), visible_line(&user.role))
+        format!("{} {}{notes}", account_name(&user.name, person.is_bot()), visible_line(&user.role))
     };
     app.list(pagination, fetch, text).await
 }

@@ -18,7 +18,7 @@ use super::{
     Client, Consistency, backoff,
     connect_error::{self, ConnectError},
 };
-use crate::{ClientError, FailureBody};
+use crate::{ClientError, FailureBody, Finding};
 
 /// Per-attempt timeout in the first round; doubles each round up to the maximum.
 pub(crate) const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_millis(1_500);
@@ -160,6 +160,42 @@ impl Client {
         Err(reasons.give_up(key))
     }
 
+    /// Sends a request that is not idempotent to the preferred node, once.
+    pub(crate) async fn call_once(&self, call: &Call<'_>) -> Result<Response, ClientError> {
+        let at = self.inner.endpoints.order().next().unwrap_or_default();
+        let (endpoint, limit) = (self.inner.endpoints.get(at).to_string(), self.inner.timeout);
+        let request_id = Some(self.inner.ids.next());
+        let request = self.request(at, call, request_id);
+        let request = request.header("holdfast-timeout-ms", server_timeout_ms(limit));
+        let reason = match timeout(limit, exchange(request)).await {
+            Ok(Ok((status, headers, Some(body)))) => {
+                self.read_headers(&headers);
+                if status.is_success() {
+                    return Ok(Response { body, headers, request_id, endpoint });
+                }
+                let failure = failure(status, &body);
+                // Even a 503 may come after the effect, from a proxy or from the write that follows it.
+                if !status.is_server_error() {
+                    return Err(failure.into_error(status.as_u16()));
+                }
+                failure.message
+            }
+            Ok(Ok((_, _, None))) => format!("more than {RESPONSE_BYTES_MAX} bytes"),
+            Ok(Err(error)) if error.is_connect() => {
+                let detail = format!("{endpoint}: {}", root_cause(&error));
+                return Err(ClientError::Unavailable { detail });
+            }
+            Ok(Err(error)) => root_cause(&error),
+            Err(_elapsed) => format!("no response within {limit:?}"),
+        };
+        // `ClientError::Unknown` would promise that a retry is safe.
+        Err(ClientError::Found {
+            finding: Finding::Undecided,
+            message: format!("the outcome is unknown: {endpoint}: {reason}"),
+            hint: Some("check whether it took effect before you run it again".to_owned()),
+        })
+    }
+
     async fn attempt(
         &self,
         at: usize,
@@ -170,14 +206,9 @@ impl Client {
         let endpoint = self.inner.endpoints.get(at);
         let request =
             self.request(at, call, key).header("holdfast-timeout-ms", server_timeout_ms(limit));
-        let exchange = async {
-            let response = request.send().await?;
-            let (status, headers) = (response.status(), response.headers().clone());
-            Ok::<_, reqwest::Error>((status, headers, read_body(response).await?))
-        };
         // A write without a valid response may have taken effect.
         let write = key.is_some();
-        let (status, headers, body) = match timeout(limit, exchange).await {
+        let (status, headers, body) = match timeout(limit, exchange(request)).await {
             Ok(Ok(parts)) => parts,
             Ok(Err(error)) => {
                 let reason = root_cause(&error);
@@ -265,6 +296,15 @@ pub(crate) fn attempt_timeout(round: u32) -> Duration {
 pub(crate) fn server_timeout_ms(limit: Duration) -> u64 {
     let margin = (limit / 4).min(RESPONSE_MARGIN);
     u64::try_from((limit - margin).as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Sends a request, and returns the status, the headers and the result of [`read_body`].
+async fn exchange(
+    request: reqwest::RequestBuilder,
+) -> Result<(StatusCode, header::HeaderMap, Option<Vec<u8>>), reqwest::Error> {
+    let response = request.send().await?;
+    let (status, headers) = (response.status(), response.headers().clone());
+    Ok((status, headers, read_body(response).await?))
 }
 
 /// Reads the body. Returns `None` if it exceeds the size limit.

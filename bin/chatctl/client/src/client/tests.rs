@@ -11,6 +11,7 @@ use tokio::{
 use tokio_tungstenite::{accept_async, tungstenite::Message as Frame};
 
 mod resolver;
+mod slash_commands;
 mod streams;
 
 use serde_json::json;

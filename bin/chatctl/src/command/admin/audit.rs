@@ -32,7 +32,11 @@ fn line(app: &App, entry: &Audited) -> String {
         format!(" {key}={}", visible_line(&value))
     });
     // No username contains parentheses.
-    let by = if entry.by.is_empty() { "(scheduled)" } else { &entry.by };
+    let by = match entry.by.as_str() {
+        "" if entry.act.contains("backup") => "(scheduled)",
+        "" => "(automatic)",
+        name => name,
+    };
     let (time, by) = (app.output.time(&entry.time), visible_line(by));
     format!("{time} {by} {}{}", visible_line(&entry.act), details.collect::<String>())
 }
