@@ -1,15 +1,21 @@
 //! Tests against outside programs. `cargo test-external` runs them; `cargo test --workspace` does not.
 //!
 //! - `acme`: certificates are issued and renewed by Pebble, through failures of nodes and of the authority
+//! - `bots`: the API guide's example bots reply exactly once through a failover and a restart
 //! - `containers`: the image runs under runc, and the generated manifests are valid
+//! - `outgoing`: outgoing webhooks and slash commands work through a failover and a restore, with valid signatures
 //! - `proxies`: the manual's nginx and Caddy configurations work in front of three nodes
+//! - `webhooks`: Alertmanager, Apprise, `slack_sdk` and curl post to a hook, and no alert is lost in a failover
 
 #![expect(clippy::unwrap_used, reason = "a test fails loudly")]
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "the output explains a failure")]
 
 mod acme;
+mod bots;
 mod containers;
+mod outgoing;
 mod proxies;
+mod webhooks;
 
 use tests::cluster::Programs;
 
