@@ -2,6 +2,7 @@
 //!
 //! - `api_guide`: the examples in the API guide print what the guide shows
 //! - `backup`: a backup taken under load restores into a cluster of another size
+//! - `bots`: incoming webhooks survive a restore, API tokens do not, and no secret is written out
 //! - `certificates`: renewed certificates load without a restart, and invalid ones are ignored
 //! - `chatctl`: every command of the command-line client
 //! - `clock_gaps`: a clock that jumps by months deletes nothing until it is confirmed
@@ -44,6 +45,7 @@
 
 mod api_guide;
 mod backup;
+mod bots;
 mod certificates;
 mod chatctl;
 mod clock_gaps;
