@@ -164,6 +164,16 @@ async fn team_is_created_and_administered() {
     on_three_nodes("team").await;
 }
 
+/// Tokens, bots and webhooks are managed, alerts are shown as cards, and slash commands run once.
+#[tokio::test(flavor = "multi_thread")]
+async fn integrations_are_managed_and_used() {
+    if can_run_scenarios().await {
+        let outbound = "[outbound]\nallow = [\"127.0.0.1\"]\n";
+        let mut cluster = Cluster::start_with(PROGRAMS, 1, outbound).await;
+        run_scenario(&mut cluster, "integrations", Value::Null).await;
+    }
+}
+
 /// A private channel, keyboard-only use, a password change, and two sessions of one account.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_account_is_managed_from_two_screens() {

@@ -531,7 +531,7 @@ export class App {
   changed(message) {
     // The response to a write has no tree.
     const known = this.store.find(message.conversation, message.seq) ?? this.talk.thread?.held.get(message.seq);
-    if (known?.rich && known.id === message.id && known.text === message.text) message.rich = known.rich;
+    if (known?.rich && known.id === message.id && known.text === message.text) Object.assign(message, { rich: known.rich }, known.cards && { cards: known.cards });
     this.store.changed(message);
     this.talk.told(message);
     this.settle();

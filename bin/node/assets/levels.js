@@ -2,8 +2,15 @@
 
 /** Collapsed threads, the activity list, presence, and the team's name. */
 const FOLLOW_LEVEL = 9;
+/** Bots, API tokens, webhooks and slash commands. */
+const BOTS_LEVEL = 11;
 
 /** @param {import('./app.js').App} app */
 export function hasFollowLevel(app) {
   return (app.pulse.cluster?.level ?? 0) >= FOLLOW_LEVEL;
+}
+
+/** @param {import('./app.js').App} app */
+export function hasBotsLevel(app) {
+  return (app.pulse.cluster?.level ?? 0) >= BOTS_LEVEL;
 }

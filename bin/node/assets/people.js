@@ -3,23 +3,23 @@
 
 export class People {
   constructor() {
-    /** By the accounts' names. @type {Map<string, {display_name?: string, status?: string, status_until?: string, picture?: string, role?: string, suspended?: boolean}>} */
+    /** By the accounts' names. @type {Map<string, {display_name?: string, status?: string, status_until?: string, picture?: string, role?: string, suspended?: boolean, bot?: boolean, manager?: string}>} */
     this.known = new Map();
     /** Whether every account is in `known`. */
     this.is_complete = false;
   }
 
   /** An account, as nodes tell of it. */
-  learn({ name, display_name, status, status_until, picture, role, suspended, deleted }) {
+  learn({ name, display_name, status, status_until, picture, role, suspended, deleted, bot, manager }) {
     if (deleted) this.known.delete(name);
-    else this.known.set(name, { display_name, status, status_until, picture, role, suspended });
+    else this.known.set(name, { display_name, status, status_until, picture, role, suspended, ...(bot && { bot, manager }) });
   }
 
   /** Messages tell how their authors are called now. */
   hear(messages) {
-    for (const { author, author_name, deleted } of messages) {
+    for (const { author, author_name, deleted, bot } of messages) {
       // A deleted message has no `author_name`, even if its author has one.
-      if (author && !deleted) this.known.set(author, { ...this.known.get(author), display_name: author_name });
+      if (author && !deleted) this.known.set(author, { ...this.known.get(author), display_name: author_name, ...(bot && author !== 'deleted user' && { bot }) });
     }
   }
 
@@ -32,6 +32,11 @@ export class People {
   /** @param {string} name with or without `@` */
   isSuspended(name) {
     return this.known.get(name.replace(/^@/, ''))?.suspended === true;
+  }
+
+  /** @param {string} name with or without `@` */
+  isBot(name) {
+    return this.known.get(name.replace(/^@/, ''))?.bot === true;
   }
 
   /** Where somebody's picture is, if they have one. */

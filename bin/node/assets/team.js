@@ -42,7 +42,7 @@ export class Team {
   }
 
   maySetRole(user) {
-    return this.is_there && this.role === 'owner' && !user.deleted;
+    return this.is_there && this.role === 'owner' && !user.deleted && !user.bot;
   }
 
   /** May one change this channel, its members and what others wrote there? */

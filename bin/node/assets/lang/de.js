@@ -5,8 +5,9 @@ import { CLUSTER } from './de/cluster.js';
 import { COMMON } from './de/common.js';
 import { EMOJI } from './de/emoji.js';
 import { ERRORS } from './de/errors.js';
+import { INTEGRATIONS } from './de/integrations.js';
 import { MESSAGES } from './de/messages.js';
 import { SEARCH } from './de/search.js';
 import { TEAM } from './de/team.js';
 
-export const DE = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM };
+export const DE = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS };

@@ -5,8 +5,9 @@ import { CLUSTER } from './en/cluster.js';
 import { COMMON } from './en/common.js';
 import { EMOJI } from './en/emoji.js';
 import { ERRORS } from './en/errors.js';
+import { INTEGRATIONS } from './en/integrations.js';
 import { MESSAGES } from './en/messages.js';
 import { SEARCH } from './en/search.js';
 import { TEAM } from './en/team.js';
 
-export const EN = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM };
+export const EN = { ...COMMON, ...SEARCH, ...ATTACHMENTS, ...EMOJI, ...ERRORS, ...CLUSTER, ...MESSAGES, ...TEAM, ...INTEGRATIONS };

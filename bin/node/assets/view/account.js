@@ -8,6 +8,7 @@ import { avatar } from './avatar.js';
 import { Calling } from './calling.js';
 import { confirm, openDeleteAccount, tellError } from './dialogs.js';
 import { Profile } from './profile.js';
+import { TokenPanel } from './tokens.js';
 
 export class AccountView {
   /** @param {import('../app.js').App} app */
@@ -17,6 +18,7 @@ export class AccountView {
     this.who = h('div', { class: 'who' });
     this.profile = new Profile(app);
     this.calling = new Calling(app);
+    this.tokens = new TokenPanel(app);
     this.offline = h('input', { type: 'checkbox', 'data-testid': 'appear-offline', onchange: () => app.kept.set('presence', this.offline.checked ? 'hidden' : '') });
     this.hiding = h('label', { class: 'panel choice' }, h('span', {}, h('b', {}, t('presence.hide')), h('small', { class: 'muted' }, t('presence.hide.text'))), this.offline);
     this.sessions = h('ul', { class: 'cards' });
@@ -37,7 +39,7 @@ export class AccountView {
         h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back')),
         h('div', { class: 'titles' }, h('h1', {}, t('account.title'))),
       ),
-      h('div', { class: 'scroll' }, h('div', { class: 'narrow' }, this.who, this.profile.element, this.hiding, this.calling.element, this.languageChoice(), this.passwordForm(), this.sessionList(), this.settings, this.danger())),
+      h('div', { class: 'scroll' }, h('div', { class: 'narrow' }, this.who, this.profile.element, this.hiding, this.calling.element, this.languageChoice(), this.passwordForm(), this.sessionList(), this.tokens.element, this.settings, this.danger())),
     );
   }
 
@@ -88,6 +90,7 @@ export class AccountView {
 
   hidden() {
     this.is_shown = false;
+    this.tokens.forget();
   }
 
   /** Clears the view: the user has signed out. */
@@ -95,6 +98,7 @@ export class AccountView {
     this.is_shown = false;
     this.clear();
     show(this.settings, false);
+    this.tokens.forget();
     reconcile(this.sessions, [], (item) => item.id, (item) => this.session(item), () => {});
     this.name.value = '';
     this.who.replaceChildren();
@@ -113,6 +117,7 @@ export class AccountView {
     show(this.profile.element, this.app.team.is_there);
     this.profile.update();
     this.calling.update();
+    this.tokens.update();
     show(this.hiding, hasFollowLevel(this.app));
     this.offline.checked = this.app.kept.items.get('presence') === 'hidden';
     if (this.who.dataset.name !== `${name} ${called}`) {

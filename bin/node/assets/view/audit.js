@@ -46,16 +46,18 @@ export class AuditLog {
   told(item) {
     const { people } = this.app;
     const values = {
-      by: visible(people.called(item.by)),
+      by: visible(people.called(item.by ?? '')),
       user: visible(people.called(item.user ?? '')),
       channel: item.channel ? `#${visible(item.channel)}` : '',
       role: item.role ? t(`role.${item.role}`) : '',
       registration: item.registration ? t(`rules.${item.registration}`) : '',
       name: visible(item.name ?? ''),
       node: item.node ?? '',
+      manager: visible(people.called(item.manager ?? '')),
       time: kept(item.retention ?? item.erase_within),
     };
     if (item.act === 'backup' && !item.by) return t('audit.scheduled_backup', values);
+    if (item.act === 'pause_webhook' && !item.by) return t('audit.webhook_failed', values);
     if (item.act === 'delete_channel' && !item.channel) return t('audit.delete_private_channel', values);
     return maybe(`audit.${item.act}`, values) ?? `${values.by}: ${item.act}`;
   }

@@ -5,6 +5,7 @@ import { h, iconButton, reconcile, say } from '../dom.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
+import { botTag } from './bot_tag.js';
 import { confirm, dialog, tellError } from './dialogs.js';
 import { isMeant, times } from './keeping.js';
 import { PersonPicker } from './person_picker.js';
@@ -168,7 +169,7 @@ class ChannelDialog {
     const { app } = this;
     const is_me = item.name === app.store.me?.name;
     const parts = { name: h('button', { type: 'button', class: 'person-name', dir: 'auto', 'data-profile': item.name }), presence: h('span', { class: 'unseen' }), status: h('small', { class: 'muted status' }), runs: h('small', { class: 'badge' }, t('members.runs')) };
-    parts.share = !is_me && this.may_run && iconButton('crown', t('members.share', { name: item.name }), { 'data-testid': 'member-runs', onclick: () => this.share(item.name, parts) });
+    parts.share = !is_me && !item.bot && this.may_run && iconButton('crown', t('members.share', { name: item.name }), { 'data-testid': 'member-runs', onclick: () => this.share(item.name, parts) });
     const row = h(
       'li',
       { 'data-testid': 'member', 'data-user': item.name },
@@ -177,6 +178,7 @@ class ChannelDialog {
         'div',
         { class: 'member-text' },
         parts.name,
+        item.bot && botTag(true),
         parts.presence,
         is_me && h('small', { class: 'muted' }, t('you')),
         item.role !== 'member' && h('small', { class: 'badge' }, t(`role.${item.role}`)),

@@ -6,6 +6,7 @@ import { hasFollowLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { inLine } from '../rich.js';
+import { CommandRunner } from './command_runner.js';
 import { isInCode } from './field.js';
 import { Hints } from './hints.js';
 import { showTyping } from './presence.js';
@@ -52,7 +53,8 @@ export class Composer {
     this.tray = new Tray(app, () => this.brought());
     /** It goes out as soon as its files are with the nodes. */
     this.is_waiting = false;
-    this.hints = new Hints(app, this.input, () => this.label ?? '');
+    this.runner = new CommandRunner(app, this);
+    this.hints = new Hints(app, this.input, () => this.label ?? '', this.runner);
     this.tools = new Tools(this.input);
     this.button = h('button', { type: 'submit', class: 'send', 'data-testid': 'send', 'aria-label': t('write.send'), title: t('write.send') }, icon('send'));
     this.count = h('small', { class: 'count', role: 'status' });
@@ -80,6 +82,7 @@ export class Composer {
       'form',
       { class: 'composer', onsubmit: (event) => this.submit(event) },
       this.typing,
+      this.runner.element,
       this.bar,
       this.reply,
       this.hints.element,
@@ -124,6 +127,7 @@ export class Composer {
     const to = t(thread === undefined ? 'write.to' : 'write.thread', { name: visible(app.placeName(label)) });
     set(this.input, 'aria-label', to);
     set(this.input, 'placeholder', to);
+    this.runner.update();
     showTyping(this.typing, app, app.presence.typistsIn(label, thread));
     // A draft may have followed a rename since the composer was opened.
     if (this.editing === null && this.input.value === '' && (app.drafts.has(this.draft) || app.drafts.has(`${this.draft}|edit`))) this.restore();
@@ -185,6 +189,7 @@ export class Composer {
     this.answering = null;
     this.is_waiting = false;
     this.tray.use('');
+    this.runner.forget();
     this.input.value = '';
     for (const bar of [this.bar, this.reply]) show(bar, false);
   }
@@ -296,8 +301,15 @@ export class Composer {
 
   submit(event) {
     event?.preventDefault();
-    const text = this.input.value;
     if (this.button.disabled) return;
+    const mayBeCommand = this.editing === null && !this.is_waiting;
+    if (mayBeCommand && this.runner.intercept(this.input.value, () => this.sendText())) this.hints.close();
+    else this.sendText();
+  }
+
+  /** Sends the text as a message, or saves the edit. */
+  sendText() {
+    const text = this.input.value;
     const { editing } = this;
     this.is_waiting = editing === null && this.tray.is_open;
     if (this.is_waiting) {

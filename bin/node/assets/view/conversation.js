@@ -10,6 +10,7 @@ import { t } from '../words.js';
 import { acts, rights } from './acts.js';
 import { Actions } from './actions.js';
 import { avatar } from './avatar.js';
+import { botTag } from './bot_tag.js';
 import { openMembers } from './channel.js';
 import { Composer } from './composer.js';
 import { confirm } from './dialogs.js';
@@ -41,6 +42,7 @@ export class ConversationView {
     this.on = { ...acts(app, this.composer, (message) => (message.thread_only ? (location.hash = placeOf(message)) : this.lead(message.seq))), pick: () => this.actions.react() };
     this.sign = h('span', { class: 'title-avatar' });
     this.title = h('button', { type: 'button', class: 'title', 'data-testid': 'conversation-title', 'aria-haspopup': 'dialog', onclick: () => this.openDetails() });
+    this.tag = botTag();
     this.missed = new NotNotified(app);
     this.under = h('p', { class: 'topic', dir: 'auto' });
     const own = () => app.store.conversation(this.label ?? '');
@@ -72,7 +74,7 @@ export class ConversationView {
         { class: 'pane-head' },
         h('a', { class: 'icon-button back', href: '#/', 'data-testid': 'back', 'aria-label': t('back') }, icon('back')),
         this.sign,
-        h('div', { class: 'titles' }, h('h1', {}, this.title), this.under),
+        h('div', { class: 'titles' }, h('h1', {}, this.title, this.tag), this.under),
         this.star,
         this.bell,
         this.pins,
@@ -236,6 +238,7 @@ export class ConversationView {
       this.sign.replaceChildren(avatar(label, { is_private: channel?.private, is_group, called, has_presence: true }));
     }
     say(this.title, visible(called));
+    show(this.tag, this.app.people.isBot(label));
     const count = channel ? t('members', { n: channel.members }) : '';
     const topic = visible(channel?.topic ?? '');
     say(this.under, is_channel ? [channel?.private && t('private'), count, topic].filter(Boolean).join(' \u00b7 ') : this.about(label));

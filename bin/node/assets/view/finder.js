@@ -8,6 +8,7 @@ import { isSearch, searchError, seek } from '../seek.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
+import { botTag } from './bot_tag.js';
 import { dialog } from './dialogs.js';
 import { heading, hit, hitPath } from './hits.js';
 
@@ -101,6 +102,7 @@ class Finder {
       called: it.name === me ? t('talk.notes') : it.display_name,
       note: it.suspended ? t('find.suspended') : '',
       is_suspended: it.suspended,
+      is_bot: it.bot,
     }));
     const rooms = channels.items.filter((it) => !it.people).map((it) => ({
       label: `#${it.name}`,
@@ -213,8 +215,9 @@ class Finder {
       { ...option, 'data-testid': 'finder-item', 'data-target': item.label },
       avatar(item.label, { is_private: item.is_private, is_group: item.is_group, called: item.called }),
       h('bdi', {}, visible(item.called || item.label.slice(1))),
+      this.app.people.isBot(item.label) || item.is_bot ? botTag(true) : null,
       Boolean(item.called) && !item.is_group && h('small', { class: 'muted' }, visible(item.label)),
-      h('small', { class: 'muted push' }, item.note || (item.label.startsWith('@') ? t('find.person') : '')),
+      h('small', { class: 'muted push' }, item.note || (item.label.startsWith('@') && !item.is_bot ? t('find.person') : '')),
     );
   }
 

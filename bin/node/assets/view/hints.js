@@ -1,5 +1,5 @@
-// What may be meant while one types: people after `@`, channels after `#`, emoji after `:`. Arrows choose, Enter or Tab take,
-// Esc lets it be.
+// What may be meant while one types: people after `@`, channels after `#`, emoji after `:`, commands after a leading `/`.
+// Arrows choose, Enter or Tab take, Esc lets it be.
 
 import { h, set, show } from '../dom.js';
 import { emojiLike, loadEmoji } from '../emoji.js';
@@ -8,13 +8,15 @@ import { visible } from '../text.js';
 import { t } from '../words.js';
 import { ALL } from '../rich.js';
 import { avatar } from './avatar.js';
+import { tagIfBot } from './bot_tag.js';
 import { ownEmoji, teamEmoji } from './faces.js';
 import { isInCode, put } from './field.js';
 
 const LIMIT = 8;
 const BEGUN = /(?:^|[^a-z0-9.+/@:#&=[-])([@:#])([\p{L}\p{M}\p{N}_.+-]*)$/iu;
+const COMMAND_PREFIX = /^\/([a-z0-9._-]*)$/i;
 
-/** @typedef {{text: string, sign: any, name: string, note: string}} Hint */
+/** @typedef {{text: string, sign: any, name: string, note: string, tag?: any}} Hint */
 
 let lists = 0;
 
@@ -23,8 +25,10 @@ export class Hints {
    * @param {import('../app.js').App} app
    * @param {any} input
    * @param {() => string} label of the conversation
+   * @param {import('./command_runner.js').CommandRunner} runner
    */
-  constructor(app, input, label) {
+  constructor(app, input, label, runner) {
+    this.runner = runner;
     this.app = app;
     this.input = input;
     this.label = label;
@@ -54,7 +58,19 @@ export class Hints {
     if (kind === '@') this.suggest(() => this.people(begun.toLowerCase()), () => findPeople(app, begun, LIMIT));
     if (kind === ':' && /^[\w.+-]{2,}$/.test(begun)) this.suggest(() => emoji(begun), loadEmoji);
     if (kind === '#' && /^[a-z]/i.test(begun)) this.suggest(() => this.channels(begun.toLowerCase()), () => app.channelNames.loaded);
+    if (caret === selectionEnd) this.suggestCommands(value.slice(0, caret));
     this.draw();
+  }
+
+  /** @param {string} typed the text before the caret */
+  suggestCommands(typed) {
+    const { commands, composer } = this.runner;
+    const prefix = COMMAND_PREFIX.exec(typed)?.[1].toLowerCase();
+    if (prefix === undefined || composer.editing !== null || !commands.isSupported) return;
+    this.length = typed.length;
+    const make = ({ name, bot, description }) => ({ text: `/${name} `, sign: avatar(bot, { called: this.app.people.called(bot), size: 'tiny' }), name: `/${name}`, note: visible(description ?? '') });
+    const load = async () => (prefix === '' || commands.known === null ? commands.load() : commands.loading);
+    this.suggest(() => commands.matching(prefix).slice(0, LIMIT).map(make), load);
   }
 
   /** Suggests at once, and again when more data has arrived, unless the text has changed or the list was closed. */
@@ -83,7 +99,7 @@ export class Hints {
     const found = knownPeople(this.app, begun).map(({ name }) => name).filter((name) => name !== store.me?.name);
     found.sort((one, other) => Number(people.isSuspended(one)) - Number(people.isSuspended(other)) || rank(other) - rank(one));
     const note = (name) => (people.isSuspended(name) ? `@${name} \u00b7 ${t('team.suspended')}` : `@${name}`);
-    const make = (name) => ({ text: `@${name} `, sign: avatar(name, { called: people.called(name), size: 'tiny' }), name: visible(people.called(name)), note: note(name) });
+    const make = (name) => ({ text: `@${name} `, sign: avatar(name, { called: people.called(name), size: 'tiny' }), name: visible(people.called(name)), note: note(name), tag: tagIfBot(people, name) });
     const all = label.startsWith('#') && begun !== '' ? ALL.filter((word) => word.startsWith(begun)).slice(0, 1) : [];
     return [...found.slice(0, LIMIT).map(make), ...all.map((word) => ({ text: `@${word} `, sign: '', name: `@${word}`, note: t('write.all') }))];
   }
@@ -106,6 +122,7 @@ export class Hints {
       { id: `${this.id}-${place}`, role: 'option', 'aria-selected': String(place === this.chosen), 'data-testid': 'hint', onmousedown: take },
       h('span', { class: 'hint-sign' }, item.sign),
       h('bdi', {}, item.name),
+      item.tag,
       h('small', { class: 'muted' }, item.note),
     );
   }

@@ -5,6 +5,7 @@ import { messagePath, path } from '../route.js';
 import { clockTime, dayName, visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
+import { botTag } from './bot_tag.js';
 import { fileName } from './file_name.js';
 
 /** Returns the link to a hit. A thread-only reply has no position in its conversation. @param {any} message */
@@ -29,7 +30,7 @@ export function hitContent(app, message, hasProfile = false) {
     h(
       'span',
       { class: 'card-text' },
-      h('small', { class: 'muted' }, h('b', profile, h('bdi', {}, visible(called))), ' \u00b7 ', h('bdi', { class: 'hit-place' }, place), ` \u00b7 ${dayName(when)} \u00b7 ${clockTime(when)}`),
+      h('small', { class: 'muted' }, h('b', profile, h('bdi', {}, visible(called))), message.bot && botTag(true), ' \u00b7 ', h('bdi', { class: 'hit-place' }, place), ` \u00b7 ${dayName(when)} \u00b7 ${clockTime(when)}`),
       !matched && h('span', { class: 'gist', dir: 'auto' }, ...parts),
       ...files.map(attachment),
     ),

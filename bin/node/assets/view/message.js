@@ -7,8 +7,9 @@ import { bareTime, clockTime, dayName, visible } from '../text.js';
 import { reason, t } from '../words.js';
 import { inLine } from '../rich.js';
 import { avatar } from './avatar.js';
+import { botTag } from './bot_tag.js';
+import { messageBody } from './cards.js';
 import { ownEmoji, teamEmoji } from './faces.js';
-import { messageText } from './rich.js';
 import { threadSummary } from './thread_summary.js';
 
 const GROUP_MS = 5 * 60_000;
@@ -107,7 +108,7 @@ export function update(element, row, how) {
     state, row.is_grouped, message?.seq, message?.text, message?.edited, message?.deleted, message?.author,
     message?.author && how.people.called(message.author), original && inLine(original), original && how.people.called(original.author ?? ''), how.target === message?.seq,
     item?.error?.code, item && held(item)?.code, item && how.is_held_up, how.editing === message?.id,
-    Boolean(message?.rich), message?.text?.includes('#') && how.app.channelNames.version, message?.reactions, message?.replies, message?.pinned,
+    message?.bot, message?.cards?.length, Boolean(message?.rich), message?.text?.includes('#') && how.app.channelNames.version, message?.reactions, message?.replies, message?.pinned,
     (message?.reactions || (message ?? item).text?.includes(':')) && teamEmoji()?.version, (message ?? item).files?.map(({ id }) => id), message?.files_gone,
   ]);
   if (element.signature === signature) return false;
@@ -140,7 +141,7 @@ export function update(element, row, how) {
   }
   const time = new Date(message ? message.time : item.time_ms);
   const parts = [
-    !row.is_grouped && head(author, time, row.is_mine, how.people),
+    !row.is_grouped && head(author, time, row.is_mine, how.people, message?.bot),
     reply_to && !is_deleted && answered(original, how),
     note || text(message, item, how, files),
     files,
@@ -162,7 +163,7 @@ function brought({ files = [], files_gone = 0 }, { on }) {
 
 /** What is said, and behind it in the same line what became of it: so nothing moves when that comes. */
 function text(message, item, how, files) {
-  const element = messageText(message ?? item, how);
+  const element = messageBody(message ?? item, how);
   const { pinned = false } = message ?? {};
   const marks = [pinned && h('span', { class: 'pinned', role: 'img', 'aria-label': t('message.pinned'), title: t('message.pinned'), 'data-testid': 'pinned' }, icon('pin', 14))].filter(Boolean);
   const note = message?.edited ? t('message.edited') : item?.state === 'pending' && !how.is_held_up && held(item) === null ? t('message.sending') : '';
@@ -180,11 +181,12 @@ function reaction(message, emoji, users, { me, people, on }) {
   return h('button', { type: 'button', class: own ? 'reaction own' : 'reaction', 'data-testid': 'reaction', 'data-emoji': emoji, 'data-count': users.length, ...about, onclick: () => on.react(message, emoji) }, own);
 }
 
-function head(author, time, is_mine, people) {
+function head(author, time, is_mine, people, isBot) {
   return h(
     'p',
     { class: 'head' },
     h('bdi', { class: is_mine ? 'author mine' : 'author', 'data-testid': 'message-author', 'data-profile': author !== DELETED && author }, visible(author === DELETED ? t('message.by.deleted') : people.called(author))),
+    isBot && botTag(true),
     people.isSuspended(author) && h('small', { class: 'badge suspended', 'data-testid': 'suspended' }, t('team.suspended')),
     stamp(time),
   );

@@ -4,6 +4,7 @@ import { h, say, show } from '../dom.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
+import { botTag } from './bot_tag.js';
 import { closeAll } from './dialogs.js';
 import { popover } from './popover.js';
 import { presenceText } from './presence.js';
@@ -38,6 +39,8 @@ export function openProfile(app, anchor, name) {
   const isMe = name === app.store.me?.name;
   const title = h('bdi', {});
   const role = h('small', { class: 'badge' });
+  const tag = botTag();
+  const manager = h('p', { class: 'muted', 'data-testid': 'profile-manager' });
   const presence = h('p', { class: 'muted', 'data-testid': 'profile-presence' });
   const status = h('p', { dir: 'auto', 'data-testid': 'profile-status' });
   const onclick = () => {
@@ -52,6 +55,10 @@ export function openProfile(app, anchor, name) {
     say(title, visible(app.people.called(name)));
     say(role, t(`role.${given}`));
     show(role, given !== 'member');
+    const managedBy = app.people.known.get(name)?.manager;
+    show(tag, app.people.isBot(name));
+    show(manager, managedBy !== undefined);
+    say(manager, managedBy ? t('bot.manager', { name: visible(app.people.called(managedBy)) }) : '');
     say(presence, presenceText(app, name));
     say(status, visible(app.people.status(name, app.clock.now())));
   };
@@ -60,7 +67,7 @@ export function openProfile(app, anchor, name) {
     anchor,
     { class: 'profile-card', role: 'dialog', 'aria-label': t('person.profile', { name }), 'data-testid': 'profile-card', 'data-user': name },
     avatar(name, { size: 'large', called: app.people.called(name), has_presence: true }),
-    h('div', {}, h('h2', {}, title, ' ', role), h('p', { class: 'muted' }, `@${name}`), presence, status),
+    h('div', {}, h('h2', {}, title, tag, ' ', role), h('p', { class: 'muted' }, `@${name}`), manager, presence, status),
     action,
   );
   if (!card) return;

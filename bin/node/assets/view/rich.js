@@ -35,15 +35,32 @@ const unfolded = new Set();
 export function messageText(message, context) {
   const tree = treeOf(message);
   const isLarge = isOnlyEmoji(tree, (shortcode) => teamEmoji()?.path(shortcode.toLowerCase()) !== undefined);
-  const isSimple = tree.length === 1 && tree[0].type === 'paragraph';
-  const content = isSimple ? renderAll(tree[0].children, context) : renderBlocks(tree, context);
   const attributes = { class: isLarge ? 'text emoji' : 'text', 'data-testid': 'message-text', dir: 'auto' };
-  const element = h('div', attributes, ...(isLong(message.text ?? '') ? fold(content, message) : content));
+  const element = h('div', attributes, ...foldIfLong(renderTree(tree, context), message));
   const { id, text } = message;
   if (id && text && tree.some(({ type, value }) => type === 'code_block' && value)) {
     context.app.highlights.of({ id, text }).then((blocks) => colour(element, blocks));
   }
   return element;
+}
+
+/**
+ * @param {RichNode[]} tree
+ * @param {Context} context
+ * @returns {(Node | string)[]}
+ */
+export function renderTree(tree, context) {
+  const isSimple = tree.length === 1 && tree[0].type === 'paragraph';
+  return isSimple ? renderAll(tree[0].children, context) : renderBlocks(tree, context);
+}
+
+/**
+ * @param {(Node | string)[]} content
+ * @param {Message} message
+ * @returns {(Node | string)[]}
+ */
+export function foldIfLong(content, message) {
+  return isLong(message.text ?? '') ? fold(content, message) : content;
 }
 
 /**

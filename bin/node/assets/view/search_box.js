@@ -5,12 +5,13 @@ import { findPeople } from '../people_search.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
+import { tagIfBot } from './bot_tag.js';
 
 const SUGGESTIONS_MAX = 8;
 /** A filter that ends at the caret. */
 const FILTER = /(?:^|\s)(from|in|has):(\S*)$/i;
 
-/** @typedef {{value: string, label: string, note?: string, icon?: HTMLElement}} Suggestion */
+/** @typedef {{value: string, label: string, note?: string, icon?: HTMLElement, tag?: HTMLElement | null}} Suggestion */
 
 export class SearchBox {
   /**
@@ -98,6 +99,7 @@ export class SearchBox {
       // Without its `@`, a user named `me` would mean the signed-in user.
       value: (name === 'me' ? '@' : prefix) + name,
       label: display_name || name,
+      tag: tagIfBot(this.app.people, name),
       note: suspended ? `@${name} \u00b7 ${t('find.suspended')}` : `@${name}`,
       icon: avatar(name, { called: display_name || name, size: 'tiny' }),
     }));
@@ -112,7 +114,7 @@ export class SearchBox {
         this.submit();
       };
       const attributes = { id: `search-suggestion-${index}`, role: 'option', 'aria-selected': String(index === this.selected), 'data-testid': 'search-suggestion', onmousedown: choose };
-      return h('li', attributes, suggestion.icon, h('bdi', {}, visible(suggestion.label)), h('small', { class: 'muted' }, suggestion.note));
+      return h('li', attributes, suggestion.icon, h('bdi', {}, visible(suggestion.label)), suggestion.tag, h('small', { class: 'muted' }, suggestion.note));
     };
     const isOpen = this.suggestions.length > 0;
     this.list.replaceChildren(...this.suggestions.map(option));

@@ -10,6 +10,7 @@ import { visible } from '../text.js';
 import { markAllRead, markRead, threadCounts, urgentIn } from '../unread.js';
 import { t } from '../words.js';
 import { avatar } from './avatar.js';
+import { botTag } from './bot_tag.js';
 import { openChannelDialog } from './dialogs.js';
 import { openFinder } from './finder.js';
 import { openSaved } from './found.js';
@@ -245,6 +246,7 @@ export class Sidebar {
       sign.replaceChildren(avatar(one.label, { is_private, called, size: 'tiny', is_group: one.people.length > 0, has_presence: true }));
       say(name, visible(called));
     }
+    if (people.isBot(one.label) && !element.parts.tag) name.after((element.parts.tag = botTag(true)));
     const is_suspended = people.isSuspended(one.label);
     say(status, is_suspended ? t('team.suspended') : visible(people.status(one.label, clock.now())));
     say(presence, one.label.startsWith('@') && !is_suspended ? presenceText(this.app, one.label.slice(1)) : '');

@@ -1,12 +1,14 @@
 // The team, for who looks after it: its people, who may join, who did what, and the cluster's settings.
 
 import { h, icon, reconcile, say, set, show } from '../dom.js';
-import { hasFollowLevel } from '../levels.js';
+import { hasBotsLevel, hasFollowLevel } from '../levels.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { AuditLog } from './audit.js';
 import { avatar } from './avatar.js';
+import { botTag } from './bot_tag.js';
 import { confirm, dialog } from './dialogs.js';
+import { Integrations } from './integrations.js';
 import { link, openInvite } from './invite.js';
 import { Rules } from './rules.js';
 
@@ -19,7 +21,7 @@ export class TeamView {
     this.app = app;
     this.is_shown = false;
     this.tab = 'people';
-    this.parts = { people: new People(app), rules: new Rules(app), audit: new AuditLog(app) };
+    this.parts = { people: new People(app), rules: new Rules(app), integrations: new Integrations(app), audit: new AuditLog(app) };
     const tab = (name) => h('button', { type: 'button', role: 'tab', 'data-testid': `team-${name}`, onclick: () => this.turn(name) }, t(`team.${name}`));
     this.tabs = Object.keys(this.parts).map((name) => ({ name, element: tab(name) }));
     this.body = h(
@@ -59,6 +61,7 @@ export class TeamView {
     const { is_mine } = this.app.team;
     for (const part of [this.body, this.invite]) show(part, is_mine);
     show(this.none, !is_mine);
+    for (const { name, element } of this.tabs) show(element, name !== 'integrations' || hasBotsLevel(this.app));
     for (const { name, element } of this.tabs) set(element, 'aria-selected', String(name === this.tab));
     for (const [name, part] of Object.entries(this.parts)) show(part.element, name === this.tab);
     if (is_mine && !this.is_shown) {
@@ -132,7 +135,7 @@ class People {
     show(this.more, Boolean(this.next));
   }
 
-  make({ name }) {
+  make({ name, bot }) {
     const { app } = this;
     const parts = {
       name: h('bdi', { 'data-profile': name }),
@@ -147,7 +150,7 @@ class People {
       'li',
       { class: 'card person', 'data-testid': 'person', 'data-user': name },
       avatar(name, { called: app.people.called(name), has_presence: true }),
-      h('div', { class: 'card-text' }, parts.name, parts.note),
+      h('div', { class: 'card-text' }, bot ? h('span', {}, parts.name, botTag(true)) : parts.name, parts.note),
       h('div', { class: 'push acts' }, parts.badge, parts.role, parts.reset, parts.suspend),
     );
     row.parts = parts;
@@ -165,10 +168,10 @@ class People {
     parts.role.value = item.role;
     show(parts.role, team.maySetRole(item));
     show(parts.badge, !team.maySetRole(item) && item.role !== 'member');
-    show(parts.reset, may_help && !is_suspended);
+    show(parts.reset, may_help && !is_suspended && !item.bot);
     show(parts.suspend, may_help);
     say(parts.suspend, t(is_suspended ? 'team.readmit' : 'team.suspend'));
-    parts.suspend.onclick = () => this.suspend(item.name, !is_suspended);
+    parts.suspend.onclick = () => this.suspend(item.name, !is_suspended, item.bot);
   }
 
   /** Does something to somebody, and shows what became of it, or of the try. */
@@ -183,8 +186,8 @@ class People {
     else this.draw();
   }
 
-  async suspend(name, suspended) {
-    const ask = { title: t('team.suspend.ask', { name }), text: t('team.suspend.text'), act: t('team.suspend') };
+  async suspend(name, suspended, isBot) {
+    const ask = { title: t('team.suspend.ask', { name }), text: t(isBot ? 'bot.suspend.text' : 'team.suspend.text'), act: t('team.suspend') };
     if (!suspended || (await confirm(ask))) await this.act(() => this.app.team.change(name, { suspended }));
   }
 

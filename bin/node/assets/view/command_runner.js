@@ -1,0 +1,136 @@
+// Runs the slash commands typed in a composer, and shows their private replies above it.
+
+import { h, iconButton, set } from '../dom.js';
+import { SlashCommands, parseInvocation } from '../slash_commands.js';
+import { visible } from '../text.js';
+import { reason, t } from '../words.js';
+import { botTag } from './bot_tag.js';
+import { messageBody } from './cards.js';
+
+/** @typedef {import('../slash_commands.js').Invocation} Invocation */
+
+/** A request that fails with one of these may still have reached the receiver. 0 means no response. */
+const UNCERTAIN_STATUSES = [0, 500, 502, 503, 504];
+
+export class CommandRunner {
+  /**
+   * @param {import('../app.js').App} app
+   * @param {import('./composer.js').Composer} composer
+   */
+  constructor(app, composer) {
+    this.app = app;
+    this.composer = composer;
+    this.commands = new SlashCommands(app);
+    /** The drafts whose command is in flight. @type {Set<string>} */
+    this.running = new Set();
+    /** The latest reply or error for each draft. It is lost on reload. @type {Map<string, HTMLElement>} */
+    this.notes = new Map();
+    this.element = h('div', { role: 'status' });
+  }
+
+  /** Shows the state of the composer's current draft. */
+  update() {
+    const { draft, input } = this.composer;
+    const note = this.notes.get(draft) ?? null;
+    if (this.element.firstChild !== note) this.element.replaceChildren(...(note ? [note] : []));
+    set(input, 'readonly', this.running.has(draft));
+  }
+
+  /** Clears all replies: the user has signed out. */
+  forget() {
+    this.running.clear();
+    this.notes.clear();
+    this.update();
+  }
+
+  /**
+   * Takes over a submitted text that has the form of a command. The text stays in the composer until the command
+   * has succeeded. If there is no such command, `sendAsText` is called.
+   * @param {string} text
+   * @param {() => void} sendAsText
+   * @returns {boolean} whether the text was taken over
+   */
+  intercept(text, sendAsText) {
+    const { draft, label } = this.composer;
+    if (this.running.has(draft)) return true;
+    const invocation = parseInvocation(text);
+    if (invocation === null || label === null || !this.commands.isSupported) return false;
+    const { session } = this.app.api;
+    this.running.add(draft);
+    this.notes.delete(draft);
+    this.update();
+    this.execute(label, invocation).then((outcome) => {
+      if (session !== this.app.api.session) return;
+      this.running.delete(draft);
+      if (outcome?.note) this.notes.set(draft, outcome.note);
+      if (outcome?.hasRun) this.clearDraft(draft, text);
+      this.update();
+      if (outcome === null && this.isShown(draft, text)) sendAsText();
+      this.app.tell();
+    });
+    return true;
+  }
+
+  /**
+   * @param {string} to
+   * @param {Invocation} invocation
+   * @returns {Promise<{hasRun: boolean, note: HTMLElement | null} | null>} null if there is no such command
+   */
+  async execute(to, invocation) {
+    const { name } = invocation;
+    let isSent = false;
+    try {
+      if (!(await this.commands.exists(name))) return null;
+      isSent = true;
+      const reply = await this.commands.run(to, invocation);
+      if (reply.posted) return { hasRun: true, note: null };
+      const context = { app: this.app, me: this.app.store.me?.name ?? '' };
+      const body = reply.text ? messageBody({ ...reply, id: this.app.ids.next() }, context) : h('p', {}, t('command.done', { name }));
+      return { hasRun: true, note: this.note(name, body) };
+    } catch (/** @type {any} */ error) {
+      const key = isSent && UNCERTAIN_STATUSES.includes(error.status) ? 'command.uncertain' : 'command.failed';
+      const body = h('p', { class: 'error', 'data-testid': 'command-error', 'data-code': error.code }, t(key, { name, why: reason(error) }));
+      return { hasRun: false, note: this.note(name, body) };
+    }
+  }
+
+  /**
+   * @param {string} draft
+   * @param {string} text
+   */
+  isShown(draft, text) {
+    const { composer } = this;
+    return composer.label !== null && composer.draft === draft && composer.editing === null && composer.input.value === text;
+  }
+
+  /**
+   * The user may have opened another conversation while the command ran.
+   * @param {string} draft
+   * @param {string} text
+   */
+  clearDraft(draft, text) {
+    if (this.isShown(draft, text)) {
+      this.composer.input.value = '';
+      this.composer.changed();
+    } else if (this.app.drafts.get(draft) === text) {
+      this.app.drafts.delete(draft);
+    }
+  }
+
+  /**
+   * @param {string} name
+   * @param {HTMLElement} body
+   * @returns {HTMLElement}
+   */
+  note(name, body) {
+    const bot = this.commands.known?.find((command) => command.name === name)?.bot;
+    const dismiss = () => {
+      this.notes.delete(this.composer.draft);
+      this.update();
+      this.composer.focus();
+    };
+    const author = bot ? [h('bdi', { class: 'author' }, visible(this.app.people.called(bot))), botTag(true)] : [];
+    const head = h('p', { class: 'head' }, ...author, h('small', { class: 'muted' }, t('command.private')));
+    return h('div', { class: 'command-reply', 'data-testid': 'command-reply' }, h('div', { tabindex: '0' }, head, body), iconButton('close', t('close'), { onclick: dismiss }));
+  }
+}
