@@ -1,5 +1,7 @@
 //! Runs every `chatctl` command against a three-node cluster.
 
+mod bots;
+
 use std::{
     fs,
     io::Write as _,
@@ -70,7 +72,7 @@ pub(crate) fn texts(messages: &[Value]) -> Vec<&str> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_chatctl_command_works() {
-    let mut cluster = Cluster::start(PROGRAMS, 3).await;
+    let mut cluster = Cluster::start_with(PROGRAMS, 3, bots::NODE_CONFIG).await;
     let cli = Profiles { cluster: &cluster, home: tempfile::tempdir().unwrap() };
     accounts(&cli);
     settings(&cli);
@@ -78,6 +80,7 @@ async fn every_chatctl_command_works() {
     avatars_and_emoji(&cli);
     messages(&cli).await;
     edits_and_deletions(&cli).await;
+    bots::run(&cli).await;
     cluster_commands(&cli).await;
     load(&cli, cli.home.path());
     quiet_flag(&cli);
@@ -392,8 +395,14 @@ struct Following {
 }
 
 impl Following {
+    const ARGUMENTS: [&str; 4] = ["follow", "#general", "-o", "json"];
+
     fn start(cli: &Profiles<'_>, user: &str) -> Self {
-        let mut child = cli.command(user, &["follow", "#general", "-o", "json"]).spawn().unwrap();
+        Self::spawn(cli.command(user, &Self::ARGUMENTS))
+    }
+
+    fn spawn(mut command: Command) -> Self {
+        let mut child = command.spawn().unwrap();
         let lines = lines_of(child.stdout.take().unwrap());
         let notes = lines_of(child.stderr.take().unwrap());
         Self { child, lines, notes }

@@ -3,15 +3,18 @@
 
 mod frames;
 
+use axum::{Json, Router, routing::post};
 use chatctl::{
-    Attachment, Audited, Channel, ClusterStatus, CollapsedHistory, Conversation, Found, History,
-    Invitation, Login, LoginResponse, Me, Mention, Message, Outgoing, Page, Person, ResetLink,
-    StateHash, Target, TeamEmoji, TeamSettings, Thread, Usage, User,
+    ApiToken, Attachment, Audited, Bot, Channel, ClusterStatus, CollapsedHistory, CommandReply,
+    Conversation, Found, History, Hook, Invitation, Login, LoginResponse, Me, Mention, Message,
+    Outgoing, Page, Person, ResetLink, SigningSecret, SlashCommand, StateHash, Target, TeamEmoji,
+    TeamSettings, Thread, Usage, User,
 };
-use reqwest::RequestBuilder;
+use reqwest::{Method, RequestBuilder};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, PASSWORD};
+use tests::cluster::{Cluster, PASSWORD, eventually};
+use tokio::net::TcpListener;
 use uuid::Uuid;
 
 use super::PROGRAMS;
@@ -105,6 +108,51 @@ async fn file_thread_and_search_responses_round_trip() {
     reader.reads::<StateHash>(&format!("/v1/cluster/hash?index={}", reply.id)).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn bot_responses_round_trip() {
+    let alert = json!({"attachments": [{
+        "pretext": "look", "title": "Disk", "title_link": "https://example.org/", "text": "full",
+        "fields": [{"title": "host", "value": "db", "short": true}, {"value": "untitled"}],
+        "footer": "monitor", "color": "danger",
+    }]});
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/", listener.local_addr().unwrap());
+    let routes = Router::new().route("/", post(Json(alert.clone())));
+    tokio::spawn(async { axum::serve(listener, routes).await });
+    let cluster = Cluster::start_with(PROGRAMS, 1, "[outbound]\nallow = [\"127.0.0.1\"]").await;
+    let owner = cluster.owner().await;
+    owner.create_channel("general", false, None).await.unwrap();
+    owner.create_bot("ci", Some("Builds")).await.unwrap();
+    let reader = Reader { cluster: &cluster, token: owner.token().unwrap() };
+
+    let token = json!({"label": "builds", "bot": "ci", "expires_in": 3600});
+    reader.writes::<ApiToken>(Method::POST, "/v1/tokens", &token).await;
+    let hook = json!({"channel": "general", "label": "alerts", "bot": "ci"});
+    let hook: Hook = reader.writes(Method::POST, "/v1/hooks", &hook).await;
+    let hook_url = hook.url.unwrap();
+    owner.post_to_hook(hook_url.expose().rsplit('/').next().unwrap(), alert).await.unwrap();
+    let history: History = reader.reads("/v1/channels/general/messages").await;
+    assert!(history.items[0].bot && history.items[0].cards[0].fields[0].short, "{history:?}");
+
+    let webhook = json!({"url": url, "on": "all"});
+    reader.writes::<SigningSecret>(Method::PUT, "/v1/bots/ci/webhook", &webhook).await;
+    owner.send(&outgoing(&"#general".parse().unwrap(), "go")).await.unwrap();
+    let command = json!({"bot": "ci", "url": url, "description": "Checks"});
+    reader.writes::<SigningSecret>(Method::PUT, "/v1/commands/check", &command).await;
+    let run = json!({"to": "#general", "text": "disk"});
+    reader.writes::<CommandReply>(Method::POST, "/v1/commands/check", &run).await;
+    reader.lists::<SlashCommand>("/v1/commands").await;
+    reader.lists::<ApiToken>("/v1/tokens").await;
+    reader.lists::<Hook>("/v1/hooks").await;
+    reader.lists::<Person>("/v1/users").await;
+    reader.lists::<Audited>("/v1/admin/audit").await;
+    eventually("the webhook has a result", async || {
+        let bots: Page<Bot> = reader.reads("/v1/bots").await;
+        bots.items[0].webhook.as_ref().unwrap().last_result.is_some()
+    })
+    .await;
+}
+
 fn outgoing(to: &Target, text: &str) -> Outgoing {
     let (to, text) = (to.clone(), text.to_owned());
     Outgoing { to, text, reply_to: None, after_request: None, request_id: None }
@@ -125,6 +173,18 @@ impl Reader<'_> {
     async fn lists<T: DeserializeOwned + Serialize>(&self, path: &str) {
         let page: Page<T> = self.reads(path).await;
         assert!(!page.items.is_empty(), "{path} lists nothing");
+    }
+
+    /// Round-trips the response to a write.
+    async fn writes<T: DeserializeOwned + Serialize>(
+        &self,
+        method: Method,
+        path: &str,
+        body: &Value,
+    ) -> T {
+        let request = self.cluster.http().request(method, format!("{}{path}", self.cluster.url(1)));
+        let request = request.header("Idempotency-Key", Uuid::now_v7().to_string());
+        read_whole(path, request.bearer_auth(&self.token).json(body)).await
     }
 
     /// A write under a fresh key, without a token.

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::timeout;
 
 use crate::{
     Client, ClientError, LoginResponse,
     app::App,
     args::Name,
-    output::{account_name, visible_line},
+    output::visible_line,
     password_input::{self, PasswordArgs},
 };
 
@@ -94,7 +94,7 @@ pub(super) async fn logout(app: &mut App) -> Result<(), ClientError> {
 
 pub(super) async fn whoami(app: &App) -> Result<(), ClientError> {
     let me = app.client()?.me().await?;
-    let name = account_name(&me.name, me.more.get("bot") == Some(&Value::Bool(true)));
-    let text = format!("{name} ({}), {} unread", visible_line(&me.role), me.unread);
+    let text =
+        format!("{} ({}), {} unread", visible_line(&me.name), visible_line(&me.role), me.unread);
     app.output.item(&me, &text)
 }

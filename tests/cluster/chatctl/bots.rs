@@ -1,0 +1,164 @@
+//! The commands for bots, API tokens, webhooks and slash commands.
+
+use std::process::Command;
+
+use axum::{Json, Router, http::StatusCode, routing::post};
+use serde_json::{Value, json};
+use tests::cluster::eventually;
+use tokio::net::TcpListener;
+
+use super::{Following, Profiles, texts};
+
+/// Lets the nodes call this test's receiver.
+pub(super) const NODE_CONFIG: &str = "[outbound]\nallow = [\"127.0.0.1\"]";
+
+pub(super) async fn run(cli: &Profiles<'_>) {
+    let private = async || Json(json!({"text": "only\u{202e}you"}));
+    let public = async || Json(json!({"text": "deployed", "response_type": "in_channel"}));
+    let routes = Router::new()
+        .route("/private", post(private))
+        .route("/public", post(public))
+        .route("/broken", post(async || StatusCode::INTERNAL_SERVER_ERROR));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let receiver = format!("http://{}", listener.local_addr().unwrap());
+    let server = tokio::spawn(async { axum::serve(listener, routes).await });
+
+    assert_eq!(cli.failure("bob", &["bot", "create", "ci"]), (1, "not_allowed".to_owned()));
+    assert_eq!(cli.stdout("alice", &["bot", "create", "ci"]), "created bot ci\n");
+    tokens(cli).await;
+    hooks(cli).await;
+    outgoing_webhook(cli, &receiver).await;
+    slash_commands(cli, &receiver);
+    transfer_and_delete(cli);
+    server.abort();
+}
+
+/// A command that has an API token and no home directory.
+fn with_token(cli: &Profiles<'_>, token: &str, arguments: &[&str]) -> Command {
+    let mut command = cli.command("nobody", arguments);
+    command.env_remove("HOME").env("HOLDFAST_TOKEN", token);
+    command
+}
+
+/// Runs a command that must print one word, and returns it.
+fn secret(cli: &Profiles<'_>, arguments: &[&str]) -> String {
+    let stdout = cli.stdout("alice", arguments);
+    assert_eq!(stdout.split_whitespace().count(), 1, "{stdout}");
+    stdout.trim_end().to_owned()
+}
+
+async fn tokens(cli: &Profiles<'_>) {
+    let run = |token: &str, arguments: &[&str], exit: i32| {
+        let output = with_token(cli, token, arguments).output().unwrap();
+        assert_eq!(output.status.code(), Some(exit), "{arguments:?}: {output:?}");
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    let bot = secret(cli, &["token", "create", "--label", "builds", "--bot", "ci"]);
+    assert_eq!(run(&bot, &["whoami"], 0), "ci (member), 0 unread\n");
+    run(&bot, &["channel", "join", "general"], 0);
+    let mut following = Following::spawn(with_token(cli, &bot, &Following::ARGUMENTS));
+    following.wait_until_subscribed().await;
+    run(&bot, &["send", "#general", "build passed"], 0);
+    cli.stdout("alice", &["send", "#general", "thanks"]);
+    following.assert_receives(&["build passed", "thanks"]).await;
+    assert!(run(&bot, &["read"], 0).ends_with("alice: thanks\n"));
+
+    assert!(cli.stdout("bob", &["read", "#general"]).contains("ci [bot]: build passed\n"));
+    assert!(cli.stdout("bob", &["search", "passed"]).contains("ci [bot]"));
+    assert_eq!(cli.stdout("bob", &["users", "ci"]), "ci [bot] member\n");
+    assert!(cli.stdout("bob", &["channel", "members", "general"]).contains("ci [bot]\n"));
+
+    let create = ["token", "create", "--label", "feed", "--scope", "read", "--expires", "90d"];
+    let own = cli.json("alice", &create).remove(0);
+    let (id, reader) = (own["id"].as_str().unwrap(), own["token"].as_str().unwrap());
+    assert!(own["expires"].is_string(), "{own}");
+    assert!(run(reader, &["send", "#general", "no"], 1).contains("[token_scope]"));
+    assert!(run(reader, &["token", "create", "--label", "x"], 1).contains("unset HOLDFAST_TOKEN"));
+    assert!(run(reader, &["logout"], 1).contains("[session_required]"));
+    let listed = cli.stdout("alice", &["tokens"]);
+    assert!(listed.contains("builds") && listed.contains("feed"), "{listed}");
+    assert!(!listed.contains(reader) && !listed.contains(&bot), "{listed}");
+    assert_eq!(cli.stdout("alice", &["token", "revoke", id]), format!("revoked token {id}\n"));
+    let refusal = run(reader, &["whoami"], 1);
+    assert!(refusal.contains("HOLDFAST_TOKEN") && !refusal.contains(reader), "{refusal}");
+    assert!(!run("two\nlines", &["whoami"], 2).contains("lines"));
+    let stored = cli.command("bob", &["whoami"]).env("HOLDFAST_TOKEN", &bot).output().unwrap();
+    assert!(stored.stdout.starts_with(b"ci "), "the token overrides a session: {stored:?}");
+}
+
+async fn hooks(cli: &Profiles<'_>) {
+    let url = secret(cli, &["hook", "create", "#general", "--label", "Alerts"]);
+    let alert = json!({"attachments": [{"title": "Disk full", "color": "danger"}]});
+    let post = async || cli.cluster.http().post(&url).json(&alert).send().await.unwrap();
+    assert_eq!(post().await.text().await.unwrap(), "ok");
+    let message = cli.json("bob", &["read", "#general", "--limit", "1"]).remove(0);
+    assert_eq!(
+        (&message["bot"], &message["cards"][0]["title"]),
+        (&json!(true), &json!("Disk full"))
+    );
+
+    let first = cli.json("alice", &["hooks"]).remove(0);
+    assert_eq!((&first["bot"], &first["url"]), (&json!("alerts"), &Value::Null));
+    cli.stdout("alice", &["hook", "revoke", first["id"].as_str().unwrap()]);
+    assert_eq!(post().await.status(), 404);
+    let second = cli.json("alice", &["hook", "create", "general", "--label", "x", "--bot", "ci"]);
+    assert!(second[0]["id"].is_string() && second[0]["url"].is_string(), "{second:?}");
+    let listed = cli.stdout("alice", &["hooks"]);
+    assert!(listed.contains("#general  ci   active  never"), "{listed}");
+}
+
+async fn outgoing_webhook(cli: &Profiles<'_>, receiver: &str) {
+    let set = ["bot", "webhook", "ci", "-", "--on", "word:!build"];
+    let output = cli.with_input("alice", &set, &format!("{receiver}/broken\n"));
+    assert!(output.stdout.starts_with(b"whsec_"), "{output:?}");
+    cli.stdout("bob", &["send", "#general", "!build now"]);
+    eventually("the failure is listed", async || {
+        cli.stdout("alice", &["bots"]).contains("(HTTP 500)")
+    })
+    .await;
+    cli.stdout("alice", &["bot", "webhook", "ci", "--pause"]);
+    assert!(cli.stdout("alice", &["bots"]).contains("word:!build (paused)"));
+    cli.stdout("alice", &["bot", "webhook", "ci", "--resume"]);
+    assert_eq!(cli.json("alice", &["bots"])[0]["webhook"]["paused"], false);
+    cli.stdout("alice", &["bot", "webhook", "ci", "--remove"]);
+    assert_eq!(cli.json("alice", &["bots"])[0]["webhook"], Value::Null);
+}
+
+fn slash_commands(cli: &Profiles<'_>, receiver: &str) {
+    for name in ["/private", "/public", "/broken"] {
+        let url = format!("{receiver}{name}");
+        let set = ["bot", "command", "ci", name, &url, "--description", "Try it"];
+        assert!(secret(cli, &set).starts_with("whsec_"));
+    }
+    assert!(cli.stdout("bob", &["commands"]).contains("/private  ci   Try it"));
+    let private = cli.stdout("bob", &["command", "#general", "/private", "-v web"]);
+    assert_eq!(private, "only\\u{202e}you\n");
+    assert_eq!(cli.json("bob", &["command", "#general", "/public"])[0]["posted"], true);
+    assert_eq!(texts(&cli.json("bob", &["read", "#general", "--limit", "1"])), ["deployed"]);
+    let broken = ["command", "#general", "/broken"];
+    assert_eq!(cli.failure("bob", &broken), (1, "command_failed".to_owned()));
+    assert_eq!(cli.failure("alice", &["bot", "command", "alerts", "/broken", "--remove"]).0, 2);
+    cli.stdout("alice", &["bot", "command", "ci", "/broken", "--remove"]);
+    assert_eq!(cli.failure("bob", &broken), (1, "no_such_command".to_owned()));
+}
+
+fn transfer_and_delete(cli: &Profiles<'_>) {
+    let transfer = ["bot", "transfer", "ci", "carol"];
+    assert_eq!(cli.failure("alice", &transfer), (1, "manager_invalid".to_owned()));
+    cli.stdout("alice", &["admin", "role", "carol", "admin"]);
+    assert_eq!(cli.json("alice", &transfer)[0]["manager"], "carol");
+    assert_eq!(cli.stdout("carol", &["bot", "delete", "ci"]), "deleted bot ci\n");
+    cli.stdout("alice", &["admin", "role", "carol", "member"]);
+    let audit = cli.stdout("alice", &["admin", "audit"]);
+    for entry in [
+        "alice create_bot user=ci",
+        "alice revoke_token",
+        "alice create_hook",
+        "alice pause_webhook",
+        "alice set_command",
+        "manager=carol",
+        "carol delete_bot",
+    ] {
+        assert!(audit.contains(entry), "{entry}: {audit}");
+    }
+}
