@@ -63,7 +63,7 @@ function attachment(card, context) {
 function title({ title: text, link }, context) {
   if (!text && !link) return null;
   const label = { type: 'text', text };
-  const linked = text ? { type: 'link', value: link, children: [label] } : { type: 'link', value: link, text: link };
+  const linked = text && text !== link ? { type: 'link', value: link, children: [label] } : { type: 'link', value: link, text: link };
   return markdown('title', text || link, [{ type: 'paragraph', children: [link ? linked : label] }], context);
 }
 

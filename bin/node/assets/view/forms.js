@@ -4,7 +4,6 @@ import { h, reconcile, say } from '../dom.js';
 import { visible } from '../text.js';
 import { t } from '../words.js';
 import { dialog, tellError } from './dialogs.js';
-import { toClipboard } from './written.js';
 
 /** A value that is shown only once. @typedef {{label: string, value: string}} Secret */
 
@@ -83,9 +82,10 @@ function showSecrets(title, secrets) {
     const text = h('input', { readonly: true, value, 'data-testid': 'secret', 'aria-label': label, onfocus: () => text.setSelectionRange(0, value.length, 'backward') });
     const status = h('small', { class: 'muted', role: 'status' });
     const copy = button('copy-secret', t('link.copy'), async () => {
-      // The selection is copied where there is no clipboard API: a modal dialog lets nothing outside it take the focus.
       text.focus();
-      if (await toClipboard(value)) say(status, t('link.copied'));
+      // A page without TLS has no clipboard API, and copies the selection instead.
+      const isCopied = await navigator.clipboard?.writeText(value).then(() => true, () => false);
+      if (isCopied || document.execCommand('copy')) say(status, t('link.copied'));
     });
     return h('div', { class: 'made-link' }, h('b', {}, label), h('div', { class: 'inline-form' }, text, copy), status);
   });

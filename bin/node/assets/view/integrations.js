@@ -72,7 +72,7 @@ export class Integrations {
    * @param {import('../slash_commands.js').Command[]} commands
    */
   draw(hooks, bots, tokens, commands) {
-    this.bots = bots;
+    this.bots = bots.sort((one, other) => one.name.localeCompare(other.name));
     showRows(this.hookList, 'hook', hooks.map((hook) => this.hookRow(hook)));
     const make = (/** @type {Bot} */ bot) => {
       const panel = new BotPanel(this.app, bot, () => this.load());
