@@ -21,7 +21,7 @@ use crate::PROGRAMS;
 const RUST_BOT: &str = env!("CARGO_BIN_EXE_example_bot");
 const PYTHON_BOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/api/examples/word_count.py");
 /// The number of messages that are sent at a time.
-const BATCH: usize = 15;
+const BATCH: usize = 6;
 
 struct Bot {
     name: &'static str,
