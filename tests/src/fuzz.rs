@@ -14,6 +14,7 @@ mod mutate;
 #[cfg(feature = "node-parsers")]
 mod node;
 mod parsers;
+mod slack_payload;
 mod wal_files;
 mod wal_ops;
 
@@ -61,6 +62,7 @@ pub const TARGETS: &[Target] = &[
     checkpoint::TARGET,
     parsers::CLUSTER_CONFIG,
     parsers::NAMES,
+    slack_payload::TARGET,
     #[cfg(feature = "node-parsers")]
     node::TOML,
     #[cfg(feature = "node-parsers")]
