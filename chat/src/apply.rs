@@ -8,6 +8,7 @@ use crate::{
     api_tokens::scope::Credential,
     command::{Action, Body, Command},
     id::{AccountId, SessionId},
+    limits::BOTS_LEVEL,
     outcome::{Accepted, Applied, CommandResponse, Event},
     rejection::Rejection,
     request::{Admission, RequestId},
@@ -86,6 +87,9 @@ impl State {
         let credential = self.credential(caller, entry.time_us);
         if let Some(Err(rejection)) = credential.map(|credential| credential.check(action)) {
             return Applied::rejected(rejection);
+        }
+        if credential.is_none() && self.level >= BOTS_LEVEL && action.creates_secret() {
+            return Applied::rejected(Rejection::SessionEnded);
         }
         match actor.requests.admit(request, body_hash, entry) {
             Admission::Repeated(result) => {

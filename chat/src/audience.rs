@@ -62,10 +62,15 @@ impl State {
             (Some(event), _) => {
                 self.only_for(event).map_or(AffectedAccounts::Everyone, AffectedAccounts::Only)
             }
-            // The token may be that of a bot, whose connections must close.
+            // These can revoke a bot's tokens, whose connections must close.
             (
                 None,
-                Body::Act { account, action: Action::Bot(BotAction::RevokeToken { .. }), .. },
+                Body::Act { account, action: Action::Bot(BotAction::RevokeToken { .. }), .. }
+                | Body::Reset(Reset { account, .. })
+                | Body::DeviceSignIn(DeviceSignIn {
+                    sign_in: SignIn::Reset(Reset { account, .. }),
+                    ..
+                }),
             ) if self.bots_of(*account).next().is_some() => AffectedAccounts::Everyone,
             (None, Body::DeviceSignIn(DeviceSignIn { sign_in, .. })) => match sign_in {
                 SignIn::Register(_) => AffectedAccounts::Nobody,

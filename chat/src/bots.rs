@@ -5,7 +5,7 @@
 //! Invariants:
 //! - A bot is in a private channel or group DM only while its manager is.
 //! - A bot has API tokens, an outgoing webhook or slash commands only while its manager may manage bots. Incoming
-//!   webhooks read nothing, so they stay: alerts must not stop because an admin has left.
+//!   webhooks read nothing, so they stay, and post for as long as the bot is in their channel.
 //! - A bot has the member role and no session.
 
 pub mod cards;
@@ -201,7 +201,7 @@ impl State {
     }
 
     /// Revokes everything through which the bot's manager can read.
-    fn revoke_bot_secrets(&mut self, bot: AccountId) {
+    pub(crate) fn revoke_bot_secrets(&mut self, bot: AccountId) {
         self.api_tokens.remove_of(bot, |token| !token.scope.is_hook());
         self.webhooks.remove(&bot);
         self.slash_commands.retain(|command| command.bot != bot);

@@ -108,6 +108,10 @@ impl State {
                 }
                 self.resets.insert(*link, ResetLink { is_used: true, ..known });
                 self.end_all_sessions(*account);
+                // Whoever had taken over the account may have made these, to go on reading.
+                for bot in self.bots_of(*account).collect::<Vec<_>>() {
+                    self.revoke_bot_secrets(bot);
+                }
                 let changed = self.account_known_mut(*account);
                 changed.password_hash.clone_from(password_hash);
                 changed.password_generation = changed.password_generation.wrapping_add(1);

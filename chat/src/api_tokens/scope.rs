@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     apply::Caller,
-    channels::SetChannel,
     command::{Action, BotAction, ImageAction, TeamAction},
     files::command::FileAction,
     id::ConversationId,
@@ -106,16 +105,7 @@ const fn team_action_needs_login(action: &TeamAction) -> bool {
         TeamAction::SetProfile(_)
         | TeamAction::KeepSession
         | TeamAction::SetPreference { .. }
-        | TeamAction::OpenGroup { .. }
-        // Programs often keep a topic current, for example with the person on call.
-        | TeamAction::SetChannel(SetChannel {
-            channel: _,
-            topic: _,
-            name: None,
-            archived: None,
-            is_default: None,
-            keep: None,
-        }) => false,
+        | TeamAction::OpenGroup { .. } => false,
         TeamAction::SetRole { .. }
         | TeamAction::Suspend { .. }
         | TeamAction::OpenReset { .. }

@@ -252,12 +252,16 @@ impl State {
         conversation: &Conversation,
         post: Post,
     ) -> bool {
+        let ordinal = self.account_known(bot).ordinal;
+        let is_own = |seq: Option<u64>| {
+            seq.and_then(|seq| conversation.posts.get(seq)).is_some_and(|it| it.author == ordinal)
+        };
+        // A thread-only reply does not mention the thread's participants.
         let is_addressed = || {
             matches!(conversation.kind, Kind::Direct(..))
-                || conversation
-                    .annotations
-                    .mentions
-                    .contains(post.seq, self.account_known(bot).ordinal)
+                || conversation.annotations.mentions.contains(post.seq, ordinal)
+                || is_own(post.parent)
+                || is_own(conversation.annotations.threads.root_of(post.seq))
         };
         post.text.is_some()
             && (*trigger != Trigger::Mention || is_addressed())

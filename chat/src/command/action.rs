@@ -186,6 +186,15 @@ impl Action {
         if let Self::Send { to, .. } = self { Some(to) } else { self.posting().map(|it| &it.to) }
     }
 
+    /// Whether a retry of the action makes a new token or link valid.
+    pub(crate) const fn creates_secret(&self) -> bool {
+        matches!(
+            self,
+            Self::Bot(BotAction::CreateToken(_) | BotAction::CreateHook(_))
+                | Self::Team(TeamAction::MakeInvite { .. } | TeamAction::OpenReset { .. })
+        )
+    }
+
     /// Hashes the action for comparison with a retry, excluding fields that change on every attempt.
     pub(crate) fn hash(&self) -> u64 {
         let hash_of = |action: &Self| hash::continued(hash::START, &(hash::Tag::Act, action));

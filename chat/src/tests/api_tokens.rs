@@ -95,7 +95,7 @@ fn an_owners_token_cannot_administer_or_manage_credentials() {
         suspend("mia", true),
         open_reset("mia", [3; 32]),
         invite(1, 1, &[]),
-        change(SetChannel { archived: Some(true), ..SetChannel::default() }),
+        change(SetChannel { topic: Some("on call".into()), ..SetChannel::default() }),
     ] {
         assert_eq!(
             with_token(&mut world, token, action.clone()),
@@ -103,8 +103,6 @@ fn an_owners_token_cannot_administer_or_manage_credentials() {
             "{action:?}"
         );
     }
-    let topic = change(SetChannel { topic: Some("on call".into()), ..SetChannel::default() });
-    with_token(&mut world, token, topic).unwrap();
 }
 
 #[test]
@@ -115,6 +113,10 @@ fn a_token_cannot_get_a_secret_by_repeating_a_sessions_request() {
     let action = create_token(None, true, None, [2; 32]);
     let repeated = world.apply(request, Body::Act { account, session, action });
     assert_eq!(repeated.outcome, Err(Rejection::SessionRequired));
+    must(&mut world, "mia", revoke(session));
+    let action = create_token(None, true, None, [2; 32]);
+    let repeated = world.apply(request, Body::Act { account, session, action });
+    assert_eq!(repeated.outcome, Err(Rejection::SessionEnded));
     assert_eq!(world.state.api_token(&[2; 32], 0), None);
 }
 

@@ -3,7 +3,7 @@
 use std::{format, vec, vec::Vec};
 
 use crate::{
-    Action, Body, BotAction, ConversationId, Login, Rejection, Role, SessionId, SetChannel,
+    Action, Body, BotAction, ConversationId, Login, Rejection, Reset, Role, SessionId, SetChannel,
     TeamAction, TokenHash,
     bots::{
         BOTS_MAX, BOTS_PER_ADMIN_MAX,
@@ -18,7 +18,7 @@ use crate::{
             new_team, open_group, raise, restore,
         },
         api_tokens::{Token, create_token, issue, with_token, works},
-        kit::{World, create, join, send, target},
+        kit::{PHC, World, create, join, send, target},
         team::{create_private, open_reset, remove_member, set_role, suspend},
         webhooks::{set_command, set_webhook},
     },
@@ -189,6 +189,18 @@ fn a_former_manager_keeps_nothing_that_reads_but_alerts_continue() {
         with_token(&mut world, hook, alert(ops)).unwrap();
         assert_round_trip(&world.state);
     }
+}
+
+#[test]
+fn a_password_reset_revokes_the_secrets_of_the_accounts_bots() {
+    let (mut world, _, token, hook) = with_bot(true);
+    must(&mut world, "adam", set_webhook("deploy", Trigger::All));
+    must(&mut world, "olga", open_reset("adam", [5; 32]));
+    let (account, request) = (world.id("adam"), world.request());
+    let reset = Reset { account, link: [5; 32], password_hash: PHC.into(), token_hash: [6; 32] };
+    world.apply(request, Body::Reset(reset)).outcome.unwrap();
+    assert!(!works(&world, token) && works(&world, hook));
+    assert_eq!(world.state.webhooks().count(), 0);
 }
 
 #[test]

@@ -95,6 +95,31 @@ fn a_mention_is_found_after_more_messages_than_one_scan_covers() {
 }
 
 #[test]
+fn a_thread_only_reply_to_the_bot_counts_as_a_mention() {
+    let (mut world, ops, (bot, _), hook) = with_bot(false);
+    must(&mut world, "adam", set_webhook("deploy", Trigger::Mention));
+    let bots = message_id(with_token(&mut world, hook, alert(ops)));
+    let adams = message_id(world.send("adam", "#ops", "hi"));
+    let mut reply = |parent| {
+        let (to, text, mentions) = (target("#ops"), "hi".into(), Vec::new());
+        let posting = Posting {
+            to,
+            text,
+            reply_to: Some(parent),
+            after_request: None,
+            mentions,
+            everyone: false,
+        };
+        let action = MessageAction::PostInThread { posting, files: Vec::new() };
+        message_id(world.act("mia", Action::Message(action)).outcome)
+    };
+    reply(adams);
+    let first = reply(bots);
+    let nested = reply(first);
+    assert_eq!(due(&world, bot), [first, nested]);
+}
+
+#[test]
 fn a_webhook_that_fails_for_a_day_is_paused_and_audited() {
     let (mut world, _, (bot, _), _) = with_bot(false);
     must(&mut world, "adam", set_webhook("deploy", Trigger::All));

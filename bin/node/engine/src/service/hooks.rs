@@ -45,6 +45,10 @@ const POSTING_MAX: usize = 16;
 /// Larger bodies are converted on the blocking pool.
 const INLINE_BYTES_MAX: usize = 16 << 10;
 
+/// The rejections of an idempotency key that mean that nothing was posted now.
+const UNUSABLE_ID: [Rejection; 3] =
+    [Rejection::RequestIdAhead, Rejection::RequestIdExpired, Rejection::RequestIdConflict];
+
 /// The limits on incoming webhooks.
 #[derive(Debug)]
 pub(super) struct HookLimits {
@@ -196,8 +200,20 @@ impl RequestContext {
             spawn_blocking(move || slack_format::webhook(&body)).await.map_err(|_panic| busy())?
         };
         let message = message.map_err(payload_error)?;
-        self.post_as_bot(hook.caller, request, hook.channel, message).await.map(drop)
+        let post = |request, message| self.post_as_bot(hook.caller, request, hook.channel, message);
+        match post(request_of_hook(request, hook.caller.session)?, message.clone()).await {
+            // A possible duplicate is better than a lost alert.
+            Err(error) if UNUSABLE_ID.iter().any(|it| it.code() == error.code) => {
+                post(self.service.request_id()?, message).await.map(drop)
+            }
+            result => result.map(drop),
+        }
     }
+}
+
+/// Request ids belong to an account, but a sender may use one key for two webhooks of the same bot.
+fn request_of_hook(request: RequestId, hook: SessionId) -> Result<RequestId, Rejection> {
+    RequestId::from_bytes((u128::from_be_bytes(request.bytes()) ^ u128::from(hook.0)).to_be_bytes())
 }
 
 fn payload_error(error: PayloadError) -> ServiceError {

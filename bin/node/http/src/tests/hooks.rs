@@ -56,6 +56,19 @@ async fn an_alert_has_a_card_and_notifies_and_a_retry_posts_once() {
 }
 
 #[tokio::test]
+async fn no_idempotency_key_costs_an_alert() {
+    let (node, olga) = team().await;
+    let ((_, first), (_, second)) = (create(&node, &olga).await, create(&node, &olga).await);
+    let (key, expired) = (fresh_key(), chat::RequestId::new(1, 1).to_string());
+    for (secret, key, text) in
+        [(&first, &key, "a"), (&second, &key, "a"), (&first, &key, "b"), (&first, &expired, "c")]
+    {
+        assert_eq!(post(&node, secret, key, &json!({"text": text}).to_string()).await, "200 ok");
+    }
+    assert_eq!(history(&node, &olga).await.len(), 4);
+}
+
+#[tokio::test]
 async fn errors_are_slacks_words() {
     let (node, olga) = team().await;
     let (id, secret) = create(&node, &olga).await;
