@@ -18,7 +18,7 @@ use slack_format::PayloadError;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     task::spawn_blocking,
-    time::{Instant, timeout_at},
+    time::{Instant, sleep_until, timeout_at},
 };
 
 use super::{
@@ -39,6 +39,11 @@ pub const HOOK_BODY_BYTES_MAX: usize = 1 << 20;
 pub const HOOK_POSTS_PER_S: u32 = 100;
 /// Posts that one webhook may send at once.
 pub const HOOK_BURST_MAX: u32 = 1_000;
+/// The interval between the posts of all webhooks on one node. Without it a storm takes all CPU time, and people's
+/// messages wait for the scheduler.
+const POST_INTERVAL: Duration = Duration::from_millis(2);
+/// Maximum time that a post waits for its turn.
+const POST_WAIT_MAX: Duration = Duration::from_millis(2_500);
 /// Posts of all webhooks that are converted or committed at a time. The others wait, so a person's message never
 /// queues behind more than these.
 const POSTING_MAX: usize = 16;
@@ -56,6 +61,7 @@ pub(super) struct HookLimits {
     each: InFlightLimit<SessionId>,
     /// Token buckets, each stored as the time at which it is full again. Full ones are dropped.
     full_at: Mutex<BTreeMap<SessionId, Instant>>,
+    next_turn: Mutex<Instant>,
     posting: Semaphore,
 }
 
@@ -67,8 +73,17 @@ impl HookLimits {
             all: InFlightLimit::new(requests, bytes),
             each: InFlightLimit::new(requests, bytes / 2),
             full_at: Mutex::default(),
+            next_turn: Mutex::new(Instant::now()),
             posting: Semaphore::new(POSTING_MAX),
         }
+    }
+
+    /// Reserves the time at which a post may start, unless that is too late.
+    fn take_turn(&self, now: Instant) -> Option<Instant> {
+        let mut next_turn = self.next_turn.lock().unwrap_or_else(PoisonError::into_inner);
+        let turn = Some(now.max(*next_turn)).filter(|turn| *turn < now + POST_WAIT_MAX)?;
+        *next_turn = turn + POST_INTERVAL;
+        Some(turn)
     }
 
     fn count(&self, hook: SessionId, now: Instant) -> Result<(), ServiceError> {
@@ -192,7 +207,9 @@ impl RequestContext {
         body: Vec<u8>,
     ) -> Result<(), ServiceError> {
         let busy = || ServiceError::unavailable("busy", "too many webhook posts are waiting");
-        let permit = timeout_at(self.deadline, self.service.shared.hooks.posting.acquire()).await;
+        let limits = &self.service.shared.hooks;
+        sleep_until(limits.take_turn(Instant::now()).ok_or_else(busy)?).await;
+        let permit = timeout_at(self.deadline, limits.posting.acquire()).await;
         let _permit = permit.ok().and_then(Result::ok).ok_or_else(busy)?;
         let message = if body.len() <= INLINE_BYTES_MAX {
             slack_format::webhook(&body)
@@ -239,6 +256,16 @@ mod tests {
         assert_eq!(admitted(1, 1), Some(HOOK_POSTS_PER_S));
         assert_eq!(admitted(3, 60), Some(HOOK_BURST_MAX));
         assert_eq!(limits.full_at.lock().unwrap().len(), 1, "idle hooks are forgotten");
+    }
+
+    #[test]
+    fn posts_are_spaced_and_a_whole_burst_gets_its_turn() {
+        let limits = HookLimits::new(&Limits::DEFAULT);
+        let now = Instant::now();
+        let turns: Vec<_> = std::iter::from_fn(|| limits.take_turn(now)).collect();
+        assert_eq!((turns[0], turns[1]), (now, now + POST_INTERVAL));
+        assert_eq!(turns.last(), Some(&(now + POST_WAIT_MAX - POST_INTERVAL)));
+        assert!(turns.len() >= HOOK_BURST_MAX as usize);
     }
 
     #[test]
