@@ -105,6 +105,14 @@ fn objects_of_a_team() -> Vec<(&'static str, Vec<(&'static str, Value)>)> {
         ("OpenGroup", vec![("users", json!(["bob"]))]),
         ("AcceptInvite", vec![("token", json!("AAAA"))]),
         ("SetFace", vec![("file", json!("42"))]),
+        ("NewBot", vec![("name", json!("deploy")), ("display_name", json!("Deploy"))]),
+        ("TransferBot", vec![("manager", json!("bob"))]),
+        ("NewToken", vec![("label", json!("CI")), ("scope", json!("read"))]),
+        ("NewHook", vec![("channel", json!("ops")), ("label", json!("CI"))]),
+        ("SetWebhook", vec![("url", json!("https://example.org")), ("on", json!("all"))]),
+        ("PauseWebhook", vec![("paused", json!(true))]),
+        ("SetCommand", vec![("bot", json!("deploy")), ("url", json!("https://example.org"))]),
+        ("RunCommand", vec![("to", json!("#ops")), ("text", json!("web"))]),
     ]
 }
 
