@@ -95,7 +95,8 @@ async function isCalled(stage, ben) {
   await pause(CALL_MS + 500);
   assert.equal(shown.length, 2, "and then nothing");
   await account.must("PUT", `/v1/me/preferences/notify:${id}`, { value: "" });
-  await account.must("PUT", "/v1/me/preferences/quiet", { value: "00:00-23:59" });
+  const inHours = (hours) => new Date(Date.now() + hours * 3_600_000).toISOString().slice(11, 16);
+  await account.must("PUT", "/v1/me/preferences/quiet", { value: `${inHours(-1)}-${inHours(1)}` });
   await ben.send("#talk", "@cleo, are you awake?");
   await pause(CALL_MS + 500);
   assert.equal(shown.length, 2, "nor at night");
