@@ -3,7 +3,7 @@
 Usage: HOLDFAST_TOKEN=... python3 word_count.py CURSOR_FILE URL...
 """
 
-import itertools, json, os, sys, time, uuid
+import asyncio, itertools, json, os, sys, uuid
 from datetime import datetime
 from http.client import HTTPException
 from pathlib import Path
@@ -12,7 +12,7 @@ from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
 from websockets import ConnectionClosed, WebSocketException
-from websockets.sync.client import connect
+from websockets.asyncio.client import connect
 
 TOKEN, CURSOR, NODES = os.environ["HOLDFAST_TOKEN"], Path(sys.argv[1]), sys.argv[2:]
 
@@ -33,20 +33,24 @@ def reply(node: str, message: dict[str, Any]) -> None:
         print(f"message {message['id']}: {error.read().decode()}", file=sys.stderr)
 
 
-for node in itertools.cycle(NODES):  # After a failure, resume from the cursor on the next node.
-    after = CURSOR.read_text() if CURSOR.exists() else None
-    try:
-        with connect(node.replace("http", "ws", 1) + "/v1/events", ping_interval=5, ping_timeout=5) as socket:
-            socket.send(json.dumps({"type": "hello", "token": TOKEN, "after": after}))
-            for frame in map(json.loads, socket):
-                if frame["type"] == "message" and frame["message"]["text"] is not None:
-                    if not frame["message"].get("bot"):
-                        reply(node, frame["message"])
-                if frame["type"] in ("ready", "message"):
-                    Path(f"{CURSOR}.new").write_text(frame["cursor"])
-                    os.replace(f"{CURSOR}.new", CURSOR)
-    except (OSError, HTTPException, WebSocketException) as error:
-        print(f"{node}: {error}", file=sys.stderr)
-        if isinstance(error, ConnectionClosed) and error.rcvd and error.rcvd.code in (1008, 4401):
-            sys.exit(1)  # The token or the cursor is invalid.
-    time.sleep(0.2)
+async def main() -> None:
+    for node in itertools.cycle(NODES):  # After a failure, resume from the cursor on the next node.
+        after = CURSOR.read_text() if CURSOR.exists() else None
+        try:
+            async with connect(f"ws{node[4:]}/v1/events", ping_interval=5, ping_timeout=5) as socket:
+                await socket.send(json.dumps({"type": "hello", "token": TOKEN, "after": after}))
+                while frame := json.loads(await socket.recv()):
+                    if frame["type"] == "message" and frame["message"]["text"] is not None:
+                        if not frame["message"].get("bot"):
+                            await asyncio.to_thread(reply, node, frame["message"])
+                    if frame["type"] in ("ready", "message"):
+                        Path(f"{CURSOR}.new").write_text(frame["cursor"])
+                        os.replace(f"{CURSOR}.new", CURSOR)
+        except (OSError, HTTPException, WebSocketException) as error:
+            print(f"{node}: {error}", file=sys.stderr)
+            if isinstance(error, ConnectionClosed) and error.rcvd and error.rcvd.code in (1008, 4401):
+                sys.exit(1)  # The token or the cursor is invalid.
+        await asyncio.sleep(0.2)
+
+
+asyncio.run(main())
