@@ -108,7 +108,7 @@ impl State {
                 }
                 self.resets.insert(*link, ResetLink { is_used: true, ..known });
                 self.end_all_sessions(*account);
-                // Whoever had taken over the account may have made these, to go on reading.
+                // An attacker who held the account may have created these to keep access.
                 for bot in self.bots_of(*account).collect::<Vec<_>>() {
                     self.revoke_bot_secrets(bot);
                 }

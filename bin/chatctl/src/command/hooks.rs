@@ -20,7 +20,7 @@ pub(crate) enum HookCommand {
     Create {
         /// The '#channel' that it posts to
         channel: ChannelName,
-        /// What the webhook is used for
+        /// A description of the webhook's use
         #[arg(long)]
         label: String,
         /// Post as this bot, which you manage (if omitted, as a bot that is named after the label)

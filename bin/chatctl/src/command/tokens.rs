@@ -18,13 +18,13 @@ pub(crate) enum TokenCommand {
         HOLDFAST_TOKEN=\"$(chatctl token create --label ci --bot deploy)\""
     )]
     Create {
-        /// What the token is used for
+        /// A description of the token's use
         #[arg(long)]
         label: String,
         /// Create it for this bot, which you manage, instead of your own account
         #[arg(long, value_name = "NAME")]
         bot: Option<Name>,
-        /// What the token may do; no token can administer
+        /// The token's scope; no scope allows administration
         #[arg(long, default_value = "write")]
         scope: TokenScope,
         /// Time until the token expires, such as 90d (never if omitted)
