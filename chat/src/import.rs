@@ -209,7 +209,7 @@ impl State {
         let repeated = Applied::repeated(Ok(CommandResponse::StepApplied { has_body: false }));
         let running = self.imports.running.as_ref().filter(|it| it.status.id == *import);
         match running.map(|running| running.status.next_step) {
-            None if self.imports.finished.contains_key(import) => repeated,
+            None if self.is_import_finished(*import) => repeated,
             None => Applied::rejected(Rejection::NoSuchImport),
             Some(next) if *number < next => repeated,
             Some(next) if *number > next => Applied::rejected(Rejection::OutOfOrder),

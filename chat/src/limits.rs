@@ -234,12 +234,16 @@ pub fn text(text: &str) -> Result<(), Rejection> {
     }
     // Every control character begins with one of these bytes.
     let may_be_control = |byte| matches!(byte, 0..=0x08 | 0x0b..=0x1f | 0x7f | 0xc2);
-    if has_byte(text, may_be_control)
-        && text.chars().any(|c| c.is_control() && c != '\n' && c != '\t')
-    {
+    if has_byte(text, may_be_control) && text.chars().any(is_forbidden_control) {
         return Err(Rejection::TextControl);
     }
     Ok(())
+}
+
+/// Whether `c` is a control character that a message cannot contain: any but a line feed or a tab.
+#[must_use]
+pub fn is_forbidden_control(c: char) -> bool {
+    c.is_control() && c != '\n' && c != '\t'
 }
 
 /// Whether any byte matches. There is no early exit, so that the loop can be vectorized.

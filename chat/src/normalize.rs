@@ -3,6 +3,8 @@
 //! Nodes and clients use this module. The fold never does, because commands already hold normalized text, so these
 //! rules can change without a feature level.
 
+pub mod words;
+
 use alloc::{
     borrow::{Cow, ToOwned},
     format,
@@ -113,8 +115,7 @@ fn is_invisible(c: char) -> bool {
 /// Describes the first control character that is not allowed in a message, with its position.
 #[must_use]
 pub fn control(text: &str) -> Option<String> {
-    let is_wrong = |c: char| c.is_control() && c != '\n' && c != '\t';
-    let (at, found) = text.char_indices().find(|(_, c)| is_wrong(*c))?;
+    let (at, found) = text.char_indices().find(|(_, c)| crate::limits::is_forbidden_control(*c))?;
     let before = text.get(..at).unwrap_or_default();
     let lines = before.matches('\n').count().saturating_add(1);
     let column = before.chars().rev().take_while(|c| *c != '\n').count().saturating_add(1);

@@ -3,6 +3,8 @@
 //! The rules for names, code and links follow the node's Markdown parser, so that a renamed name is one that a node
 //! recognizes. `tests/fuzz/mentions.rs` compares the two.
 
+use chat::normalize::words::{is_name_punctuation, is_word, leading_names};
+
 /// Maximum length of a name at the source. Mattermost allows 64 bytes.
 const SOURCE_NAME_BYTES_MAX: usize = 128;
 /// Minimum length of a code fence.
@@ -25,7 +27,7 @@ pub fn rewrite<'a>(
     let rename = |sign: char, name: &str| match (sign, name) {
         ('@', "all" | "here" | "channel") => None,
         ('@', _) => user(name),
-        ('#', _) if name.ends_with(is_punctuation) => None,
+        ('#', _) if name.ends_with(is_name_punctuation) => None,
         _ => channel(sign, name),
     };
     let mut rewritten = String::with_capacity(markdown.len());
@@ -63,30 +65,14 @@ fn may_precede(sign: char, prose: &str, follows_token: bool) -> bool {
         || (sign == '@' && prose.ends_with([':', '[']))
 }
 
-/// Returns the known name after the sign that begins `text`, as typed, and its new name. Only trailing punctuation may
-/// be left out of it: `@bob.` may be Bob, but `@bob.smyth` is another name, and `@bob/maps` is a package.
+/// Returns the known name after the sign that begins `text`, as typed, and its new name.
 fn find_name<'t, 'a>(
     text: &'t str,
     rename: impl Fn(&str) -> Option<&'a str>,
 ) -> Option<(&'t str, &'a str)> {
-    let rest = text.get(1..)?;
-    let after = rest.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || is_punctuation(c));
-    let mut name = rest.get(..rest.len() - after.len())?;
-    // An ellipsis ends the name even if a word follows.
-    if let Some((head, _)) = name.split_once("..") {
-        name = head;
-    } else if after.strip_prefix(['/', '@']).unwrap_or(after).starts_with(is_word) {
-        return None;
-    }
-    while !name.is_empty() {
-        if name.len() <= SOURCE_NAME_BYTES_MAX
-            && let Some(new) = rename(&name.to_ascii_lowercase())
-        {
-            return Some((name, new));
-        }
-        name = name.strip_suffix(is_punctuation)?;
-    }
-    None
+    leading_names(text.get(1..)?)
+        .filter(|name| name.len() <= SOURCE_NAME_BYTES_MAX)
+        .find_map(|name| Some((name, rename(&name.to_ascii_lowercase())?)))
 }
 
 /// Returns the length of the code or link that begins `text`, if any.
@@ -173,15 +159,6 @@ fn url_length(text: &str) -> Option<usize> {
 /// Whether a text begins with an ASCII prefix in any case.
 fn has_prefix(text: &str, prefix: &str) -> bool {
     text.get(..prefix.len()).is_some_and(|head| head.eq_ignore_ascii_case(prefix))
-}
-
-const fn is_punctuation(c: char) -> bool {
-    matches!(c, '.' | '_' | '-')
-}
-
-/// Whether a character continues a word. Scripts without spaces, such as Chinese and Thai, do not.
-fn is_word(c: char) -> bool {
-    c.is_alphanumeric() && !matches!(c, '\u{e00}'..='\u{eff}' | '\u{2e80}'..)
 }
 
 #[cfg(test)]

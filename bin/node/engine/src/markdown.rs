@@ -24,6 +24,7 @@ mod tests;
 mod tokens;
 mod tree;
 
+use chat::normalize::words::{is_unspaced, is_word};
 use serde::Serialize;
 
 pub use self::highlight::Token;
@@ -176,14 +177,4 @@ fn append(nodes: &mut Vec<Node>, kind: Kind, text: &str) {
         Some(_) | None if text.is_empty() => {}
         Some(_) | None => nodes.push(Node::leaf(kind, text)),
     }
-}
-
-/// Whether a character continues a word. Scripts without spaces, such as Chinese and Thai, do not: markup and mentions
-/// directly follow their letters.
-fn is_word(c: char) -> bool {
-    c.is_alphanumeric() && !is_unspaced(c)
-}
-
-const fn is_unspaced(c: char) -> bool {
-    matches!(c, '\u{e00}'..='\u{eff}' | '\u{2e80}'..)
 }

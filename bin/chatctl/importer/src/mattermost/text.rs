@@ -1,6 +1,9 @@
 //! Converts the text of a post. Mattermost's Markdown needs no translation, apart from names and emoji.
 
-use chat::{bots::cards::Card, limits::TEXT_BYTES_MAX};
+use chat::{
+    bots::cards::Card,
+    limits::{TEXT_BYTES_MAX, is_forbidden_control},
+};
 use serde_json::{Value, json};
 
 use super::record::Post;
@@ -44,6 +47,6 @@ fn rewrite_fields(list: &mut Value, rewrite: &dyn Fn(&str) -> String) {
 /// Normalizes line ends, and removes other control characters than tabs, and blank lines at either end.
 pub(super) fn clean(text: &str) -> String {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
-    let text = text.replace(|c: char| c.is_control() && c != '\n' && c != '\t', "");
+    let text = text.replace(is_forbidden_control, "");
     text.trim_start_matches('\n').trim_end().to_owned()
 }

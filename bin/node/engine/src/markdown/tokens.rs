@@ -1,6 +1,9 @@
 //! Finds URLs, mentions, channel names and emoji shortcodes in the text outside code and links.
 
-use chat::limits::{self, NAME_BYTES_MAX};
+use chat::{
+    limits::{self, NAME_BYTES_MAX},
+    normalize::words::leading_names,
+};
 
 use super::{EVERYONE, Kind, Node, append, is_word, links};
 
@@ -72,27 +75,13 @@ fn mention(text: &str, is_mentioned: IsMentioned<'_>) -> Option<Node> {
     })
 }
 
-/// Reads the name after the sign that `text` begins with. Only trailing punctuation may be left out of it: `@bob.` may
-/// be Bob, but `@bob.smyth` and `@all-hands` are other names, and `@here/maps` is a package.
+/// Reads the name after the sign that `text` begins with.
 fn name(text: &str, kind: Kind, mut resolve: impl FnMut(&str) -> Option<String>) -> Option<Node> {
-    let is_punctuation = |c: char| matches!(c, '.' | '_' | '-');
-    let rest = text.get(1..)?;
-    let after = rest.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || is_punctuation(c));
-    let mut name = rest.get(..rest.len() - after.len())?;
-    // An ellipsis ends the name even if a word follows.
-    if let Some((head, _)) = name.split_once("..") {
-        name = head;
-    } else if after.strip_prefix(['/', '@']).unwrap_or(after).starts_with(is_word) {
-        return None;
-    }
-    name.starts_with(|c: char| c.is_ascii_alphanumeric()).then_some(())?;
-    loop {
-        let is_valid = name.len() <= NAME_BYTES_MAX;
-        if let Some(value) = is_valid.then(|| resolve(&name.to_ascii_lowercase())).flatten() {
-            return Some(Node::leaf(kind, text.get(..=name.len())?).with_value(Some(value)));
-        }
-        name = name.strip_suffix(is_punctuation)?;
-    }
+    let rest = text.get(1..).filter(|it| it.starts_with(|c: char| c.is_ascii_alphanumeric()))?;
+    leading_names(rest).filter(|name| name.len() <= NAME_BYTES_MAX).find_map(|name| {
+        let value = resolve(&name.to_ascii_lowercase())?;
+        Some(Node::leaf(kind, text.get(..=name.len())?).with_value(Some(value)))
+    })
 }
 
 /// Reads `:name:`. A name that is no standard emoji may be a custom one, which the client resolves.
