@@ -95,6 +95,13 @@ pub struct Message {
     pub files: Vec<File>,
 }
 
+impl Message {
+    /// The number of reactions, one for each person.
+    pub(crate) fn reaction_count(&self) -> u64 {
+        self.reactions.iter().map(|reaction| reaction.users.len() as u64).sum()
+    }
+}
+
 /// The root of a thread.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Root {
@@ -161,6 +168,12 @@ impl Skipped {
             Some(total) => *total += count,
             None => drop(self.0.insert(reason.to_owned(), count)),
         }
+    }
+
+    /// Counts the reactions and the pin of a message that is left out.
+    pub(crate) fn add_annotations(&mut self, reactions: u64, pinned: bool) {
+        self.add("reaction_without_message", reactions);
+        self.add("pin_without_message", pinned.into());
     }
 
     /// The count for one reason.

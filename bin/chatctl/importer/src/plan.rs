@@ -30,7 +30,12 @@ pub use self::{
     sequence::{PendingStep, StepSink},
     summary::{Counts, Summary},
 };
-use crate::{archive::Export, error::ImportError, mapping::Mapping, model::Names};
+use crate::{
+    archive::Export,
+    error::ImportError,
+    mapping::Mapping,
+    model::{Directory, Names},
+};
 
 /// Part of the digest. Raise it whenever the same converted messages would give other steps, so that an unfinished
 /// import is not resumed with different numbers.
@@ -86,7 +91,7 @@ impl Plan {
         }
         let digest = digest(&roster, &messages, options).map_err(ImportError::Sort)?;
         let mut plan = Self { roster, messages, options, summary: Summary::default(), digest };
-        plan.summary = plan.summarize()?;
+        plan.summary = plan.summarize(export.directory())?;
         Ok(plan)
     }
 
@@ -258,7 +263,7 @@ impl Plan {
         self.walk(&context, sink)
     }
 
-    fn summarize(&mut self) -> Result<Summary, ImportError> {
+    fn summarize(&mut self, directory: &Directory) -> Result<Summary, ImportError> {
         let mut history_steps = 0;
         let mut summary = self.rehearse(&mut |_step| {
             history_steps += 1;
@@ -275,6 +280,7 @@ impl Plan {
                 Some(LeftOut::Empty) => counts.skipped.add("empty_conversation", 1),
             }
         }
+        self.roster.count_losses(directory, &mut counts.skipped);
         let conversations = counts.channels + summary.direct_conversations;
         summary.steps = counts.users + conversations + history_steps + 1;
         Ok(summary)

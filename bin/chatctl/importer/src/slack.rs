@@ -113,12 +113,9 @@ pub fn messages(
     for conversation in &listed {
         for path in &conversation.days {
             array::for_each(source, path, |record| {
-                let record = record.ok_or(record::INVALID);
-                match record.and_then(|it| converter.message(it, conversation, skipped)) {
-                    Ok(message) => return emit(message),
-                    Err(reason) => skipped.add(reason, 1),
-                }
-                Ok(())
+                skipped.add(record::INVALID, record.is_none().into());
+                let message = record.and_then(|it| converter.message(it, conversation, skipped));
+                message.map_or(Ok(()), &mut *emit)
             })?;
         }
     }

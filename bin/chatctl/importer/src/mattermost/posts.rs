@@ -73,7 +73,9 @@ impl<'a> Converter<'a> {
         sink: &mut Sink<'_>,
     ) -> Result<(), ImportError> {
         let Some(members) = direct_members(post) else {
-            self.skipped.add("direct_without_members", 1 + post.replies.len() as u64);
+            for post in [post].into_iter().chain(&post.replies) {
+                self.skip(post, "direct_without_members");
+            }
             return Ok(());
         };
         self.thread(post, &direct_key(&members), None, sink)
@@ -100,10 +102,15 @@ impl<'a> Converter<'a> {
                     sink(message)?;
                 }
                 Ok(reply) => sink(Message { root, thread_only: root.is_some(), ..reply })?,
-                Err(reason) => self.skipped.add(reason, 1),
+                Err(reason) => self.skip(post, reason),
             }
         }
         Ok(())
+    }
+
+    fn skip(&mut self, post: &Post, reason: &str) {
+        self.skipped.add(reason, 1);
+        self.skipped.add_annotations(post.reactions.len() as u64, post.is_pinned);
     }
 
     fn message(&mut self, post: &Post, key: &str, team: Option<&str>) -> Option<Message> {

@@ -42,6 +42,7 @@ impl Messages {
             repair(&mut message, &mut own);
             if let Some(reason) = reason_to_skip(&message, roster) {
                 own.add(reason, 1);
+                own.add_annotations(message.reaction_count(), message.pinned);
                 return Ok(());
             }
             if let Some(root) = message.root {
@@ -83,13 +84,13 @@ fn reason_to_skip(message: &Message, roster: &Roster) -> Option<&'static str> {
 /// Removes everything for which a node would reject the message, because a rejected step blocks the import.
 fn repair(message: &mut Message, skipped: &mut Skipped) {
     if message.deleted {
+        skipped.add_annotations(message.reaction_count(), message.pinned);
         let Message { conversation, id, author, time_us, root, deleted, .. } = *message;
         *message =
             Message { conversation, id, author, time_us, root, deleted, ..Message::default() };
     }
-    let is_forbidden = |c: char| c.is_control() && c != '\n' && c != '\t';
     if limits::caption(&message.text).is_err() {
-        message.text.retain(|c| !is_forbidden(c));
+        message.text.retain(|c| !limits::is_forbidden_control(c));
         message.cards.clear();
     }
     if message.text.trim().is_empty() {

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use crate::{
     mapping::Mapping,
-    model::{Conversation, Directory, Names, User, UserIndex},
+    model::{Conversation, Directory, Names, Skipped, User, UserIndex},
     names::{self, Namespace},
 };
 
@@ -97,6 +97,24 @@ impl Roster {
     /// The conversations that are imported, in step order.
     pub fn imported(&self) -> impl Iterator<Item = &PlannedConversation> {
         self.conversations.iter().filter(|conversation| conversation.left_out.is_none())
+    }
+
+    /// Counts the topics and display names of `directory` that are shortened or left out.
+    pub(super) fn count_losses(&self, directory: &Directory, skipped: &mut Skipped) {
+        let is_shortened =
+            |kept: &str, original: &str| !kept.starts_with(&names::one_line(original, usize::MAX));
+        for (account, user) in self.accounts.iter().zip(&directory.users) {
+            let is_shortened = is_shortened(&account.display_name, &user.display_name);
+            skipped.add("display_name_end", is_shortened.into());
+        }
+        let conversations = self.conversations.iter().zip(&directory.conversations);
+        for (planned, source) in conversations.filter(|(it, _)| it.left_out.is_none()) {
+            if planned.kind == ConversationKind::Direct {
+                skipped.add("direct_topic", is_shortened("", &source.topic).into());
+            } else {
+                skipped.add("topic_end", is_shortened(&planned.topic, &source.topic).into());
+            }
+        }
     }
 
     /// The names in a cluster in which none of them is taken.

@@ -149,8 +149,8 @@ impl Sequencer<'_> {
             };
             self.steps.push(PendingStep { step: Step::Message(new), files: part.files });
         }
+        self.summary.counts.reactions += message.reaction_count();
         for reaction in &message.reactions {
-            self.summary.counts.reactions += reaction.users.len() as u64;
             for users in reaction.users.chunks(STEP_ACCOUNTS_MAX) {
                 let step = Step::Reactions {
                     conversation: self.context.conversations[at],

@@ -6,7 +6,10 @@ use std::{fs, path::Path};
 
 use chat::{
     import::{ConversationKind, NewMessage},
-    limits::{FILE_BYTES_DEFAULT, FILES_PER_MESSAGE_MAX, TEXT_BYTES_MAX},
+    limits::{
+        DISPLAY_NAME_BYTES_MAX, FILE_BYTES_DEFAULT, FILES_PER_MESSAGE_MAX, TEXT_BYTES_MAX,
+        TOPIC_BYTES_MAX,
+    },
 };
 
 use self::team::{NOW_US, Team};
@@ -222,6 +225,38 @@ fn unreadable_and_empty_conversations_are_left_out() {
     let expected =
         [("conversation_without_members", 2), ("empty_conversation", 2), ("no_members", 2)];
     assert_eq!(skipped(&plan), expected.map(|(reason, count)| (reason.to_owned(), count)));
+}
+
+#[test]
+fn shortened_texts_and_the_annotations_of_skipped_messages_are_counted() {
+    let annotated = |message| {
+        let reactions = vec![Reaction { emoji: ":ship:".to_owned(), users: vec![0, 1] }];
+        Message { pinned: true, reactions, ..message }
+    };
+    let mut export = sample(vec![
+        annotated(message(1, 10, "")),
+        annotated(Message { deleted: true, ..message(2, 20, "") }),
+        annotated(reply(3, 30, "kept", (2, 20))),
+        Message { conversation: 2, ..message(4, 40, "direct") },
+    ]);
+    let Directory { users, conversations } = &mut export.directory;
+    conversations.push(conversation("D1", ConversationKind::Direct, "", &[0, 1]));
+    conversations[0].topic = "x".repeat(TOPIC_BYTES_MAX);
+    conversations[1].topic = "x".repeat(TOPIC_BYTES_MAX + 1);
+    conversations[2].topic = "a header".to_owned();
+    users[0].display_name = "x".repeat(DISPLAY_NAME_BYTES_MAX);
+    users[1].display_name = "x".repeat(DISPLAY_NAME_BYTES_MAX + 1);
+    let (plan, _) = import(&mut export);
+    let expected = [
+        ("direct_topic", 1),
+        ("display_name_end", 1),
+        ("empty_message", 1),
+        ("pin_without_message", 2),
+        ("reaction_without_message", 4),
+        ("topic_end", 1),
+    ];
+    assert_eq!(skipped(&plan), expected.map(|(reason, count)| (reason.to_owned(), count)));
+    assert_eq!(plan.counts(0).reactions, 2);
 }
 
 #[test]

@@ -87,11 +87,14 @@ impl Listed {
             days: Vec::new(),
         };
         listed.members.retain(|id| !id.is_empty());
+        let [topic, purpose] =
+            [&record.topic, &record.purpose].map(|it| it["value"].as_str().unwrap_or_default());
         if listed.is_channel() {
-            let [topic, purpose] =
-                [&record.topic, &record.purpose].map(|it| it["value"].as_str().unwrap_or_default());
             listed.topic = first_of([topic, purpose]).to_owned();
             skipped.add("channel_purpose", (!purpose.is_empty() && purpose != listed.topic).into());
+        } else if topic != "Group messaging" {
+            // Slack itself writes that topic, and a purpose that lists the members.
+            topic.clone_into(&mut listed.topic);
         }
         listed
     }

@@ -7,7 +7,7 @@ use std::{
 
 use chat::{
     bots::cards::{Card, are_valid},
-    limits::TEXT_BYTES_MAX,
+    limits::{TEXT_BYTES_MAX, is_forbidden_control},
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -32,8 +32,24 @@ pub(super) struct Converter<'a> {
 }
 
 impl Converter<'_> {
-    /// Returns the message, or the reason for skipping the record. Counts the parts that it leaves out.
+    /// Converts a record. Counts it if it is left out, and otherwise the parts that are.
     pub(super) fn message(
+        &self,
+        record: Record<Value>,
+        conversation: &Listed,
+        skipped: &mut Skipped,
+    ) -> Option<Message> {
+        let reactions = items(&record.reactions).iter().map(reaction_count).sum();
+        let pinned = is_pinned(&record, conversation);
+        let converted = self.convert(record, conversation, skipped);
+        if !converted.as_ref().is_ok_and(|message| !message.deleted) {
+            skipped.add_annotations(reactions, pinned);
+        }
+        converted.map_err(|reason| skipped.add(reason, 1)).ok()
+    }
+
+    /// Returns the message, or the reason for skipping the record.
+    fn convert(
         &self,
         record: Record<Value>,
         conversation: &Listed,
@@ -57,8 +73,7 @@ impl Converter<'_> {
             return Ok(message);
         }
         message.edited = record.edited.is_some();
-        message.pinned = conversation.pins.contains(&time_us)
-            || items(&record.pinned_to).iter().any(|id| *id == *conversation.id);
+        message.pinned = is_pinned(&record, conversation);
         message.reactions = self.reactions(&record.reactions, skipped);
         // Some exports have both fields. A comment repeats the file that it is about.
         let files = match items(&record.files) {
@@ -82,7 +97,7 @@ impl Converter<'_> {
     /// Returns the text and cards from Holdfast's own export.
     fn exact_text(&self, holdfast: &Value) -> Option<(String, Vec<Card>)> {
         let original = holdfast["text"].as_str()?;
-        let clean = original.replace(|c: char| c.is_control() && c != '\n' && c != '\t', "");
+        let clean = original.replace(is_forbidden_control, "");
         let text = self.lookup.rename(&tokens::remove(&clean));
         // Cards are offsets into the original text.
         let cards = Vec::deserialize(&holdfast["cards"]).ok().filter(|cards| {
@@ -130,9 +145,7 @@ impl Converter<'_> {
         let mut reactions = Vec::new();
         for record in items(records) {
             let ids = items(&record["users"]);
-            // Slack lists only the first people who reacted. No workspace has more than `u32::MAX`.
-            let stated = record["count"].as_u64().and_then(|count| u32::try_from(count).ok());
-            let count = stated.map_or(0, u64::from).max(ids.len() as u64);
+            let count = reaction_count(record);
             let Some(emoji) = record["name"].as_str().and_then(emoji::reaction) else {
                 skipped.add("invalid_reaction", count);
                 continue;
@@ -144,6 +157,18 @@ impl Converter<'_> {
         }
         merge(reactions)
     }
+}
+
+fn is_pinned(record: &Record<Value>, conversation: &Listed) -> bool {
+    timestamp(&record.ts.0).is_some_and(|it| conversation.pins.contains(&it))
+        || items(&record.pinned_to).iter().any(|id| *id == *conversation.id)
+}
+
+/// The number of people who reacted with one emoji. Slack lists only the first of them.
+fn reaction_count(reaction: &Value) -> u64 {
+    // No workspace has more than `u32::MAX` people.
+    let stated = reaction["count"].as_u64().and_then(|count| u32::try_from(count).ok());
+    stated.map_or(0, u64::from).max(items(&reaction["users"]).len() as u64)
 }
 
 /// Merges the reactions whose names mean one emoji, such as `+1` and `thumbsup`, and keeps the order.

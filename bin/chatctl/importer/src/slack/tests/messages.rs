@@ -224,3 +224,14 @@ fn holdfasts_own_text_is_preferred() {
     assert_eq!(parsed.texts(), [" *a* :x: &amp; ~general", "@ann-2 #general-2 `@ann`", "a"]);
     assert_eq!(parsed.messages.iter().map(|it| it.cards.len()).collect::<Vec<_>>(), [1, 0, 0]);
 }
+
+#[test]
+fn reactions_and_pins_on_notices_and_deleted_messages_are_counted() {
+    let reactions = json!([{"name": "wave", "users": ["U2"], "count": 3}]);
+    let parsed = parse_records(json!([
+        {"subtype": "channel_join", "reactions": reactions, "pinned_to": ["C1"]},
+        {"subtype": "tombstone", "reactions": reactions},
+    ]));
+    let expected = [("notice", 1), ("pin_without_message", 1), ("reaction_without_message", 6)];
+    assert_eq!(parsed.skipped(), expected);
+}
