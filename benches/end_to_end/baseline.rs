@@ -10,17 +10,26 @@ use benches::{
 
 const ROUND_TRIPS: usize = 10_000;
 
-/// Measures and prints both latencies.
-pub(crate) fn report() -> Result<()> {
-    let dir = tempfile::tempdir()?;
-    let limit = Limit::new(is_full_run());
-    let synced = run_raw(dir.path(), WORKLOADS[0], limit, WORKLOADS[0].append_bytes())?;
+/// Measures and prints the latencies. Returns the floor of a send in milliseconds: one fsync and two round trips.
+pub(crate) fn floor_ms() -> Result<f64> {
+    let alone = fsync_us()?;
+    // A quorum needs two syncs, and the nodes of this benchmark share one disk.
+    let parallel = thread::scope(|scope| -> Result<f64> {
+        let other = scope.spawn(fsync_us);
+        Ok(fsync_us()?.max(other.join().ok().context("the writer panicked")??))
+    })?;
     let trip = round_trip_us()?;
     report_line(&format!(
-        "one fdatasync {:.0} us, one round trip {trip:.0} us (p50)",
-        synced.p50_us
+        "one fdatasync {alone:.0} us, two in parallel {parallel:.0} us, one round trip {trip:.0} us (p50)"
     ));
-    Ok(())
+    Ok((alone + 2.0 * trip) / 1e3)
+}
+
+/// Returns the median time of a small write and its sync.
+fn fsync_us() -> Result<f64> {
+    let dir = tempfile::tempdir()?;
+    let limit = Limit::new(is_full_run());
+    Ok(run_raw(dir.path(), WORKLOADS[0], limit, WORKLOADS[0].append_bytes())?.p50_us)
 }
 
 /// Returns the median round-trip time of a datagram to another thread.

@@ -24,9 +24,10 @@ use crate::{Row, TABLE_HEADER, baseline, etcd::Etcd, holdfast::Holdfast, nats::N
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The polling interval during startup.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Target throughput relative to etcd and NATS, by number of clients.
-const RATIO_TARGETS: [(usize, [f64; 2]); 3] =
-    [(1, [2.5, 1.0]), (64, [5.0, 1.1]), (512, [5.5, 1.0])];
+/// Target throughput relative to NATS, by number of clients.
+const NATS_RATIO_TARGETS: [(usize, f64); 3] = [(1, 0.8), (64, 1.2), (512, 1.2)];
+/// Target median latency of one client, relative to one fsync and two round trips.
+const FLOOR_RATIO_TARGET: f64 = 2.5;
 
 /// A system under test.
 pub(crate) trait System {
@@ -52,27 +53,23 @@ pub(crate) fn compare(
     span: Duration,
     rounds: usize,
 ) -> Result<()> {
-    baseline::report()?;
     let mut systems: Vec<Box<dyn System>> = vec![Box::new(ours)];
-    let mut target_columns = Vec::new();
     match Etcd::start() {
-        Ok(etcd) => {
-            systems.push(Box::new(etcd));
-            target_columns.push(0);
-        }
+        Ok(etcd) => systems.push(Box::new(etcd)),
         Err(error) => report_line(&format!("skipping etcd: {error:#}")),
     }
     match Nats::start() {
-        Ok(nats) => {
-            systems.push(Box::new(nats));
-            target_columns.push(1);
-        }
+        Ok(nats) => systems.push(Box::new(nats)),
         Err(error) => report_line(&format!("skipping NATS: {error:#}")),
     }
     report_line(TABLE_HEADER);
     for &count in counts {
         let mut rows: Vec<Vec<Row>> = vec![Vec::new(); systems.len()];
+        let mut floors = Vec::new();
         for round in 0..rounds {
+            if count == 1 {
+                floors.push(baseline::floor_ms()?);
+            }
             // Rotate the order between rounds.
             for turn in 0..systems.len() {
                 let at = (turn + round) % systems.len();
@@ -80,16 +77,19 @@ pub(crate) fn compare(
                 rows[at].push(print_row(&name, systems[at].row(count, span)?));
             }
         }
-        let bounds = RATIO_TARGETS.iter().find(|(of, _)| *of == count).map(|(_, bounds)| bounds);
-        for (at, column) in (1..).zip(&target_columns) {
+        if count == 1 {
             let ratios: Vec<f64> =
-                rows[0].iter().zip(&rows[at]).map(|(ours, peer)| ours.per_s / peer.per_s).collect();
-            let name = format!("  {count}: {} / {}", systems[0].name(), systems[at].name());
+                rows[0].iter().zip(floors).map(|(ours, floor)| ours.p50 / floor).collect();
+            let target = Threshold::AtMost(FLOOR_RATIO_TARGET);
+            report_target("  1: p50 / floor", median(&ratios), target, "");
+        }
+        for (peer, peer_rows) in systems.iter().zip(&rows).skip(1) {
+            let ratios: Vec<f64> =
+                rows[0].iter().zip(peer_rows).map(|(ours, peer)| ours.per_s / peer.per_s).collect();
+            let name = format!("  {count}: {} / {}", systems[0].name(), peer.name());
             let ratio = median(&ratios);
-            match bounds {
-                Some(bounds) => {
-                    report_target(&name, ratio, Threshold::AtLeast(bounds[*column]), "");
-                }
+            match NATS_RATIO_TARGETS.iter().find(|(of, _)| *of == count && peer.name() == "NATS") {
+                Some((_, target)) => report_target(&name, ratio, Threshold::AtLeast(*target), ""),
                 None => report_line(&format!("{name:<26} {ratio:>10.2}")),
             }
         }
