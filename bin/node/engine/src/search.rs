@@ -3,7 +3,7 @@
 //! ```text
 //! Größe from:ann ──► Query: words, and filters on conversation, author and time
 //! message body   ──► Normalized: lowercase, no accents ──► matches and their positions
-//! many bodies    ──► terms ──► index segments: candidate messages
+//! many bodies    ──► terms and their positions ──► index segments: candidate messages
 //! ```
 //!
 //! Invariant: whether a message matches depends only on its body, the names of its attachments and the query. The
@@ -12,10 +12,13 @@
 //! File names are not indexed. They are matched in the chat state, so a deleted or expired file leaves nothing to
 //! erase here.
 
+mod bitmap;
 mod builder;
 mod excerpt;
 mod index;
 mod normalize;
+mod paged_file;
+mod postings;
 pub mod query;
 mod segment;
 mod terms;

@@ -4,8 +4,10 @@
 //! " grosse 会议室 "  ──►  grosse  会议  议室
 //! ```
 //!
-//! Invariant: if a needle occurs in a text, each of its [`Pattern`]s occurs in the text's terms. The converse need
-//! not hold: terms only select candidates.
+//! Invariant: if a needle occurs in a text, each of its [`Pattern`]s occurs in a term of the corresponding word. The
+//! converse need not hold: terms only select candidates.
+
+use std::cmp::Reverse;
 
 use super::{
     Words,
@@ -18,23 +20,44 @@ const TERM_CHARS: usize = 32;
 /// The delimiter around each term in a term list.
 pub(super) const DELIMITER: char = '\n';
 
-/// A substring of the term list, with a delimiter where a term must start or end.
-pub(super) type Pattern = String;
+/// Maximum patterns that are looked up for one needle. More would rule out little, and each costs a scan of the terms.
+pub(super) const PATTERNS_MAX: usize = 16;
 
-/// Calls `each` for every term of the text, including duplicates.
-pub(super) fn terms(text: &str, mut each: impl FnMut(&str)) {
-    for text in Normalized::of(text).spellings() {
-        for word in text.split(' ').filter(|word| !word.is_empty()) {
-            if is_unspaced(word) {
-                bigrams(word).for_each(&mut each);
-            } else {
-                split_long_word(word).for_each(&mut each);
-            }
-        }
-    }
+/// A condition on the terms of one word of a match.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct Pattern {
+    /// A substring of the term list, with a delimiter where a term must start or end.
+    pub(super) text: String,
+    /// The word's number in the needle, from 0.
+    pub(super) word: usize,
 }
 
-fn is_unspaced(word: &str) -> bool {
+/// The alternatives of a required word or phrase. All patterns of at least one must occur.
+pub(super) type Clause = Vec<Vec<Pattern>>;
+
+/// Calls `each` for every term of the text, in order, with the number of its word. Returns the number of words.
+pub(super) fn terms(text: &str, mut each: impl FnMut(u32, &str)) -> u32 {
+    let Normalized { plain, spelled } = Normalized::of(text);
+    // Both spellings have the same words in the same order.
+    let mut spelled = spelled.iter().flat_map(|text| text.split_ascii_whitespace());
+    let mut number = 0;
+    for plain in plain.split_ascii_whitespace() {
+        for word in
+            [Some(plain), spelled.next().filter(|word| *word != plain)].into_iter().flatten()
+        {
+            if is_unspaced(word) {
+                bigrams(word).for_each(|term| each(number, term));
+            } else {
+                split_long_word(word).for_each(|term| each(number, term));
+            }
+        }
+        number += 1;
+    }
+    number
+}
+
+/// Whether a word or term is in a script without word spacing.
+pub(super) fn is_unspaced(word: &str) -> bool {
     word.chars().next().is_some_and(|c| class(c) == Class::Unspaced)
 }
 
@@ -64,8 +87,8 @@ fn split_long_word(word: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Returns the patterns required by `words`. For each word, all patterns of at least one spelling must occur.
-pub(super) fn patterns(words: &Words) -> Vec<Vec<Vec<Pattern>>> {
+/// Returns one clause for each required word or phrase.
+pub(super) fn clauses(words: &Words) -> Vec<Clause> {
     words
         .needles()
         .map(|spellings| {
@@ -74,25 +97,23 @@ pub(super) fn patterns(words: &Words) -> Vec<Vec<Vec<Pattern>>> {
         .collect()
 }
 
+/// Returns a needle's patterns. The longest come first, because they are usually the rarest.
 fn needle_patterns(needle: &str) -> Vec<Pattern> {
     let mut patterns = Vec::new();
-    let mut at = 0;
-    for word in needle.split(' ') {
-        let (starts_word, end) = (at > 0, at + word.len());
-        let ends_word = end < needle.len();
-        at = end + 1;
-        if word.is_empty() {
-            continue;
-        }
+    let mut words = needle.split_ascii_whitespace().enumerate().peekable();
+    while let Some((number, word)) = words.next() {
+        let starts_word = number > 0 || needle.starts_with(' ');
+        let ends_word = words.peek().is_some() || needle.ends_with(' ');
+        let mut push = |text| patterns.push(Pattern { text, word: number });
         let count = word.chars().count();
         if is_unspaced(word) {
             // A single character may be part of any bigram, except on a side where it has a word boundary.
             let edge = |is_boundary: bool| if is_boundary || count > 1 { "\n" } else { "" };
             let (before, after) = (edge(starts_word), edge(ends_word));
-            patterns.extend(bigrams(word).map(|bigram| format!("{before}{bigram}{after}")));
+            bigrams(word).for_each(|bigram| push(format!("{before}{bigram}{after}")));
         } else {
             let first = |count| word.chars().take(count).collect::<String>();
-            patterns.push(match (starts_word, ends_word) {
+            push(match (starts_word, ends_word) {
                 // A substring of up to half a term fits entirely in one term, and a word's suffix is in its last
                 // term.
                 (false, true) if count <= TERM_CHARS / 2 => format!("{word}{DELIMITER}"),
@@ -102,6 +123,8 @@ fn needle_patterns(needle: &str) -> Vec<Pattern> {
             });
         }
     }
+    patterns.sort_by_key(|pattern| Reverse(pattern.text.len()));
+    patterns.truncate(PATTERNS_MAX);
     patterns
 }
 
@@ -114,7 +137,7 @@ mod tests {
 
     fn term_list(text: &str) -> String {
         let mut list = String::from(DELIMITER);
-        terms(text, |term| {
+        terms(text, |_, term| {
             list.push_str(term);
             list.push(DELIMITER);
         });
@@ -145,8 +168,8 @@ mod tests {
             let Ok(Query { words, .. }) = Query::parse(&typed, Filters::default()) else { return Ok(()) };
             if words.all_match(&text) {
                 let list = term_list(&text);
-                for spellings in patterns(&words) {
-                    let has = spellings.iter().any(|spelling| spelling.iter().all(|it| list.contains(it.as_str())));
+                for spellings in clauses(&words) {
+                    let has = spellings.iter().any(|spelling| spelling.iter().all(|it| list.contains(&it.text)));
                     prop_assert!(has, "{typed:?}: {spellings:?} in {list:?}");
                 }
             }

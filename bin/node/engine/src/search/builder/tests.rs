@@ -16,7 +16,7 @@ use crate::{
     fold::fold_into,
     history::Start,
     metrics::Metrics,
-    search::{Filters, Query, Words},
+    search::{Filters, Query, Words, postings::put_varint},
     testkit,
 };
 
@@ -260,6 +260,65 @@ fn checkpoint_after_a_deletion_skips_the_backoff() {
     archive.begin_checkpoint(2_004, 1).unwrap().finish().unwrap();
     builder.work().unwrap();
     assert!(!has_secret(&dir));
+}
+
+#[test]
+fn segment_of_an_older_format_is_rebuilt() {
+    let dir = tempfile::tempdir().unwrap();
+    let (sources, _log) = sources(&dir, &texts(), &[]);
+    // Version 4 of this log's index: its range, one block, and the single term `obsolete`.
+    let mut body = Vec::new();
+    let last = crc32fast::hash(&sources.store.pick(&[2_002]).unwrap()[0].payload);
+    [0, 2_002, 2_000, 2_002, last.into(), 9].into_iter().for_each(|it| put_varint(&mut body, it));
+    for section in [&3_u64.to_le_bytes()[..], b"\nobsolete\n", &1_u64.to_le_bytes(), &[1, 0]] {
+        put_varint(&mut body, section.len() as u64);
+        body.extend_from_slice(section);
+    }
+    let crc = crc32fast::hash(&[&sources.log.to_le_bytes()[..], &body].concat());
+    let old = dir.path().join(DIRECTORY).join(format!("1.{EXTENSION}"));
+    fs::create_dir(dir.path().join(DIRECTORY)).unwrap();
+    fs::write(&old, [&b"HFsearch\x04\0\0\0"[..], &crc.to_le_bytes(), &body].concat()).unwrap();
+
+    let mut builder = opened(sources);
+    assert!(!old.exists(), "its words are erased");
+    assert_eq!(candidates(&builder, SECRET).len(), 2_000, "searches scan meanwhile");
+    while builder.work().unwrap() {}
+    assert!(candidates(&builder, SECRET).contains(&703));
+    assert_eq!(candidates(&builder, "obsolete").len(), 0);
+}
+
+#[test]
+fn segment_that_is_corrupted_while_open_is_scanned_and_rebuilt() {
+    let dir = tempfile::tempdir().unwrap();
+    let (sources, _log) = sources(&dir, &texts(), &[]);
+    let mut builder = built(sources);
+    let path = files(&dir).remove(0);
+    let mut bytes = fs::read(&path).unwrap();
+    let at = memchr::memmem::find(&bytes, SECRET.as_bytes()).unwrap();
+    bytes[at] ^= 1;
+    fs::write(&path, bytes).unwrap();
+    assert_eq!(candidates(&builder, SECRET).len(), 2_000);
+    while builder.work().unwrap() {}
+    let found = candidates(&builder, SECRET);
+    assert!(found.contains(&703) && found.len() < 300, "{} texts", found.len());
+}
+
+#[test]
+fn range_may_span_segments_and_gaps() {
+    let (dir, index) = (tempfile::tempdir().unwrap(), TextIndex::default());
+    let segments = [(0, "old"), (10, "hay"), (20, "hay"), (40, "new")].map(|(after, text)| {
+        let mut builder = SegmentBuilder::after(after);
+        builder.push(after + 1, 0, text);
+        let path = dir.path().join(after.to_string());
+        fs::write(&path, builder.finish(after + 10, 0).1).unwrap();
+        Arc::new(SegmentFile::open(path, 0).unwrap().unwrap())
+    });
+    index.set(segments.into());
+    let mut filter = index.candidate_filter(&words("old"));
+    for (first, last) in (1..55).flat_map(|first| (first..55).map(move |last| (first, last))) {
+        let expected = (first..=last).any(|at| !matches!(at, 11..=30 | 41..=50));
+        assert_eq!(filter.may_match(&(first..=last)), expected, "{first} to {last}");
+    }
 }
 
 #[test]
