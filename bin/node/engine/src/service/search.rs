@@ -3,11 +3,12 @@
 //! Invariants:
 //! - a message matches by its current body and file names, or those when the search began, and only for users who
 //!   may read it;
-//! - the scan limit counts only the caller's own messages, so the pagination cursor reveals nothing about other
+//! - the points at which a request may pause depend only on the caller's own messages, and whether it pauses depends
+//!   only on its duration, which the caller sees anyway. So the pagination cursor reveals nothing about other
 //!   conversations;
 //! - searches read on the blocking pool in small steps, taking turns.
 
-use std::{collections::VecDeque, io, path::PathBuf, sync::Arc};
+use std::{collections::VecDeque, io, path::PathBuf, sync::Arc, time::Duration};
 
 use chat::{MessageId, MessageScan, MessageView, ScannedMessage};
 use replication::DiskSpace;
@@ -33,8 +34,10 @@ use crate::{
 
 /// Maximum searches that are running or queued.
 pub(super) const WAITING_MAX: usize = 64;
-/// Maximum messages scanned per request, plus one step. The next request continues from there.
-const SCANNED_MAX: usize = 1 << 19;
+/// Messages between two points at which a request may pause, plus one step. The next request continues from there.
+const PAUSE_MESSAGES: usize = 1 << 19;
+/// A request pauses at the first such point after it has run for this long.
+const PAUSE_AFTER: Duration = Duration::from_millis(250);
 /// Log entries scanned in the first step, which is often enough.
 const STEP_ENTRIES_MIN: u64 = 16_384;
 /// Maximum log entries scanned per step.
@@ -118,6 +121,7 @@ struct SearchCursor {
     words: Words,
     candidates: CandidateFilter,
     limit: usize,
+    pause: Pause,
     /// Log entries to scan in the next step.
     entries: u64,
     /// Candidate messages whose bodies have yet to be read, newest first.
@@ -128,11 +132,34 @@ struct SearchCursor {
     history: History,
 }
 
+/// The rule for ending a request before its page is full.
+#[derive(Debug)]
+struct Pause {
+    not_before: Instant,
+    /// The number of scanned messages at the next point at which the request may pause.
+    at_messages: usize,
+}
+
+impl Pause {
+    fn new(now: Instant) -> Self {
+        Self { not_before: now + PAUSE_AFTER, at_messages: PAUSE_MESSAGES }
+    }
+
+    /// Whether to pause after `scanned` messages.
+    fn is_due(&mut self, scanned: usize, now: Instant) -> bool {
+        if scanned < self.at_messages {
+            return false;
+        }
+        self.at_messages = scanned + PAUSE_MESSAGES;
+        now >= self.not_before
+    }
+}
+
 impl SearchCursor {
     /// Runs one step. Returns whether the search is finished.
     fn step(&mut self) -> Result<bool, ReadError> {
         if self.pending.is_empty() {
-            if self.scan.passed() >= SCANNED_MAX {
+            if self.pause.is_due(self.scan.passed(), Instant::now()) {
                 return Ok(true);
             }
             let Self { scan, candidates, words, .. } = self;
@@ -243,6 +270,7 @@ impl RequestContext {
             candidates: self.service.shared.index.candidate_filter(&words),
             words: words.clone(),
             limit,
+            pause: Pause::new(Instant::now()),
             entries: STEP_ENTRIES_MIN,
             pending: VecDeque::new(),
             bodies_per_step: STEP_BODIES_MIN,
@@ -320,4 +348,19 @@ fn excerpt_of(message: &MessageView, words: &Words, without_markup: bool) -> Opt
     let shows_match =
         |plain: &String| words.matches(plain, &names) && words.any_match(plain) == is_in_text;
     Some(excerpt(words, &plain.filter(shows_match).unwrap_or(text)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_slow_request_pauses_and_only_at_fixed_points() {
+        let (start, point) = (Instant::now(), PAUSE_MESSAGES);
+        let (mut pause, late) = (Pause::new(start), start + PAUSE_AFTER);
+        assert!(!pause.is_due(point - 1, late), "before the first point");
+        assert!(!pause.is_due(point, start), "a fast request continues");
+        assert!(!pause.is_due(2 * point - 1, late), "between two points");
+        assert!(pause.is_due(2 * point, late));
+    }
 }
