@@ -145,6 +145,10 @@ impl Accounts {
         self.by_id.iter().map(|(&id, account)| (id, &**account))
     }
 
+    pub(crate) const fn len(&self) -> usize {
+        self.by_id.len()
+    }
+
     /// The newest one.
     pub(crate) fn last(&self) -> Option<AccountId> {
         self.by_id.last().map(|(&id, _)| id)

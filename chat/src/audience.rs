@@ -3,13 +3,30 @@
 use crate::{
     command::{Action, Body, BotAction, Command, TeamAction},
     conversations::Kind,
-    id::AccountId,
+    id::{AccountId, ConversationId},
     outcome::{AffectedAccounts, Audience, Event},
     password_resets::Reset,
     sessions::{DeviceSignIn, FirstFactor, Login, SignIn},
     settings::Setting,
     state::State,
 };
+
+impl Event {
+    /// The conversation whose members are the only recipients, and the one other recipient if there is one.
+    #[must_use]
+    pub const fn conversation_audience(&self) -> Option<(ConversationId, Option<AccountId>)> {
+        match self.audience() {
+            Audience::Member(id, _) | Audience::Members(id) | Audience::Readers(id, _) => {
+                Some((id, None))
+            }
+            Audience::MembersAnd(id, also) => Some((id, Some(also))),
+            Audience::Account(_)
+            | Audience::Viewers(_)
+            | Audience::FormerMembers(_)
+            | Audience::Everyone => None,
+        }
+    }
+}
 
 impl State {
     /// Whether `account` may currently receive `event`.
@@ -19,10 +36,7 @@ impl State {
             Audience::Account(only) => only == account,
             Audience::Member(id, only) => only == account && self.is_member(account, id),
             Audience::Members(id) => self.is_member(account, id),
-            Audience::Readers(id, seq) => {
-                self.is_member(account, id)
-                    && self.message_at(account, id, seq).is_some_and(|post| post.body.is_some())
-            }
+            Audience::Readers(id, seq) => self.can_read(account, id, seq),
             Audience::MembersAnd(id, also) => also == account || self.is_member(account, id),
             Audience::Viewers(id) => {
                 self.conversations.get(&id).is_some_and(|channel| channel.is_visible_to(account))
@@ -32,6 +46,30 @@ impl State {
                 self.accounts.get(account).is_some_and(|account| !account.deleted)
             }
         }
+    }
+
+    /// Whether `account` is in the conversation, and the message at `seq` is neither deleted nor hidden from it.
+    #[must_use]
+    pub fn can_read(&self, account: AccountId, id: ConversationId, seq: u64) -> bool {
+        self.is_member(account, id)
+            && self.message_at(account, id, seq).is_some_and(|post| post.body.is_some())
+    }
+
+    /// The members of a conversation.
+    pub fn member_ids(&self, id: ConversationId) -> impl Iterator<Item = AccountId> {
+        self.conversations.get(&id).into_iter().flat_map(|it| it.members.keys().copied())
+    }
+
+    /// The number of members of a conversation.
+    #[must_use]
+    pub fn member_count(&self, id: ConversationId) -> usize {
+        self.conversations.get(&id).map_or(0, |it| it.members.len())
+    }
+
+    /// The number of accounts, including deleted ones. It never decreases.
+    #[must_use]
+    pub const fn account_count(&self) -> usize {
+        self.accounts.len()
     }
 
     /// The only two accounts that can ever receive `event` (the same one twice, if there is one). `None` if there

@@ -204,6 +204,24 @@ impl State {
         Ok((response, is_changed.then_some(event)))
     }
 
+    /// Whether `account` currently has this reaction on the message at `seq`.
+    #[must_use]
+    pub fn has_reacted(
+        &self,
+        account: AccountId,
+        id: ConversationId,
+        seq: u64,
+        emoji: &str,
+    ) -> bool {
+        let stored = (self.level >= EMOJI_LEVEL).then(|| canonical(emoji));
+        let found = self.conversations.get(&id).zip(self.accounts.get(account));
+        found.is_some_and(|(conversation, account)| {
+            let Reactions { all, numbers, .. } = &conversation.annotations.reactions;
+            let number = numbers.get(stored.as_deref().unwrap_or(emoji));
+            number.is_some_and(|number| all.contains_key(&(seq, *number, account.ordinal)))
+        })
+    }
+
     /// Merges the stored reactions that differ only in variation selectors.
     pub(crate) fn merge_reactions(&mut self) {
         let affected =

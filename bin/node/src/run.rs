@@ -257,6 +257,7 @@ impl Node {
         if let Some(acme) = acme {
             gateways.spawn(acme.run(close_out.clone()).map(Ok));
         }
+        gateways.spawn(core.service.clone().announce_digests(close_out.clone()).map(Ok));
         gateways.spawn(core.service.clone().delete_expired(close_out.clone()));
         gateways.spawn(core.service.clone().deliver(WebhookSender, close_out.clone()).map(Ok));
         let pushes = core.service.clone().send_pushes(config.push.delay, close_out.clone());

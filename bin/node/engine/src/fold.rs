@@ -8,10 +8,13 @@
 //! - only the holder of the [`ApplyLock`] writes the state; all others read it under a short read lock;
 //! - entries are applied only after they are committed, exactly once and in index order, starting after the initial
 //!   checkpoint;
-//! - a response or event is sent only after the state reflects it.
+//! - a response or event is sent only after the state reflects it;
+//! - a thread that needs both locks takes the state before the progress.
 
 mod body_reader;
+pub mod digests;
 pub mod event_buffer;
+mod fan_out;
 mod subscribers;
 
 use std::{
@@ -20,10 +23,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chat::{AccountId, AffectedAccounts};
+use chat::AffectedAccounts;
 use election::{EntryId, Index, Term};
 use replication::{CheckpointHeader, ENTRY_OVERHEAD_BYTES, ProposeError, STAMP_BYTES, split_stamp};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 use wal::{Entry, EntryKind, Reader};
 
 pub use self::{
@@ -32,9 +35,14 @@ pub use self::{
 };
 pub(crate) use self::{
     body_reader::{BodyReader, BodySelection, bodies_at},
+    fan_out::MissedDigests,
     subscribers::Subscriber,
 };
-use self::{event_buffer::EventBuffer, subscribers::Subscribers};
+use self::{
+    digests::{Change, Digests, Topic},
+    event_buffer::EventBuffer,
+    subscribers::{Audience, Subscribers},
+};
 use crate::{
     clock::Clock,
     history::{History, Start, StateError, level_of},
@@ -93,6 +101,8 @@ pub struct Fold {
     committed: Condvar,
     /// The newest applied index.
     applied: watch::Sender<u64>,
+    /// Signals that an event was deferred.
+    deferred: Notify,
     clock: Arc<Clock>,
     metrics: FoldMetrics,
 }
@@ -130,6 +140,7 @@ struct Progress {
     /// The newest applied entries; the last of them is `applied`.
     recent: VecDeque<RecentEntry>,
     events: EventBuffer,
+    digests: Digests,
     subscribers: Subscribers,
     responders: BTreeMap<u64, Responder>,
     /// The running hash of the state at `applied`.
@@ -154,6 +165,8 @@ struct Applied {
     hash: u64,
     affected: AffectedAccounts,
     event: Option<chat::Event>,
+    /// The change that stands in for the event, if coalescing subscribers get it in a digest.
+    deferred: Option<(Topic, Change)>,
 }
 
 impl Fold {
@@ -168,6 +181,7 @@ impl Fold {
             applied: index,
             hash: state.hash(),
             events: EventBuffer::after_missing(index),
+            digests: Digests::after(&state),
             urgency: CheckpointUrgency {
                 last: index,
                 log_bytes: 0,
@@ -180,6 +194,7 @@ impl Fold {
             progress: Mutex::new(progress),
             committed: Condvar::new(),
             applied,
+            deferred: Notify::new(),
             clock,
             metrics,
         }
@@ -258,48 +273,6 @@ impl Fold {
     /// Locks the state for reading.
     pub(crate) fn state(&self) -> RwLockReadGuard<'_, chat::State> {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Subscribes `account` to events after `cursor`.
-    pub(crate) fn subscribe(&self, account: AccountId, cursor: u64) -> Subscriber {
-        self.progress().subscribers.open(account, cursor)
-    }
-
-    /// Removes a subscription.
-    pub(crate) fn unsubscribe(&self, subscriber: &Subscriber) {
-        self.progress().subscribers.close(subscriber);
-    }
-
-    /// Returns up to `count_max` events after `cursor` that may be visible to the subscriber, and advances `cursor`
-    /// past them. Returns `None` if nothing has concerned the account since the last call.
-    ///
-    /// # Errors
-    /// Some of the events are no longer buffered.
-    pub(crate) fn poll_events(
-        &self,
-        subscriber: &Subscriber,
-        cursor: &mut u64,
-        count_max: usize,
-    ) -> Result<Option<Vec<BufferedEvent>>, Lagged> {
-        let Some(first) = subscriber.first() else { return Ok(None) };
-        let progress = self.progress();
-        let after = first.saturating_sub(1).max(*cursor);
-        let (events, upto) = progress.events.visible_in(
-            after + 1..=subscriber.last(),
-            subscriber.account(),
-            count_max,
-        )?;
-        let upto = upto.unwrap_or_else(|| progress.applied.max(after));
-        *cursor = upto;
-        let is_more = upto < progress.applied;
-        subscriber.mark_polled(is_more.then_some(upto + 1));
-        Ok(Some(events))
-    }
-
-    /// Returns the index up to which the subscriber has received everything, or `None` if events are pending.
-    pub(crate) fn delivered_upto(&self, subscriber: &Subscriber) -> Option<u64> {
-        let progress = self.progress();
-        subscriber.first().is_none().then_some(progress.applied)
     }
 
     /// Stops [`Fold::run`].
@@ -402,9 +375,12 @@ impl Fold {
     fn publish(&self, entries: &[Entry], done: Vec<Applied>, urgency: CheckpointUrgency) {
         let mut responders = Vec::with_capacity(done.len());
         let mut wakeups = Vec::new();
+        let state = self.state();
         let mut progress = self.progress();
         progress.urgency = urgency;
-        for (entry, Applied { outcome, hash, affected, event }) in entries.iter().zip(done) {
+        for (entry, Applied { outcome, hash, affected, event, deferred }) in
+            entries.iter().zip(done)
+        {
             let index = progress.applied + 1;
             progress.applied = index;
             if let Some(responder) = progress.responders.remove(&index)
@@ -428,14 +404,20 @@ impl Fold {
                 AffectedAccounts::Only(two) => Some(two),
                 AffectedAccounts::Everyone => None,
             };
-            progress.subscribers.notify(index, only_for, &mut wakeups);
+            let deferred_except = deferred.as_ref().map(|(_, change)| change.account);
+            let audience = Audience { only_for, deferred_except };
+            progress.subscribers.notify(&state, index, event.as_ref(), audience, &mut wakeups);
             if let Some(event) = event {
-                progress.events.push(event, only_for, &entry.payload[STAMP_BYTES..]);
+                progress.events.push(event, audience, &entry.payload[STAMP_BYTES..]);
+            }
+            if let Some((topic, change)) = deferred {
+                progress.digests.push(index, topic, change);
+                self.deferred.notify_one();
             }
         }
         let applied = progress.applied;
-        // Release the lock first, because the subscribers woken below take it.
-        drop(progress);
+        // Release the locks first, because the subscribers woken below take them.
+        drop((progress, state));
         for (responder, submitted) in responders {
             deliver(responder, Ok(submitted));
         }
@@ -513,11 +495,18 @@ fn apply_one(
             state.skip(index);
         }
         let hash = state.hash();
-        return Applied { outcome: None, hash, affected: AffectedAccounts::Nobody, event: None };
+        return Applied {
+            outcome: None,
+            hash,
+            affected: AffectedAccounts::Nobody,
+            event: None,
+            deferred: None,
+        };
     };
     let chat::Applied { outcome, event } = state.apply(index, stamp_us, &command);
     let affected = state.affected_by(&command, event.as_ref());
-    Applied { outcome: Some(outcome), hash: state.hash(), affected, event }
+    let deferred = event.and_then(|event| digests::deferred(state, &command, &event));
+    Applied { outcome: Some(outcome), hash: state.hash(), affected, event, deferred }
 }
 
 #[cfg(test)]

@@ -7,6 +7,8 @@ use std::{collections::VecDeque, ops::RangeInclusive};
 use bytes::{Bytes, BytesMut};
 use chat::{AccountId, Command, Event};
 
+use super::subscribers::Audience;
+
 /// Maximum buffered events. A subscriber is disconnected if an event is evicted before it has read it.
 pub const BUFFERED_EVENTS_MAX: usize = 8_192;
 /// Maximum buffered bytes, as counted by [`buffered_bytes`].
@@ -24,8 +26,7 @@ pub struct BufferedEvent {
     pub(crate) index: u64,
     /// The event.
     pub(crate) event: Event,
-    /// The only two accounts that can ever see the event, or `None` if there may be others.
-    only_for: Option<[AccountId; 2]>,
+    audience: Audience,
     /// The command that caused the event. It stays encoded because most subscribers get a cached frame.
     command: Bytes,
 }
@@ -59,10 +60,6 @@ impl BufferedEvent {
     pub(crate) fn command(&self) -> Command {
         Command::decode(&self.command).expect("the fold already decoded it")
     }
-
-    fn may_be_visible_to(&self, account: AccountId) -> bool {
-        self.only_for.is_none_or(|only| only.contains(&account))
-    }
 }
 
 impl Default for EventBuffer {
@@ -83,14 +80,14 @@ impl EventBuffer {
     }
 
     /// Appends an event with a copy of its encoded command, and evicts the oldest events beyond the limits.
-    pub(crate) fn push(&mut self, event: Event, only_for: Option<[AccountId; 2]>, command: &[u8]) {
+    pub(crate) fn push(&mut self, event: Event, audience: Audience, command: &[u8]) {
         if self.block.capacity() < command.len() {
             self.block = BytesMut::with_capacity(BLOCK_BYTES.max(command.len()));
         }
         self.block.extend_from_slice(command);
         self.bytes += buffered_bytes(command.len());
         let command = self.block.split().freeze();
-        self.events.push_back(BufferedEvent { index: event.index(), event, only_for, command });
+        self.events.push_back(BufferedEvent { index: event.index(), event, audience, command });
         while self.events.len() > self.count_max || self.bytes > self.bytes_max {
             let Some(evicted) = self.events.pop_front() else { break };
             self.bytes -= buffered_bytes(evicted.command.len());
@@ -107,6 +104,7 @@ impl EventBuffer {
         &self,
         indexes: RangeInclusive<u64>,
         account: AccountId,
+        is_coalescing: bool,
         count_max: usize,
     ) -> Result<(Vec<BufferedEvent>, Option<u64>), Lagged> {
         let cursor = indexes.start().saturating_sub(1);
@@ -115,7 +113,8 @@ impl EventBuffer {
         }
         let in_range = self.events.range(self.position_after(cursor)..);
         let in_range = in_range.take_while(|event| event.index <= *indexes.end());
-        let mut visible = in_range.filter(|event| event.may_be_visible_to(account));
+        let mut visible =
+            in_range.filter(|event| event.audience.may_include(account, is_coalescing));
         let events = visible.by_ref().take(count_max).cloned().collect();
         Ok((events, visible.next().map(|event| event.index - 1)))
     }
@@ -152,7 +151,7 @@ mod tests {
     const ANN: AccountId = AccountId(1);
 
     fn indexes(buffer: &EventBuffer, cursor: u64, count_max: usize) -> Vec<u64> {
-        let (events, _) = buffer.visible_in(cursor + 1..=u64::MAX, ANN, count_max).unwrap();
+        let (events, _) = buffer.visible_in(cursor + 1..=u64::MAX, ANN, false, count_max).unwrap();
         events.iter().map(|event| event.index).collect()
     }
 
@@ -161,12 +160,12 @@ mod tests {
         let mut buffer = EventBuffer::new(3, usize::MAX);
         // The odd entries have no event.
         for index in [2, 4, 6] {
-            buffer.push(message(index), None, COMMAND);
+            buffer.push(message(index), Audience::default(), COMMAND);
         }
         assert_eq!(indexes(&buffer, 0, 9), [2, 4, 6]);
-        buffer.push(message(8), None, COMMAND);
+        buffer.push(message(8), Audience::default(), COMMAND);
         let missed = Lagged { upto: 2, others: false };
-        assert_eq!(buffer.visible_in(2..=u64::MAX, ANN, 9).unwrap_err(), missed);
+        assert_eq!(buffer.visible_in(2..=u64::MAX, ANN, false, 9).unwrap_err(), missed);
         assert_eq!(indexes(&buffer, 2, 9), [4, 6, 8]);
         assert_eq!(indexes(&buffer, 5, 1), [6]);
         assert_eq!(indexes(&buffer, 8, 9), [0; 0]);
@@ -179,19 +178,19 @@ mod tests {
         {
             let mut buffer = EventBuffer::new(usize::MAX, bytes_max);
             for index in 1..=3 {
-                buffer.push(message(index), None, COMMAND);
+                buffer.push(message(index), Audience::default(), COMMAND);
             }
             assert_eq!(buffer.events.len(), remaining);
             assert_eq!(buffer.bytes, remaining * buffered_bytes(100));
         }
         let mut buffer = EventBuffer::new(usize::MAX, 10);
-        buffer.push(message(1), None, COMMAND);
+        buffer.push(message(1), Audience::default(), COMMAND);
         assert_eq!(
             (buffer.events.len(), buffer.bytes),
             (0, 0),
             "an oversized event is not buffered"
         );
-        assert_eq!(buffer.visible_in(1..=u64::MAX, ANN, 9).unwrap_err().upto, 1);
+        assert_eq!(buffer.visible_in(1..=u64::MAX, ANN, false, 9).unwrap_err().upto, 1);
     }
 
     #[test]
@@ -199,9 +198,10 @@ mod tests {
         let mut buffer = EventBuffer::new(1, usize::MAX);
         let channel = Event::Channel { index: 2, conversation: CONVERSATION };
         for event in [message(1), channel, message(3), message(4)] {
-            buffer.push(event, None, COMMAND);
+            buffer.push(event, Audience::default(), COMMAND);
         }
-        let missed = |cursor: u64| buffer.visible_in(cursor + 1..=u64::MAX, ANN, 9).unwrap_err();
+        let missed =
+            |cursor: u64| buffer.visible_in(cursor + 1..=u64::MAX, ANN, false, 9).unwrap_err();
         assert_eq!(missed(1), Lagged { upto: 3, others: true });
         assert_eq!(missed(2), Lagged { upto: 3, others: false });
     }
@@ -210,19 +210,20 @@ mod tests {
     fn events_are_filtered_by_account() {
         let mut buffer = EventBuffer::default();
         for (index, two) in [(1, [1, 2]), (2, [2, 3]), (3, [2, 1]), (4, [3, 3])] {
-            buffer.push(message(index), Some(two.map(AccountId)), COMMAND);
+            let audience = Audience { only_for: Some(two.map(AccountId)), deferred_except: None };
+            buffer.push(message(index), audience, COMMAND);
         }
-        buffer.push(message(5), None, COMMAND);
+        buffer.push(message(5), Audience::default(), COMMAND);
         assert_eq!(indexes(&buffer, 0, 9), [1, 3, 5]);
-        let (events, before_next) = buffer.visible_in(1..=u64::MAX, ANN, 1).unwrap();
+        let (events, before_next) = buffer.visible_in(1..=u64::MAX, ANN, false, 1).unwrap();
         assert_eq!((events.len(), before_next), (1, Some(2)));
         assert_eq!(
-            buffer.visible_in(4..=u64::MAX, AccountId(4), 1).unwrap().1,
+            buffer.visible_in(4..=u64::MAX, AccountId(4), false, 1).unwrap().1,
             None,
             "there are no more events"
         );
         assert_eq!(
-            buffer.visible_in(2..=4, ANN, 9).unwrap().0.len(),
+            buffer.visible_in(2..=4, ANN, false, 9).unwrap().0.len(),
             1,
             "events after the range are excluded"
         );
@@ -237,9 +238,9 @@ mod tests {
         };
         let mut buffer = EventBuffer::default();
         for index in 1..=2_000 {
-            buffer.push(message(index), None, &command(index).encode());
+            buffer.push(message(index), Audience::default(), &command(index).encode());
         }
-        let (events, _) = buffer.visible_in(1..=u64::MAX, ANN, usize::MAX).unwrap();
+        let (events, _) = buffer.visible_in(1..=u64::MAX, ANN, false, usize::MAX).unwrap();
         assert!(events.iter().map(BufferedEvent::command).eq((1..=2_000).map(command)));
     }
 }

@@ -3,18 +3,24 @@
 //! Invariants:
 //! - no gaps or duplicates: a subscriber reads buffered events in index order, and is disconnected if an unread one
 //!   is evicted;
+//! - a coalescing subscriber gets digests in place of deferred events, which its cursor may pass;
 //! - nothing is delivered to a session that has ended;
 //! - the cursor advances only when the gateway confirms a write.
 
 mod client_event;
+mod digest;
 
 use std::{future::poll_fn, task::Poll};
 
 use chat::{AccountId, Event, MessageMeta, MessageView, State};
+use tokio::sync::watch;
 
-pub use self::client_event::ClientEvent;
 use self::client_event::{client_event, member_events};
-use super::{Caller, RequestContext, ServiceError, error::Kind};
+pub use self::{
+    client_event::ClientEvent,
+    digest::{DigestDelivery, DigestVersion, DigestView, Reactors},
+};
+use super::{Caller, RequestContext, Service, ServiceError, error::Kind};
 use crate::fold::{BufferedEvent, Lagged, Subscriber};
 
 /// Messages read from the log at a time during replay.
@@ -50,6 +56,28 @@ pub struct Subscription {
     has_unwritten: bool,
 }
 
+/// The start of a subscription.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Resume {
+    /// The cursor of the last event that the client has, or `None` to start now.
+    pub after: Option<u64>,
+    /// Whether the client accepts digests in place of minor events with a large audience.
+    pub coalesce: bool,
+    /// The index up to which the client has all events, deferred or not. It implies `coalesce`, and defaults to the
+    /// cursor.
+    pub settled: Option<u64>,
+}
+
+impl Service {
+    /// Announces digests to coalescing subscribers until `stop` becomes true.
+    pub async fn announce_digests(self, mut stop: watch::Receiver<bool>) {
+        tokio::select! {
+            () = self.inner.fold.announce_digests() => {}
+            _ = stop.wait_for(|stop| *stop) => {}
+        }
+    }
+}
+
 impl RequestContext {
     /// Subscribes to events after a cursor, or from now on without one.
     ///
@@ -60,12 +88,25 @@ impl RequestContext {
         caller: Caller,
         after: Option<u64>,
     ) -> Result<Subscription, ServiceError> {
+        self.resume(caller, Resume { after, ..Resume::default() }).await
+    }
+
+    /// Like [`subscribe`](Self::subscribe), for a client that may coalesce.
+    ///
+    /// # Errors
+    /// A cursor is beyond the end of the log, or no leader could be confirmed in time.
+    pub async fn resume(
+        &self,
+        caller: Caller,
+        Resume { after, coalesce, settled }: Resume,
+    ) -> Result<Subscription, ServiceError> {
         let now = self.barrier().await?;
-        let cursor = after.unwrap_or(now);
+        let cursor = after.unwrap_or(now).max(settled.unwrap_or_default());
         if cursor > now {
             return Err(cursor_ahead(cursor, now));
         }
-        let subscriber = self.service.inner.fold.subscribe(caller.account, cursor);
+        let settled = settled.or_else(|| coalesce.then_some(cursor));
+        let subscriber = self.service.inner.fold.subscribe(caller.account, cursor, settled);
         Ok(Subscription {
             context: self.clone(),
             caller,
@@ -110,15 +151,17 @@ impl Subscription {
         self.context.messages(self.caller.account, &page).await
     }
 
-    /// Waits for up to `count_max` events. The list is empty after an entry that has no event but may have ended
-    /// the session. Cancel safe.
+    /// Waits for up to `count_max` events. The list is empty if only [digests](Self::next_digest) are pending, or
+    /// after an entry that has no event but may have ended the session. Cancel safe.
     ///
     /// # Errors
     /// The subscriber lagged and events were evicted.
     pub async fn next(&mut self, count_max: usize) -> Result<Vec<BufferedEvent>, Lagged> {
         poll_fn(|task| {
             self.subscriber.register_waker(task.waker());
-            self.ready(count_max).transpose().map_or(Poll::Pending, Poll::Ready)
+            let events = self.ready(count_max).transpose();
+            let events = events.or_else(|| self.subscriber.next_digest().map(|_| Ok(Vec::new())));
+            events.map_or(Poll::Pending, Poll::Ready)
         })
         .await
     }
